@@ -1,5 +1,6 @@
 /** The shape that all cluster features share: a feature exports parts, and a part runs reconcilers. */
 
+import { LoopHealth } from '../lib/async/loop-health.ts';
 import { RepeatingTask } from '../lib/async/repeating-task.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import type { Clock } from '../lib/time/clock.ts';
@@ -48,6 +49,8 @@ export function records(store: StoreReader, ...prefixes: string[]): Source {
 }
 
 export interface ReconcilerOptions {
+  /** See LoopHealth. */
+  name: string;
   clock: Clock;
   logger: Logger;
   /** The resync period, which is also the delay before a retry. */
@@ -63,9 +66,9 @@ export class Reconciler extends RepeatingTask {
   readonly #sources: readonly Source[];
   #unwatch: (() => void)[] | undefined;
 
-  constructor({ clock, logger, intervalMs, watch = [], reconcile, failure }: ReconcilerOptions) {
+  constructor({ name, clock, logger, intervalMs, watch = [], reconcile, failure }: ReconcilerOptions) {
     const onError = typeof failure === 'string' ? (error: unknown) => logger.warn({ error }, failure) : failure;
-    super({ clock, intervalMs, run: reconcile, onError });
+    super({ health: new LoopHealth(name, logger), clock, intervalMs, run: reconcile, onError });
     this.#sources = watch;
   }
 

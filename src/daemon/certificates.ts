@@ -62,6 +62,7 @@ export function certificateRenewal(context: {
   let named: string | undefined;
   let signer: string | undefined;
   return new Reconciler({
+    name: 'API server certificates',
     clock,
     logger,
     intervalMs: renewalIntervalMs,

@@ -62,7 +62,9 @@ export async function mssClampPart({ config, clampMss, host, logger, run }: Node
   const failure = (error: unknown) => logger.warn({ error }, 'failed to apply agent.underlayMtu to connections between nodes');
   const reconcile = () => clampMss(config);
   await reconcile().catch(failure);
-  run(new Reconciler({ clock: host.alignedClock, logger, intervalMs: clampIntervalMs, reconcile, failure }));
+  run(
+    new Reconciler({ name: 'the MSS clamp', clock: host.alignedClock, logger, intervalMs: clampIntervalMs, reconcile, failure }),
+  );
 }
 
 export function heapPart({ limitHeapGrowth, releaseMemory, host, logger, run }: Node): void {
@@ -71,7 +73,9 @@ export function heapPart({ limitHeapGrowth, releaseMemory, host, logger, run }: 
     limitHeapGrowth();
     return releaseMemory?.();
   };
-  run(new Reconciler({ clock: host.alignedClock, logger, intervalMs: heapIntervalMs, reconcile, failure }));
+  run(
+    new Reconciler({ name: 'the heap limit', clock: host.alignedClock, logger, intervalMs: heapIntervalMs, reconcile, failure }),
+  );
 }
 
 /** Provides how long ago each thread and process last made progress, for health checks and metrics. */

@@ -46,7 +46,8 @@ export class AgentSummary {
     this.#isReady = this.#isExpected();
     // Separate from the heartbeats, so that an agent that hangs does not delay them.
     const intervalMs = () => (this.#isReady && this.#last !== unknown ? readyIntervalMs : intervalWhileDownMs);
-    this.#asking = ask && new RepeatingTask({ clock, intervalMs, run: (signal) => this.#poll(ask(signal)), onError });
+    this.#asking =
+      ask && new RepeatingTask({ health: undefined, clock, intervalMs, run: (signal) => this.#poll(ask(signal)), onError });
   }
 
   get last(): Summary {

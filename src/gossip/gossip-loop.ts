@@ -126,6 +126,7 @@ export class GossipLoop {
     const onError = (error: unknown) => logger.warn({ error }, 'gossip round failed; retrying');
     const unlessAlone = (intervalMs: () => number) => () => (this.#isAlone && this.#agent.isReady ? aloneMs : intervalMs());
     this.#publish = new RepeatingTask({
+      health: undefined,
       clock,
       intervalMs: unlessAlone(() => this.everyMs()),
       run: () => this.#sendHeartbeat(),
@@ -133,8 +134,20 @@ export class GossipLoop {
     });
     const { askAgent: ask } = context;
     this.#agent = new AgentSummary({ ask, expectedUntilMs: options.agentExpectedUntilMs, clock, onError });
-    this.#tick = new RepeatingTask({ clock, intervalMs: unlessAlone(() => tickMs), run: () => this.#updateVerdicts(), onError });
-    this.#measure = new RepeatingTask({ clock, intervalMs: measureMs, run: () => this.#measureLinks(), onError });
+    this.#tick = new RepeatingTask({
+      health: undefined,
+      clock,
+      intervalMs: unlessAlone(() => tickMs),
+      run: () => this.#updateVerdicts(),
+      onError,
+    });
+    this.#measure = new RepeatingTask({
+      health: undefined,
+      clock,
+      intervalMs: measureMs,
+      run: () => this.#measureLinks(),
+      onError,
+    });
   }
 
   start(): void {

@@ -4,6 +4,7 @@
  */
 
 import { statfs } from 'node:fs/promises';
+import { LoopHealth } from '../lib/async/loop-health.ts';
 import { RepeatingTask } from '../lib/async/repeating-task.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
@@ -38,7 +39,13 @@ export class ImageCollector {
     const { clock } = options;
     this.#sinceMs = clock.wallMs();
     const onError = (error: unknown) => this.#onError(error);
-    this.#task = new RepeatingTask({ clock, intervalMs, run: (signal) => this.collect(signal), onError });
+    this.#task = new RepeatingTask({
+      health: new LoopHealth('image garbage collection', options.logger),
+      clock,
+      intervalMs,
+      run: (signal) => this.collect(signal),
+      onError,
+    });
   }
 
   start(): void {

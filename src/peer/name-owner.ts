@@ -30,5 +30,5 @@ export function nameOwnerSearch({ learned, transport, onFound, clock, logger }: 
   }
 
   const onError = (error: unknown) => logger.debug({ error: errorMessage(error) }, 'no member answers at the name of --join');
-  return new RepeatingTask({ clock, intervalMs, run, onError });
+  return new RepeatingTask({ health: undefined, clock, intervalMs, run, onError });
 }

@@ -154,6 +154,7 @@ class Libp2pTransport implements Transport {
     this.#answerer = new Answerer(logger);
     this.#envelopes = new EnvelopeWriter(this.id, clock.wallMs());
     this.#ticker = new RepeatingTask({
+      health: undefined,
       clock,
       intervalMs: tickMs,
       run: () => this.#tick(),

@@ -2,6 +2,7 @@
 import { isUnresponsive } from '../../host/linux/file-systems/file-calls.ts';
 import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { abortable } from '../../lib/async/deferred.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import type { PodWorker } from '../pods/worker.ts';
 import { mayHang } from '../volumes/volume-type.ts';
@@ -30,5 +31,5 @@ export function mountWatchPart({ manager, events, clock, logger, run }: NodeCont
   }
 
   const onError = (error: unknown) => logger.warn({ error }, "failed to check the mounts of pods' volumes");
-  run(new RepeatingTask({ clock, intervalMs, run: probeAll, onError }));
+  run(new RepeatingTask({ health: new LoopHealth('mount checks', logger), clock, intervalMs, run: probeAll, onError }));
 }

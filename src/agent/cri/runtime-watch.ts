@@ -44,7 +44,7 @@ export class RuntimeWatch {
     this.#options = options;
     const { clock } = options;
     const onError = (error: unknown) => this.#setProblem(error);
-    this.#task = new RepeatingTask({ clock, intervalMs: pollIntervalMs, run: () => this.#poll(), onError });
+    this.#task = new RepeatingTask({ health: undefined, clock, intervalMs: pollIntervalMs, run: () => this.#poll(), onError });
   }
 
   /** `onEnd` gets the id of each container that ends; `onChange` is called when `problem` changes. */

@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import { readOptional, writeReplacing } from '../../host/linux/durable-file.ts';
 import { CoalescingWriter } from '../../lib/async/coalescing-writer.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import * as shape from '../../lib/files/shape.ts';
 import { type FileFormat, parseStored } from '../../lib/files/stored-file.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -30,6 +31,7 @@ export class KnownDevices {
     this.#file = join(dataDir, 'devices.json');
     this.#logger = logger;
     this.#writes = new CoalescingWriter({
+      health: new LoopHealth('the device checkpoint', logger),
       write: () => writeReplacing(this.#file, JSON.stringify(this.#devices)),
       onError: (error) => logger.warn({ error }, 'failed to write the device checkpoint; retrying'),
       retry: (again) => void clock.setTimer(retryMs, again),

@@ -4,6 +4,7 @@
  */
 
 import { abortable } from '../../lib/async/deferred.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { succeeds, waitAtMost } from '../../lib/async/promises.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -73,6 +74,7 @@ export class PressureRelief {
     this.#options = options;
     const { clock, settings, logger } = options;
     this.#task = new RepeatingTask({
+      health: new LoopHealth('node pressure', logger),
       clock,
       intervalMs: settings.pollIntervalMs,
       run: (signal) => this.#check(signal),

@@ -6,6 +6,7 @@
 import { request } from 'node:http';
 import type { Sockets } from '../../host/host.ts';
 import { jsonPoller } from '../../host/json-poller.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
@@ -75,7 +76,13 @@ export class LeaseWatch {
       return leftMs > 0 && leftMs <= lastMs ? lastIntervalMs : askIntervalMs;
     };
     const onError = (error: unknown) => logger.warn({ error }, 'failed to check the lease; using its last known state');
-    this.#task = new RepeatingTask({ clock: aligned, intervalMs, run: () => this.#poll(), onError });
+    this.#task = new RepeatingTask({
+      health: new LoopHealth('the fencing lease', logger),
+      clock: aligned,
+      intervalMs,
+      run: () => this.#poll(),
+      onError,
+    });
   }
 
   /** Whether the lease is valid. */

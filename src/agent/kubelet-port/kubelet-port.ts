@@ -148,6 +148,7 @@ export class KubeletPort {
   #endWhenRefused(user: ReviewedUser, right: Permission, response: ServerResponse): void {
     const { clock, logger } = this.#options;
     const recheck = new RepeatingTask({
+      health: undefined,
       clock,
       intervalMs: certificateKeptMs,
       run: async () => void ((await this.#reviews.mayUse(user, right)) || response.destroy()),

@@ -1,5 +1,6 @@
 /** Keeps what add-ons see of a pod in step with it. A pod never fails to start because of that: such errors are logged. */
 import { existsSync } from 'node:fs';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
@@ -44,6 +45,7 @@ export class NodeLayout {
     this.#namespaceUids = new NamespaceUids(options);
 
     this.#task = new RepeatingTask({
+      health: new LoopHealth('/var/lib/kubelet and pod logs', logger),
       clock,
       intervalMs: syncIntervalMs,
       run: async () => void (await Promise.all([this.#volumes.sync(), this.#namespaceUids.sync(), this.retainedLogs.expire()])),

@@ -5,6 +5,7 @@
  */
 
 import type { ImageStore } from '../../images/index.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -16,6 +17,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { Informer } from '../../machinery/client/informer.ts';
 import { retryDelayMs } from '../../machinery/client/retry-delay.ts';
 import { type DeviceState, deviceAnnotations } from '../../machinery/devices/device-users.ts';
+import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import { findingAnnotation } from '../../machinery/diagnosis/findings.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
 import { probeAnnotation, probeCondition } from '../../machinery/network/network-probe.ts';
@@ -152,6 +154,7 @@ export class NodeStatusUpdater {
       });
     });
     this.#poller = new RepeatingTask({
+      health: undefined,
       clock,
       intervalMs: pollIntervalMs,
       run: () => this.#waker.wake(),
@@ -159,6 +162,7 @@ export class NodeStatusUpdater {
     });
     this.#poller.start();
     this.#repair = new RepeatingTask({
+      health: new LoopHealth('direct routes', logger),
       clock,
       intervalMs: repairIntervalMs,
       run: () => (this.#networkUp ? this.#options.network.repair() : undefined),
@@ -169,12 +173,12 @@ export class NodeStatusUpdater {
     this.#loops = [
       this.#own.start(signal),
       this.nodes.start(signal),
-      this.#loop('update the node status', signal, async () => {
+      this.#loop('the node status', signal, async () => {
         const isConnected = this.#networkUp;
         await this.#syncNode(facts);
         if (isConnected) this.#networkReported.resolve();
       }),
-      this.#loop('set up the pod network', signal, () => this.#keepNetwork(facts)),
+      this.#loop(trafficLoops.podNetwork, signal, () => this.#keepNetwork(facts)),
     ];
   }
 
@@ -200,18 +204,21 @@ export class NodeStatusUpdater {
     this.#waker.wake();
   }
 
-  async #loop(what: string, signal: AbortSignal, run: () => Promise<void>): Promise<void> {
+  async #loop(name: string, signal: AbortSignal, run: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.#options;
     const backoff = new Backoff(retryMsMin, retryMsMax);
+    const health = new LoopHealth(name, logger);
     while (!signal.aborted) {
       const seen = this.#waker.count;
       try {
         await run();
         backoff.reset();
+        health.succeeded();
         await this.#waker.sleep(seen, clock.wallMs() + pollIntervalMs, signal);
       } catch (error) {
         if (signal.aborted) return;
-        logger.warn({ error }, `failed to ${what}; retrying`);
+        health.failed(error);
+        logger.warn({ error }, `failed to sync ${name}; retrying`);
         const waitMs = retryDelayMs(backoff.nextMs(), error, this.#options.random);
         await this.#waker.sleep(this.#waker.count, clock.wallMs() + waitMs, signal);
       }

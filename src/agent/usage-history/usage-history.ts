@@ -3,6 +3,7 @@
  * the node without a query.
  */
 import { join } from 'node:path';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
@@ -63,6 +64,7 @@ export class UsageHistory {
       clock,
     });
     this.#task = new RepeatingTask({
+      health: new LoopHealth('the usage history', logger),
       clock,
       intervalMs: () => msToNextMinute(clock.wallMs()),
       run: () => this.keep(),

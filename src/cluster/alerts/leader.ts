@@ -45,6 +45,7 @@ export class AlertReconciler extends Reconciler {
   constructor(options: AlertReconcilerOptions) {
     const { store, clock, logger } = options;
     super({
+      name: 'alerts',
       clock,
       logger,
       intervalMs: everyMs,

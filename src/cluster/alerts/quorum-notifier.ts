@@ -45,6 +45,7 @@ export class QuorumNotifier extends Reconciler {
   constructor(options: QuorumNotifierOptions) {
     const { clock, logger } = options;
     super({
+      name: 'the quorum alert',
       clock,
       logger,
       intervalMs: pollMs,

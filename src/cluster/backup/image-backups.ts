@@ -51,7 +51,7 @@ export function imageBackups(options: Options) {
   /** Reports go on meanwhile, since an upload can take an hour. */
   async function upload(task: ImageTask, signal: AbortSignal): Promise<void> {
     const reconcile = async (stopped: AbortSignal) => void (await listAndReport(stopped));
-    const reports = new Reconciler({ clock, logger, intervalMs: pollMs, reconcile, failure });
+    const reports = new Reconciler({ name: 'image backup reports', clock, logger, intervalMs: pollMs, reconcile, failure });
     reports.start();
     await source.save(task, signal).finally(() => reports.stop());
   }
@@ -90,7 +90,7 @@ export function imageBackups(options: Options) {
 
   const reconcile = (signal: AbortSignal) => serialized(() => save(signal, false));
   return {
-    task: new Reconciler({ clock, logger, intervalMs: pollMs, reconcile, failure }),
+    task: new Reconciler({ name: 'image backups', clock, logger, intervalMs: pollMs, reconcile, failure }),
     /** Never rejects: the backup status shows a failure. */
     now: (signal: AbortSignal) => serialized(() => save(signal, true)).catch(failure),
   };

@@ -156,7 +156,7 @@ function startUploadExpiry(node: Node): void {
     for (const dir of [stateUpload, imageUpload]) await expireStagedUpload(dir, clock.wallMs());
   };
   const failure = (error: unknown) => logger.warn({ error }, 'failed to remove an abandoned backup upload');
-  node.run(new Reconciler({ clock, logger, intervalMs: 3_600_000, reconcile, failure }));
+  node.run(new Reconciler({ name: 'abandoned backup uploads', clock, logger, intervalMs: 3_600_000, reconcile, failure }));
 }
 
 function scheduler(

@@ -70,12 +70,24 @@ export class BackupLease {
       last = last.catch(() => undefined).then(renew);
       return last;
     };
-    const renewal = new RepeatingTask({ clock: this.#clock, intervalMs: renewEveryMs, run: confirm, onError: () => undefined });
+    const renewal = new RepeatingTask({
+      health: undefined,
+      clock: this.#clock,
+      intervalMs: renewEveryMs,
+      run: confirm,
+      onError: () => undefined,
+    });
     const unreachable = 'backup aborted: the control plane is unreachable, so another node may take over';
     const checkAge = () => {
       if (this.#clock.monotonicMs() - renewedMs >= holdMs) lost.abort(new NodeError('BackupFailed', unreachable));
     };
-    const watch = new RepeatingTask({ clock: this.#clock, intervalMs: 1_000, run: checkAge, onError: () => undefined });
+    const watch = new RepeatingTask({
+      health: undefined,
+      clock: this.#clock,
+      intervalMs: 1_000,
+      run: checkAge,
+      onError: () => undefined,
+    });
     renewal.start();
     watch.start();
     try {

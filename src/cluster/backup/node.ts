@@ -86,6 +86,7 @@ export class BackupScheduler {
     const { clock, logger } = options;
     this.#timeout = new AttemptTimeout(clock);
     this.#task = new Reconciler({
+      name: 'backups',
       clock,
       logger,
       intervalMs: () => Math.min(pollMs.most, Math.max(pollMs.least, this.#waitMs)),

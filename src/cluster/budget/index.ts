@@ -54,7 +54,9 @@ export function budgetPart(node: Needs) {
 
   const watch = [onRecords, (listener: () => void) => defaults.onChange(listener)];
   const failure = "failed to record the state's limit; retrying";
-  node.whileLeading(() => [new Reconciler({ clock: host.alignedClock, logger, intervalMs, watch, reconcile, failure })]);
+  node.whileLeading(() => [
+    new Reconciler({ name: "the state's limit", clock: host.alignedClock, logger, intervalMs, watch, reconcile, failure }),
+  ]);
 
   showStateUsage(stateUsage);
   return { stateUsage };

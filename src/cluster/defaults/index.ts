@@ -40,7 +40,9 @@ export async function defaultsPart(node: Node & { encryption: { store: ClusterSt
 
   await recordInherited(timeoutSignal(clock, quorumWaitMs, node.signal)).catch(failure);
   if (!isRecorded(local, inherited))
-    node.run(new Reconciler({ clock, logger, intervalMs: retryMs, reconcile: recordInherited, failure }));
+    node.run(
+      new Reconciler({ name: 'adopted defaults', clock, logger, intervalMs: retryMs, reconcile: recordInherited, failure }),
+    );
 
   const adopted = () => [...new Set([...(adoptedRecord.get(local) ?? []), ...inherited])];
   const apply = () => defaults.setAdopted(adopted());

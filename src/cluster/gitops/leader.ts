@@ -56,6 +56,7 @@ export class ManifestsReconciler extends Reconciler {
   constructor(options: ManifestsReconcilerOptions) {
     super({
       ...options,
+      name: 'manifests',
       intervalMs: () => (this.#pruner.isUrgent ? urgentRoundMs : roundMs),
       watch: [records(options.store.local, filesPrefix, directoriesPrefix, confirmationRecord.key), ...options.watch],
       reconcile: (signal) => this.#reconcile(signal),

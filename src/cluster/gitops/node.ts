@@ -58,6 +58,7 @@ export function directoryReconciler(options: DirectorySyncOptions): Reconciler {
   const directory = new DirectorySync(options);
   let problem: string | undefined;
   return new Reconciler({
+    name: 'the manifests directory',
     logger,
     clock,
     intervalMs: () => (directory.isEmpty && !problem ? emptyScanIntervalMs : scanIntervalMs),

@@ -98,7 +98,14 @@ export class HistoryReconciler {
     };
     this.reader = new HistoryReader(archive, () => this.#recorder.recent, { live: store, repaired: () => this.#repairing });
     const failure = 'failed to record history; retrying';
-    this.#task = new Reconciler({ logger, clock, intervalMs, reconcile: (signal) => this.reconcile(signal), failure });
+    this.#task = new Reconciler({
+      name: 'the history',
+      logger,
+      clock,
+      intervalMs,
+      reconcile: (signal) => this.reconcile(signal),
+      failure,
+    });
   }
 
   start(): void {

@@ -36,6 +36,7 @@ export interface MembershipTaskOptions {
 export function tokenCleanup({ store, clock, logger }: MembershipTaskOptions): Reconciler {
   const cleaner = new TokenCleaner(store, clock);
   return new Reconciler({
+    name: 'expired join tokens',
     logger,
     clock,
     intervalMs: cleanUpMs,
@@ -57,6 +58,7 @@ export class MembershipTask extends Reconciler {
   constructor(options: MembershipTaskOptions) {
     super({
       ...options,
+      name: 'the membership',
       intervalMs: () => (options.clock.monotonicMs() < this.#idle.untilMs ? idleIntervalMs : roundMs),
       watch: [records(options.store.local, memberPrefix)],
       reconcile: (signal) => this.#round(signal),

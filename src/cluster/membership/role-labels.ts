@@ -38,6 +38,7 @@ export function roleLabels({ store, clock, logger }: MembershipTaskOptions, clie
 
   const watch = [records(store.local, memberPrefix, nodePrefix), (listener: () => void) => defaults.onChange(listener)];
   return new Reconciler({
+    name: 'role labels',
     clock,
     logger,
     intervalMs: retryMs,

@@ -33,6 +33,7 @@ export class CurrentKeys extends Reconciler {
   constructor(options: CurrentKeysOptions) {
     super({
       ...options,
+      name: 'the current keys',
       intervalMs: () => (this.#isBehind ? retryMs : resyncMs),
       watch: [records(options.store.local, caKey, signingKeysKey)],
       reconcile: () => this.#reconcile(),

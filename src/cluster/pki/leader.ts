@@ -65,6 +65,7 @@ export class RotationTask extends Reconciler {
   constructor(options: RotationTaskOptions) {
     super({
       ...options,
+      name: 'the key rotation',
       intervalMs: () => (rotationRecord.get(options.store) ? roundMs : idleIntervalMs),
       reconcile: (signal) => this.round(signal),
       failure: 'key rotation step failed; retrying',

@@ -56,6 +56,7 @@ export function clusterKeySync(options: ClusterKeySyncOptions): Reconciler {
   }
 
   return new Reconciler({
+    name: 'the cluster key',
     clock,
     logger,
     intervalMs: () => (isBehind ? retryMs : resyncMs),

@@ -25,6 +25,7 @@ export class QuorumMonitor extends Reconciler {
   constructor(context: Context, contact: () => Promise<QuorumContact>) {
     const { host, paths, logger } = context;
     super({
+      name: 'the quorum check',
       clock: host.alignedClock,
       logger,
       intervalMs: pollMs,

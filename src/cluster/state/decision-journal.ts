@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
 import { namespaceKey, objectOf } from '../../api/objects/stored-objects.ts';
 import { CoalescingWriter } from '../../lib/async/coalescing-writer.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { decisionRecorder } from '../../machinery/client/decision-recorder.ts';
@@ -50,6 +51,7 @@ export class DecisionJournal {
     this.#store = store;
     this.record = decisionRecorder({ clock, send: (lines) => this.add(lines) });
     this.#writes = new CoalescingWriter({
+      health: new LoopHealth('recorded decisions', logger),
       write: () => this.#write(),
       onError: (error) => logger.debug({ error }, 'failed to record decisions; retrying'),
       retry: (again) => void clock.setTimer(retryMs, again),

@@ -68,5 +68,12 @@ export function watchDiskSpace(
     showDisk(disk.state);
   };
   const failure = 'failed to check free disk space; retrying';
-  return new Reconciler({ clock, logger, intervalMs: () => nextDiskCheckMs(disk.state), reconcile, failure });
+  return new Reconciler({
+    name: 'free disk space',
+    clock,
+    logger,
+    intervalMs: () => nextDiskCheckMs(disk.state),
+    reconcile,
+    failure,
+  });
 }

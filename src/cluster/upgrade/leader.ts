@@ -33,7 +33,13 @@ export class UpgradeReconciler extends Reconciler {
   readonly #waitedMs: (what: string) => number;
 
   constructor(options: UpgradeReconcilerOptions) {
-    super({ ...options, intervalMs, reconcile: (signal) => this.#reconcile(signal), failure: 'upgrade step failed; retrying' });
+    super({
+      ...options,
+      name: 'the upgrade',
+      intervalMs,
+      reconcile: (signal) => this.#reconcile(signal),
+      failure: 'upgrade step failed; retrying',
+    });
     this.#options = options;
     this.#waitedMs = unchangedFor(options.clock);
   }

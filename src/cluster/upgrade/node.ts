@@ -61,6 +61,7 @@ export class NodeUpgrade extends Reconciler {
   constructor(options: NodeUpgradeOptions) {
     const { channel, clock, logger } = options;
     super({
+      name: "the node's upgrade",
       clock,
       logger,
       intervalMs: channel.intervalMs ?? resyncMs,

@@ -71,6 +71,7 @@ export class VipHolder extends Reconciler {
   constructor(options: VipHolderOptions) {
     super({
       ...options,
+      name: 'the virtual IP',
       intervalMs: () => this.#pauseMs(),
       reconcile: (signal) => this.#reconcile(signal),
       failure: 'failed to renew the virtual IP; retrying',

@@ -17,6 +17,7 @@ const deletedAtOnceMax = 128;
 export function eventExpiry({ store, clock, logger }: { store: ClusterStore; clock: Clock; logger: Logger }): Reconciler {
   let samples: { atMs: number; revision: number }[] = [];
   return new Reconciler({
+    name: 'expired Events',
     clock,
     logger,
     intervalMs,

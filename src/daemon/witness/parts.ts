@@ -172,7 +172,16 @@ export function memberListPart({ options, paths, identity, transport, peer, host
 
   const failure = 'failed to read the member list; retrying';
   return {
-    memberList: run(new Reconciler({ clock: host.alignedClock, logger, intervalMs: membersIntervalMs, reconcile, failure })),
+    memberList: run(
+      new Reconciler({
+        name: 'the member list',
+        clock: host.alignedClock,
+        logger,
+        intervalMs: membersIntervalMs,
+        reconcile,
+        failure,
+      }),
+    ),
   };
 }
 
@@ -277,7 +286,7 @@ export function upgradePart({ identity: { id }, program, remote, host: { aligned
 /** Much of Node.js that startup has paged in is not needed again. */
 export function memoryPart({ releaseMemory, host: { alignedClock: clock }, logger, defer }: Node): void {
   const onError = (error: unknown) => logger.debug({ error: errorMessage(error) }, 'failed to release unused memory');
-  const task = new RepeatingTask({ clock, intervalMs: releaseMemoryMs.interval, run: releaseMemory, onError });
+  const task = new RepeatingTask({ health: undefined, clock, intervalMs: releaseMemoryMs.interval, run: releaseMemory, onError });
   const timer = clock.setTimer(releaseMemoryMs.first, () => task.start());
   defer(() => task.stop());
   defer(() => timer.cancel());

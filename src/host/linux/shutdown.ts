@@ -2,6 +2,7 @@
 
 import { hash } from 'node:crypto';
 import { promisify } from 'node:util';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -31,6 +32,7 @@ export async function isHostShuttingDown(systemctl = 'systemctl'): Promise<boole
 export function keepStopOrder(logger: Logger): RepeatingTask {
   let runs = 0;
   const task = new RepeatingTask({
+    health: new LoopHealth('the shutdown order', logger),
     clock: systemClock,
     intervalMs: () => backoffMs(runs++, reorderMs.first, reorderMs.max),
     run: setStopOrder,

@@ -2,7 +2,10 @@
  * Syncs external state to the desired state, one write at a time. Changes during a write are coalesced into the next. Failed
  * writes are retried until they succeed.
  */
+import type { LoopHealth } from './loop-health.ts';
+
 export interface CoalescingWriterOptions {
+  health: LoopHealth;
   /** Writes the current desired state. */
   write: () => Promise<void>;
   onError: (error: unknown) => void;
@@ -48,10 +51,12 @@ export class CoalescingWriter {
       this.#waiting = [];
       try {
         await this.#options.write();
+        this.#options.health.succeeded();
         for (const { resolve } of waiting) resolve();
       } catch (error) {
         this.#stale = true;
         for (const { reject } of waiting) reject(error);
+        this.#options.health.failed(error);
         this.#options.onError(error);
         this.#options.retry(() => void this.#run());
         break;

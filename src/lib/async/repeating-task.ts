@@ -3,8 +3,11 @@
  * and do not stop the repetition.
  */
 import type { Clock, Timer } from '../time/clock.ts';
+import type { LoopHealth } from './loop-health.ts';
 
 export interface RepeatingTaskOptions {
+  /** Makes lasting failures a problem of the cluster. Undefined only if they are expected, or reported in another way. */
+  readonly health: LoopHealth | undefined;
   readonly clock: Clock;
   readonly intervalMs: number | (() => number);
   readonly run: (signal: AbortSignal) => Promise<void> | void;
@@ -44,17 +47,21 @@ export class RepeatingTask {
     this.#abort = undefined;
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#options.health?.stopped();
     await this.#running;
   }
 
   #loop(signal: AbortSignal): void {
-    const { clock, intervalMs, run, onError } = this.#options;
+    const { health, clock, intervalMs, run, onError } = this.#options;
     this.#again = false;
     this.#running = (async () => {
       try {
         await run(signal);
+        health?.succeeded();
       } catch (error) {
-        if (!signal.aborted) onError(error);
+        if (signal.aborted) return;
+        health?.failed(error);
+        onError(error);
       }
     })();
     void this.#running.then(() => {

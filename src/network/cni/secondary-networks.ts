@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { isExecutorUnavailable } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
 import { CoalescingWriter } from '../../lib/async/coalescing-writer.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { about } from '../../machinery/diagnosis/findings.ts';
@@ -137,6 +138,7 @@ class SecondaryNetworks {
       },
     });
     this.#tending = new CoalescingWriter({
+      health: new LoopHealth('secondary networks', logger),
       write: () => this.#tend(),
       onError: (error) =>
         isExecutorUnavailable(error) || logger.warn({ error }, 'failed to reconcile secondary pod networks; retrying'),

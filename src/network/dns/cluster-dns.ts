@@ -8,10 +8,12 @@ import { fileURLToPath } from 'node:url';
 import type { Executor } from '../../host/executor.ts';
 import { DetachedProcess, versionOf } from '../../host/linux/processes/detached-process.ts';
 import { mutex } from '../../lib/async/keyed-mutex.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { familyOf, hostPort } from '../../lib/net/addresses.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
+import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import type { Service } from '../../machinery/kinds/types.ts';
 import { metricsPort } from '../pod/dns.ts';
 import type { DnsListener, PodNetwork } from '../pod/types.ts';
@@ -48,11 +50,13 @@ export class ClusterDns {
   #listeners = '[]';
   #problem: string | undefined;
   readonly #process: DetachedProcess;
+  readonly #health: LoopHealth;
   #started = false;
   readonly #serially = mutex();
 
   constructor(options: ClusterDnsOptions) {
     this.#options = options;
+    this.#health = new LoopHealth(trafficLoops.dns, options.logger);
     this.#process = new DetachedProcess({ executor: options.executor, file: join(options.dataDir, 'dns.json') });
     options.services.onChange(({ object }) => {
       if (isDnsService(object) && this.#started) void this.#keepSoon();
@@ -105,7 +109,9 @@ export class ClusterDns {
       try {
         await this.#keep();
         this.#problem = undefined;
+        this.#health.succeeded();
       } catch (error) {
+        this.#health.failed(error);
         const { logger, warn } = this.#options;
         const message = errorMessage(error);
         if (message === this.#problem) return;

@@ -2,6 +2,7 @@
 
 import { gunzipSync } from 'node:zlib';
 import type { Executor } from '../../host/executor.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
@@ -38,6 +39,7 @@ export class ClientFilterSync {
   constructor(options: ClientFilterSyncOptions) {
     this.#options = options;
     this.#task = new RepeatingTask({
+      health: new LoopHealth('the client filter', options.logger),
       clock: options.clock,
       intervalMs: () => (this.#failures === 0 ? intervalMs : backoffMs(this.#failures - 1, retryMsMin, intervalMs)),
       run: () => this.sync().finally(this.#firstRun.resolve),

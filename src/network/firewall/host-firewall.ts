@@ -4,6 +4,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
 import { readUnsynced, writeAtomic } from '../../host/linux/durable-file.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import * as shape from '../../lib/files/shape.ts';
@@ -88,6 +89,7 @@ export class HostFirewall {
       { name: 'firewalld', table: 'table inet firewalld', rules: firewalld },
     ];
     this.#task = new RepeatingTask({
+      health: new LoopHealth('the host firewall', logger),
       clock,
       intervalMs: () => (this.#failures === 0 ? intervalMs : backoffMs(this.#failures - 1, retryMsMin, intervalMs)),
       run: () => this.#run(),

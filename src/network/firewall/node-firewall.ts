@@ -1,6 +1,7 @@
 /** Keeps the host firewall open for the cluster's current nodes, until the agent stops. */
 import { readFileSync } from 'node:fs';
 import type { Executor } from '../../host/executor.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -40,6 +41,7 @@ export function keepFirewallOpen(parts: NodeFirewallOptions, nodes: Informer<Nod
   const firewall = new HostFirewall({ executor, dataDir, nodeIp, clock, logger, onChange });
   const onError = (error: unknown) => signal.aborted || logger.warn({ error }, 'failed to check the host firewall');
   const poll = new RepeatingTask({
+    health: new LoopHealth('legacy iptables', logger),
     clock,
     intervalMs: legacyPollMs,
     run: () => firewall.refreshLegacy(legacyFiles.filter(listsFilterTable)),

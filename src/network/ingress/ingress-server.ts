@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { poll } from '../../lib/async/poll.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
@@ -12,6 +13,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import type { ObjectWatches } from '../../machinery/client/held-objects.ts';
 import { Informer, keyOf } from '../../machinery/client/informer.ts';
 import type { BackendCounters } from '../../machinery/diagnosis/counters.ts';
+import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { ConfigMap, EndpointSlice, KubeObject, Secret, Service } from '../../machinery/kinds/types.ts';
 import type { ServedAddress } from '../../machinery/network/served-addresses.ts';
@@ -93,6 +95,7 @@ const portPauseMs = 30_000;
 export class IngressServer {
   readonly #options: IngressServerOptions;
   readonly #haproxy: Haproxy;
+  readonly #health: LoopHealth;
   readonly #ingresses: Informer<Ingress>;
   readonly #classes;
   readonly #gateways: GatewayObjects;
@@ -125,6 +128,7 @@ export class IngressServer {
 
   constructor(options: IngressServerOptions) {
     this.#options = options;
+    this.#health = new LoopHealth(trafficLoops.routes, options.logger);
     const { dataDir, clock } = options;
     const defaultCertificate = async () =>
       // Loaded lazily, to save memory on nodes without Ingresses.
@@ -224,7 +228,9 @@ export class IngressServer {
           .catch((error) => this.#keepWithoutRejected(error))
           .finally(() => this.#offerAddresses());
         this.#warned = undefined;
+        this.#health.succeeded();
       } catch (error) {
+        this.#health.failed(error);
         this.#changed = 'routes';
         this.#warn(error);
       }

@@ -2,6 +2,7 @@
 import type { Executor } from '../../host/executor.ts';
 import { CoalescingWriter } from '../../lib/async/coalescing-writer.ts';
 import { mutex } from '../../lib/async/keyed-mutex.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
@@ -40,6 +41,7 @@ export class ServedAddresses {
     this.#options = options;
     const { nodes, proxy, logger, retry } = options;
     this.#reports = new CoalescingWriter({
+      health: new LoopHealth('Ingress and Gateway addresses', logger),
       write: () => this.#report(),
       onError: (error) => logger.warn({ error }, 'failed to report the served Ingress and Gateway addresses; retrying'),
       retry,

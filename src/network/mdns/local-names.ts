@@ -5,6 +5,7 @@
 
 import type { Executor } from '../../host/executor.ts';
 import { CoalescingWriter } from '../../lib/async/coalescing-writer.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
@@ -71,6 +72,7 @@ export class LocalNames {
     this.#options = options;
     const { services, nodes, contact, clock, logger, retry } = options;
     this.#writes = new CoalescingWriter({
+      health: new LoopHealth('.local names', logger),
       write: () => this.#write(),
       onError: (error) => logger.warn({ error }, 'failed to announce .local names over mDNS; retrying'),
       retry,

@@ -5,6 +5,7 @@
  */
 
 import type { Executor } from '../../host/executor.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
@@ -37,6 +38,8 @@ export class KernelWatch {
   readonly #executor: Pick<Executor, 'check'>;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  /** Its keys are the subscribers' names. */
+  readonly #health: LoopHealth;
   /** Each subscriber, with the changes that it has not handled yet. */
   readonly #pending = new Map<KernelSubscriber, Set<KernelChange>>();
 
@@ -44,6 +47,7 @@ export class KernelWatch {
     this.#executor = executor;
     this.#clock = clock;
     this.#logger = logger;
+    this.#health = new LoopHealth('kernel network state', logger);
   }
 
   subscribe(subscriber: KernelSubscriber): void {
@@ -57,10 +61,12 @@ export class KernelWatch {
       const waitMs = failures === 0 ? waitMsMax : backoffMs(failures - 1, pauseMs, retryMsMax);
       try {
         await this.#collect(waitMs, signal);
+        this.#health.succeeded();
         if (this.#pending.values().every(({ size }) => size === 0)) continue;
         failures = (await this.#restore(signal)) ? 0 : failures + 1;
       } catch (error) {
         if (signal.aborted) return;
+        this.#health.failed(error);
         this.#logger.warn({ error }, "failed to watch the kernel's network state; retrying");
         failures++;
       }
@@ -85,7 +91,9 @@ export class KernelWatch {
       try {
         await subscriber.restore(changes);
         this.#pending.set(subscriber, new Set());
+        this.#health.succeeded(subscriber.name);
       } catch (error) {
+        this.#health.failed(error, { key: subscriber.name });
         this.#logger.warn({ error, code: 'KernelStateNotRestored' }, `failed to restore ${subscriber.name}; retrying`);
         succeeded = false;
       }

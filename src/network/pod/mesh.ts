@@ -5,6 +5,7 @@
 
 import type { Server } from 'node:net';
 import type { Executor } from '../../host/executor.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { allOrFirstError } from '../../lib/async/promises.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorMessage } from '../../lib/errors.ts';
@@ -82,6 +83,7 @@ export class Mesh {
     this.#wireguard = new WireGuard({ ip: this.#ip, executor, dataDir, logger });
     this.#port = mode === 'wireguard' ? wireguardPort : autoWireguardPort;
     this.#rounds = new RepeatingTask({
+      health: new LoopHealth('paths to other nodes', logger),
       clock,
       intervalMs: () =>
         Math.max(0, this.#roundStartMs + (this.#links?.areAllLinksUp ? steadyRoundMs : probeTimeoutMs) - clock.monotonicMs()),

@@ -4,12 +4,14 @@
  */
 
 import { CoalescingWriter } from '../../lib/async/coalescing-writer.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { type Change, Informer } from '../../machinery/client/informer.ts';
+import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import type { NetworkPolicy } from '../../machinery/kinds/kind-types.ts';
 import type { Namespace, Pod } from '../../machinery/kinds/types.ts';
 import { podAddresses } from '../../machinery/pods/addresses.ts';
@@ -62,6 +64,7 @@ export class PolicyEnforcer {
     this.#pods = new Informer({ ...options, resource: r.pods, fieldSelector: `spec.nodeName=${nodeName}`, networkOnly: true });
     this.#peers = new PeerPods({ ...options, onChange: (change) => this.#peerChanged(change) });
     this.#writes = new CoalescingWriter({
+      health: new LoopHealth(trafficLoops.policies, logger),
       write: async () => network.setPolicies(await this.#isolations()),
       onError: (error) => options.signal.aborted || logger.warn({ error }, 'failed to apply NetworkPolicy rules; retrying'),
       retry,

@@ -5,6 +5,7 @@
 
 import type { Executor } from '../../host/executor.ts';
 import { parentOf } from '../../host/linux/processes/process-identity.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
@@ -64,7 +65,13 @@ export class PortOwners {
     const { clock, logger, services } = options;
     services.addIndex(serviceIndex, (service) => servicePorts(service).map(portKey));
     const onError = (error: unknown) => logger.warn({ error }, 'failed to report the ports in use on this node; retrying');
-    this.#task = new RepeatingTask({ clock, intervalMs: pollIntervalMs, run: () => this.check(), onError });
+    this.#task = new RepeatingTask({
+      health: new LoopHealth('host ports', logger),
+      clock,
+      intervalMs: pollIntervalMs,
+      run: () => this.check(),
+      onError,
+    });
   }
 
   start(): void {

@@ -5,6 +5,7 @@
  */
 
 import { CoalescingWriter } from '../../lib/async/coalescing-writer.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
@@ -63,6 +64,7 @@ export class PoolAnnouncements {
     this.#options = options;
     const { services, slices, nodes, announcer, contact, logger, retry } = options;
     this.#writes = new CoalescingWriter({
+      health: new LoopHealth('load balancer addresses', logger),
       write: () => announcer.set([...this.#held.keys()]),
       onError: (error) => logger.warn({ error }, 'failed to announce load balancer IP addresses; retrying'),
       retry,

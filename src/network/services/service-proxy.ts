@@ -1,12 +1,14 @@
 /** The node's service proxy: watches Services and EndpointSlices, and updates the pod network. Changes during an update are batched. */
 
 import { CoalescingWriter } from '../../lib/async/coalescing-writer.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { poll } from '../../lib/async/poll.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { familyOf, parseAddress } from '../../lib/net/addresses.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { type Informer, keyOf } from '../../machinery/client/informer.ts';
+import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/kinds/types.ts';
 import { virtualIpOfAnnotation } from '../../machinery/network/compose-services.ts';
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
@@ -74,6 +76,7 @@ export class ServiceProxy {
     const { services, slices, network, logger, retry } = options;
     this.#healthServers = new HealthChecks(logger);
     this.#writes = new CoalescingWriter({
+      health: new LoopHealth(trafficLoops.services, logger),
       write: async () => {
         this.#compute();
         const frontends = [...[...this.#frontends.values()].flat(), ...this.#extraFrontends, ...this.#ingressFrontends];

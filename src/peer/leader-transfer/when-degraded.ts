@@ -56,5 +56,5 @@ export function transferWhenDegraded(
   };
   const onError = (error: unknown) => logger.warn({ error }, 'failed to transfer leadership');
   const intervalMs = () => (status().membership.voters.length > 1 ? checkIntervalMs : aloneIntervalMs);
-  return new RepeatingTask({ clock, intervalMs, run, onError });
+  return new RepeatingTask({ health: undefined, clock, intervalMs, run, onError });
 }

@@ -5,6 +5,7 @@
 import { type FSWatcher, watch } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorMessage, ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -72,7 +73,13 @@ export class Drivers {
     this.#options = options;
     const { clock, logger } = options;
     const onError = (error: unknown) => this.#stop.signal.aborted || logger.warn({ error }, 'failed to scan for CSI drivers');
-    this.#poller = new RepeatingTask({ clock, intervalMs: pollIntervalMs, run: () => this.check(), onError });
+    this.#poller = new RepeatingTask({
+      health: new LoopHealth('CSI drivers', logger),
+      clock,
+      intervalMs: pollIntervalMs,
+      run: () => this.check(),
+      onError,
+    });
   }
 
   async start(signal: AbortSignal): Promise<void> {

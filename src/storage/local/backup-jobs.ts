@@ -77,6 +77,7 @@ export class BackupJobs {
     const { clock, logger } = this.#options;
     const location = (of: BackupSettings | undefined) => of && locationOf(of.place);
     const watch = new RepeatingTask({
+      health: undefined,
       clock,
       intervalMs: checkTargetMs,
       run: async (signal) => {

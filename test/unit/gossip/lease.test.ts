@@ -96,7 +96,13 @@ test('on the clock of a daemon, each heartbeat takes one request along and none 
       counts.heartbeats++;
       fencingLease.withHeartbeat();
     };
-    const heartbeats = new RepeatingTask({ clock, intervalMs: heartbeatMs, run, onError: assert.unreachable as never });
+    const heartbeats = new RepeatingTask({
+      health: undefined,
+      clock,
+      intervalMs: heartbeatMs,
+      run,
+      onError: assert.unreachable as never,
+    });
     for (const task of [heartbeats, fencingLease]) task.start();
     await exact.advance(20_100);
     assert.is(counts.requests, counts.heartbeats, `every ${heartbeatMs} ms`);

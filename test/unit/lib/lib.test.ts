@@ -147,6 +147,7 @@ test('a repeating task goes on after an error and never overlaps with itself', a
   const errors: unknown[] = [];
   let [runs, running] = [0, 0];
   const task = new RepeatingTask({
+    health: undefined,
     clock,
     intervalMs: 10,
     run: async () => {
@@ -175,6 +176,7 @@ test('a repeating task that is needed now runs at once, or again right after its
   const clock = new ManualClock();
   let runs = 0;
   const task = new RepeatingTask({
+    health: undefined,
     clock,
     intervalMs: 1_000,
     run: async () => {

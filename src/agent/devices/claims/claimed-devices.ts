@@ -7,6 +7,7 @@
 import { join } from 'node:path';
 import { readStored, writeAtomic } from '../../../host/linux/durable-file.ts';
 import { KeyedMutex } from '../../../lib/async/keyed-mutex.ts';
+import { LoopHealth } from '../../../lib/async/loop-health.ts';
 import { allOrFirstError } from '../../../lib/async/promises.ts';
 import { RepeatingTask } from '../../../lib/async/repeating-task.ts';
 import { errorMessage } from '../../../lib/errors.ts';
@@ -117,7 +118,13 @@ export class ClaimedDevices {
     };
     const onError = (error: unknown) =>
       logger[failures++ === 0 ? 'info' : 'debug']({ error }, 'failed to unprepare the devices of a terminated pod; retrying');
-    this.#cleaning = new RepeatingTask({ clock, intervalMs: () => (failures === 0 ? cleanMs : cleanAgainMs), run, onError });
+    this.#cleaning = new RepeatingTask({
+      health: new LoopHealth('claimed devices', logger),
+      clock,
+      intervalMs: () => (failures === 0 ? cleanMs : cleanAgainMs),
+      run,
+      onError,
+    });
     this.#cleaning.start();
   }
 

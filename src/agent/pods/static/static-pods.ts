@@ -5,6 +5,7 @@
  */
 
 import { abortable } from '../../../lib/async/deferred.ts';
+import { LoopHealth } from '../../../lib/async/loop-health.ts';
 import { succeeds } from '../../../lib/async/promises.ts';
 import { RepeatingTask } from '../../../lib/async/repeating-task.ts';
 import { errorMessage } from '../../../lib/errors.ts';
@@ -75,6 +76,7 @@ export class StaticPods {
     const dir = parts.staticDir(path);
     const problems = new NodeProblemReporter(parts, 'InvalidStaticPod');
     this.#reading = new RepeatingTask({
+      health: new LoopHealth('static pods', parts.logger),
       clock,
       intervalMs: dirMs,
       run: async (signal) => {

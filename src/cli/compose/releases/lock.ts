@@ -72,7 +72,7 @@ export class ReleaseLock {
     this.#project = project;
 
     const onError = (error: unknown) => this.#lost.abort(commandFailed(`cannot continue: ${errorMessage(error)}`, error));
-    this.#renewal = new RepeatingTask({ clock, intervalMs: renewMs, run: () => this.renew(), onError });
+    this.#renewal = new RepeatingTask({ health: undefined, clock, intervalMs: renewMs, run: () => this.renew(), onError });
     this.#renewal.start();
   }
 

@@ -32,7 +32,9 @@ export function formerNodesPart(node: PartContext & { state: StateReplica; api: 
   const watch = [records(store, nodePrefix, formerNodesRecord.key)];
   // The record exists from the cluster's first start, or never.
   node.whileLeading(() =>
-    formerNodesRecord.get(store) ? [new Reconciler({ clock, logger, intervalMs: retryMs, watch, reconcile, failure })] : [],
+    formerNodesRecord.get(store)
+      ? [new Reconciler({ name: 'former nodes', clock, logger, intervalMs: retryMs, watch, reconcile, failure })]
+      : [],
   );
 
   const handlers: Handlers<'POST /restore/nodes'> = {

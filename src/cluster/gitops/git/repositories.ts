@@ -43,7 +43,13 @@ export class Repositories extends Reconciler {
 
   constructor(options: RepositoriesOptions) {
     const failure = 'failed to sync Git repositories; retrying';
-    super({ ...options, intervalMs: pollIntervalMs, reconcile: (signal) => this.#reconcile(signal), failure });
+    super({
+      ...options,
+      name: 'Git repositories',
+      intervalMs: pollIntervalMs,
+      reconcile: (signal) => this.#reconcile(signal),
+      failure,
+    });
     this.#options = options;
   }
 

@@ -44,6 +44,7 @@ export class HelmController extends Reconciler {
   constructor(options: HelmControllerOptions) {
     super({
       ...options,
+      name: 'HelmCharts',
       intervalMs: roundMs,
       watch: [records(options.store, prefix)],
       reconcile: (signal) => this.#round(signal),

@@ -43,7 +43,14 @@ export class DemotionWatch extends Reconciler {
       if (role === 'leader' || (role === 'follower' && leader !== undefined)) await feed.stop();
       else if (role !== undefined) feed.start();
     };
-    super({ logger, clock, intervalMs: pollIntervalMs, reconcile, failure: "failed to check this node's role; retrying" });
+    super({
+      name: "the node's role",
+      logger,
+      clock,
+      intervalMs: pollIntervalMs,
+      reconcile,
+      failure: "failed to check this node's role; retrying",
+    });
     this.#feed = feed;
   }
 

@@ -34,7 +34,7 @@ export class RemovalWatch extends Reconciler {
 
   constructor(options: RemovalWatchOptions) {
     const failure = "failed to check this node's membership; retrying";
-    super({ ...options, intervalMs, reconcile: () => this.round(), failure });
+    super({ ...options, name: "the node's membership", intervalMs, reconcile: () => this.round(), failure });
     this.#options = options;
   }
 

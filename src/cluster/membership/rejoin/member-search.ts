@@ -103,6 +103,7 @@ export function memberSearch(options: MemberSearchOptions): Reconciler {
 
   const isNew = () => refreshedMs === undefined && identity.caPublicKey === undefined && controlPlane().length > 0;
   return new Reconciler({
+    name: 'the member search',
     clock,
     logger,
     intervalMs: () => (isNew() ? firstRoundMs : roundMs),

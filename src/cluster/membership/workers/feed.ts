@@ -1,5 +1,6 @@
 /** Watches the member list through a control-plane node, one line per change. Fails over to another node when that one is lost. */
 
+import { LoopHealth } from '../../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../../lib/async/repeating-task.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
@@ -20,12 +21,18 @@ export interface MemberFeedOptions {
 }
 
 export function memberFeed({ relay, onUpdate, clock, logger }: MemberFeedOptions): RepeatingTask {
+  const health = new LoopHealth('the member list', logger);
   return new RepeatingTask({
+    health,
     clock,
     intervalMs: retryMs,
     async run(signal) {
       const answer = await relay.stream('GET /cluster/members', undefined, signal);
-      for await (const line of lines(answer)) await onUpdate(JSON.parse(line) as MemberUpdate);
+      for await (const line of lines(answer)) {
+        await onUpdate(JSON.parse(line) as MemberUpdate);
+        // A healthy stream also ends with an error one day.
+        health.succeeded();
+      }
     },
     onError: (error) => logger.debug({ error: errorMessage(error) }, 'failed to watch the member list'),
   });

@@ -4,6 +4,7 @@
  */
 
 import type { Keys } from '../../../host/host.ts';
+import { LoopHealth } from '../../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../../lib/async/repeating-task.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
@@ -28,6 +29,7 @@ export function keepOwnCertificate(options: OwnCertificateOptions): RepeatingTas
   const { relay, nodeName, addresses, onTls, keys, clock, logger } = options;
   let held: { ca: string; sinceMs: number } | undefined;
   return new RepeatingTask({
+    health: new LoopHealth('the kubelet certificate', logger),
     clock,
     intervalMs: () => (held ? pollIntervalMs.with : pollIntervalMs.without),
     async run(signal) {

@@ -23,6 +23,7 @@ export async function whileResponsive<T>(watched: Watched, work: (signal: AbortS
   const hung = new AbortController();
   let answeredMs = clock.monotonicMs();
   const probes = new RepeatingTask({
+    health: undefined,
     clock,
     intervalMs: probeIntervalMs,
     async run(stopped) {

@@ -73,7 +73,7 @@ export class ExitWatch {
       for (const name of names) if (!known.has(name)) this.#listeners.get(name)?.();
       known = names;
     };
-    this.#poller = new RepeatingTask({ clock: this.#clock, intervalMs: pollIntervalMs, run, onError });
+    this.#poller = new RepeatingTask({ health: undefined, clock: this.#clock, intervalMs: pollIntervalMs, run, onError });
     this.#poller.start();
   }
 }
