@@ -4,6 +4,7 @@ import { basename, dirname, join, normalize } from 'node:path';
 import { isAboveHost, systemUses } from './host-rule.ts';
 import { hasOwnHttpClient } from './http-rule.ts';
 import { linesWithOldKeys } from './old-keys.ts';
+import { bypassesEscaping } from './output-rule.ts';
 import { perlProblem } from './perl-rule.ts';
 import { destroysData, linesRemovingTrees, removalModule, removalPage } from './removals.ts';
 import { linesParsingMessages, messageParsers } from './sentences.ts';
@@ -217,6 +218,8 @@ for (const file of filesBelow('src').filter((path) => /\.tsx?$/.test(path) && !p
     problems.push(`${file}: start processes with ${spawnModule}, so that they inherit only their stdio`);
   if (hasOwnHttpClient(file, text))
     problems.push(`${file}: use src/lib/http for requests; if they never leave the cluster, list it in scripts/http-rule.ts`);
+  if (bypassesEscaping(file, text))
+    problems.push(`${file}: print through src/cli/terminal/streams.ts, or see scripts/output-rule.ts`);
   for (const use of isAboveHost(file) ? systemUses(file, text, (path) => readFileSync(path, 'utf8')) : [])
     problems.push(`${file}: uses ${use}; take it from the Host, or move the code to a directory named linux`);
   for (const name of directFileCalls(file, text))

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { version } from '../lib/version.ts';
 import { explainAddresses } from './client/local-cluster.ts';
 import { refuseNodeCommands } from './client/other-systems.ts';
+import { stderr, stdout } from './terminal/streams.ts';
 import { KontikiCommand } from './tree/command.ts';
 import { helpLayout } from './tree/help.ts';
 
@@ -9,6 +10,7 @@ export function emptyProgram(): Command {
   const program = new KontikiCommand('kontiki')
     .description('A Kubernetes-compatible orchestrator: one daemon per node')
     .configureHelp(helpLayout)
+    .configureOutput({ writeOut: stdout.write, writeErr: stderr.write })
     .version(version);
   refuseNodeCommands(program);
   explainAddresses(program);

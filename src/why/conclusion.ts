@@ -3,7 +3,7 @@
 import { listed } from '../machinery/values/words.ts';
 import type { Explanation } from './explanation.ts';
 import { observedState } from './health/verdict.ts';
-import { printable } from './log-excerpt.ts';
+import { unformatted } from './log-excerpt.ts';
 
 export function concluded(explanation: Explanation): Explanation {
   const { causes = [], checked, unchecked = [], notes = [], fixes } = explanation;
@@ -16,9 +16,9 @@ export function concluded(explanation: Explanation): Explanation {
   return {
     ...explanation,
     state: observedState(explanation),
-    notes: explanation.notes?.map(printable),
-    why: why.map(printable),
-    fixes: fixes.map(printable),
-    causes: causes.map((one) => ({ ...one, why: printable(one.why), fix: one.fix && printable(one.fix) })),
+    notes: explanation.notes?.map(unformatted),
+    why: why.map(unformatted),
+    fixes: fixes.map(unformatted),
+    causes: causes.map((one) => ({ ...one, why: unformatted(one.why), fix: one.fix && unformatted(one.fix) })),
   };
 }

@@ -1,5 +1,6 @@
 /** Answers `kontiki why` with the caller's permissions. */
 
+import { linesText } from '../lib/text/printable.ts';
 import type { Clock } from '../lib/time/clock.ts';
 import type { DecisionRecord } from '../machinery/diagnosis/decisions.ts';
 import { fixText } from '../machinery/diagnosis/hints.ts';
@@ -238,7 +239,7 @@ function answer(about: string, found: Explanation, decisions: Answer['decisions'
   for (const { atMs, times, text } of withoutRepeats(decisions).slice(-shownMax)) {
     lines.push(`  ${sinceText(atMs, nowMs)} ago${times > 1 ? ` (${times} times)` : ''}: ${text}`);
   }
-  return { about, ...withReleasedState(explanation), decisions, text: `${lines.join('\n')}\n` };
+  return { about, ...withReleasedState(explanation), decisions, text: linesText(lines) };
 }
 
 /** Numbers that the sentence leaves out may differ. */

@@ -6,10 +6,10 @@ import type { LogExcerpt } from './explanation.ts';
 export const excerptLinesMax = 10;
 const lineLengthMax = 300;
 
-/** Text from containers must not control the reader's terminal. */
-export const printable = (text: string): string => stripVTControlCharacters(text).replace(/\p{Cc}/gu, ' ');
+/** A container's colours and line breaks would only clutter an answer. */
+export const unformatted = (text: string): string => stripVTControlCharacters(text).replace(/[\t\n\r]/g, ' ');
 
 export function logExcerpt(pod: string, container: string, log: readonly string[]): LogExcerpt | undefined {
-  const lines = log.slice(-excerptLinesMax).map((line) => printable(cutText(line, lineLengthMax)));
+  const lines = log.slice(-excerptLinesMax).map((line) => unformatted(cutText(line, lineLengthMax)));
   return lines.length > 0 ? { pod, container, lines } : undefined;
 }

@@ -1,7 +1,6 @@
 /** `kontiki access`: per-user kubeconfigs, which the daemon issues and revokes. */
 
 import { rmSync, writeFileSync } from 'node:fs';
-import { stdout } from 'node:process';
 import type { Command } from 'commander';
 import { errorCode } from '../../lib/errors.ts';
 import { certificateCodec } from '../../machinery/codecs.ts';
@@ -13,6 +12,7 @@ import { confirmed } from '../terminal/confirmation.ts';
 import { usageError } from '../terminal/errors.ts';
 import { spanOf } from '../terminal/moment.ts';
 import { collected, print, serverOption, wantsJson, withOutput } from '../terminal/output.ts';
+import { stdout } from '../terminal/streams.ts';
 import { accessTable, revocationText } from './access-text.ts';
 
 interface NewOptions extends Caller {
@@ -108,7 +108,7 @@ function claim(file: string): void {
 
 async function revoke(who: string, { yes, ...caller }: Caller & { yes?: boolean }): Promise<void> {
   stdout.write(revocationText(who, await listed(caller), Date.now()));
-  if (!(await confirmed(yes, 'Continue?'))) return void stdout.write('Nothing was changed.\n');
+  if (!(await confirmed(yes, 'Continue?'))) return stdout.write('Nothing was changed.\n');
   const { certificates, bindings } = await callCluster(caller, 'POST /access/revoke', { who });
   stdout.write(`certificates revoked: ${certificates}; role bindings removed: ${bindings}\n`);
 }

@@ -13,6 +13,7 @@ import { tolerating } from '../../lib/errors.ts';
 import { isOfCluster } from '../lab-state/leak-guard.ts';
 import { type OpenPort, readPorts } from '../lab-state/ports.ts';
 import { type LabPeer, type LabState, labDirDefault, labExists, readLab } from '../lab-state/state.ts';
+import { stderr } from '../terminal/streams.ts';
 
 /** Also undefined if only root can read the directory. */
 const at = (dir: string) => tolerating(['EACCES'], () => (labExists(dir) ? readLab(dir) : undefined));
@@ -78,7 +79,7 @@ export function explainAddresses(program: Command): void {
     };
   });
   program.hook('postAction', () => {
-    if (state) process.stderr.write(addressNote(shown, { asked, dir: state.dir, ports: readPorts(state)?.ports ?? [] }));
+    if (state) stderr.write(addressNote(shown, { asked, dir: state.dir, ports: readPorts(state)?.ports ?? [] }));
   });
 }
 

@@ -19,6 +19,7 @@ import {
   withTag,
 } from '../images/cluster-import.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr } from '../terminal/streams.ts';
 import { type BuildStep, planBuilds } from './build-plan.ts';
 import { buildFilesOf, buildImage, type Engine, findEngine } from './builder.ts';
 import { inspectImages, specOfService } from './image-inspection.ts';
@@ -30,7 +31,7 @@ export interface BuildOptions {
   engine?: Engine;
 }
 
-const say = (text: string) => process.stderr.write(`${text}\n`);
+const say = (text: string) => stderr.write(`${text}\n`);
 
 /** Returns references by digest, by service. Like Docker's local images, imported ones come before a registry's. */
 export async function importedImages(api: Api, { project, images }: Converted): Promise<Map<string, string>> {

@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import type { Converted } from '../../compose/convert.ts';
 import { withAccess, withNamespace } from '../client/api-access.ts';
 import { collected, withOutput } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { engines } from './builder.ts';
 import { converted, defaultVolumeSize, type FileOptions, type Request, requestOf } from './compose-files.ts';
 import { manifestsText, notesText } from './compose-text.ts';
@@ -162,10 +163,10 @@ const offlineNote =
 function print(request: Request, { newDefaults }: { newDefaults?: boolean }): void {
   const latest = converted(request);
   const found = newDefaults ? latest : converted(request, { hasLegacyForm: true, isVipOptIn: true });
-  process.stdout.write(manifestsText(found));
-  process.stderr.write(`${notesText(found)}${offlineNote}\n`);
+  stdout.write(manifestsText(found));
+  stderr.write(`${notesText(found)}${offlineNote}\n`);
 
   const secretCount = ({ objects }: Converted) => objects.filter(({ kind }) => kind === 'Secret').length;
   if (secretCount(latest) > secretCount(found))
-    process.stderr.write('the role view can read the values of variables; to keep them in Secrets: --new-defaults\n');
+    stderr.write('the role view can read the values of variables; to keep them in Secrets: --new-defaults\n');
 }

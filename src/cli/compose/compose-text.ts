@@ -1,11 +1,16 @@
 /** What `kontiki compose` prints. */
 import { stringify } from 'yaml';
 import type { Converted } from '../../compose/convert.ts';
+import { linesText, printable } from '../../lib/text/printable.ts';
 
-export const yamlText = (value: object): string =>
-  stringify(value, { aliasDuplicateObjects: false, compat: 'yaml-1.1', lineWidth: 0 });
+export function yamlText(value: object): string {
+  const options = { aliasDuplicateObjects: false, compat: 'yaml-1.1', lineWidth: 0 };
+  const text = stringify(value, options);
+  // An escape keeps its value only within double quotes.
+  return printable(text) === text ? text : stringify(value, { ...options, defaultStringType: 'QUOTE_DOUBLE' });
+}
 
 export const manifestsText = ({ objects }: Pick<Converted, 'objects'>): string => objects.map(yamlText).join('---\n');
 
 export const notesText = ({ notes }: Pick<Converted, 'notes'>): string =>
-  notes.map(({ location: { file, line }, of, text }) => `${file}:${line}: ${of}: ${text}\n`).join('');
+  linesText(notes.map(({ location: { file, line }, of, text }) => `${file}:${line}: ${of}: ${text}`));

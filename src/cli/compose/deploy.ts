@@ -9,6 +9,7 @@ import { dnsScopeAnnotation } from '../../machinery/pods/compose-options.ts';
 import type { Api } from '../client/api-access.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr } from '../terminal/streams.ts';
 import { isForbidden } from './allowance.ts';
 import { type BuildOptions, provideImages } from './build.ts';
 import { converted, type Request, timeoutMsOf } from './compose-files.ts';
@@ -60,7 +61,7 @@ export interface Plan extends VolumePlan {
   forced: string[];
 }
 
-const warn = (text: string) => process.stderr.write(`${text}\n`);
+const warn = (text: string) => stderr.write(`${text}\n`);
 
 /** Provides the images, and converts with what the cluster knows. Changes no object of the project. */
 export async function planDeployment(api: Api, offline: Converted, request: Request, options: DeployOptions): Promise<Plan> {
@@ -81,14 +82,14 @@ export async function planDeployment(api: Api, offline: Converted, request: Requ
     const found = converted(request, { ...known, imageFactsOf });
     refuseEarlierNodes(found, plan);
 
-    process.stderr.write(notesText({ notes: await openNotes(api, found.notes) }));
+    stderr.write(notesText({ notes: await openNotes(api, found.notes) }));
     for (const warning of plan.warnings) warn(warning);
     const named = request.services.length > 0 ? request.services.map(hostName) : found.objects.flatMap(servicesIn);
     const exposed = converted(request, { ...known, imageFactsOf, hasLegacyForm: true });
     return await versionedPlan(api, { ...plan, found, forced: options.forceRecreate ? named : [] }, exposed, known.deployed);
   } catch (error) {
     // An unset variable may be the cause. Notes on services would mislead, since they lack what the images say.
-    process.stderr.write(notesText({ notes: offline.notes.filter(({ of }) => !of.startsWith('services.')) }));
+    stderr.write(notesText({ notes: offline.notes.filter(({ of }) => !of.startsWith('services.')) }));
     if (pinnedImages.size > 0) await releaseBuilds(api, offline.project, [...pinnedImages.values()]);
     throw error;
   }

@@ -3,6 +3,7 @@
 import { counted } from '../../machinery/values/words.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { mayWriteSecrets } from './allowance.ts';
 import { converted, deployedProject, type Request } from './compose-files.ts';
 import { forgetNetwork, recordNetwork } from './network-record.ts';
@@ -28,17 +29,17 @@ export async function down(request: Request, { volumes = false, ...options }: Ac
     await withProgress(`removing ${project}`, removeAll(api, others));
     await removeVolumes(api, removed.filter(isVolume));
 
-    process.stdout.write(`removed ${counted(removed.length, 'object')} of ${project} in namespace ${api.namespace}\n`);
-    if (volumes && services.length > 0) process.stdout.write('named volumes are removed only with the whole project\n');
+    stdout.write(`removed ${counted(removed.length, 'object')} of ${project} in namespace ${api.namespace}\n`);
+    if (volumes && services.length > 0) stdout.write('named volumes are removed only with the whole project\n');
     const kept = made.filter((one) => !removed.includes(one));
     const foreign = kept.filter((one) => !isVolume(one));
-    if (foreign.length > 0) process.stdout.write(`kept ${keysOf(foreign)}, deployed from another directory\n`);
+    if (foreign.length > 0) stdout.write(`kept ${keysOf(foreign)}, deployed from another directory\n`);
     const names = kept.filter(isVolume).map(({ object }) => object.metadata.name);
     if (names.length === 0) return;
     const fix = volumes
       ? ', which these files and profiles do not use; to remove one: kubectl delete pvc NAME'
       : '; to remove them and their data: --volumes';
-    process.stdout.write(`kept the volumes ${names.join(', ')}${fix}\n`);
+    stdout.write(`kept the volumes ${names.join(', ')}${fix}\n`);
   });
 }
 
@@ -47,5 +48,5 @@ async function forgetReleases(api: Api, project: string): Promise<void> {
   if (records.length === 0) return;
 
   if (await mayWriteSecrets(api)) await removeRecords(api, records);
-  else process.stderr.write("the records of the project's releases stay: your role may not write Secrets\n");
+  else stderr.write("the records of the project's releases stay: your role may not write Secrets\n");
 }

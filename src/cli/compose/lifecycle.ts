@@ -4,6 +4,7 @@ import * as r from '../../machinery/resources/resources.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { type Deployed, deployedProject, type Request, timeoutMsOf } from './compose-files.ts';
 import { awaitPodsGone, containersIn, podsOf } from './containers.ts';
 import { labelled, type Made, removeAll, serviceOf, servicesIn, workloadKinds } from './project-objects.ts';
@@ -59,7 +60,7 @@ async function stopAll(api: Api, project: string, workloads: readonly Made[], li
   const services = running.map(({ object }) => serviceOf(object)!);
   const areGone = await withProgress('stopping', awaitPodsGone(api, project, services, limitMs));
   if (!areGone) throw commandFailed('some pods are still terminating; the services stay stopped until kontiki compose start');
-  for (const service of services) process.stdout.write(`stopped ${service}\n`);
+  for (const service of services) stdout.write(`stopped ${service}\n`);
 }
 
 async function startAll(api: Api, project: string, workloads: readonly Made[], limitMs: number): Promise<void> {
@@ -70,7 +71,7 @@ async function startAll(api: Api, project: string, workloads: readonly Made[], l
     .filter((pod) => containersIn(pod).some(({ exitCode }) => exitCode !== undefined));
 
   const applied = { podsBefore, formerPods: exited };
-  const waiting = { health: false, limitMs, output: process.stdout };
+  const waiting = { health: false, limitMs, output: stdout };
   // A failed dependency must not leave the others stopped.
   const failures: unknown[] = [];
   for (const object of inStartOrder(objects)) {
@@ -79,7 +80,7 @@ async function startAll(api: Api, project: string, workloads: readonly Made[], l
       if (failures.length > 0) break;
       const awaited = objects.filter(({ metadata }) => metadata.name === name);
       const awaitedServices = state === 'completed' ? awaited.flatMap(servicesIn) : [];
-      const goal = { ...waiting, health: state !== 'started', output: process.stderr };
+      const goal = { ...waiting, health: state !== 'started', output: stderr };
       await awaitRollout(api, { project, objects: awaited, awaitedServices }, applied, goal).catch((error: unknown) =>
         failures.push(error),
       );

@@ -10,6 +10,7 @@ import { durationMs } from '../../machinery/values/duration.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { stdoutClosed } from '../terminal/closed-pipe.ts';
 import { CliError } from '../terminal/errors.ts';
+import { stderr } from '../terminal/streams.ts';
 import { deployedProject, type Request } from './compose-files.ts';
 import { checkServices, containersOf, type ServiceContainer } from './containers.ts';
 
@@ -51,7 +52,7 @@ export async function logs(request: Request, options: LogOptions): Promise<void>
         const stream = show(api, container, { ...always, ...recent }, prefix).catch((error: unknown) => {
           if (stdoutClosed.aborted) return;
           failures++;
-          process.stderr.write(`cannot read the log of ${nameOf(container)}: ${errorMessage(error)}\n`);
+          stderr.write(`cannot read the log of ${nameOf(container)}: ${errorMessage(error)}\n`);
         });
         streams.add(stream);
         void stream.then(() => streams.delete(stream));

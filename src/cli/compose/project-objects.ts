@@ -17,6 +17,7 @@ import { ifFound, isReason } from '../../machinery/values/status.ts';
 import { fieldManager } from '../../machinery/workloads/compose-release.ts';
 import type { Api } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
+import { stdout } from '../terminal/streams.ts';
 
 export { fieldManager };
 
@@ -257,7 +258,7 @@ export async function removeAll({ client, namespace }: Api, made: readonly Made[
 export async function removeVolumes(api: Api, volumes: readonly Made[]): Promise<void> {
   const removal: Removal = {
     reason: { type: 'command', command: 'kontiki compose down --volumes' },
-    logger: { info: ({ target }) => process.stdout.write(`removing the volume ${target}\n`) },
+    logger: { info: ({ target }) => stdout.write(`removing the volume ${target}\n`) },
   };
   for (const volume of volumes) await destroy(volume.object.metadata.name, removal, () => removeAll(api, [volume]));
 }

@@ -6,6 +6,7 @@ import * as r from '../../machinery/resources/resources.ts';
 import { ageOf } from '../../machinery/values/duration.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
 import { print, textTable, wantsJson } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { deployedProject, type Request } from './compose-files.ts';
 import { checkServices, containersOf, type ServiceContainer } from './containers.ts';
 import { labelled, servicesIn, workloadKinds } from './project-objects.ts';
@@ -21,12 +22,12 @@ export async function ps(request: Request, options: AccessOptions & { all?: bool
     const rows = containers.filter(({ exitCode }) => options.all || exitCode === undefined).map((one) => rowOf(one, services));
     if (isJson) return print(rows);
     const cells = rows.map((row) => [row.pod, row.image, row.service, row.node ?? '', statusText(row), row.ports.join(', ')]);
-    process.stdout.write(textTable([['POD', 'IMAGE', 'SERVICE', 'NODE', 'STATUS', 'PORTS'], ...cells]));
+    stdout.write(textTable([['POD', 'IMAGE', 'SERVICE', 'NODE', 'STATUS', 'PORTS'], ...cells]));
     const exited = containers.filter(({ exitCode }) => !options.all && exitCode !== undefined);
-    if (exited.length > 0) process.stderr.write(`exited: ${exited.map(({ service }) => service).join(', ')}; see --all\n`);
+    if (exited.length > 0) stderr.write(`exited: ${exited.map(({ service }) => service).join(', ')}; see --all\n`);
 
     const stopped = (await labelled(api, deployed.project, workloadKinds)).map(({ object }) => object).filter(isStopped);
-    if (stopped.length > 0) process.stderr.write(`stopped: ${stopped.flatMap(servicesIn).join(', ')}\n`);
+    if (stopped.length > 0) stderr.write(`stopped: ${stopped.flatMap(servicesIn).join(', ')}\n`);
   });
 }
 

@@ -4,6 +4,7 @@ import type { PodSpec } from '../../machinery/kinds/types.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr } from '../terminal/streams.ts';
 import { importedImages } from './build.ts';
 import { converted, type Request, timeoutMsOf } from './compose-files.ts';
 import { podsOf } from './containers.ts';
@@ -29,7 +30,7 @@ export async function pullImages(
   const failures: string[] = [];
   for (const { service, image, isNamed, pullPolicy, build } of found.images) {
     if (!isNamed || imported.has(service) || ['never', 'build'].includes(pullPolicy)) {
-      process.stderr.write(`${service}: skipped ${image}, which is built or imported\n`);
+      stderr.write(`${service}: skipped ${image}, which is built or imported\n`);
       continue;
     }
 
@@ -37,8 +38,8 @@ export async function pullImages(
     const onNodes = nodesRunning(pods, service).map((nodeName) => ({ ...spec, nodeName }));
     const pulling = onNodes.length > 0 ? inspectImages(api, onNodes, limitMs) : pullEverywhere(api, spec, limitMs);
     const failed = (await withProgress(`pulling ${image}`, pulling)).find((result) => 'failure' in result);
-    if (!failed) process.stderr.write(`${service}: pulled ${image}\n`);
-    else if (build) process.stderr.write(`${service}: ${image} must be built: ${failed.failure}\n`);
+    if (!failed) stderr.write(`${service}: pulled ${image}\n`);
+    else if (build) stderr.write(`${service}: ${image} must be built: ${failed.failure}\n`);
     else failures.push(`${service}: cannot pull ${image}: ${failed.failure}`);
   }
   if (failures.length > 0) throw commandFailed(failures.join('\n'));

@@ -4,6 +4,7 @@ import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { importPaths, isImportedName, keptImagesAnnotation } from '../../machinery/pods/imported-images.ts';
 import type { Api } from '../client/api-access.ts';
 import { askImages, statusOf } from '../images/images-api.ts';
+import { stderr } from '../terminal/streams.ts';
 import { templateOf } from './project-objects.ts';
 
 /** For a release's record. The images of the objects count as used for as long as it exists. */
@@ -25,7 +26,7 @@ export async function releaseBuilds(api: Api, project: string, images: readonly 
   } catch (error) {
     // A project that only pulls needs no permission for images. A server of an earlier release has marked no builds.
     const isEarlierServer = error instanceof Error && statusOf(error.cause) !== undefined;
-    if (released.length > 0 && !isEarlierServer) process.stderr.write(`old images were not removed: ${errorMessage(error)}\n`);
+    if (released.length > 0 && !isEarlierServer) stderr.write(`old images were not removed: ${errorMessage(error)}\n`);
   }
 }
 

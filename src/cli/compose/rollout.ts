@@ -9,6 +9,7 @@ import type { Api } from '../client/api-access.ts';
 import { CliError } from '../terminal/errors.ts';
 import { say, textTable } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, type TextOutput } from '../terminal/streams.ts';
 import { ifAllowed } from './allowance.ts';
 import { podsOf } from './containers.ts';
 import { diagnosisOf, lastLinesOf } from './diagnosis.ts';
@@ -49,7 +50,7 @@ export interface Waiting {
   mustStayUp?: boolean;
   signal?: AbortSignal;
   limitMs: number;
-  output: NodeJS.WritableStream;
+  output: TextOutput;
 }
 
 /** Throws CliError unless all become ready, after printing the causes and logs. */
@@ -64,7 +65,7 @@ export async function awaitRollout(api: Api, wanted: Wanted, applied: Applied, w
     throw new CliError('NotReady', `the dependencies of ${state.unwritten.map(serviceOf).join(', ')} are not met`);
 
   const warnings = [...adoptionWarnings(state.services), ...exposureWarnings(state.services)];
-  if (applied.staged) for (const warning of warnings) say(warning, process.stderr);
+  if (applied.staged) for (const warning of warnings) say(warning, stderr);
 }
 
 /** Throws CliError unless the ports of these Services are published. */
@@ -169,7 +170,7 @@ async function servicesOf(api: Api, project: string): Promise<Service[]> {
   return found.map(({ object }) => object as Service);
 }
 
-async function report(api: Api, { progress, ports, pods, services }: State, output: NodeJS.WritableStream): Promise<void> {
+async function report(api: Api, { progress, ports, pods, services }: State, output: TextOutput): Promise<void> {
   const rows = progress.map(({ name, ready, wanted, exited }) => {
     const exits = exited.map(({ service, exitCode }) => `${service === name ? '' : `${service} `}exited (${exitCode})`);
     return [name, `${ready}/${wanted}`, [...new Set(exits)].join(', ')];

@@ -17,6 +17,7 @@ import { ifFound } from '../../machinery/values/status.ts';
 import { type Api, withApi } from '../client/api-access.ts';
 import { runSession } from '../client/container-session.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { isForbidden } from './allowance.ts';
 import { converted, type Request, timeoutMsOf } from './compose-files.ts';
 import { changeOf, type DeployOptions, type Plan, planDeployment } from './deploy.ts';
@@ -48,7 +49,7 @@ export async function run(request: Request, command: string[], options: RunOptio
   const { oneOff, secret } = oneOffOf(command, offline.resolved.services?.[request.services[0]!], options);
 
   await withApi(options, async (api) => {
-    const waiting = { health: true, mustStayUp: true, limitMs, output: process.stderr };
+    const waiting = { health: true, mustStayUp: true, limitMs, output: stderr };
     const awaited = options.deps ? offline.awaitedServices : [];
     let plan!: Plan;
     const { wasSignalled } = await release(
@@ -64,7 +65,7 @@ export async function run(request: Request, command: string[], options: RunOptio
     const own = plan.found.objects.filter((object) => serviceOf(object) === service);
     const isExposed = secret !== undefined && (await isForbidden(api, secret));
     if (isExposed) {
-      process.stderr.write('the role view can read the values of -e: your role or a quota does not allow a Secret for them\n');
+      stderr.write('the role view can read the values of -e: your role or a quota does not allow a Secret for them\n');
       oneOff.variables = variablesOf(options).map(({ name, value }) => ({ name, value: literal(value) }));
     }
 
@@ -75,7 +76,7 @@ export async function run(request: Request, command: string[], options: RunOptio
       own.find(({ kind }) => kind === 'NetworkPolicy') as NetworkPolicy | undefined,
       isExposed ? undefined : secret,
     );
-    if (options.detach) process.stdout.write(`${pod.metadata.name}\n`);
+    if (options.detach) stdout.write(`${pod.metadata.name}\n`);
     else process.exitCode = await runToEnd(api, pod, options);
   });
 }
@@ -145,7 +146,7 @@ async function runToEnd(api: Api, pod: Pod, options: RunOptions): Promise<number
     await relay(api, pod, signal);
     const { terminated } = (await awaitState(api, name, 'terminated', timeoutMsOf(options), signal)) ?? {};
     if (!terminated) throw commandFailed(`the connection was lost, and the pod may still run: kubectl logs -f ${name}`);
-    if (terminated.message) process.stderr.write(`${terminated.message}\n`);
+    if (terminated.message) stderr.write(`${terminated.message}\n`);
     if (options.rm === true) await remove();
     return terminated.exitCode;
   } catch (error) {
@@ -184,7 +185,7 @@ async function relay(api: Api, pod: Pod, signal: AbortSignal): Promise<void> {
   const input = runSession(api, session).catch(async (error: unknown) => {
     // A short command exits before it can be attached to. Its log then ends within this time.
     const isStillRunning = await passed(3_000, true, { signal: ended.signal }).catch(() => false);
-    if (isStillRunning) process.stderr.write(`the container gets no input: ${errorMessage(error)}\n`);
+    if (isStillRunning) stderr.write(`the container gets no input: ${errorMessage(error)}\n`);
   });
 
   try {

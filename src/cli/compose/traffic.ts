@@ -4,6 +4,7 @@ import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { fallbackAnnotation } from '../../machinery/workloads/compose-release.ts';
 import type { Api } from '../client/api-access.ts';
 import { say } from '../terminal/output.ts';
+import { stderr } from '../terminal/streams.ts';
 import { ifAllowed } from './allowance.ts';
 import type { Cutover } from './cutover.ts';
 import { outageRetry } from './outage.ts';
@@ -30,7 +31,7 @@ interface TrafficOptions extends Pick<Attempt, 'guarded' | 'signal'> {
 
 export function warnOfMissingVip(vip: KubeObject): void {
   const cause = `your role or a quota does not allow the Service ${vip.metadata.name}`;
-  say(`${serviceOf(vip)}: has no virtual IP, so its address changes with each update: ${cause}`, process.stderr);
+  say(`${serviceOf(vip)}: has no virtual IP, so its address changes with each update: ${cause}`, stderr);
 }
 
 export function trafficSteps(api: Api, cutover: Cutover, { project, force, removed, guarded, signal }: TrafficOptions) {

@@ -1,5 +1,6 @@
 /** `kontiki compose up`. */
 import { type AccessOptions, withApi } from '../client/api-access.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { converted, type Request, timeoutMsOf } from './compose-files.ts';
 import { changeOf, type DeployOptions, type Plan, planDeployment } from './deploy.ts';
 import { forwardedServices } from './published-ports.ts';
@@ -16,7 +17,7 @@ export async function up(request: Request, options: UpOptions): Promise<void> {
   const offline = converted(request);
   await withApi(options, async (api) => {
     const { project } = offline;
-    const waiting = { health: !options.detach || options.wait === true, mustStayUp: true, limitMs, output: process.stdout };
+    const waiting = { health: !options.detach || options.wait === true, mustStayUp: true, limitMs, output: stdout };
     const awaited = options.forceRecreate ? [] : offline.awaitedServices;
     let plan: Plan | undefined;
     try {
@@ -30,7 +31,7 @@ export async function up(request: Request, options: UpOptions): Promise<void> {
 
     for (const name of await forwardedServices(api, plan!.found)) {
       const fix = `kubectl patch service ${name} -n ${api.namespace} -p '{"spec": {"externalTrafficPolicy": "Local"}}'`;
-      process.stderr.write(`${name}: an address of a node without the pod hides clients' IP addresses; to close those: ${fix}\n`);
+      stderr.write(`${name}: an address of a node without the pod hides clients' IP addresses; to close those: ${fix}\n`);
     }
   });
 }

@@ -23,6 +23,7 @@ import { roleText } from '../nodes/status-text.ts';
 import { usageError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stdout } from '../terminal/streams.ts';
 import type { UpOptions } from './dev-up.ts';
 import { peersOf } from './peer-count.ts';
 
@@ -173,7 +174,7 @@ function ports({ dir, ...output }: DirOption & { output?: string }): void {
     return;
   }
   const rows = open.map((one) => [`127.0.0.1:${one.localPort}`, `${one.address ? `${one.address}:` : ''}${one.port}`, one.for]);
-  process.stdout.write(textTable([['LOCAL', 'CLUSTER', 'TARGET'], ...rows]));
+  stdout.write(textTable([['LOCAL', 'CLUSTER', 'TARGET'], ...rows]));
 }
 
 async function status({ dir, ...output }: DirOption & { output?: string }): Promise<void> {
@@ -183,7 +184,7 @@ async function status({ dir, ...output }: DirOption & { output?: string }): Prom
   const cells = rows.map(({ name, pid = '-', role = '-', alive, apiPort }) => {
     return [name, String(pid), roleText(role), String(alive), `127.0.0.1:${apiPort}`];
   });
-  process.stdout.write(textTable([['NAME', 'PID', 'ROLE', 'ALIVE', 'API'], ...cells]));
+  stdout.write(textTable([['NAME', 'PID', 'ROLE', 'ALIVE', 'API'], ...cells]));
 }
 
 function roleOf(role: string): PeerRow['role'] {

@@ -19,6 +19,7 @@ import { readOwnLab } from '../lab-state/ownership.ts';
 import { kubeconfigOf, type LabPeer, type LabState, labExists } from '../lab-state/state.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
+import { stderr } from '../terminal/streams.ts';
 import { peersOf } from './peer-count.ts';
 
 const readyTimeoutMs = 240_000;
@@ -42,8 +43,7 @@ export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void
   const diskMiB = options.disk === undefined ? undefined : Number(options.disk);
   if (diskMiB !== undefined && !(Number.isInteger(diskMiB) && diskMiB >= diskMiBMin && diskMiB <= diskMiBMax))
     throw usageError(`--disk must be a number from ${diskMiBMin} to ${diskMiBMax}`);
-  const settings =
-    options.config === undefined ? [] : readSettings(options.config, (text) => process.stderr.write(`warning: ${text}\n`));
+  const settings = options.config === undefined ? [] : readSettings(options.config, (text) => stderr.write(`warning: ${text}\n`));
   if (process.getuid?.() !== 0) throw new CliError('NotRoot', 'a local cluster creates namespaces and cgroups: run this as root');
   const startedMs = systemClock.monotonicMs();
   const report = (line: string) => say(`${((systemClock.monotonicMs() - startedMs) / 1000).toFixed(1).padStart(5)} s  ${line}`);

@@ -24,6 +24,7 @@ import { CliError, usageError } from '../terminal/errors.ts';
 import { spanOf } from '../terminal/moment.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import type { Restore } from './context.ts';
 import type { RestoreReport } from './data.ts';
 import { type RestoreOptions, timeOf } from './options.ts';
@@ -188,6 +189,6 @@ class FullRestore {
   }
 
   #show(...lines: string[]): void {
-    say(lines.join('\n'), this.#isJson ? process.stderr : process.stdout);
+    say(lines.join('\n'), this.#isJson ? stderr : stdout);
   }
 }

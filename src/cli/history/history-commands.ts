@@ -16,6 +16,7 @@ import { momentOf, queryOf, sinceOf } from '../terminal/moment.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { collected, print, say, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { otherRestores } from '../tree/restores.ts';
 import { fieldLines, historyText, timeText } from './history-text.ts';
 import { restorePlanText } from './restore-plan-text.ts';
@@ -62,7 +63,7 @@ async function history(first: string, name: string | undefined, { since, limit, 
   const query = { of: objectName(first, name), since: String(sinceMs), limit, ...(status && { status: 'true' }) };
   const found = await withHistory(options, (api) => ask<ObjectHistory>(api, '/kontiki/history', query));
   if (isJson) print(found);
-  else process.stdout.write(historyText(found));
+  else stdout.write(historyText(found));
 }
 
 async function diff(first: string, name: string | undefined, { at, ...options }: Options): Promise<void> {
@@ -73,10 +74,10 @@ async function diff(first: string, name: string | undefined, { at, ...options }:
   const { object, existed, exists, fields } = found;
   const when = `${timeText(found.at)} (revision ${found.revision})`;
   if (!existed && !exists) throw commandFailed(`${object} does not exist, and did not exist at ${when}`);
-  if (!existed) process.stdout.write(`${object} did not exist at ${when}\n`);
-  else if (!exists) process.stdout.write(`${object} existed at ${when} and has been deleted; to restore it: kontiki restore\n`);
-  else if (fields.length === 0) process.stdout.write(`${object} is unchanged since ${when}\n`);
-  else process.stdout.write(`${object} since ${when}:\n${fieldLines(fields)}`);
+  if (!existed) stdout.write(`${object} did not exist at ${when}\n`);
+  else if (!exists) stdout.write(`${object} existed at ${when} and has been deleted; to restore it: kontiki restore\n`);
+  else if (fields.length === 0) stdout.write(`${object} is unchanged since ${when}\n`);
+  else stdout.write(`${object} since ${when}:\n${fieldLines(fields)}`);
 }
 
 const restorationPath = '/kontiki/history/restoration';
@@ -103,7 +104,7 @@ async function restore(
     const query = { of, ...(given ?? (await beforeDeletion(api, of))), except, ...(newPorts && { newPorts: 'true' }) };
     const plan = await ask<Restoration>(api, restorationPath, query);
     const { object, steps, clashes = [], withoutData = [] } = plan;
-    process.stdout.write(restorePlanText(plan, full === true));
+    stdout.write(restorePlanText(plan, full === true));
     if (clashes.some(({ reason }) => reason === 'deletion')) throw commandFailed(deletionFix);
     if (steps.length === 0) return;
     if (clashes.some(({ reason }) => reason === 'volume')) throw commandFailed(volumeFix);
@@ -128,9 +129,8 @@ async function restore(
       throw commandFailed(`${errorMessage(error)}; to see the outcome, run kontiki restore`, error);
     });
     if (run.state !== 'done') throw commandFailed(`${runText(run)}\nTo retry with the same point in time: --at ${plan.revision}`);
-    process.stdout.write(`${runText(run)}${except.length > 0 ? ', except for the excluded objects' : ''}\n`);
-    if (withoutData.length > 0)
-      process.stderr.write(`Warning: the data of these PVCs was not restored: ${withoutData.join(', ')}\n`);
+    stdout.write(`${runText(run)}${except.length > 0 ? ', except for the excluded objects' : ''}\n`);
+    if (withoutData.length > 0) stderr.write(`Warning: the data of these PVCs was not restored: ${withoutData.join(', ')}\n`);
   });
 }
 
@@ -155,7 +155,7 @@ async function listRecentRestores(api: Api): Promise<void> {
     throw isReason(error.cause, 'NotFound') ? commandFailed(olderRelease) : error;
   });
   const rows = items.map((run) => [timeText(run.began), run.namespace ?? '', run.object, timeText(run.at), runText(run, 'it')]);
-  process.stdout.write(textTable([['STARTED', 'NAMESPACE', 'OBJECT', 'AS OF', 'STATE'], ...rows]));
+  stdout.write(textTable([['STARTED', 'NAMESPACE', 'OBJECT', 'AS OF', 'STATE'], ...rows]));
 }
 
 const olderRelease =
@@ -170,7 +170,7 @@ const clashFix =
   'nothing was changed because of conflicts: exclude the objects with --except TYPE/NAME, or assign new node ports with --new-ports';
 
 function showDryRun({ refused }: DryRunResult): void {
-  if (!refused) process.stdout.write('Quota and admission checks run only once the namespace exists.\n');
+  if (!refused) stdout.write('Quota and admission checks run only once the namespace exists.\n');
   else if (refused.length > 0) throw commandFailed(`nothing would be changed:\n${refused.map(failureText).join('\n')}`);
 }
 

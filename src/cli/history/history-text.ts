@@ -1,5 +1,6 @@
 /** Formats object changes. Pure. */
 import type { FieldChange, ObjectChange, ObjectHistory } from '../../history/client/responses.ts';
+import { linesText } from '../../lib/text/printable.ts';
 
 const valueLengthMax = 120;
 const fieldsMax = 20;
@@ -10,7 +11,7 @@ export function historyText({ object, changes, more, missing = [] }: ObjectHisto
       `Changes from ${timeText(from)} ${to ? `to ${timeText(to)}` : 'until now'} are missing: this part of the history is corrupt or was never recorded\n`,
   );
   if (changes.length === 0) return `${object} has not changed in this period.\n${gaps.join('')}`;
-  const lines = changes.map((change) => `${headOf(change)}\n${fieldLines(change.fields)}`);
+  const lines = changes.map((change) => linesText([headOf(change)]) + fieldLines(change.fields));
   return `${lines.join('')}${gaps.join('')}${more ? 'For older changes, raise --limit or pass an earlier --since\n' : ''}`;
 }
 
@@ -21,9 +22,9 @@ function headOf({ at, revision, user, program, type, isUnreadable }: ObjectChang
 }
 
 export function fieldLines(fields: readonly FieldChange[], indent = '  '): string {
-  const lines = fields.slice(0, fieldsMax).map((field) => `${indent}${fieldText(field)}\n`);
+  const lines = fields.slice(0, fieldsMax).map((field) => indent + fieldText(field));
   const left = fields.length - lines.length;
-  return `${lines.join('')}${left > 0 ? `${indent}and ${left} more fields\n` : ''}`;
+  return `${linesText(lines)}${left > 0 ? `${indent}and ${left} more fields\n` : ''}`;
 }
 
 function fieldText(field: FieldChange): string {

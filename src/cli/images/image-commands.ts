@@ -10,6 +10,7 @@ import { download } from '../terminal/download.ts';
 import { CliError, commandFailed } from '../terminal/errors.ts';
 import { print, say, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { formatImages, type ListedImage, nameHelp, readableBytes } from './image-text.ts';
 import { engines, openArchive } from './local-archive.ts';
 import {
@@ -95,14 +96,14 @@ async function list(options: ImageOptions): Promise<void> {
   const isJson = wantsJson(options);
   const images = await requestJson<ListedImage[]>(await agentSocketOf(options), 'GET /images');
   if (isJson) print(images);
-  else process.stdout.write(formatImages(images));
+  else stdout.write(formatImages(images));
 }
 
 /** Writes to `target`: see lib/output.ts. */
 async function exportImage(name: string, target: string, options: ImageOptions): Promise<void> {
   const size = await withProgress(`exporting ${name}`, writeImage(name, target, await agentSocketOf(options)));
   const message = `exported ${name} to ${target} (${readableBytes(size)})\n`;
-  (isStandardOutput(target) ? process.stderr : process.stdout).write(message);
+  (isStandardOutput(target) ? stderr : stdout).write(message);
 }
 
 /** Returns the size. */

@@ -5,6 +5,7 @@ import { configVariable, loadConfig } from '../../config/linux/load.ts';
 import { type ImageVersion, importPaths } from '../../machinery/pods/imported-images.ts';
 import { type AccessOptions, selectsIdentity, sourceOfUser, withApi } from '../client/api-access.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { importAll } from './cluster-import.ts';
 import { formatVersions, readableBytes } from './image-text.ts';
 import { askImages, importedName, requireNamespace } from './images-api.ts';
@@ -44,7 +45,7 @@ function sourceOf(argument: string, engine: Engine | undefined): ImageSource {
 
 export async function importIntoNamespace(argument: string, options: ImageOptions): Promise<void> {
   const isJson = wantsJson(options);
-  const progress = (line: string) => say(line, process.stderr);
+  const progress = (line: string) => say(line, stderr);
   const request = { sources: [sourceOf(argument, options.from)], name: options.name, progress };
   const results = await withApi(options, (api) => importAll(api, { ...request, namespace: api.namespace }));
   if (isJson) return print(results);
@@ -61,7 +62,7 @@ export async function listNamespace(options: ImageOptions): Promise<void> {
     askImages<ImageVersion[]>({ api, namespace: options.allNamespaces ? undefined : api.namespace }, importPaths.list),
   );
   if (isJson) print(versions);
-  else process.stdout.write(formatVersions(versions));
+  else stdout.write(formatVersions(versions));
 }
 
 export function removeFromNamespace(name: string, options: ImageOptions): Promise<Removal> {

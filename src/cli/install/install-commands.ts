@@ -1,6 +1,5 @@
 /** `kontiki install` and `kontiki uninstall`, for any supported service manager. */
 
-import { stdout } from 'node:process';
 import type { Command } from 'commander';
 import { readGivenToken } from '../../cluster/membership/cli.ts';
 import type { NodeKeys } from '../../config/config.ts';
@@ -12,6 +11,7 @@ import { answerOf } from '../nodes/reachability.ts';
 import { guardReplicas, reset } from '../nodes/reset-command.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { usageError } from '../terminal/errors.ts';
+import { stdout } from '../terminal/streams.ts';
 import {
   demandNode,
   type Installed,
@@ -76,7 +76,7 @@ export function addInstallCommands(program: Command): void {
       demandNode();
       await guardReplicas({ abandonReplicas });
       const question = 'This stops all containers on this node and erases its cluster membership. Continue?';
-      if (!(await confirmed(yes, question))) return void stdout.write('Nothing was changed.\n');
+      if (!(await confirmed(yes, question))) return stdout.write('Nothing was changed.\n');
       removeService();
       await reset({ yes: true });
       await removeFiles();

@@ -13,6 +13,7 @@ import { canonical } from '../../lib/net/addresses.ts';
 import { parseToken } from '../../records/cli.ts';
 import { answerOf } from '../nodes/reachability.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
+import { stderr } from '../terminal/streams.ts';
 import type { Joined } from './service-files.ts';
 
 /**
@@ -26,7 +27,7 @@ export async function preflight(
   reachedAt?: string,
 ): Promise<NodeKeys> {
   const config = loadDaemonConfig(undefined, keys);
-  for (const warning of config.warnings) process.stderr.write(`warning: ${warning}\n`);
+  for (const warning of config.warnings) stderr.write(`warning: ${warning}\n`);
   const paths = pathsOf(config.dataDir);
   const identity = readIdentity(linuxFiles, paths);
   if (identity?.removed) throw usageError(removedMessage(identity.nodeName));

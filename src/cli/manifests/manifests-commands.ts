@@ -10,6 +10,7 @@ import { callCluster } from '../client/cluster-call.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
+import { stderr } from '../terminal/streams.ts';
 
 const pollIntervalMs = 1_000;
 /** The command gives up on sources that have not settled after this many polls. */
@@ -45,7 +46,7 @@ async function settledReport(options: AccessOptions): Promise<PruneReport> {
   for (let polls = 0; polls < pollsMax; polls++) {
     const report = await callCluster(options, 'GET /manifests/prune');
     if (!report.isSettling) return report;
-    if (polls === 0) say('a source has just changed; waiting until all are read again', process.stderr);
+    if (polls === 0) say('a source has just changed; waiting until all are read again', stderr);
     await delay(systemClock, pollIntervalMs);
   }
   throw commandFailed('nothing was pruned: the sources are still changing or being applied; see kontiki status');

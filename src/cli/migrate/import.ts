@@ -5,7 +5,8 @@ import type { RecoveryKeyOptions } from '../recovery/recovery-key.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
-import { withProgress } from '../terminal/progress.ts';
+import { showProgress, withProgress } from '../terminal/progress.ts';
+import { stdout } from '../terminal/streams.ts';
 import { type OpenArchive, openArchive } from './archive.ts';
 import { planSummary, planText } from './plan-text.ts';
 import { creationsOf, type Plan, type PlanOptions } from './plan-types.ts';
@@ -28,11 +29,11 @@ export async function importCluster(dir: string, options: ImportOptions): Promis
   await withApi(options, async (api) => {
     const plan = await withProgress('Simulating the import', checkedPlan(api, opened, options));
     if (isJson) print(planSummary(plan));
-    else process.stdout.write(planText(plan, options.full === true));
+    else stdout.write(planText(plan, options.full === true));
 
     if (plan.problems.length > 0) {
       // A failure exits the process, which would cut off a long plan in a pipe.
-      await new Promise((flushed) => process.stdout.write('', flushed));
+      await new Promise((flushed) => stdout.write('', flushed));
       throw commandFailed('nothing was changed: fix the problems, or leave their objects out with --except');
     }
     if (options.dryRun) return;
@@ -45,13 +46,12 @@ export async function importCluster(dir: string, options: ImportOptions): Promis
 }
 
 async function run(api: Api, opened: OpenArchive, plan: Plan): Promise<void> {
-  const show = (text: string) => process.stderr.isTTY && process.stderr.write(`\r\u001b[K${text}`);
   await writePlan(plan, {
     client: api.client,
     archive: opened.archive,
     importVolume: (volume) => importVolume(api, opened, volume),
-    onStep: (title) => show(`Importing ${title}`.slice(0, process.stderr.columns - 1)),
-  }).finally(() => show(''));
+    onStep: (title) => showProgress(`Importing ${title}`.slice(0, process.stderr.columns - 1)),
+  }).finally(() => showProgress(''));
 
   const totals = `${counted(creationsOf(plan).length, 'object')} and ${counted(plan.volumes.length, 'volume')}`;
   say(`Imported ${totals}. To see the pods start: kubectl get pods -A`);

@@ -1,5 +1,6 @@
 /** Formats the plan of an import. What needs attention comes last, next to the question. Pure. */
 import { skipTexts } from '../../history/client/restore-text.ts';
+import { linesText } from '../../lib/text/printable.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
 import { creationsOf, type Plan, type Remark } from './plan-types.ts';
 import type { Omission } from './selection.ts';
@@ -70,7 +71,7 @@ export function planText(plan: Plan, isFull: boolean): string {
 const remarkText = ({ object, message }: Remark): string => `${object}: ${message}`;
 
 const section = (heading: string, lines: readonly string[]): string =>
-  lines.length === 0 ? '' : `${heading}:\n${lines.map((line) => `  ${line}\n`).join('')}`;
+  lines.length === 0 ? '' : linesText([`${heading}:`, ...lines.map((line) => `  ${line}`)]);
 
 function countedTypes(titles: readonly string[]): string {
   const byType = Map.groupBy(titles, (title) => title.split('/').at(-2)?.split('.')[0]);

@@ -1,5 +1,7 @@
 /** Shows the progress of a copy on standard error: in one line on a terminal, else in a new line every 10 s. */
 import { readableBytes } from '../images/image-text.ts';
+import { showProgress } from '../terminal/progress.ts';
+import { stderr } from '../terminal/streams.ts';
 
 export class CopyProgress implements Disposable {
   readonly #subject: string;
@@ -33,14 +35,14 @@ export class CopyProgress implements Disposable {
     if (total > 0 && perSecond > 0)
       facts.push(`${readableBytes(perSecond)}/s`, `${Math.ceil((total - done) / perSecond / 60)} min left`);
 
-    const { isTTY, columns } = process.stderr;
     const line = `${this.#subject}: ${facts.join(', ')}`;
-    process.stderr.write(isTTY ? `\r\u001b[K${line.slice(-((columns || 80) - 1))}` : `${line}\n`);
+    if (process.stderr.isTTY) showProgress(line.slice(-((process.stderr.columns || 80) - 1)));
+    else stderr.write(`${line}\n`);
   }
 
   [Symbol.dispose](): void {
     clearInterval(this.#timer);
-    if (process.stderr.isTTY) process.stderr.write('\r\u001b[K');
+    showProgress('');
   }
 }
 

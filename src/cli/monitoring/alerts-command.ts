@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import { quorumAlertId } from '../../cluster/alerts/cli.ts';
+import { linesText } from '../../lib/text/printable.ts';
 import type { ProblemList } from '../../machinery/diagnosis/problems.ts';
 import { quorumLossText } from '../../machinery/diagnosis/quorum-loss.ts';
 import { alertRecordCodec } from '../../rpc/codecs.ts';
@@ -11,6 +12,7 @@ import { callCluster } from '../client/cluster-call.ts';
 import { localStateFor, readAlerts } from '../client/local-state.ts';
 import { problemsTimeoutMs, readProblems } from '../client/problems.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
+import { stdout } from '../terminal/streams.ts';
 import { problemLines } from './problem-lines.ts';
 
 export function addAlertsCommand(program: Command): void {
@@ -22,7 +24,7 @@ export function addAlertsCommand(program: Command): void {
     if (isJson) return print(alertRecordCodec.encode(record));
 
     const ask = () => callCluster(options, 'GET /problems', undefined, problemsTimeoutMs);
-    process.stdout.write(alertsText(record, Date.now(), await readProblems(localStateFor(options), ask)));
+    stdout.write(alertsText(record, Date.now(), await readProblems(localStateFor(options), ask)));
   });
 }
 
@@ -46,7 +48,7 @@ export function alertsText(record: AlertReport, nowMs = Date.now(), problems?: P
     lines.push(
       heartbeat.problem ? `heartbeat NOT SENT: ${heartbeat.problem}` : `heartbeat: ${noQuorum ? 'needs a quorum' : 'sent'}`,
     );
-  return `${noQuorum ? quorumLossText(noQuorum, nowMs) : ''}${lines.join('\n')}\n`;
+  return `${noQuorum ? quorumLossText(noQuorum, nowMs) : ''}${linesText(lines)}`;
 }
 
 function unalertedLines(problems: ProblemList, firing: readonly Alert[]): string[] {

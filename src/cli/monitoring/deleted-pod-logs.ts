@@ -10,6 +10,7 @@ import {
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 
 export interface DeletedLogOptions extends AccessOptions {
   output?: string;
@@ -48,21 +49,21 @@ export function showDeletedPodLogs(object: string | undefined, options: DeletedL
     const { namespace } = api;
     const found = await api.ask<RetainedList>('GET', `${retainedLogsPath}?${new URLSearchParams({ namespace, of })}`);
     const { items, unreachable } = found;
-    if (unreachable.length > 0) say(`warning: logs on unreachable nodes are missing: ${unreachable.join(', ')}`, process.stderr);
-    if (options.list) return isJson ? print(found) : void process.stdout.write(podTable(items));
+    if (unreachable.length > 0) say(`warning: logs on unreachable nodes are missing: ${unreachable.join(', ')}`, stderr);
+    if (options.list) return isJson ? print(found) : stdout.write(podTable(items));
 
     if (items.length === 0) {
       const fix = `for pods that still exist, run: kubectl logs -n ${namespace} ${of}`;
       throw commandFailed(`found no logs of deleted pods for ${of} in namespace ${namespace}; ${fix}`);
     }
-    if (items.length > podsShownMax) say(`showing the last ${podsShownMax} of ${items.length} pods; see --list`, process.stderr);
+    if (items.length > podsShownMax) say(`showing the last ${podsShownMax} of ${items.length} pods; see --list`, stderr);
 
     const logs = await readLogs(api, items.slice(0, podsShownMax).reverse(), options);
     if (isJson) return print({ items: logs, unreachable });
     for (const log of logs) {
       const cut = log.truncated ? ', earlier lines omitted' : '';
       say(`==> ${log.pod}/${log.container} (${log.image}), run ${log.attempt + 1}, ${endOf(log)}${cut} <==`);
-      if (log.text) say(log.text.replace(/\n$/, ''));
+      if (log.text) process.stdout.write(log.text.replace(/\n?$/, '\n'));
     }
   });
 }

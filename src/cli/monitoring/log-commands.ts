@@ -9,6 +9,7 @@ import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { runningDaemon } from '../../data-dir/cli.ts';
 import { logText } from '../../lib/logging/log-text.ts';
+import { printable } from '../../lib/text/printable.ts';
 import { selectsIdentity, withAccess, withNamespace } from '../client/api-access.ts';
 import { stdoutClosed } from '../terminal/closed-pipe.ts';
 import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
@@ -61,7 +62,7 @@ async function showDaemonLog({ config, follow = false, tail, ...output }: LogOpt
   });
   const colours = process.stdout.isTTY && !process.env.NO_COLOR;
   for await (const line of createInterface({ input: child.stdout })) {
-    process.stdout.write(`${isJson ? line : logText(line, colours)}\n`);
+    process.stdout.write(`${isJson ? printable(line) : logText(line, colours)}\n`);
   }
   await ended;
 }

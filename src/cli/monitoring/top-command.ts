@@ -9,6 +9,7 @@ import { sinceOf } from '../terminal/moment.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stdout } from '../terminal/streams.ts';
 import { usageText } from './usage-text.ts';
 
 interface TopOptions extends AccessOptions {
@@ -50,7 +51,7 @@ async function top(first = 'nodes', second: string | undefined, options: TopOpti
   const to = Math.floor(Date.now() / 1_000);
   const unicode = /utf-?8/i.test(process.env.LC_ALL || process.env.LC_CTYPE || process.env.LANG || '');
   const view = { from: to - seconds, to, width, marks: unicode ? 'blocks' : 'letters' } as const;
-  process.stdout.write(usageText(answer, name ?? kind, view, name !== undefined));
+  stdout.write(usageText(answer, name ?? kind, view, name !== undefined));
 }
 
 function kindOf(word: string): UsageKind {

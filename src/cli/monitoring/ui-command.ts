@@ -9,6 +9,7 @@ import type { Command } from 'commander';
 import { counted } from '../../machinery/values/words.ts';
 import { type AccessOptions, withAccess, withApi } from '../client/api-access.ts';
 import { say } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 
 interface UiOptions extends AccessOptions {
   signOut?: boolean;
@@ -35,7 +36,7 @@ async function ui(options: UiOptions): Promise<void> {
     }
     const { code } = await ask<{ code: string }>('POST', '/ui/codes');
     const link = new URL(`/ui/#code=${code}`, url).href;
-    process.stdout.write(`${link}\n`);
+    stdout.write(`${link}\n`);
     if (options.open && hasDesktop()) await openInBrowser(link);
   });
 }
@@ -56,6 +57,6 @@ async function openInBrowser(link: string): Promise<void> {
     await promisify(execFile)(opener, [...args, file], { timeout: 5_000 });
   } catch {
     // The link is already printed, so this is not an error.
-    process.stderr.write('failed to launch a browser: open the link yourself\n');
+    stderr.write('failed to launch a browser: open the link yourself\n');
   }
 }

@@ -11,6 +11,7 @@ import { usageError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { collected, print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stdout } from '../terminal/streams.ts';
 
 interface WhatIfOptions extends AccessOptions {
   output?: string;
@@ -63,7 +64,7 @@ async function whatIf(words: string[], options: WhatIfOptions): Promise<void> {
   const asked: Promise<WhatIfAnswer> = question ? queryCluster('what-if', question, options) : applied(options);
   const { text, ...answer } = await withProgress('simulating the change', asked);
   if (isJson) print(whatIfCodec.encode(answer));
-  else process.stdout.write(text);
+  else stdout.write(text);
 }
 
 /** All input is read first, so that errors in a file are found without a cluster. */

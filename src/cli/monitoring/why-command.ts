@@ -12,6 +12,7 @@ import { usageError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { print, wantsJson } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stdout } from '../terminal/streams.ts';
 
 interface WhyOptions extends AccessOptions {
   output?: string;
@@ -75,5 +76,5 @@ async function why(object: string, args: string[], options: WhyOptions): Promise
   const asked = ask(question, options);
   const { text, ...answer } = await withProgress(`examining ${question.of ?? 'the connection'}`, asked);
   if (isJson) print(whyCodec.encode(answer));
-  else process.stdout.write(text);
+  else stdout.write(text);
 }

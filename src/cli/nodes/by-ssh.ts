@@ -8,6 +8,7 @@ import { isReady } from '../../machinery/objects/conditions.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
 import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
+import { stderr } from '../terminal/streams.ts';
 import { type Expected, hostProblem, nameOf } from './host-checks.ts';
 import { nodeArguments } from './node-options.ts';
 import { connect } from './remote-install.ts';
@@ -56,8 +57,7 @@ export async function addBySsh(
     }
     // Hosts from one image have the same name.
     members.push({ id: target, name: nameOf(host.facts, keys) });
-    if (process.stderr.isTTY)
-      void logins.run(signal, async () => process.stderr.write(`${target}: installing Kontiki and joining\n`));
+    if (process.stderr.isTTY) void logins.run(signal, async () => stderr.write(`${target}: installing Kontiki and joining\n`));
     const name = await host.install(token, reachable?.get(target));
     // A witness has no Node.
     if (!witness) await untilReady(name, access);

@@ -6,6 +6,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { SettingsReport } from '../../rpc/messages/settings.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { print, socketOf, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 
 export function addConfigCommands(program: Command): void {
   const config = program.command('config').description('validate and show the node configuration');
@@ -14,8 +15,8 @@ export function addConfigCommands(program: Command): void {
       const isJson = wantsJson(output);
       const { warnings } = loadStartableConfig(file);
       if (isJson) return print({ file, warnings });
-      for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
-      process.stdout.write(`${file} is valid\n`);
+      for (const warning of warnings) stderr.write(`warning: ${warning}\n`);
+      stdout.write(`${file} is valid\n`);
     },
   );
   withOutput(withConfig(config.command('show').description('show each effective value and its source'))).action(
@@ -23,7 +24,7 @@ export function addConfigCommands(program: Command): void {
       const isJson = wantsJson(output);
       const settings = withCluster(loadSettings(file), await reportOf(file));
       if (isJson) return print(settings);
-      process.stdout.write(textTable([['KEY', 'VALUE', 'SOURCE'], ...settings.map(rowOf)]));
+      stdout.write(textTable([['KEY', 'VALUE', 'SOURCE'], ...settings.map(rowOf)]));
     },
   );
 }
@@ -34,7 +35,7 @@ async function reportOf(file: string | undefined): Promise<SettingsReport | unde
     return await callDaemon(socketOf(file), 'GET /settings');
   } catch (error) {
     const what = 'showing only the file; cluster settings may override it';
-    process.stderr.write(`note: ${what}: ${errorMessage(error)}\n`);
+    stderr.write(`note: ${what}: ${errorMessage(error)}\n`);
     return undefined;
   }
 }

@@ -7,6 +7,7 @@ import { callCluster } from '../client/cluster-call.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
+import { stdout } from '../terminal/streams.ts';
 import { withSurvey } from './upgrade-check.ts';
 import { impactText } from './upgrade-text.ts';
 
@@ -33,7 +34,7 @@ async function defaults(options: Options): Promise<void> {
     throw commandFailed("the cluster has defaults that this release does not know: use the cluster's release");
   const names = pending.filter((name) => wanted.includes(name));
   const impacts = await withSurvey(options, (survey) => impactsOf(names, survey));
-  const say = (text: string) => isJson || process.stdout.write(`${text}\n`);
+  const say = (text: string) => isJson || stdout.write(`${text}\n`);
 
   if (isJson) print(impacts);
   for (const impact of impacts) say(impactText(impact));

@@ -22,6 +22,7 @@ import { examineTrash } from '../../doctor/volume-trash.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { ownAddresses } from '../../host/linux/network.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { printableLine } from '../../lib/text/printable.ts';
 import { connectionTestPath } from '../../machinery/network/network-probe.ts';
 import type { TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
 import { agentTrashPath } from '../../machinery/volumes/trash.ts';
@@ -38,6 +39,7 @@ import { writeSupportBundle } from '../support/support-bundle.ts';
 import { CliError } from '../terminal/errors.ts';
 import { print, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stdout } from '../terminal/streams.ts';
 import { noneOfEarlier } from '../volumes/left-volumes.ts';
 
 interface DoctorOptions {
@@ -95,7 +97,7 @@ async function doctor({ config, bundle, ...output }: DoctorOptions): Promise<voi
   const nearby = local ? undefined : nearbyCluster();
   if (nearby) findings.push(localCluster(nearby));
   if (isJson) print(findingCodec.encode(findings));
-  else process.stdout.write(findingsText(findings));
+  else stdout.write(findingsText(findings));
   if (findings.some(({ state }) => state === 'problem')) process.exitCode = 1;
 }
 
@@ -218,5 +220,5 @@ const labelOf = (about: string): string => (about === 'data folder' ? 'data dire
 export function findingsText(findings: readonly Finding[]): string {
   const rows = findings.map(({ state, about, message }) => [state, labelOf(about), message]);
   const lines = textTable(rows).trimEnd().split('\n');
-  return findings.map(({ fix }, index) => `${lines[index]}\n${fix ? `${' '.repeat(10)}→ ${fix}\n` : ''}`).join('');
+  return findings.map(({ fix }, index) => `${lines[index]}\n${fix ? `${' '.repeat(10)}→ ${printableLine(fix)}\n` : ''}`).join('');
 }

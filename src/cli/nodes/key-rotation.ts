@@ -7,6 +7,7 @@ import type { AccessOptions } from '../client/api-access.ts';
 import { callCluster } from '../client/cluster-call.ts';
 import { sinceOf } from '../terminal/moment.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stdout } from '../terminal/streams.ts';
 
 /** The daemon times out earlier and reports why. */
 const timeoutMs = 120_000;
@@ -20,19 +21,19 @@ const copyAgain = 'your existing copies of cluster.key decrypt only earlier back
 export async function replaceAllKeys(access: AccessOptions): Promise<void> {
   const asked = callCluster(access, 'POST /rotation', undefined, timeoutMs);
   const { isReplaced } = await withProgress('rotating the keys', asked);
-  process.stdout.write(`${[stateText(isReplaced), copyAgain].join('\n')}\n`);
+  stdout.write(`${[stateText(isReplaced), copyAgain].join('\n')}\n`);
 }
 
 export async function removeStolen(name: string, { since, ...access }: AccessOptions & { since?: string }): Promise<void> {
   const body = { name, stolen: true, ...(since !== undefined && { sinceMs: sinceOf(since, Date.now()) }) };
   const asked = callCluster(access, 'POST /members/remove', body, timeoutMs);
   const removed = await withProgress(`removing ${name} and rotating the keys`, asked);
-  process.stdout.write(takenBackText(removed as StolenNodeReport));
+  stdout.write(takenBackText(removed as StolenNodeReport));
   const ended = await withProgress(
     'issuing new service account tokens to pods, which takes a minute or two',
     oldTokensInvalidated(access),
   );
-  process.stdout.write(ended ? 'tokens signed with the stolen keys are now rejected\n' : `${tokensLast}\n`);
+  stdout.write(ended ? 'tokens signed with the stolen keys are now rejected\n' : `${tokensLast}\n`);
 }
 
 const tokensLast =

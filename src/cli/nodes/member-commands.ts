@@ -15,6 +15,7 @@ import { canBeNode } from '../client/other-systems.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { print, socketOf, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { versionReportCodec } from './codecs.ts';
 import { removeStolen } from './key-rotation.ts';
 import { type NodeOptions, nodeArguments, nodeKeysOf, withNodeOptions } from './node-options.ts';
@@ -79,12 +80,12 @@ export function addMemberCommands(program: Command): void {
         if (dial !== undefined) throw usageError('--dial is for the printed command; SSH hosts are dialed without it');
         const names = await addHosts(targets, body, { ...options, file, witness }, keys);
         if (isJson) print(names);
-        else process.stdout.write(names.map((name) => `${name} is ready\n`).join(''));
+        else stdout.write(names.map((name) => `${name} is ready\n`).join(''));
         return;
       }
       const offer = await callCluster(options, 'POST /members/add', { ...body, ...(dial && { dial: [dial] }) });
       if (isJson) print({ address: offer.address, token: offer.token });
-      else process.stdout.write(joinCommand(offer, witness, keys));
+      else stdout.write(joinCommand(offer, witness, keys));
     });
   const force = 'proceed even if one more node failure would then lose quorum';
   withAccess(
@@ -123,7 +124,7 @@ export function addMemberCommands(program: Command): void {
       };
       const answer = await callCluster(options, 'POST /tokens', body);
       if (isJson) print(answer);
-      else process.stdout.write(`${answer.token}\n`);
+      else stdout.write(`${answer.token}\n`);
     });
   withOutput(withAccess(token.command('list').description('list join tokens. Their secrets are not stored'))).action(
     async (options: ShowOptions) => {
@@ -134,7 +135,7 @@ export function addMemberCommands(program: Command): void {
   withAccess(token.command('revoke <id>').description('revoke a join token')).action(
     async (id: string, options: AccessOptions) => {
       await callCluster(options, 'POST /tokens/revoke', { id });
-      process.stdout.write(`revoked ${id}\n`);
+      stdout.write(`revoked ${id}\n`);
     },
   );
 }
@@ -143,7 +144,7 @@ async function listMembers(options: ShowOptions): Promise<void> {
   const members = await readMembers(options);
   const loss = members.find(({ noQuorum }) => noQuorum)?.noQuorum;
   // Scripts read the table from standard output.
-  if (loss && !wantsJson(options)) process.stderr.write(quorumLossText(loss, Date.now()));
+  if (loss && !wantsJson(options)) stderr.write(quorumLossText(loss, Date.now()));
 
   const header = ['NAME', 'ROLE', 'HEALTH', 'LAG', 'STARTS', 'DESIRED', 'ADDRESSES', 'ID', ...pathColumns];
   show(options, members, header, (member) => {
@@ -151,7 +152,7 @@ async function listMembers(options: ShowOptions): Promise<void> {
     const counts = [lag, incarnation].map((count) => String(count ?? '-'));
     return [name, memberRole(member), verdict, ...counts, roleText(wanted), addresses.join(','), id, ...pathCells(member)];
   });
-  if (!wantsJson(options)) process.stderr.write(pathProblems(members));
+  if (!wantsJson(options)) stderr.write(pathProblems(members));
 }
 
 async function showVersions(options: ShowOptions): Promise<void> {
@@ -160,7 +161,7 @@ async function showVersions(options: ShowOptions): Promise<void> {
   const nodes = members.map(({ name, version: runs }) => ({ name, version: runs }));
   if (isJson) return print(versionReportCodec.encode({ command: version, nodes }));
   const rows = members.map((one) => [one.name, one.version ?? 'unknown']);
-  process.stdout.write(textTable([['NODE', 'VERSION'], ['(this command)', version], ...rows]));
+  stdout.write(textTable([['NODE', 'VERSION'], ['(this command)', version], ...rows]));
 }
 
 async function addHosts(
@@ -231,7 +232,7 @@ async function change(
   const body = { name, force: force === true, ...(abandonReplicas && { abandonReplicas }) };
   const asked = callCluster(options, `POST /members/${what}`, body, changeTimeoutMs);
   const answer = await withProgress(`asking the leader to ${what} ${name}`, asked);
-  process.stdout.write(`${answer.message}\n`);
+  stdout.write(`${answer.message}\n`);
 }
 
 function show<T>(
@@ -242,5 +243,5 @@ function show<T>(
   codec?: KeyCodec<NoInfer<T>>,
 ): void {
   if (wantsJson(output)) print(codec?.encode(items) ?? items);
-  else process.stdout.write(textTable([header, ...items.map(row)]));
+  else stdout.write(textTable([header, ...items.map(row)]));
 }

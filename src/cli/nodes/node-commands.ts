@@ -26,6 +26,7 @@ import { problemsTimeoutMs, readProblems } from '../client/problems.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { print, serverOption, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { nodeStatusCodec } from './codecs.ts';
 import { recordingFailure, untilDaemonAnswers } from './daemon-start.ts';
 import { type GivenToken, joiningOf } from './joining.ts';
@@ -70,7 +71,7 @@ export function addNodeCommands(program: Command): void {
       if (output !== 'text' && output !== 'json') throw usageError('-o must be text or json');
       const answer = await status(loadConfig(config));
       if (output === 'json') print(nodeStatusCodec.encode(answer));
-      else process.stdout.write(statusText(answer));
+      else stdout.write(statusText(answer));
       // Scripts repeat this command until the daemon serves.
       if (answer.starting) process.exitCode = 1;
     });
@@ -87,7 +88,7 @@ export function addNodeCommands(program: Command): void {
       const show = (text: string, dir?: string) => {
         const shown = revision === undefined ? text : textAtRevision(text, revision, dir);
         if (isJson) print(readYaml(shown).value);
-        else process.stdout.write(shown);
+        else stdout.write(shown);
       };
       if (kubeconfig !== undefined) return show(readFileSync(kubeconfig, 'utf8'), dirname(kubeconfig));
       // Scripts call this right after `docker run`.
@@ -96,8 +97,8 @@ export function addNodeCommands(program: Command): void {
       const server = named ?? (local && `https://127.0.0.1:${local.port}`);
       const answer = await callClusterAt({ config }, 'POST /kubeconfig', (apiUrl) => [{ server: server || apiUrl }]);
       show(answer.kubeconfig);
-      if (answer.unusedVip) process.stderr.write(`${unusedVipNote(answer.unusedVip)}\n`);
-      if (answer.only) process.stderr.write(`${oneNodeNote(answer.only)}\n`);
+      if (answer.unusedVip) stderr.write(`${unusedVipNote(answer.unusedVip)}\n`);
+      if (answer.only) stderr.write(`${oneNodeNote(answer.only)}\n`);
     });
   const key = program.command('key').description("rotate the cluster's keys and CA");
   const rotating = 'rotate the service account signing key. Tokens signed by the last three keys stay valid';

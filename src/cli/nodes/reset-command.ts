@@ -1,7 +1,6 @@
 /** `kontiki reset`: takes this node out of service, after reporting what happens to its volumes. */
 
 import { existsSync } from 'node:fs';
-import { stdout } from 'node:process';
 import type { Command } from 'commander';
 import { loadReset } from '../../cluster/membership/cli.ts';
 import { pathsOf } from '../../config/config.ts';
@@ -17,6 +16,7 @@ import { confirmed } from '../terminal/confirmation.ts';
 import { usageError } from '../terminal/errors.ts';
 import { textTable, withConfig } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { askCluster, judgeReset } from './reset-guard.ts';
 
 interface ResetOptions {
@@ -63,9 +63,9 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
       `${config.backupTargetFile} is kept: it records the backup target for kontiki backup restore latest; --delete-volumes deletes it.\n`,
     );
   }
-  if (!(await confirmed(yes, 'Continue?'))) return void stdout.write('Nothing was changed.\n');
+  if (!(await confirmed(yes, 'Continue?'))) return stdout.write('Nothing was changed.\n');
   for (const error of await withProgress('stopping the containers', clearNode(config))) {
-    process.stderr.write(
+    stderr.write(
       `kontiki: the container runtime still has a record of a terminated pod: ${errorMessage(error)}\nto remove it from containerd: ctr -n k8s.io containers list, then … containers rm ID\n`,
     );
   }
@@ -73,9 +73,7 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
   if (!peerWith(file)) {
     const { cleanUpHost } = await loadHostCleanup();
     for (const error of await cleanUpHost(config, commandLogger())) {
-      process.stderr.write(
-        `kontiki: failed to remove part of the pod network; it remains until the next boot: ${errorMessage(error)}\n`,
-      );
+      stderr.write(`kontiki: failed to remove part of the pod network; it remains until the next boot: ${errorMessage(error)}\n`);
     }
   }
   if (!keepData) await resetNode(config, deleteVolumes ? 'delete' : 'keep', commandLogger());

@@ -48,9 +48,9 @@ export function quoted(word: string): string {
   return `'${word.replaceAll(/['\\!]/g, "'\\$&'")}'`;
 }
 
-/** The end of a remote text, without the control characters that would drive the user's terminal. */
+/** The end of a remote text, without empty lines. */
 export function lastLines(text: string): string {
-  const lines = text.split('\n').map((line) => line.replaceAll(/\p{Cc}/gu, ' ').trim());
+  const lines = text.split('\n').map((line) => line.trim());
   return lines.filter(Boolean).slice(-quotedLinesMax).join('\n');
 }
 

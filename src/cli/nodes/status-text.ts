@@ -1,6 +1,7 @@
 /** The output of `kontiki status`. */
 
 import type { WatchedPart } from '../../lib/process/watchdog.ts';
+import { linesText } from '../../lib/text/printable.ts';
 import type { ProblemList } from '../../machinery/diagnosis/problems.ts';
 import { quorumLossText } from '../../machinery/diagnosis/quorum-loss.ts';
 import { upgradeLines } from '../../machinery/nodes/upgrade-report.ts';
@@ -92,7 +93,7 @@ function nodeText(status: NodeStatus, nowMs: number): string {
   if (problems) lines.push(...problemLines('problems', problems));
   if (status.alerts) lines.push(...alertLines(status.alerts, problems?.items));
   if (status.backups) lines.push(...backupLines(status.backups));
-  return `${lines.join('\n')}\n`;
+  return linesText(lines);
 }
 
 function historyLine({ sinceMs, keepMs, bytes, bytesMax }: HistoryReach, nowMs: number): string {

@@ -10,6 +10,7 @@ import { type ClusterCall, callCluster, withCluster } from '../client/cluster-ca
 import { commandFailed } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stdout } from '../terminal/streams.ts';
 import { upgradeStatusCodec } from './codecs.ts';
 import { addDefaultsCommand } from './defaults-command.ts';
 import { checkUpgrade } from './upgrade-check.ts';
@@ -52,7 +53,7 @@ async function check(options: AccessOptions & { output?: string }): Promise<void
   const result = await checkUpgrade(options);
 
   if (isJson) print(result);
-  else process.stdout.write(checkText(result));
+  else stdout.write(checkText(result));
   if (result.newerVersion || result.changes.some(needsConfirmation)) process.exitCode = 1;
 }
 
@@ -64,12 +65,12 @@ async function start(files: string[], access: AccessOptions & { yes?: boolean; f
     for (const file of files) names.push(await withProgress(`uploading ${file}`, send(file, call)));
     return withProgress('verifying the release', call('POST /upgrade', { files: names, force: access.force }, checksTimeoutMs));
   });
-  process.stdout.write(upgradeRequestedText(ordered));
+  stdout.write(upgradeRequestedText(ordered));
 }
 
 async function change(access: AccessOptions, wanted: { paused: boolean } | { undo: true; force?: boolean }): Promise<void> {
   const { upgrade } = await callCluster(access, 'POST /upgrade/change', wanted, checksTimeoutMs);
-  for (const line of upgrade ? upgradeLines(upgrade) : []) process.stdout.write(`${line}\n`);
+  for (const line of upgrade ? upgradeLines(upgrade) : []) stdout.write(`${line}\n`);
 }
 
 async function status(access: AccessOptions & { output?: string }): Promise<void> {
@@ -79,7 +80,7 @@ async function status(access: AccessOptions & { output?: string }): Promise<void
   const report = await callCluster(access, 'GET /upgrade').catch(() => undefined);
   const latest = report?.upgrade ?? undefined;
   if (isJson) print(upgradeStatusCodec.encode({ ...state, upgrade: latest }));
-  else process.stdout.write(upgradeText(state, latest));
+  else stdout.write(upgradeText(state, latest));
 }
 
 /** Resolves with the uploaded file's name: its checksum. */

@@ -11,6 +11,7 @@ import type { AccessOptions } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { checkUpgrade, confirmUpgrade, type UpgradeCheck } from './upgrade-check.ts';
 import { checkText } from './upgrade-text.ts';
 
@@ -29,8 +30,8 @@ export async function preflight(files: readonly string[], options: AccessOptions
   const check = await withProgress<UpgradeCheck | string>('checking the cluster', running);
   if (typeof check === 'string') {
     const instead = options.yes ? 'going on because of --yes' : 'the first node checks it instead';
-    process.stderr.write(`warning: the new binary cannot check the cluster from here (${check}); ${instead}\n`);
-  } else process.stdout.write(checkText(check));
+    stderr.write(`warning: the new binary cannot check the cluster from here (${check}); ${instead}\n`);
+  } else stdout.write(checkText(check));
 
   // With --yes it is confirmed in any case, since other nodes may find more on their hosts.
   const isAffected = typeof check !== 'string' && check.changes.some(needsConfirmation);

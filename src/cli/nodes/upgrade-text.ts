@@ -1,5 +1,6 @@
 /** The output for versions and upgrades. */
 
+import { linesText } from '../../lib/text/printable.ts';
 import { compareVersions } from '../../lib/version.ts';
 import { type Impact, needsConfirmation } from '../../machinery/defaults/impact.ts';
 import { type UpgradeReport, upgradeLines } from '../../machinery/nodes/upgrade-report.ts';
@@ -18,7 +19,7 @@ export function upgradeRequestedText({ version, nodes, apt, others }: StartedUpg
     lines.push(
       `skipping ${listed(others)}, not running the release binary as a service: upgrade them the way you installed them`,
     );
-  return `${lines.join('\n')}\n`;
+  return linesText(lines);
 }
 
 export interface Versions {
@@ -41,14 +42,14 @@ export function upgradeText({ newest, versions }: Versions, upgrade?: UpgradeRep
   const progress = upgrade ? upgradeLines(upgrade) : [];
   const rest =
     versions.length === 1 ? ['all nodes run the same version'] : upgrade?.endedMs === undefined && upgrade ? [] : [next];
-  return `${[...lines, ...progress, ...rest].join('\n')}\n`;
+  return linesText([...lines, ...progress, ...rest]);
 }
 
 export function impactText({ name, release, change, fix, isEnforced, objects }: Impact): string {
   const title = `${name} (${release}${isEnforced ? ', enforced' : ''}): ${change}`;
   const details =
     objects.length > 0 ? ['may affect:', ...objects.map((one) => `  ${one}`), `fix: ${fix}`] : ['no affected object found'];
-  return `${[title, ...details].join('\n  ')}\n`;
+  return linesText([title, ...details.map((line) => `  ${line}`)]);
 }
 
 export function checkText({ version, newerVersion, changes }: UpgradeCheck): string {

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { stderr, stdin, stdout } from 'node:process';
+import { stdin } from 'node:process';
 import type { Command } from 'commander';
 import { oneChunk } from '../../backup/chunks.ts';
 import { newRecoveryKey } from '../../backup/encryption.ts';
@@ -12,6 +12,7 @@ import { type AccessOptions, type Api, withAccess, withApi } from '../client/api
 import { confirmed } from '../terminal/confirmation.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 
 interface MakeOptions extends AccessOptions {
   public?: string;
@@ -44,7 +45,7 @@ export function addBackupKeyCommands(backup: Command): void {
     .action(turnOff);
 }
 
-const say = (text: string) => void stderr.write(`${text}\n`);
+const say = (text: string) => stderr.write(`${text}\n`);
 const current = (api: Api) => api.ask<Current>('GET', backupKeyPath);
 
 async function put(api: Api, recipient: string, { revision }: Current): Promise<void> {
@@ -99,7 +100,7 @@ async function handedOut(file: string | undefined, yes: boolean | undefined): Pr
     return recipient;
   }
   await new Promise<void>((written, failed) => stdout.write(text, (error) => (error ? failed(error) : written())));
-  if (!stdout.isTTY) return recipient;
+  if (!process.stdout.isTTY) return recipient;
   say(
     '\nPrint this key, or put it in a password manager. It is not shown again, and the backups cannot be decrypted without it.',
   );

@@ -1,5 +1,4 @@
 /** `kontiki backup list`: the recovery points in a target. */
-import { stdout } from 'node:process';
 import { listPoints } from '../../backup/points/catalog.ts';
 import { checkPoints } from '../../backup/points/check.ts';
 import { pointNames } from '../../backup/points/record-file.ts';
@@ -8,6 +7,7 @@ import { loadConfig } from '../../config/linux/load.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { type ListedBackup, listedBackups, pointTable } from './point-text.ts';
 import { backupsAt } from './snapshot-source.ts';
 
@@ -19,7 +19,7 @@ export async function listRecoveryPoints(
   const { to, target, stored } = await backupsAt(named, loadConfig(options.config));
   // An account may be allowed to list the backups, but not to read them.
   const listed = await withProgress(`checking ${to}`, checkedBackups(target, stored)).catch((error: unknown) => {
-    say(`WARNING: cannot check whether the backups are complete: ${errorMessage(error)}`, process.stderr);
+    say(`WARNING: cannot check whether the backups are complete: ${errorMessage(error)}`, stderr);
     return listedBackups(stored, []);
   });
 

@@ -1,8 +1,6 @@
 /** `kontiki backup` and `kontiki quorum`: backups and disaster recovery. */
 
 import { existsSync } from 'node:fs';
-import { stderr, stdout } from 'node:process';
-import type { Writable } from 'node:stream';
 import type { Command } from 'commander';
 import { readable } from '../../backup/encryption.ts';
 import { isBucket } from '../../backup/target.ts';
@@ -22,6 +20,7 @@ import { confirmed } from '../terminal/confirmation.ts';
 import { usageError } from '../terminal/errors.ts';
 import { print, say, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { otherRestores } from '../tree/restores.ts';
 import { addBackupKeyCommands } from './backup-key-commands.ts';
 import { dirsShown, planShown } from './recovery-json.ts';
@@ -174,7 +173,7 @@ async function verify(named: string | undefined, options: SnapshotOptions & { vo
   }
 }
 
-function show(snapshot: VerifiedSnapshot | EncryptedSnapshot, what: string, isJson: boolean, to: Writable = stdout): void {
+function show(snapshot: VerifiedSnapshot | EncryptedSnapshot, what: string, isJson: boolean, to = stdout): void {
   const text = () => ('encrypted' in snapshot ? encryptedText(snapshot, what) : snapshotText(snapshot, what));
   say(isJson ? JSON.stringify({ valid: true, ...snapshot }, null, 2) : text(), to);
 }

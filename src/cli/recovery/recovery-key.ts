@@ -8,6 +8,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import { lenientText } from '../../lib/text/text-encoding.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { askHidden } from '../terminal/hidden-input.ts';
+import { stderr } from '../terminal/streams.ts';
 import type { SnapshotSource } from './snapshot-source.ts';
 
 export interface RecoveryKeyOptions {
@@ -65,5 +66,5 @@ export async function unlock({ name, read }: SnapshotSource, secrets: Secrets, o
   if (!read && !statSync(name, { throwIfNoEntry: false })?.isFile()) return;
   if (await beginsEncrypted(read ? read() : (await loadSnapshotFiles()).bytesOf(name))) await secrets();
   else if (hasRecoveryKey(options))
-    process.stderr.write(`NOTE: ${name} is not encrypted: anyone with write access to its location could have created it\n`);
+    stderr.write(`NOTE: ${name} is not encrypted: anyone with write access to its location could have created it\n`);
 }

@@ -26,6 +26,7 @@ import { type Api, withApi } from '../client/api-access.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { shownPoint, verifiedLines } from './point-text.ts';
 import { neverBackedUp, verifyPoints } from './point-verify.ts';
 import { hasRecoveryKey, type RecoveryKeyOptions, recoveryKeys } from './recovery-key.ts';
@@ -45,12 +46,12 @@ const isDamaged = ({ valid, newerFormat }: Verified): boolean => !valid && !newe
 const failures: PointFault['reason'][] = ['Missing', 'Damaged', 'NewerFormat', 'WrongKey'];
 const filesShown = 10;
 
-const warning = (what: string) => (error: unknown) => void say(`WARNING: ${what}: ${errorMessage(error)}`, process.stderr);
+const warning = (what: string) => (error: unknown) => void say(`WARNING: ${what}: ${errorMessage(error)}`, stderr);
 
 /** `named`: another target than the cluster's. */
 export async function verifyTarget(named: string | undefined, options: VerifyOptions): Promise<void> {
   const isJson = wantsJson(options);
-  const report = (line: string) => say(line, isJson ? process.stderr : process.stdout);
+  const report = (line: string) => say(line, isJson ? stderr : stdout);
   const secrets = hasRecoveryKey(options) ? recoveryKeys(options) : undefined;
   const config = loadConfig(options.config);
   const { to, target } = await openBackupTarget(named, config);

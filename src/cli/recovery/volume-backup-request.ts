@@ -18,6 +18,7 @@ import { volumeOf } from '../client/claim-volume.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 
 const pollMs = 1_000;
 /** A node that works on no backup for this long is not going to start this one. */
@@ -35,8 +36,8 @@ export async function backUpVolumes(
     const volumes = claims
       ? await Promise.all(claims.map((claim) => volumeOf(api, claim)))
       : (await api.client.list(persistentVolumes)).items.filter(wantsBackup);
-    if (volumes.length === 0) say('no PVC has scheduled backups: set backup.allVolumes, or name PVCs with --pvc', process.stderr);
-    return backUpNow(api, volumes, (line) => say(line, claims && !isJson ? process.stdout : process.stderr));
+    if (volumes.length === 0) say('no PVC has scheduled backups: set backup.allVolumes, or name PVCs with --pvc', stderr);
+    return backUpNow(api, volumes, (line) => say(line, claims && !isJson ? stdout : stderr));
   });
   // Without `claims`, standard output belongs to the backup of the cluster state that follows.
   if (claims && isJson) print(saved);

@@ -8,6 +8,7 @@ import type { Finding } from '../../doctor/finding.ts';
 import { systemClock } from '../../lib/time/clock.ts';
 import { print } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
+import { stdout } from '../terminal/streams.ts';
 import { checkTarget, tarGz, writeNewFile } from './archive.ts';
 import { collectBundle, missingText, type Part, reviewNotice } from './bundle.ts';
 import { apiParts, daemonParts } from './cluster-parts.ts';
@@ -46,5 +47,5 @@ export async function writeSupportBundle({ file, config, settings, log, checks, 
   const entries = new Map([...files].map(([name, content]) => [`kontiki-support-${stamp}/${name}`, content]));
   writeNewFile(target, tarGz(entries, time));
   if (isJson) print({ file: resolve(target), missing, notice: reviewNotice });
-  else process.stdout.write(`${missingText(missing)}Wrote the support bundle to ${resolve(target)}\n${reviewNotice}\n`);
+  else stdout.write(`${missingText(missing)}Wrote the support bundle to ${resolve(target)}\n${reviewNotice}\n`);
 }

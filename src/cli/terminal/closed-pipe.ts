@@ -26,6 +26,12 @@ export function tolerateClosedPipes(): void {
   }
 }
 
+/** An exit would drop what a pipe's reader has not taken yet. */
+export async function drained(name: 'stdout' | 'stderr'): Promise<void> {
+  const stream = process[name];
+  if (stream.writable && stream.writableLength > 0) await new Promise((resolve) => stream.write('', resolve));
+}
+
 /** Causes further down are not examined. */
 const causesMax = 8;
 

@@ -2,11 +2,12 @@
 import { errorMessage } from '../../lib/errors.ts';
 import { fieldsText } from '../../lib/logging/log-text.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { stderr } from './streams.ts';
 
 type Fields = Record<string, unknown>;
 
 /** Reports removals of data, warnings and errors. They go to standard error, because standard output may be `-o json`. */
-export function commandLogger(output: { write(text: string): unknown } = process.stderr, context: Fields = {}): Logger {
+export function commandLogger(output: { write(text: string): unknown } = stderr, context: Fields = {}): Logger {
   const report = (prefix: string) => (fields: Fields, message: string) => {
     output.write(`${prefix}: ${problemText({ ...context, ...fields }, message)}\n`);
   };

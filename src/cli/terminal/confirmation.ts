@@ -2,6 +2,7 @@
 
 import { stdin, stdout } from 'node:process';
 import { createInterface } from 'node:readline/promises';
+import { printable } from '../../lib/text/printable.ts';
 import { stdoutClosed } from './closed-pipe.ts';
 import { usageError } from './errors.ts';
 
@@ -18,7 +19,9 @@ export async function confirmed(
   const terminal = createInterface({ input: stdin, output: stdout });
   try {
     // A question that cannot be seen is never answered.
-    return (await terminal.question(`\n${question} Type "yes" to confirm: `, { signal: stdoutClosed })).trim() === 'yes';
+    return (
+      (await terminal.question(`\n${printable(question)} Type "yes" to confirm: `, { signal: stdoutClosed })).trim() === 'yes'
+    );
   } finally {
     terminal.close();
   }

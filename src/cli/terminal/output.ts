@@ -3,7 +3,9 @@
 import { type Command, Option } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { configHelp, loadConfig } from '../../config/linux/load.ts';
+import { printableLine } from '../../lib/text/printable.ts';
 import { usageError } from './errors.ts';
+import { stdout, type TextOutput } from './streams.ts';
 
 export function withConfig(command: Command): Command {
   return command.option('--config <file>', configHelp);
@@ -28,17 +30,18 @@ export function wantsJson({ output }: { output?: string }): boolean {
 }
 
 export function print(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value, null, 2)}\n`);
+  stdout.write(`${JSON.stringify(value, null, 2)}\n`);
 }
 
 /** Lines with aligned columns; the first row is the header. */
-export function textTable(rows: readonly string[][]): string {
+export function textTable(cells: readonly string[][]): string {
+  const rows = cells.map((row) => row.map(printableLine));
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   const lineOf = (row: string[]) => row.map((cell, column) => cell.padEnd((widths[column] ?? 0) + 3)).join('');
   return rows.map((row) => `${lineOf(row).trimEnd()}\n`).join('');
 }
 
-export function say(line: string, to: NodeJS.WritableStream = process.stdout): void {
+export function say(line: string, to: TextOutput = stdout): void {
   to.write(`${line}\n`);
 }
 

@@ -1,7 +1,15 @@
 /** A terminal progress line for commands that take more than a second. */
+
+import { printableLine } from '../../lib/text/printable.ts';
 import { type Clock, systemClock, type Timer } from '../../lib/time/clock.ts';
 
 const tickMs = 1_000;
+const clearLine = '\r\u001b[K';
+
+/** Replaces the progress line, if standard error is a terminal. */
+export function showProgress(line: string): void {
+  if (process.stderr.isTTY) process.stderr.write(clearLine + printableLine(line));
+}
 
 /** Returns the result of `work`, showing the activity and elapsed time on standard error meanwhile. `work` must not print anything. */
 export async function withProgress<T>(
@@ -15,7 +23,7 @@ export async function withProgress<T>(
   let seconds = 0;
   const wait = () => {
     timer = clock.setTimer(tickMs, () => {
-      to.write(`\r${typeof what === 'string' ? what : what()} … ${++seconds} s`);
+      to.write(`\r${printableLine(typeof what === 'string' ? what : what())} … ${++seconds} s`);
       wait();
     });
   };
@@ -24,7 +32,6 @@ export async function withProgress<T>(
     return await work;
   } finally {
     timer?.cancel();
-    // This returns to the start of the line and clears it.
-    if (seconds > 0) to.write('\r\u001b[K');
+    if (seconds > 0) to.write(clearLine);
   }
 }

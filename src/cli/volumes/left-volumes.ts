@@ -9,6 +9,7 @@ import { nodes } from '../../machinery/resources/resources.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import type { Api } from '../client/api-access.ts';
+import { stderr } from '../terminal/streams.ts';
 import type { ListedReplicas } from './volume-replicas-text.ts';
 
 /** A row of the list. */
@@ -50,7 +51,7 @@ export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume
   };
   const found = ready.map(({ metadata: { name } }) =>
     ask(name).catch((error: unknown) => {
-      process.stderr.write(`volumes without a PVC on ${name} are not shown: ${errorMessage(error)}\n`);
+      stderr.write(`volumes without a PVC on ${name} are not shown: ${errorMessage(error)}\n`);
       return [];
     }),
   );

@@ -1,7 +1,6 @@
 /** `kontiki volume verify` and `resolve`: compares a volume's replicas, and selects the authoritative one if they differ. */
 
 import { randomUUID } from 'node:crypto';
-import { stdout } from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources/resources.ts';
@@ -21,6 +20,7 @@ import { type Api, withApi } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
+import { stdout } from '../terminal/streams.ts';
 import { pollIntervalMs, type VolumeOptions, volumeOf } from './volume-access.ts';
 import { readyNodes, recordOf, writeConfirmed } from './volume-replicas.ts';
 

@@ -19,6 +19,7 @@ import { readableBytes } from '../images/image-text.ts';
 import { withRecoveryKey } from '../recovery/recovery-key.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { otherRestores } from '../tree/restores.ts';
 import { addBackupFileCommands } from './backup-files/commands.ts';
 import { listedVolumeCodec } from './codecs.ts';
@@ -105,7 +106,7 @@ async function listBackups({ config, ...output }: { config?: string; output?: st
   const { volumeBackups } = await import('./volume-backups.ts');
   const saved = await volumeBackups(loadConfig(config));
   if (isJson) return print(saved);
-  process.stdout.write(textTable([['PVC', 'SAVED', 'NAME'], ...saved.map(({ claim, savedAt, name }) => [claim, savedAt, name])]));
+  stdout.write(textTable([['PVC', 'SAVED', 'NAME'], ...saved.map(({ claim, savedAt, name }) => [claim, savedAt, name])]));
 }
 
 async function list(options: Options): Promise<void> {
@@ -146,7 +147,7 @@ async function list(options: Options): Promise<void> {
     return [claim ?? '-', location, size, used ?? '-', phase, volume, saving ? `saving: ${saving}` : (savedAt ?? '-'), ...others];
   });
   const sorted = cells.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1));
-  process.stdout.write(textTable([[...columns, ...(isMirrored ? ['REPLICAS'] : [])], ...sorted]));
+  stdout.write(textTable([[...columns, ...(isMirrored ? ['REPLICAS'] : [])], ...sorted]));
   if (rows.some(({ phase }) => phase === lost))
     say(`\n${lost}: its node or its file is gone; for the fix, run kontiki why pvc/NAME`);
   if (rows.some(({ phase }) => phase === leftBehind))
@@ -211,5 +212,5 @@ async function awaitMigration(api: Api, name: string, { claim, to }: { claim: st
 async function backup(claim: string, target: string, options: Options): Promise<void> {
   const size = await withApi(options, async (api) => downloadVolume(api, await volumeOf(api, claim), target));
   const message = `saved the volume of ${claim} to ${target} (${readableBytes(size)})`;
-  say(message, isStandardOutput(target) ? process.stderr : process.stdout);
+  say(message, isStandardOutput(target) ? stderr : stdout);
 }

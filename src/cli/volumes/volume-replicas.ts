@@ -1,6 +1,6 @@
 /** `kontiki volume mirror` and `accept-loss`: sets a volume's replica count, and which replica continues after others are lost. */
 
-import { stdin, stdout } from 'node:process';
+import { stdin } from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { version } from '../../lib/version.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
@@ -28,6 +28,7 @@ import { type Api, withApi } from '../client/api-access.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
+import { stdout } from '../terminal/streams.ts';
 import { pollIntervalMs, type VolumeOptions, volumeOf, waitText } from './volume-access.ts';
 import { lossOffer, lossText } from './volume-replicas-text.ts';
 
@@ -50,7 +51,7 @@ export async function mirror(claim: string, { replicas: text, restart, ...option
     const users = (await isBegun(api, claim)) ? [] : await podsOf(api, claim);
     if (users.length === 0) return;
     const names = users.map(({ metadata }) => metadata.name).join(' ');
-    const canAsk = stdin.isTTY && stdout.isTTY;
+    const canAsk = stdin.isTTY && process.stdout.isTTY;
     if (restart || (canAsk && (await confirmed(false, `Replication starts when ${names} is restarted. Restart now?`, canAsk))))
       return restartPods(api, claim, users);
     say(`replication starts when its pods restart: kubectl delete pod ${names} -n ${api.namespace}`);

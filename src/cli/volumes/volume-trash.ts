@@ -1,6 +1,5 @@
 /** `kontiki volume list --deleted` and `purge`: the trash, and volumes that are left behind. */
 
-import { stdout } from 'node:process';
 import { errorMessage } from '../../lib/errors.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
 import { isReason } from '../../machinery/values/status.ts';
@@ -12,6 +11,7 @@ import { readableBytes } from '../images/image-text.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson } from '../terminal/output.ts';
+import { stderr, stdout } from '../terminal/streams.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
 import type { VolumeOptions } from './volume-access.ts';
 
@@ -38,7 +38,7 @@ const rowsOf = ({ items }: DeletedVolumes) =>
 export async function listDeleted(options: VolumeOptions): Promise<void> {
   const isJson = wantsJson(options);
   const trash = await withApi(options, readTrash);
-  for (const node of trash.unreachable) process.stderr.write(`the trash of ${node} is not shown: the node is unreachable\n`);
+  for (const node of trash.unreachable) stderr.write(`the trash of ${node} is not shown: the node is unreachable\n`);
   const rows = rowsOf(trash);
   if (isJson) return print(trashedVolumeCodec.encode(rows));
   const cells = rows.map(({ claim, node, size, allocatedBytes, deletedAt, expiresAt, volume }) => {

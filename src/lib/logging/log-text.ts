@@ -1,5 +1,6 @@
 /** Human-readable log lines. Pure. */
 import { tryParse } from '../collections/json.ts';
+import { printable, printableLine } from '../text/printable.ts';
 
 const levels: Record<string, { name: string; colour: number }> = {
   debug: { name: 'DEBUG', colour: 90 },
@@ -8,17 +9,17 @@ const levels: Record<string, { name: string; colour: number }> = {
   error: { name: 'ERROR', colour: 31 },
 };
 
-/** Formats one JSON log line. Other lines, such as Node's crash output, are returned unchanged. */
+/** Formats one JSON log line. Other lines, such as Node's crash output, are only escaped. */
 export function logText(line: string, colours: boolean): string {
   const entry = parsed(line);
   const level = levels[String(entry?.level)];
-  if (!entry || !level) return line;
+  if (!entry || !level) return printable(line);
   const { level: _level, time, room, part, msg, error, ...fields } = entry;
   const paint = (text: string, colour: number) => (colours ? `\x1b[${colour}m${text}\x1b[0m` : text);
   const where = part === undefined ? String(room) : `${room}/${part}`;
-  const details = fieldsText(fields);
+  const details = printableLine(fieldsText(fields));
   const about = details === '' ? '' : `  ${paint(details, 90)}`;
-  return `${clockTime(String(time))} ${paint(level.name, level.colour)} ${where}: ${msg}${about}${errorText(error)}`;
+  return `${clockTime(String(time))} ${paint(level.name, level.colour)} ${printableLine(`${where}: ${msg}`)}${about}${printable(errorText(error))}`;
 }
 
 /** Formats the lines of a daemon's log that a command quotes in its error. */
@@ -44,7 +45,7 @@ function clockTime(time: string): string {
 }
 
 function errorText(error: unknown): string {
-  if (typeof error !== 'object' || error === null) return error === undefined ? '' : `\n  ${error}`;
+  if (typeof error !== 'object' || error === null) return error === undefined ? '' : `\n  ${printableLine(String(error))}`;
   const { stack, message } = error as { stack?: string; message?: string };
   return `\n  ${(stack ?? message ?? JSON.stringify(error)).replaceAll('\n', '\n  ')}`;
 }

@@ -1,5 +1,6 @@
 /** Describes the impact of each node's failure, by simulating the scheduler. */
 
+import { linesText } from '../../lib/text/printable.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import { listed } from '../../machinery/values/words.ts';
 import type { NodeFailure } from '../explanation.ts';
@@ -59,5 +60,5 @@ export function failuresText(failures: readonly NodeFailure[]): string {
     return `  ${listed(names, 'or', namedMax)}: ${effects}`;
   });
   if (together.length > linesMax) lines.push(`  and ${together.length - linesMax} more with less impact`);
-  return lines.length > 0 ? `If a node failed now:\n${lines.join('\n')}\n` : '';
+  return lines.length > 0 ? linesText(['If a node failed now:', ...lines]) : '';
 }

@@ -1,4 +1,6 @@
 /** The answer of `kontiki what-if`: each pod's outcome, as data and as text. */
+
+import { linesText } from '../../lib/text/printable.ts';
 import { fixText } from '../../machinery/diagnosis/hints.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import { lacksFencing } from '../../machinery/pods/lease-loss.ts';
@@ -97,5 +99,5 @@ export function textOf(
     lines.push(`  ${destination}: ${namesOf(pods.map(({ pod }) => pod))}`);
   if (destinations.length > movesMax) lines.push(`  and ${destinations.length - movesMax} more; use -o json to list all`);
   if (fixes.length > 0) lines.push(fixText(fixes));
-  return `${lines.join('\n')}\n`;
+  return linesText(lines);
 }

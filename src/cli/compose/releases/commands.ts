@@ -5,6 +5,7 @@ import { differInClaims } from '../../../machinery/workloads/compose-standby.ts'
 import { type AccessOptions, type Api, withApi } from '../../client/api-access.ts';
 import { commandFailed, usageError } from '../../terminal/errors.ts';
 import { print, say, textTable, wantsJson } from '../../terminal/output.ts';
+import { stderr, stdout } from '../../terminal/streams.ts';
 import { deployedProject, type Request, timeoutMsOf } from '../compose-files.ts';
 import { inspectImages, inspectionMsMin, nodesRunning } from '../image-inspection.ts';
 import { serviceOf, servicesIn, templateOf } from '../project-objects.ts';
@@ -42,7 +43,7 @@ export async function releases(request: Request, options: AccessOptions & { outp
   const rows = listed.map(({ number, state, isCurrent, created, description }) => {
     return [`${number}`, isCurrent ? 'current' : state, ageOf(created, Date.now()), description];
   });
-  process.stdout.write(textTable([['RELEASE', 'STATE', 'AGE', 'DESCRIPTION'], ...rows]));
+  stdout.write(textTable([['RELEASE', 'STATE', 'AGE', 'DESCRIPTION'], ...rows]));
 }
 
 export async function rollback(request: Request, number: string | undefined, options: AccessOptions & { timeout: string }) {
@@ -54,7 +55,7 @@ export async function rollback(request: Request, number: string | undefined, opt
 
   await withApi(options, async (api) => {
     const newest = (await recordsOf(api, project)).at(-1);
-    const common = { api, project, limitMs, output: process.stdout, awaited: newest?.snapshot?.migrations ?? [] };
+    const common = { api, project, limitMs, output: stdout, awaited: newest?.snapshot?.migrations ?? [] };
     await release(common, async (records, recovered) => {
       // After an interrupted release, the one before is the last good one.
       const target = rollbackTarget(records, wanted ?? (recovered ? records.findLast(isGood)?.number : undefined));
@@ -86,7 +87,7 @@ async function prepareRollback({ api, project, limitMs, output }: ReleaseOptions
 
     const affected = [...replaced, ...live.objects.filter(({ kind }) => kind === 'Job')].flatMap(servicesIn);
     const effects = dataEffects(live.pods.filter((pod) => affected.includes(serviceOf(pod) ?? '')));
-    for (const effect of effects) say(dataNotice(effect), process.stderr);
+    for (const effect of effects) say(dataNotice(effect), stderr);
 
     const waiting = { health: true, mustStayUp: true, limitMs, output, signal };
     await awaitRollout(api, { project, objects, awaitedServices: [] }, restored, waiting);

@@ -14,6 +14,7 @@ import {
 } from '../../../machinery/workloads/compose-standby.ts';
 import type { Api } from '../../client/api-access.ts';
 import { say } from '../../terminal/output.ts';
+import { stderr } from '../../terminal/streams.ts';
 import { freeQuota, ifAllowed } from '../allowance.ts';
 import { isRefusal } from '../outage.ts';
 import { removeAll, resourceOf, serviceOf, servicesIn, templateOf } from '../project-objects.ts';
@@ -73,7 +74,7 @@ export async function createStandby(api: Api, pending: Pending, present: KubeObj
   const resource = resourceOf(standby);
 
   const warn = (cause: string) =>
-    say(`${serviceOf(earlier)}: the cluster cannot restore it if this command is killed: ${cause}`, process.stderr);
+    say(`${serviceOf(earlier)}: the cluster cannot restore it if this command is killed: ${cause}`, stderr);
   // A quota may still count a deleted workload when its successor is created.
   const reserved = [...added, earlier].filter(({ kind }) => kind === standby.kind).length;
   if ((await freeQuota(api, resource)) <= reserved) return warn(`a quota allows no further ${standby.kind}`);

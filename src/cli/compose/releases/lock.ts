@@ -11,6 +11,7 @@ import { ifFound, isReason } from '../../../machinery/values/status.ts';
 import { holderAnnotation, type ReleaseState, releaseLeaseMs } from '../../../machinery/workloads/compose-release.ts';
 import type { Api } from '../../client/api-access.ts';
 import { commandFailed } from '../../terminal/errors.ts';
+import { stderr } from '../../terminal/streams.ts';
 import { outageRetry } from '../outage.ts';
 import { isUnfinished } from './history.ts';
 import { type Body, type ReleaseRecord, recordOf, recordsOf, removeRecords, secretOf } from './records.ts';
@@ -40,7 +41,7 @@ export async function acquire(api: Api, project: string, limitMs: number, signal
 
     if (holderOf(newest.secret)) {
       const version = newest.secret.metadata.resourceVersion;
-      if (!seen) process.stderr.write(`waiting for release ${newest.number} of ${project}, which another command has started\n`);
+      if (!seen) stderr.write(`waiting for release ${newest.number} of ${project}, which another command has started\n`);
       if (!seen || seen.version !== version) seen = { version, atMs: clock.monotonicMs() };
       if (clock.monotonicMs() - seen.atMs < releaseLeaseMs) return undefined;
     }

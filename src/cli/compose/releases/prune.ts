@@ -6,6 +6,7 @@ import { referencesOf } from '../../../machinery/pods/pod-references.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import { templateDigest } from '../../../machinery/workloads/compose-release.ts';
 import type { Api } from '../../client/api-access.ts';
+import { stderr } from '../../terminal/streams.ts';
 import { freeQuota, ifAllowed } from '../allowance.ts';
 import { asMade, keyOf, labelled, removeAll, templateOf, workloadKinds } from '../project-objects.ts';
 import { expiredReleases, isGood, isUnfinished, type Release } from './history.ts';
@@ -21,7 +22,7 @@ export async function prune(api: Api, project: string, ending: Release | undefin
   const kept = records.filter((one) => !expired.includes(one)).flatMap(({ snapshot }) => snapshot?.objects ?? []);
   await removeRecords(api, expired);
   if (isShort && expired.some(isGood))
-    process.stderr.write('earlier releases are not kept for rollback: the quota of Secrets or ConfigMaps is nearly used up\n');
+    stderr.write('earlier releases are not kept for rollback: the quota of Secrets or ConfigMaps is nearly used up\n');
 
   // Revisions from before the first record are the only history of that time, so they stay as long as it does.
   const first = records.find(({ number }) => number === 1)?.secret.metadata.creationTimestamp ?? '';

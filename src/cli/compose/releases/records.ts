@@ -12,6 +12,7 @@ import {
 } from '../../../machinery/workloads/compose-release.ts';
 import type { Api } from '../../client/api-access.ts';
 import { commandFailed } from '../../terminal/errors.ts';
+import { stderr } from '../../terminal/streams.ts';
 import { removeAll } from '../project-objects.ts';
 import { imageAnnotations } from '../release-images.ts';
 import type { Release } from './history.ts';
@@ -66,7 +67,7 @@ function compressed(body: Body): Buffer {
   const whole = gzipSync(JSON.stringify(body));
   if (whole.length <= recordBytesMax || !body.snapshot) return whole;
 
-  process.stderr.write("the project is too large for a release's record: a rollback keeps its mutable Secrets and ConfigMaps\n");
+  stderr.write("the project is too large for a release's record: a rollback keeps its mutable Secrets and ConfigMaps\n");
   const objects = body.snapshot.objects.map((object) => ({ ...object, data: undefined, binaryData: undefined }));
   return gzipSync(JSON.stringify({ ...body, snapshot: { ...body.snapshot, objects } }));
 }

@@ -9,6 +9,7 @@ import { runningPodsOf } from '../../../machinery/workloads/compose-release.ts';
 import type { Api } from '../../client/api-access.ts';
 import { CliError, commandFailed } from '../../terminal/errors.ts';
 import { say } from '../../terminal/output.ts';
+import { stderr, type TextOutput } from '../../terminal/streams.ts';
 import { freeQuota, ifAllowed, mayWriteSecrets } from '../allowance.ts';
 import { podsOf } from '../containers.ts';
 import { isRefusal } from '../outage.ts';
@@ -27,7 +28,7 @@ export interface ReleaseOptions {
   api: Api;
   project: string;
   limitMs: number;
-  output: NodeJS.WritableStream;
+  output: TextOutput;
   /** The migrations that must not be running when the release starts. */
   awaited: readonly string[];
   /** The objects of the files, as far as they are known before the images. */
@@ -64,7 +65,7 @@ const interruptedExitCode = 130;
 const rollbackMsMin = 120_000;
 const descriptionLengthMax = 200;
 
-const warn = (line: string) => say(line, process.stderr);
+const warn = (line: string) => say(line, stderr);
 
 /** The first signal rolls the release back and exits, unless it has already succeeded. A second one leaves that to the cluster. */
 export async function release(options: ReleaseOptions, prepare: Prepare): Promise<{ wasSignalled: boolean }> {

@@ -14,6 +14,7 @@ import { ifFound, isReason } from '../../../machinery/values/status.ts';
 import { claimNamesOf } from '../../../machinery/volumes/pod-claims.ts';
 import type { Api } from '../../client/api-access.ts';
 import { commandFailed } from '../../terminal/errors.ts';
+import { stderr } from '../../terminal/streams.ts';
 import type { Progress } from '../progress.ts';
 import { execOutput } from './pod-exec.ts';
 import { type Reader, readerContainer, readerPath, readerSpecs } from './reader-spec.ts';
@@ -153,7 +154,7 @@ class ReaderJob {
       while ((await this.#pods(signal)).length > 0) await delay(systemClock, pollMs, signal);
     } catch (error) {
       const job = `Job ${this.#namespace}/${this.#name}`;
-      process.stderr.write(`\n${job} or its pod may still exist (${errorMessage(error)}). The source removes them by itself\n`);
+      stderr.write(`\n${job} or its pod may still exist (${errorMessage(error)}). The source removes them by itself\n`);
     }
 
     for (const one of terminationSignals) process.off(one, this.#onSignal);

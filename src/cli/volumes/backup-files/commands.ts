@@ -10,6 +10,7 @@ import { type RecoveryKeyOptions, recoveryKeys, withRecoveryKey } from '../../re
 import { CliError, usageError } from '../../terminal/errors.ts';
 import { print, say, wantsJson, withOutput } from '../../terminal/output.ts';
 import { withProgress } from '../../terminal/progress.ts';
+import { stdout } from '../../terminal/streams.ts';
 import type { VolumeOptions } from '../volume-access.ts';
 import { type BackedUpClaim, type VolumeContent, volumeContent } from '../volume-backups.ts';
 import { backedUpClaim } from '../volume-restore.ts';
@@ -46,7 +47,7 @@ async function list(backup: string, path: string | undefined, options: Options):
   const files = await interruptibly((signal) => listFiles(source, path ?? '/', options.recursive === true, signal));
 
   if (isJson) print(files);
-  else process.stdout.write(listingText(files));
+  else stdout.write(listingText(files));
 }
 
 async function copy(backup: string, path: string, destination: string, options: Options): Promise<void> {

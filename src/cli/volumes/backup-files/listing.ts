@@ -1,5 +1,6 @@
 /** Lists the files in a volume backup. */
 import { posix } from 'node:path';
+import { printableLine } from '../../../lib/text/printable.ts';
 import type { VolumeContent } from '../volume-backups.ts';
 import { runOnFiles, volumePath } from './mount.ts';
 
@@ -49,11 +50,7 @@ export function listingText(files: readonly ListedFile[]): string {
     `${mode.padEnd(10)}   ${owner.padEnd(11)} ${bytes.padStart(12)}   ${modified.padEnd(20)}   ${path}\n`;
 
   const rows = files.map(({ path, mode, uid, gid, bytes, modifiedAt, linkTarget }) =>
-    line(mode, `${uid}:${gid}`, String(bytes), modifiedAt, printable(linkTarget ? `${path} -> ${linkTarget}` : path)),
+    line(mode, `${uid}:${gid}`, String(bytes), modifiedAt, printableLine(linkTarget ? `${path} -> ${linkTarget}` : path)),
   );
   return line('MODE', 'OWNER', 'BYTES', 'MODIFIED', 'PATH') + rows.join('');
 }
-
-/** Pods choose the names, which must not control the terminal. */
-const printable = (name: string): string =>
-  name.replaceAll(/\p{Cc}/gu, (control) => `\\x${control.charCodeAt(0).toString(16).padStart(2, '0')}`);
