@@ -36,7 +36,7 @@ import { systemClasses } from './kinds/cluster/priority-class.ts';
 import { customResourceDefinitionKind } from './kinds/extension/custom-resource-definition.ts';
 import { networkAttachmentDefinition } from './network-attachment-definition.ts';
 import { snapshotDefinitions } from './snapshot-definitions.ts';
-import { traefikDefinitions } from './traefik-definitions.ts';
+import { traefikDefinitions } from './traefik/definitions.ts';
 import { isUnclaimed, providedAnnotation } from './writes/unclaimed-definitions.ts';
 
 const systemNamespaces = ['default', 'kube-system', 'kube-public', 'kube-node-lease'];

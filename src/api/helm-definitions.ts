@@ -1,11 +1,6 @@
 import { anyObject, type JsonSchema } from '../machinery/custom/json-schema.ts';
 import { helmChartConfigs, helmCharts } from '../machinery/helm/helm-charts.ts';
-import { builtInDefinition, flag, objectFields, text } from './built-in-definition.ts';
-
-const oneOf = (...values: string[]): JsonSchema => ({ type: 'string', enum: values });
-const object = (properties: Record<string, JsonSchema>): JsonSchema => ({ type: 'object', properties });
-const list = (items: JsonSchema): JsonSchema => ({ type: 'array', items });
-const each = (names: string, schema: JsonSchema) => Object.fromEntries(names.split(' ').map((name) => [name, schema]));
+import { builtInDefinition, each, flag, list, object, objectFields, oneOf, text } from './built-in-definition.ts';
 
 const values = {
   valuesContent: text,

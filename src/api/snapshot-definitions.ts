@@ -5,7 +5,7 @@
 import type { PrinterColumn } from '../machinery/custom/definition.ts';
 import { anyObject, type JsonSchema } from '../machinery/custom/json-schema.ts';
 import { snapshotGroup } from '../machinery/volumes/snapshots.ts';
-import { builtInDefinition, type Definition, flag, objectFields, text } from './built-in-definition.ts';
+import { builtInDefinition, type Definition, each, flag, objectFields, text } from './built-in-definition.ts';
 
 const moment: JsonSchema = { type: 'string', format: 'date-time' };
 const whole: JsonSchema = { type: 'integer', format: 'int64' };
@@ -15,6 +15,15 @@ const object = (properties: Record<string, JsonSchema>, ...required: string[]): 
   properties,
   ...(required.length > 0 ? { required } : {}),
 });
+/** Needs one of its fields. */
+const source = (...names: string[]): JsonSchema => ({
+  ...object(Object.fromEntries(names.map((name) => [name, text]))),
+  anyOf: names.map((name) => ({ required: [name] })),
+});
+const reference: JsonSchema = {
+  ...anyObject,
+  ...object(each('apiVersion kind name namespace uid', text), 'name', 'namespace'),
+};
 const deletionPolicy: JsonSchema = { type: 'string', enum: ['Delete', 'Retain'] };
 const error = object({ message: text, time: moment });
 const groupName = { volumeGroupSnapshotName: text };
@@ -62,7 +71,7 @@ export const snapshotDefinitions = [
       {
         spec: object(
           {
-            source: object({ persistentVolumeClaimName: text, volumeSnapshotContentName: text }),
+            source: source('persistentVolumeClaimName', 'volumeSnapshotContentName'),
             volumeSnapshotClassName: text,
           },
           'source',
@@ -98,10 +107,10 @@ export const snapshotDefinitions = [
           {
             deletionPolicy,
             driver: text,
-            source: object({ volumeHandle: text, snapshotHandle: text }),
+            source: source('volumeHandle', 'snapshotHandle'),
             sourceVolumeMode: text,
             volumeSnapshotClassName: text,
-            volumeSnapshotRef: anyObject,
+            volumeSnapshotRef: reference,
           },
           'deletionPolicy',
           'driver',

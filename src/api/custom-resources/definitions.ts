@@ -27,7 +27,7 @@ interface DefinedKindsOptions {
   /** Without it, used schemas stay parsed, which suits a short-lived table. */
   clock?: Clock;
   conversion?: ConversionClient | undefined;
-  /** Affects only the order of the groups in discovery. */
+  /** Affects the order of the groups in discovery, and what a restore may write. */
   isUnclaimed?: (definition: CustomResourceDefinition) => boolean;
 }
 
@@ -113,7 +113,8 @@ export class DefinedKinds {
     };
 
     try {
-      return customKinds(definition, schemaOf, this.#options.conversion);
+      const kinds = customKinds(definition, schemaOf, this.#options.conversion);
+      return kinds.map((kind) => ({ ...kind, hasBuiltInDefinition: known.unclaimed }));
     } catch (error) {
       this.#options.logger.error({ error, definition: definition.metadata.name }, 'failed to serve a CRD');
       return [];

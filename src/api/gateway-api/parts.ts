@@ -1,5 +1,8 @@
 /** Parts that several schemas of the Gateway API share. Pure. Source: the specification of the Gateway API, its fields and limits. */
-import type { JsonSchema, ValidationRule } from '../../machinery/custom/json-schema.ts';
+import type { JsonSchema } from '../../machinery/custom/json-schema.ts';
+import { object, oneOf } from '../built-in-definition.ts';
+
+export { object, oneOf };
 
 export const group = 'gateway.networking.k8s.io';
 
@@ -18,20 +21,7 @@ export const whole = (minimum: number, maximum?: number, more: JsonSchema = {}):
   ...more,
 });
 
-export const oneOf = (...values: string[]): JsonSchema => ({ type: 'string', enum: values });
 export const withDefault = (schema: JsonSchema, value: unknown): JsonSchema => ({ ...schema, default: value });
-
-/** Fields whose name ends in `!` are required. */
-export function object(fields: Record<string, JsonSchema>, rules: ValidationRule[] = []): JsonSchema {
-  const entries = Object.entries(fields);
-  const required = entries.flatMap(([name]) => (name.endsWith('!') ? name.slice(0, -1) : []));
-  return {
-    type: 'object',
-    properties: Object.fromEntries(entries.map(([name, schema]) => [name.replace(/!$/, ''), schema])),
-    ...(required.length > 0 ? { required } : {}),
-    ...(rules.length > 0 ? { 'x-kubernetes-validations': rules } : {}),
-  };
-}
 
 export function list(items: JsonSchema, maxItems: number, more: JsonSchema = {}): JsonSchema {
   return { type: 'array', items, maxItems, 'x-kubernetes-list-type': 'atomic', ...more };

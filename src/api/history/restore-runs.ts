@@ -221,7 +221,11 @@ export class RestoreRuns {
       return asker;
     };
     const headers = { ...callerHeaders(request), 'audit-id': id };
-    const client = callerClient((inner, answer) => serve(new Exchange(inner, answer), authenticate), headers, signal);
+    const client = callerClient(
+      (inner, answer) => serve(Object.assign(new Exchange(inner, answer), { isRestore: true }), authenticate),
+      headers,
+      signal,
+    );
     const provisioner = callerClient(
       (inner, answer) => serve(new Exchange(inner, answer), () => systemUser),
       { 'audit-id': id },

@@ -73,6 +73,7 @@ export function writeOptions(exchange: Exchange, kind: string): WriteOptions {
     fieldManager: query.get('fieldManager') || undefined,
     defaultManager: programOf(exchange),
     external: readerOf(exchange) !== 'own',
+    isRestore: exchange.isRestore,
     ...(query.get('force') ? { force: isTrue(query.get('force')) } : {}),
   };
 }

@@ -55,6 +55,16 @@ export function errorsOfUpdate(kind: KindDefinition, next: KubeObject, previous:
   return kind.validateUpdate?.(next, defaulted) ?? [];
 }
 
+/** A restore may write what a built-in CRD refuses, since an earlier release has stored it. Forbidden changes stay forbidden. */
+export function unlessRestored(
+  kind: KindDefinition,
+  object: KubeObject,
+  { isRestore }: { isRestore?: boolean },
+  errors: FieldError[],
+): FieldError[] {
+  return isRestore && kind.hasBuiltInDefinition ? withoutOld(errors, () => kind.validate?.(object) ?? []) : errors;
+}
+
 function withoutOld(errors: FieldError[], old: () => FieldError[]): FieldError[] {
   if (errors.length === 0) return errors;
   const known = new Set(old().map(problem));

@@ -72,6 +72,8 @@ export class Exchange implements RequestLine {
   caller: User | undefined;
   /** Set for a write that another member relays. */
   relayed: RelayedWrite | undefined;
+  /** Set for the requests of a restore from the history. */
+  isRestore = false;
   /** Sees the bodies, and the headers of a streamed response. */
   observer: ExchangeObserver | undefined;
 

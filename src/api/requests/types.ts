@@ -45,6 +45,8 @@ export interface WriteOptions {
   warnings: string[];
   /** The caller is not part of Kontiki, so it gets kube-apiserver's serialization and strictness. */
   external?: boolean;
+  /** The object comes from the history, so it was stored before. */
+  isRestore?: boolean;
   /** Duplicate keys found in the body, if any. */
   complaints?: readonly string[] | undefined;
 }

@@ -9,7 +9,7 @@ import { admissionRequest } from '../admission/request.ts';
 import { respell } from '../objects/go-spelling.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { stampNew } from '../objects/object-metadata.ts';
-import { objectErrors, refuseInvalid, uniqueErrors, withEarlier } from '../objects/refused-object.ts';
+import { objectErrors, refuseInvalid, uniqueErrors, unlessRestored, withEarlier } from '../objects/refused-object.ts';
 import { requireAccess } from '../requests/authorization.ts';
 import type { NamedTarget, WriteOptions } from '../requests/types.ts';
 import { systemUser } from '../requests/user.ts';
@@ -66,7 +66,7 @@ export async function planCreation(
     kind.validateCreate?.(next) ?? [],
     target.resolved.version.validate?.(next, undefined) ?? [],
   );
-  refuseInvalid(kind, target.name, options, errors);
+  refuseInvalid(kind, target.name, options, unlessRestored(kind, next, options, errors));
   options.warnings.push(...(kind.warnings?.(next, undefined) ?? []));
   await context.admission.validate(request, context);
   const plan = { next, conditions: [...conditions, ...(claims?.conditions ?? [])], operations: claims?.operations ?? [] };

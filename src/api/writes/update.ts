@@ -27,6 +27,7 @@ import {
   errorsOfUpdate,
   refuseInvalid,
   uniqueErrors,
+  unlessRestored,
   withEarlier,
 } from '../objects/refused-object.ts';
 import { objectOf, withoutManaged } from '../objects/stored-objects.ts';
@@ -122,7 +123,7 @@ async function planMain(
     errorsOfUpdate(kind, next, current),
     target.resolved.version.validate?.(next, current) ?? [],
   );
-  refuseInvalid(kind, target.name, options, errors);
+  refuseInvalid(kind, target.name, options, unlessRestored(kind, next, options, errors));
   options.warnings.push(...(kind.warnings?.(next, current) ?? []));
   await context.admission.validate(request, context);
   return withAdmitted(finished(context, kind, next) ?? { next, ...claims }, request);

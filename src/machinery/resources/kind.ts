@@ -129,6 +129,8 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   storedForm?: StoredForm;
   /** The store key of the object that defines the kind, if any. */
   definitionKey?: string;
+  /** Its CRD is built in, so an upgrade can make the schema stricter. */
+  hasBuiltInDefinition?: boolean;
 
   /** Sets defaults, in place. Runs on every create and update, so it must be idempotent. */
   setDefaults?(object: T): void;

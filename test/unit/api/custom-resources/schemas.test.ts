@@ -15,7 +15,7 @@ import { helmDefinitions } from '../../../../src/api/helm-definitions.ts';
 import { networkAttachmentDefinition } from '../../../../src/api/network-attachment-definition.ts';
 import { objectErrors } from '../../../../src/api/objects/refused-object.ts';
 import { snapshotDefinitions } from '../../../../src/api/snapshot-definitions.ts';
-import { traefikDefinitions } from '../../../../src/api/traefik-definitions.ts';
+import { traefikDefinitions } from '../../../../src/api/traefik/definitions.ts';
 import { type CustomResourceDefinition, compareVersions } from '../../../../src/machinery/custom/definition.ts';
 import type { JsonSchema } from '../../../../src/machinery/custom/json-schema.ts';
 import type { KubeObject } from '../../../../src/machinery/kinds/types.ts';
