@@ -30,6 +30,11 @@ const lists = new Set(
   accessControlExposeHeaders`.split(/\s+/),
 );
 const numbers = new Set('depth average burst amount stsSeconds accessControlMaxAge maxRequestBodyBytes'.split(' '));
+/** The fields in which 1, 0, t and f also mean true and false. */
+const flags = new Set(
+  `permanent removeHeader forwardBody preserveLocationHeader preserveRequestMethod insecureSkipVerify accessControlAllowCredentials
+  browserXssFilter contentTypeNosniff frameDeny sslRedirect stsIncludeSubdomains stsPreload`.split(/\s+/),
+);
 
 /** Whether it is a Middleware, or the Secret of one. */
 export const isOfMiddleware = ({ kind, metadata }: KubeObject): boolean =>
@@ -101,6 +106,7 @@ function fieldValueOf(scope: Scope, path: readonly string[], label: Label): unkn
   if (whole.startsWith('headers.custom')) return text;
   if (lists.has(path.at(-1)!) || whole === 'stripPrefixRegex.regex') return namesIn(text);
   if (numbers.has(path.at(-1)!) && /^\d+$/.test(text)) return Number(text);
+  if (flags.has(path.at(-1)!) && /^[10tf]$/i.test(text)) return isOn(text);
   return /^(true|false)$/i.test(text) ? isOn(text) : text;
 }
 

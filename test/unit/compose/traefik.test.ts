@@ -5,6 +5,8 @@ import type { KubeObject, Secret, Service } from '../../../src/machinery/kinds/t
 import { directoryAnnotation, wantedCertificates } from '../../../src/routing/ingress/acme.ts';
 import { traefikRouting } from '../../../src/routing/traefik/routing.ts';
 import type { IngressRoute, Middleware } from '../../../src/routing/traefik/types.ts';
+import { fieldsIn } from '../../../src/routing/values.ts';
+import { refusedFields } from '../../support/built-in-definitions.ts';
 import { test } from '../../support/uvu.ts';
 import { converted } from './project-of.ts';
 
@@ -54,6 +56,25 @@ test('middlewares work in any case of letters', () => {
     const { reasons, notes } = behind(label);
     assert.equal([reasons, notes], [[], []], label);
   }
+});
+
+test('the built-in CRDs accept what labels become', () => {
+  const { all } = behind(
+    'redirectscheme.scheme=https',
+    'redirectscheme.port=8443',
+    'redirectscheme.permanent=1',
+    'headers.framedeny=0',
+    'headers.customResponseHeaders.X-Cached=true',
+    'headers.hostsProxyHeaders=X-Forwarded-Host',
+    'compress.excludedContentTypes=image/png,image/gif',
+    'buffering.memRequestBodyBytes=2000',
+    'retry.attempts=4',
+    'ratelimit.average=',
+    'errors.status=404,500-599',
+    'errors.service=web',
+  );
+  assert.is(fieldsIn(all<Middleware>('Middleware')[0]!.spec!.redirectScheme).permanent, true);
+  for (const object of [...all('Middleware'), ...all('IngressRoute')]) assert.equal(refusedFields(object), [], object.kind);
 });
 
 test('an access rule that cannot be enforced denies all requests, with a warning', () => {
