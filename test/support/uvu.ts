@@ -9,6 +9,7 @@ import { getCallSites, inspect } from 'node:util';
 // biome-ignore lint/style/noRestrictedImports: this is the wrapper
 import { type Callback, type Context, type Test, suite as uvuSuite } from 'uvu';
 import { Assertion } from 'uvu/assert';
+import './isolation.ts';
 
 let hasFailed = false;
 let isCompileCacheFlushed = false;

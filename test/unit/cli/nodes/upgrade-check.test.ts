@@ -1,11 +1,14 @@
 /** The check as a command, against a mock API. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { version } from '../../../../src/lib/version.ts';
 import { test } from '../../../support/uvu.ts';
 import { kubeconfigOf, type World, withMockApi } from '../client/kubeconfig/mock-api.ts';
+
+const main = resolve('src/cli/main.ts');
 
 function clusterOf(release: string, charts: object[] = []) {
   const node = { metadata: { name: 'a' }, status: { nodeInfo: { kubeletVersion: `v1+kontiki${release}` } } };
@@ -17,7 +20,7 @@ function clusterOf(release: string, charts: object[] = []) {
 
 async function upgrade({ cluster, write }: World, ...words: string[]) {
   const access = ['--kubeconfig', write('config', kubeconfigOf('shop', cluster, { token: 'abc' }))];
-  const child = spawn(process.execPath, ['src/cli/main.ts', 'upgrade', ...words, ...access], {
+  const child = spawn(process.execPath, [main, 'upgrade', ...words, ...access], {
     stdio: ['ignore', 'pipe', 'ignore'],
   });
   const [stdout, [code]] = await Promise.all([text(child.stdout), once(child, 'close')]);

@@ -1,6 +1,7 @@
 /** Commands whose reader has exited before their first write. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { localSource } from '../../../../src/machinery/volumes/local.ts';
@@ -17,7 +18,7 @@ async function withClosed(closed: 'stdout' | 'stderr', ...args: string[]): Promi
   return [code, other];
 }
 
-const main = 'src/cli/main.ts';
+const main = resolve('src/cli/main.ts');
 
 test('a command ends quietly, with its own exit code', async () => {
   assert.equal(await withClosed('stdout', main, '--version'), [0, '']);

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import type { Cluster, User } from '../../../../../src/cli/client/kubeconfig/file.ts';
+import { withoutKontiki } from '../../../../support/isolation.ts';
 import { testCa } from '../../../api/certificates.ts';
 
 export interface Asked {
@@ -65,7 +66,7 @@ export async function withMockApi(
   for (const name of own) delete process.env[name];
   process.env.HOME = dir;
   try {
-    await run({
+    const world: World = {
       dir,
       port,
       cluster: {
@@ -79,7 +80,8 @@ export async function withMockApi(
         writeFileSync(join(dir, name), typeof content === 'string' ? content : JSON.stringify(content));
         return join(dir, name);
       },
-    });
+    };
+    await withoutKontiki(() => run(world));
   } finally {
     for (const [name, value] of before) {
       if (value === undefined) delete process.env[name];
