@@ -405,6 +405,9 @@ admission:
   # What Compose services may get beyond their pod spec. New pods that need a permission which is not listed are refused, also
   # for administrators.
   #composePermissions: [devices, hostFiles, sysctls, users]
+  # Refuse new values in spec.externalIPs of Services, like Kubernetes' admission plugin DenyServiceExternalIPs. Existing
+  # values stay, and can be removed.
+  #denyServiceExternalIPs: false
   # What happens when an Ingress or route names a host that another namespace uses.
   #sharedHosts: warn
 

@@ -14,6 +14,7 @@ Annotations that you set:
   acme-dns-provider:
     [IngressClass or GatewayClass, "lego's DNS provider; turns on [DNS-01](../user/ingress.md#dns-01-and-wildcards)"]
   acme-dns-resolvers: [IngressClass or GatewayClass, DNS servers that see the public zone]
+  acme-orders-per-namespace: [IngressClass or GatewayClass, how many orders a namespace may place in 3 hours]
   address:
     [
       "IngressClass, Gateway or Service",
@@ -60,6 +61,7 @@ Controller names, taints and finalizers:
 
 Labels that Kontiki sets:
   acme-order: ["Secret, Job or Pod", belongs to an unfinished ACME order]
+  acme-orders-of: [ConfigMap, "the namespace whose [ACME orders](limits.md#services-ingresses-and-gateways) it counts"]
   access: [role binding, "created by `kontiki access add`"]
   compose-anonymous: [PVC, holds anonymous volumes of a Compose service]
   compose-inspection: [Pod, "a temporary pod with which `kontiki compose up` inspects an image"]
@@ -178,9 +180,11 @@ Annotations that Kontiki sets on other objects:
   acme-account: [Secret, the ACME account's URL]
   acme-hosts: [Secret, the hosts of a certificate that Kontiki manages]
   acme-thumbprint: [IngressClass or GatewayClass, "the account key's thumbprint, with which nodes answer challenges"]
+  api-address: [Service `kubernetes`, "the value of `api.sharedAddress`, for the nodes"]
   awaits-owner: [restored object, "its former UID, until it has its owner references again"]
   awaits-status: [imported Job, "it has finished, and is suspended until it has its status again"]
   backup-of-files: [ClusterSettings, "a digest of the `backup` section that was imported from a node's file"]
+  claim-ranks: [Service, "the addresses and ports that it [asked for after another Service](../user/services.md#external-ips)"]
   confirmed-upgrade:
     [
       ClusterSettings,

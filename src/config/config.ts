@@ -112,7 +112,7 @@ export interface NodeConfig {
   volumes: { trashRetention: string };
   state: { budgetMiB: number };
   fencing: { enabled: boolean };
-  admission: { composePermissions: string[]; sharedHosts: 'warn' | 'refuse' };
+  admission: { composePermissions: string[]; denyServiceExternalIPs: boolean; sharedHosts: 'warn' | 'refuse' };
   builtIns: { disable: string[] };
   audit: {
     enabled: boolean;

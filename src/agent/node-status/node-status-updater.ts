@@ -20,6 +20,7 @@ import { type DeviceState, deviceAnnotations } from '../../machinery/devices/dev
 import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import { findingAnnotation } from '../../machinery/diagnosis/findings.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
+import { servedPortsAnnotation, takenPortsAnnotation } from '../../machinery/network/host-ports.ts';
 import { probeAnnotation, probeCondition } from '../../machinery/network/network-probe.ts';
 import { byPlugins, policiesAnnotation } from '../../machinery/network/policy-enforcement.ts';
 import { wireguardKeyAnnotation } from '../../machinery/network/tunnel-ports.ts';
@@ -110,6 +111,7 @@ export class NodeStatusUpdater {
   /** Resolves when the Node in the API reports that the pod network has started. */
   readonly networkReported = this.#networkReported.promise;
   readonly #labelListeners: (() => void)[] = [];
+  readonly #portListeners: (() => void)[] = [];
   #networkUp = false;
   #podCidr = '';
   #networkError: unknown;
@@ -139,6 +141,11 @@ export class NodeStatusUpdater {
   /** Calls the listener when the labels of `node` change. */
   onLabels(listener: () => void): void {
     this.#labelListeners.push(listener);
+  }
+
+  /** Calls the listener when the ports that `node` reports as in use change. */
+  onPorts(listener: () => void): void {
+    this.#portListeners.push(listener);
   }
 
   start(facts: NodeFacts): void {
@@ -287,9 +294,12 @@ export class NodeStatusUpdater {
     const another = node.metadata.uid !== this.#node.metadata.uid;
     this.#known.resolve();
     if (!another && versionOf(node) < versionOf(this.#node)) return;
-    const before = this.#node.metadata.labels;
+    const before = this.#node.metadata;
     this.#node = node;
-    if (!sameJson(before, node.metadata.labels)) for (const listener of this.#labelListeners) listener();
+    if (!sameJson(before.labels, node.metadata.labels)) for (const listener of this.#labelListeners) listener();
+
+    const hasChanged = (key: string) => before.annotations?.[key] !== node.metadata.annotations?.[key];
+    if ([takenPortsAnnotation, servedPortsAnnotation].some(hasChanged)) for (const listener of this.#portListeners) listener();
   }
 
   async #register(signal: AbortSignal): Promise<Node> {

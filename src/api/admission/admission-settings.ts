@@ -9,6 +9,7 @@ import type { AdmissionRequest } from './types.ts';
 
 interface AdmissionSettings {
   composePermissions: readonly ComposePermission[];
+  denyServiceExternalIPs?: boolean;
   sharedHosts: 'warn' | 'refuse';
 }
 

@@ -30,6 +30,7 @@ import { replacedAddOns } from './replaced-add-ons.ts';
 import { resourceQuota } from './resource-quota.ts';
 import { runtimeClass } from './runtime-class.ts';
 import { serviceAccount } from './service-account.ts';
+import { denyServiceExternalIps, serviceClaimRanks } from './service-claims.ts';
 import { settingsWarnings } from './settings-warnings.ts';
 import { sharedClaims } from './shared-claims.ts';
 import { storageObjectInUseProtection } from './storage-object-in-use-protection.ts';
@@ -63,11 +64,13 @@ const builtIn: readonly AdmissionPlugin[] = [
   deviceClaimStatus,
   deviceOwners,
   defaultIngressClass,
+  denyServiceExternalIps,
   podTopologyLabels,
   podResize,
   composePermissionCheck,
   bindMountAffinity,
   hostOwners,
+  serviceClaimRanks,
   settingsWarnings,
   dedicatedAddresses,
   dialectWarnings,

@@ -21,7 +21,7 @@ const plainSettings = new Set(
   agent.ingress.proxyProtocolFrom agent.podRoutes agent.network agent.cni.confDir agent.cni.binDirs agent.staticPodPath
   agent.lxcfs.mode agent.lxcfs.path loadBalancer.addresses encryption.resources backup.to backup.every backup.s3.endpoint
   backup.s3.region backup.s3.addressing backup.s3.caFile backup.verifyEvery manifestsPath manifests.directory.prune history.keep
-  admission.composePermissions admission.sharedHosts
+  admission.composePermissions admission.denyServiceExternalIPs admission.sharedHosts
   volumes.trashRetention fencing.enabled audit.policyFile audit.file log.level log.format`.split(/\s+/),
 );
 

@@ -1,13 +1,15 @@
 /**
  * Maintains the endpoints of the selectorless `kubernetes` Service in `default`: the nodes that serve the API. Pods reach the API
- * through it, so it tracks live peers within seconds.
+ * through it, so it tracks live peers within seconds. Also notes the API's VIP on the Service, so that no node forwards it elsewhere.
  */
 
 import { isIPv6 } from 'node:net';
 import type { NewObject } from '../../machinery/client/client.ts';
-import type { KubeObject } from '../../machinery/kinds/types.ts';
+import type { KubeObject, Service } from '../../machinery/kinds/types.ts';
+import { apiAddressAnnotation } from '../../machinery/network/address-holders.ts';
 import { managedByLabel, serviceNameLabel } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources/resources.ts';
+import { settingsName } from '../../machinery/settings/cluster-settings.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import { unless } from '../../machinery/values/status.ts';
 import type { ApiAddress, Controller, ControllerContext } from '../context.ts';
@@ -49,6 +51,7 @@ export function kubernetesServiceController(context: ControllerContext): Control
   const { client, services, nodes, nodeHealth, options } = context;
   const endpoints = context.informer(r.endpoints);
   const slices = context.informer(r.endpointSlices);
+  const settings = context.informer(r.clusterSettings);
   const controller = queueController(context, {
     name: 'kubernetes-service',
     concurrency: 1,
@@ -64,6 +67,7 @@ export function kubernetesServiceController(context: ControllerContext): Control
   services.onChange(onObject);
   endpoints.onChange(onObject);
   slices.onChange(onObject);
+  settings.onChange(() => controller.queue.add(key));
   nodes.onChange(({ type }) => type !== 'updated' && controller.queue.add(key));
 
   async function reconcile(_: string, signal: AbortSignal): Promise<void> {
@@ -74,8 +78,16 @@ export function kubernetesServiceController(context: ControllerContext): Control
     if (!service || addresses.length === 0) return;
     const present = slices.get(namespace, name)?.endpoints?.flatMap((endpoint) => endpoint.addresses) ?? [];
     const { subsets, slice } = planApiEndpoints(servingAddresses(addresses, present), service.spec?.ports?.[0]?.name ?? 'https');
-    const errors = await writeAll([() => writeEndpoints(subsets, signal), () => writeSlice(slice, signal)], (write) => write());
+    const writes = [() => writeEndpoints(subsets, signal), () => writeSlice(slice, signal), () => writeVip(service, signal)];
+    const errors = await writeAll(writes, (write) => write());
     throwIfFailed(errors, 'failed to update the endpoints of the kubernetes Service', {});
+  }
+
+  async function writeVip({ metadata }: Service, signal: AbortSignal): Promise<void> {
+    const vip = (settings.get(undefined, settingsName)?.spec?.api as { sharedAddress?: string } | undefined)?.sharedAddress;
+    if (metadata.annotations?.[apiAddressAnnotation] === vip) return;
+    const patch = { metadata: { annotations: { [apiAddressAnnotation]: vip ?? null } } };
+    await client.patch(r.services, name, 'merge', patch, { namespace, signal });
   }
 
   async function writeEndpoints(subsets: ReturnType<typeof planApiEndpoints>['subsets'], signal: AbortSignal): Promise<void> {

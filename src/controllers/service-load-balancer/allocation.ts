@@ -1,6 +1,7 @@
 /** Assigns the addresses of the pool. A request never takes an address from its holder. Pure. */
 import { canonical, type Family, familyOf, parseAddress } from '../../lib/net/addresses.ts';
 import type { Service } from '../../machinery/kinds/types.ts';
+import { balancerClaim, cachedClaimsOf, seniorityOf } from '../../machinery/network/address-claims.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
 import {
   addressAnnotation,
@@ -13,6 +14,8 @@ import {
 export interface Holder {
   service: Service;
   addresses: readonly string[];
+  /** It keeps its addresses and gets no others: it is being deleted, or has another load balancer. */
+  isFixed?: boolean;
 }
 
 export interface Allocation {
@@ -25,6 +28,8 @@ export interface PoolState {
   pool: AddressPool;
   others: readonly Holder[];
   nodeIps: readonly string[];
+  /** In `spec.externalIPs` of other Services. They are assigned last, since those Services then lose them. */
+  externalIps?: readonly string[];
   /** The default `address-requests` is pending: other load balancers' annotations cost no Service its address. */
   keepsAddresses: boolean;
 }
@@ -51,14 +56,34 @@ function withRequest(own: Holder, requested: readonly string[], state: PoolState
   const problem = requested.map((ip) => refusalOf(ip, own, state)).find(Boolean);
   if (problem) return { addresses: [], problem };
 
-  // An internal class that names its IPv4 address must not also get a global IPv6 address.
-  if (requested.length > 0 && isAddressService(own.service)) return { addresses: requested };
+  const granted = onePerFamily(requested, own);
+  const excess = granted.length < requested.length ? { problem: excessProblem } : {};
 
-  const addresses = familiesOf(own.service).flatMap((family) => {
-    const named = requested.filter((ip) => familyOf(ip) === family);
-    return named.length > 0 ? named : (anyAddress(family, own, state) ?? []);
-  });
-  return addresses.length > 0 ? { addresses } : { addresses, problem: 'no free IP address in loadBalancer.addresses' };
+  // An internal class that names its IPv4 address must not also get a global IPv6 address.
+  if (requested.length > 0 && isAddressService(own.service)) return { addresses: granted, ...excess };
+
+  const addresses = familiesOf(own.service).flatMap(
+    (family) => granted.find((ip) => familyOf(ip) === family) ?? anyAddress(family, own, state) ?? [],
+  );
+  return addresses.length > 0 ? { addresses, ...excess } : { addresses, problem: 'no free IP address in loadBalancer.addresses' };
+}
+
+const excessProblem = 'a Service gets only one address per IP family; remove the others from its request';
+
+/** Prefers an address that the Service has. */
+function onePerFamily(requested: readonly string[], { addresses }: Holder): string[] {
+  const byFamily = Map.groupBy(requested, familyOf).values();
+  return [...byFamily].flatMap((ips) => ips.find((ip) => addresses.includes(ip)) ?? ips.slice(0, 1));
+}
+
+/** The addresses that a Service is about to get. A request that cannot be met reserves none. */
+function reservedBy(one: Holder, state: PoolState): string[] {
+  const requested = requestedAddresses(one.service);
+  const lacking = onePerFamily(requested, one).filter((ip) => !one.addresses.includes(ip));
+  if (lacking.length === 0 || one.isFixed) return [];
+
+  const rest = { ...state, others: state.others.filter((other) => other !== one) };
+  return requested.some((ip) => refusalOf(ip, one, rest)) ? [] : lacking;
 }
 
 /** Its present address, else one that it may share, else one that nobody has or requests. */
@@ -68,13 +93,15 @@ function anyAddress(family: Family, own: Holder, state: PoolState): string | und
   const present = own.addresses.find(fits);
   if (present) return present;
 
-  const claims = state.others.flatMap(({ service: other, addresses }) =>
-    [...addresses, ...requestedAddresses(other)].map((ip) => ({ ip, other })),
+  const withOwn = { ...state, others: [own, ...state.others] };
+  const claims = state.others.flatMap((one) =>
+    [...one.addresses, ...reservedBy(one, withOwn)].map((ip) => ({ ip, other: one.service })),
   );
   const byAddress = Map.groupBy(claims, ({ ip }) => ip);
   const isShareable = (ip: string) => byAddress.get(ip)!.every(({ other }) => !sharingObstacle(service, other)) && fits(ip);
   const shared = sharingKeyOf(service) ? byAddress.keys().find(isShareable) : undefined;
-  return shared ?? state.pool.free(family, new Set([...byAddress.keys(), ...(isAddressService(service) ? state.nodeIps : [])]));
+  const taken = new Set([...byAddress.keys(), ...(isAddressService(service) ? state.nodeIps : [])]);
+  return shared ?? state.pool.free(family, taken.union(new Set(state.externalIps))) ?? state.pool.free(family, taken);
 }
 
 function refusalOf(ip: string, { service, addresses }: Holder, state: PoolState): string | undefined {
@@ -87,8 +114,7 @@ function refusalOf(ip: string, { service, addresses }: Holder, state: PoolState)
   if (isAnnotated && !familiesOf(service).includes(familyOf(ip))) return `${ip} is not of the Service's IP families`;
 
   for (const other of others) {
-    // When two holders no longer fit together, the older one stays.
-    if (!other.addresses.includes(ip) || (addresses.includes(ip) && ageOf(service) < ageOf(other.service))) continue;
+    if (!other.addresses.includes(ip) || (addresses.includes(ip) && staysBefore(service, other.service))) continue;
     const obstacle = sharingObstacle(service, other.service);
     const { namespace, name } = other.service.metadata;
     const holder = namespace === service.metadata.namespace ? `Service ${name}` : 'a Service in another namespace';
@@ -100,4 +126,13 @@ function refusalOf(ip: string, { service, addresses }: Holder, state: PoolState)
 }
 
 const familiesOf = ({ spec }: Service) => (spec?.ipFamilies ?? ['IPv4']) as Family[];
-const ageOf = ({ metadata }: Service) => `${metadata.creationTimestamp} ${metadata.uid}`;
+
+/**
+ * When two holders no longer fit together, the first to have the address stays. A sharing key invites the other one, so then a
+ * common port stays with the first to have it.
+ */
+function staysBefore(a: Service, b: Service): boolean {
+  const isInvited = sharingKeyOf(a) && sharingKeyOf(a) === sharingKeyOf(b);
+  const claims = [balancerClaim, ...(isInvited ? cachedClaimsOf(a).ports.intersection(cachedClaimsOf(b).ports) : [])];
+  return seniorityOf(a, claims) < seniorityOf(b, claims);
+}

@@ -2,6 +2,7 @@
 
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/kinds/types.ts';
+import { cachedClaimsOf, hasClaims } from '../../machinery/network/address-claims.ts';
 import { AddressPool } from '../../machinery/network/address-pool.ts';
 import {
   addressesOf,
@@ -20,7 +21,8 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { HeldPorts } from '../held-ports.ts';
 import { queueController } from '../queue-controller.ts';
 import { type Allocation, allocate } from './allocation.ts';
-import { addressWriters, isBalancedHere, isServedByOthers, nodeAddresses, obstacle, portsTaken } from './plan.ts';
+import { ExternalIps } from './external-ips.ts';
+import { addressWriters, hasAddresses, isBalancedHere, isServedByOthers, nodeAddresses, obstacle, portsTaken } from './plan.ts';
 
 const manager = 'service-load-balancer';
 const claimIndex = 'balanced-at';
@@ -50,8 +52,10 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
   const claimsOf = (service: Service) =>
     !isBalancedHere(service) ? [] : pool.isEmpty ? portsOf(service).map(portKey) : addressesOf(service);
   const rivalsOf = (service: Service) => claimsOf(service).flatMap((claim) => services.byIndex(claimIndex, claim));
-  /** Keys of Services that are waiting for a pool address. */
+  const onItsPorts = (service: Service) => portsOf(service).flatMap((port) => services.byIndex(claimIndex, portKey(port)));
+  /** Keys of Services that are waiting for a pool address or a port. */
   const waiting = new Set<string>();
+  const externalIps = new ExternalIps(context, recorder, (key) => controller.queue.add(key));
   services.addIndex(claimIndex, claimsOf);
   slices.addIndex(serviceIndex, (slice) => [serviceKeyOf(slice)]);
   services.onChange(({ type, object, previous }) => {
@@ -59,8 +63,9 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     if (isBalancedHere(object) && type !== 'deleted' && !(previous && isBalancedHere(previous))) noteArrival();
     const balanced = [object, previous ?? object].filter(isBalancedHere);
     if (balanced.length > 0 || nodePortsOf(object).length > 0) controller.queue.add(keyOf(object));
-    for (const rival of balanced.flatMap(rivalsOf)) controller.queue.add(keyOf(rival));
-    if (previous && isBalancedHere(previous)) for (const key of waiting) controller.queue.add(key);
+    const rivals = pool.isEmpty ? [object, previous ?? object].filter(hasClaims).flatMap(onItsPorts) : balanced.flatMap(rivalsOf);
+    for (const rival of rivals) controller.queue.add(keyOf(rival));
+    if (previous && hasClaims(previous)) for (const key of waiting) controller.queue.add(key);
   });
   const held = new HeldPorts(pods, clock, enqueueAll);
   // The initial list enqueues all Services.
@@ -86,6 +91,7 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     const service = services.get(namespace, name);
     waiting.delete(key);
     if (!service) return;
+    externalIps.report(service);
     const hosts = nodes.list().filter(({ spec }) => spec?.podCIDR);
     const unserved = taken(service, nodePortsOf(service), hosts).map(({ message }) => message);
     const isOurs = isBalancedHere(service) && !isServedByOthers(service, manager);
@@ -158,7 +164,18 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
   /** `unserved` collects messages about individual nodes. */
   async function fromNodes(service: Service, unserved: string[]): Promise<Allocation> {
     const nodePorts = new Set((await options.apiAddresses()).map(({ port }) => port));
-    const rivals = rivalsOf(service).filter((rival) => !isServedByOthers(rival, manager) && !isAddressService(rival));
+    const ownRivalsOf = (one: Service) =>
+      [...new Set(rivalsOf(one))].filter((rival) => !isServedByOthers(rival, manager) && !isAddressService(rival));
+    // A request that cannot be met reserves no port.
+    const canBeMet = (one: Service) => !offer(one, ownRivalsOf(one).filter(hasAddresses), nodePorts, []).problem;
+    const rivals = ownRivalsOf(service).filter((rival) => rival !== service && (hasAddresses(rival) || canBeMet(rival)));
+
+    const found = offer(service, rivals, nodePorts, unserved);
+    if (found.problem) waiting.add(keyOf(service));
+    return found;
+  }
+
+  function offer(service: Service, rivals: readonly Service[], nodePorts: ReadonlySet<number>, unserved: string[]): Allocation {
     const blocker = obstacle(service, rivals, nodePorts);
     if (blocker) return { addresses: [], problem: blocker };
     const of = (nodes: readonly Node[]) =>
@@ -168,25 +185,33 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     const served = own.find((port) => hosts.some((node) => isServed(node, port)));
     const free = hosts.filter((node) => !own.some((port) => isServed(node, port)));
     const others = taken(service, own, free);
-    const found = of(free.filter((node) => !others.some((one) => one.nodes.includes(node))));
-    if (found.length === 0 && others.length > 0)
-      return { addresses: [], problem: others.map(({ message }) => message).join('. ') };
+    const open = of(free.filter((node) => !others.some((one) => one.nodes.includes(node))));
+    const obstacles = open.map((ip) => externalIps.holders.obstacleToAssigning(service, ip));
+    const found = open.filter((_, index) => !obstacles[index]);
+    const messages = [...others.map(({ message }) => message), ...obstacles.filter((one) => one !== undefined).slice(0, 1)];
+    if (found.length === 0 && messages.length > 0) return { addresses: [], problem: messages.join('. ') };
     if (found.length === 0 && served)
       return { addresses: [], problem: `host port ${served.port}/TCP is used by Ingresses or Gateways` };
-    unserved.push(...others.map(({ message }) => message));
+    unserved.push(...messages);
     return { addresses: found };
   }
 
   function fromPool(service: Service): Allocation {
-    const all = services.list().filter(isBalancedHere);
+    const claimants = services.list().filter(hasClaims);
+    const all = claimants.filter((one) => isBalancedHere(one) || hasAddresses(one));
     const uids = new Set(all.map(({ metadata }) => metadata.uid));
     for (const uid of given.keys()) if (!uids.has(uid)) given.delete(uid);
 
-    const holderOf = (one: Service) => ({ service: one, addresses: given.get(one.metadata.uid ?? '') ?? addressesOf(one) });
+    const holderOf = (one: Service) => ({
+      service: one,
+      addresses: given.get(one.metadata.uid ?? '') ?? addressesOf(one),
+      isFixed: !isBalancedHere(one) || isServedByOthers(one, manager),
+    });
     const found = allocate(holderOf(service), {
       pool,
       others: all.filter(({ metadata }) => metadata.uid !== service.metadata.uid).map(holderOf),
       nodeIps: nodes.list().flatMap(addressesOfNode),
+      externalIps: claimants.flatMap((one) => (one === service ? [] : [...cachedClaimsOf(one).externalIps])),
       keepsAddresses: options.pendingDefaults?.includes('address-requests') ?? false,
     });
     given.set(service.metadata.uid ?? '', found.addresses);

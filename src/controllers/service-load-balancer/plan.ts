@@ -1,9 +1,10 @@
 /**
  * Selects addresses for LoadBalancer Services. With node addresses, a port routes to only one Service: its current holder,
- * otherwise the oldest. allocation.ts assigns those of a pool. Pure.
+ * otherwise the first to ask. allocation.ts assigns those of a pool. Pure.
  */
 import { familyOf } from '../../lib/net/addresses.ts';
 import type { EndpointSlice, Node, Pod, Service } from '../../machinery/kinds/types.ts';
+import { balancerClaim, cachedClaimsOf, portClaim, seniorityOf } from '../../machinery/network/address-claims.ts';
 import { takesBalancedConnections } from '../../machinery/network/balanced-nodes.ts';
 import { isOpen, type Port, selects, type TakenPort, takenAt } from '../../machinery/network/host-ports.ts';
 
@@ -50,14 +51,11 @@ export function nodeAddresses(
 
 /** Why the Service cannot get these addresses; undefined if it can. `nodePorts`: ports that the hosts use themselves. */
 export function obstacle(service: Service, all: readonly Service[], nodePorts: ReadonlySet<number>): string | undefined {
-  const rivals = all.filter(
-    (other) => other.metadata.uid !== service.metadata.uid && isBalancedHere(other) && goesFirst(other, service),
-  );
+  const rivals = all.filter((other) => other.metadata.uid !== service.metadata.uid && isBalancedHere(other));
   for (const { port, protocol = 'TCP' } of service.spec?.ports ?? []) {
     if (protocol === 'TCP' && nodePorts.has(port)) return `host port ${port}/${protocol} is reserved by the nodes`;
-    const rival = rivals.find(({ spec }) =>
-      spec?.ports?.some((each) => each.port === port && (each.protocol ?? 'TCP') === protocol),
-    );
+    const claim = portClaim({ port, protocol });
+    const rival = rivals.find((one) => cachedClaimsOf(one).ports.has(claim) && goesFirst(one, service, claim));
     if (rival) return `host port ${port}/${protocol} is used by Service ${rival.metadata.namespace}/${rival.metadata.name}`;
   }
   return undefined;
@@ -83,11 +81,9 @@ export function portsTaken(
   });
 }
 
-function goesFirst(a: Service, b: Service): boolean {
-  const rank = ({ status, metadata }: Service) => [
-    status?.loadBalancer?.ingress?.length ? '0' : '1',
-    metadata.creationTimestamp ?? '',
-    metadata.uid ?? '',
-  ];
-  return rank(a).join(' ') < rank(b).join(' ');
+export const hasAddresses = ({ status }: Service): boolean => Boolean(status?.loadBalancer?.ingress?.length);
+
+function goesFirst(a: Service, b: Service, port: string): boolean {
+  const rank = (one: Service) => `${hasAddresses(one) ? 0 : 1} ${seniorityOf(one, [balancerClaim, port])}`;
+  return rank(a) < rank(b);
 }

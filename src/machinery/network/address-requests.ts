@@ -64,6 +64,8 @@ export const addressFix = 'request a free address, or extend loadBalancer.addres
 export const sharingKeyOf = ({ metadata }: Service): string | undefined =>
   firstOf(metadata.annotations, [...metalLbSharingKeys, ...ciliumSharingKeys]);
 
+export const mayShare = ({ metadata }: Service): boolean => firstOf(metadata.annotations, sharingKeys) !== undefined;
+
 /** Why two Services cannot have one address; undefined if they can. */
 export function sharingObstacle(a: Service, b: Service): string | undefined {
   // kube-vip has no sharing key: requesting the same address is enough.

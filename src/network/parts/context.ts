@@ -53,6 +53,7 @@ export interface NetworkContext extends Lifetime {
     /** Resolves when the Node in the API reports that the pod network has started. */
     networkReported: Promise<void>;
     onLabels(listener: () => void): void;
+    onPorts(listener: () => void): void;
     refresh(): void;
   };
 }

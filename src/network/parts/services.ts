@@ -7,6 +7,7 @@ import { dnsPods, dnsService, isDnsService } from '../dns/dns-service.ts';
 import { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import { HostPorts } from '../ports/host-ports.ts';
 import { QuorumContact } from '../quorum-contact.ts';
+import { changesHolders } from '../services/held-frontends.ts';
 import { gatewayTarget, kernelAnswers, nodeIpTarget } from '../services/kernel-answers.ts';
 import { ServiceProxy, serviceRanges } from '../services/service-proxy.ts';
 import { UnreachableNodes } from '../services/unreachable-nodes.ts';
@@ -36,10 +37,13 @@ export function servicesPart(context: NetworkContext) {
     // Unknown addresses in these CIDRs are refused, which would block another service proxy.
     return isDisabled ? [] : cidrs;
   };
-  const proxy = new ServiceProxy({ services, slices, network, nodeName, node, logger, ranges, retry, isDisabled });
+  const nodes = () => statusUpdater.nodes.list();
+  const proxy = new ServiceProxy({ services, slices, network, nodeName, node, nodes, logger, ranges, retry, isDisabled });
   const contact = new QuorumContact(clock);
   contact.onChange(() => proxy.contactChanged(contact.state));
   statusUpdater.onLabels(() => proxy.labelsChanged());
+  statusUpdater.onPorts(() => proxy.holdersChanged());
+  statusUpdater.nodes.onChange((change) => changesHolders(change) && proxy.holdersChanged());
 
   const policies = new PolicyEnforcer({
     client,

@@ -7,7 +7,7 @@ import type { Logger } from '../../lib/logging/logger.ts';
 import { familyOf, parseAddress } from '../../lib/net/addresses.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { type Informer, keyOf } from '../../machinery/client/informer.ts';
+import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/kinds/types.ts';
 import { virtualIpOfAnnotation } from '../../machinery/network/compose-services.ts';
@@ -19,6 +19,7 @@ import type { PodNetwork, ServiceFrontend } from '../pod/types.ts';
 import type { ContactState } from '../quorum-contact.ts';
 import { frontendsOf, type HealthCheck, healthCheckOf, type NodeTopology } from './frontends.ts';
 import { HealthChecks } from './health-checks.ts';
+import { HeldFrontends } from './held-frontends.ts';
 
 export interface ServiceProxyOptions {
   services: Informer<Service>;
@@ -27,6 +28,8 @@ export interface ServiceProxyOptions {
   network: Pick<PodNetwork, 'setServices'>;
   nodeName: string;
   node: () => Node;
+  /** All nodes. Default: only this one. */
+  nodes?: () => readonly Node[];
   logger: Logger;
   /** The address ranges of services; requested again when a service is in none of them. */
   ranges: (signal: AbortSignal) => Promise<readonly string[]>;
@@ -52,6 +55,7 @@ export class ServiceProxy {
   readonly #options: ServiceProxyOptions;
   /** Keyed by service. */
   readonly #frontends = new Map<string, ServiceFrontend[]>();
+  readonly #held: HeldFrontends;
   readonly #healthChecks = new Map<string, HealthCheck>();
   readonly #healthServers: HealthChecks;
   /** Frontends that belong to no Service. */
@@ -73,13 +77,14 @@ export class ServiceProxy {
 
   constructor(options: ServiceProxyOptions) {
     this.#options = options;
-    const { services, slices, network, logger, retry } = options;
+    const { services, slices, network, node, nodes = () => [], logger, retry } = options;
+    this.#held = new HeldFrontends({ services: () => services.list(), nodes, node });
     this.#healthServers = new HealthChecks(logger);
     this.#writes = new CoalescingWriter({
       health: new LoopHealth(trafficLoops.services, logger),
       write: async () => {
         this.#compute();
-        const frontends = [...[...this.#frontends.values()].flat(), ...this.#extraFrontends, ...this.#ingressFrontends];
+        const frontends = this.#allFrontends();
         await this.#refreshRanges(frontends);
         await network.setServices(frontends, this.#ranges);
         await this.#healthServers.set([...this.#healthChecks.values()]);
@@ -89,7 +94,10 @@ export class ServiceProxy {
     });
     slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);
     services.addIndex(virtualIpIndex, (service) => [headlessKeyOf(service) ?? []].flat());
-    services.onChange(({ object }) => this.#touch(keyOf(object)));
+    services.onChange(({ object }) => {
+      this.#held.reset();
+      this.#touch(keyOf(object));
+    });
     slices.onChange(({ object, previous }) => {
       this.#seenRevision = Math.max(this.#seenRevision, Number(object.metadata.resourceVersion ?? 0));
       this.#touch(serviceKeyOf(object));
@@ -146,6 +154,12 @@ export class ServiceProxy {
     if (this.#live) this.#writes.changed();
   }
 
+  /** Must be called when the addresses of a node change, or the ports that this one's host uses. */
+  holdersChanged(): void {
+    this.#held.reset();
+    if (this.#live) this.#writes.changed();
+  }
+
   /** Must be called with each change. See NodeTopology.readyBeforeOutage. */
   contactChanged(state: ContactState): void {
     const { slices, nodeName } = this.#options;
@@ -190,6 +204,17 @@ export class ServiceProxy {
     this.#changed.add(key);
     for (const service of this.#options.services.byIndex(virtualIpIndex, key)) this.#changed.add(keyOf(service));
     if (this.#live) this.#writes.changed();
+  }
+
+  #allFrontends(): ServiceFrontend[] {
+    const ofServices = [...this.#frontends].flatMap(([key, frontends]) => {
+      const service = () => this.#options.services.get(splitKey(key).namespace, splitKey(key).name);
+      return this.#held.of(service, frontends);
+    });
+    // A Gateway's UDP listener must not replace a node port.
+    const isTaken = ({ ip, port }: ServiceFrontend) =>
+      !ip && ofServices.some((one) => !one.ip && one.port === port && one.protocol === 'udp');
+    return [...ofServices, ...this.#extraFrontends.filter((one) => !isTaken(one)), ...this.#ingressFrontends];
   }
 
   #compute(): void {

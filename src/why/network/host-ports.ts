@@ -4,6 +4,7 @@ import { isBalancedHere, obstacle, portsTaken } from '../../controllers/service-
 import { findingOn } from '../../machinery/diagnosis/findings.ts';
 import type { Ingress, IngressClass } from '../../machinery/kinds/kind-types.ts';
 import type { EndpointSlice, Service } from '../../machinery/kinds/types.ts';
+import { AddressHolders } from '../../machinery/network/address-holders.ts';
 import { addressesOf, addressProblemOf } from '../../machinery/network/address-requests.ts';
 import { heldPorts, isServed, type Port, portKey } from '../../machinery/network/host-ports.ts';
 import * as r from '../../machinery/resources/resources.ts';
@@ -39,6 +40,21 @@ export async function portsMissing(service: Service, slices: readonly EndpointSl
     return names.length > 0 ? [`Ingresses or Gateways already use port ${port.port} on ${listed(names)}`] : [];
   });
   return [...(rival ? [rival] : []), ...served, ...taken([...own, ...nodePorts])];
+}
+
+/** The first external IP at which the Service is not served. Users who cannot see its holder get the controller's Event. */
+export async function externalIpObstacles(service: Service, sources: Sources): Promise<string[]> {
+  if (!service.spec?.externalIPs?.length || sources.isDisabled('service-proxy')) return [];
+
+  const [services, nodes] = [await sources.list(r.services), await sources.list(r.nodes)];
+  if (!services || !nodes) {
+    const event = (await sources.events(service)).find(({ reason }) => reason === 'ExternalIPUnavailable');
+    return event?.message ? [`its last report was: ${event.message}`] : [];
+  }
+
+  const others = services.filter(({ metadata }) => metadata.uid !== service.metadata.uid);
+  const [obstacle] = new AddressHolders([service, ...others], nodes).externalIpObstacles(service);
+  return obstacle ? [`it is not served at an external IP: ${obstacle}`] : [];
 }
 
 export async function ingressPortsMissing(

@@ -2,6 +2,7 @@
 
 import type { NetworkPolicy } from '../../machinery/kinds/kind-types.ts';
 import type { EndpointSlice, Pod, Service } from '../../machinery/kinds/types.ts';
+import { externalIpFix } from '../../machinery/network/address-holders.ts';
 import { addressesOf, addressFix, addressProblemOf, isAddressService } from '../../machinery/network/address-requests.ts';
 import { virtualIpAnnotation, virtualIpOfAnnotation } from '../../machinery/network/compose-services.ts';
 import type { ServicePort } from '../../machinery/network/endpoint-ports.ts';
@@ -13,7 +14,7 @@ import { type Cause, cause, type Explanation, fixesOf } from '../explanation.ts'
 import { listenersHidden } from '../node-evidence.ts';
 import type { Sources } from '../sources.ts';
 import { areSlicesHidden, missingBackends, programAt, slicesOf } from './backends.ts';
-import { portsMissing } from './host-ports.ts';
+import { externalIpObstacles, portsMissing } from './host-ports.ts';
 
 /** The pods of further owners are not examined. */
 const sampledMax = 4;
@@ -23,7 +24,12 @@ export async function explainService(service: Service, sources: Sources): Promis
   const { metadata, spec, status } = service;
   const headless = metadata.annotations?.[virtualIpOfAnnotation];
   const behind = headless ? await sources.find(r.services, metadata.namespace, headless) : undefined;
-  const explanation = withAddressProblem(service, await explainBackends(behind ?? service, sources));
+  const problem = addressProblemOf(service);
+  const lacking = [
+    ...(problem ? [cause('address-not-assigned', `it lacks the address that it requests: ${problem}`, addressFix)] : []),
+    ...(await externalIpObstacles(service, sources)).map((why) => cause('address-not-assigned', why, externalIpFix)),
+  ];
+  const explanation = withCauses(lacking, await explainBackends(behind ?? service, sources));
 
   // These are no causes: an add-on may run in their place.
   const disabled = (['service-proxy', 'dns'] as const).filter((name) => sources.isDisabled(name));
@@ -37,13 +43,12 @@ export async function explainService(service: Service, sources: Sources): Promis
   return { ...explanation, why, causes, fixes: [...explanation.fixes, fix] };
 }
 
-function withAddressProblem(service: Service, explanation: Explanation): Explanation {
-  const problem = addressProblemOf(service);
-  if (!problem) return explanation;
+function withCauses(found: readonly Cause[], explanation: Explanation): Explanation {
+  if (found.length === 0) return explanation;
 
   const { why, fixes, causes = [] } = explanation;
-  const found = cause('address-not-assigned', `it lacks the address that it requests: ${problem}`, addressFix);
-  return { ...explanation, why: [found.why, ...why], fixes: [addressFix, ...fixes], causes: [found, ...causes] };
+  const first = found.map((one) => one.why);
+  return { ...explanation, why: [...first, ...why], fixes: [...fixesOf(found), ...fixes], causes: [...found, ...causes] };
 }
 
 async function explainBackends(service: Service, sources: Sources): Promise<Explanation> {
