@@ -1,7 +1,9 @@
 /** Advances orders one step at a time. Each step is stored before the next one, so any leader can continue. */
 import { errorMessage } from '../../lib/errors.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
+import { splitKey } from '../../machinery/client/informer.ts';
 import type { Secret } from '../../machinery/kinds/types.ts';
+import { orderWindowMs } from '../../machinery/network/acme-limits.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound, isReason } from '../../machinery/values/status.ts';
 import { bindingAnnotation, usesDns, type WantedCertificate } from '../../routing/ingress/acme.ts';
@@ -18,9 +20,10 @@ import {
 import type { ControllerContext } from '../context.ts';
 import { ControllerError } from '../errors.ts';
 import { acmeClientOf, directoryOf } from './accounts.ts';
+import { OrderBudget, type Wait } from './budget.ts';
 import { type Attempt, credentialsAnnotation, legoJob, type Outcome, outcomeOf, startTimeoutMs } from './lego-job.ts';
 import { dueInMs, mustWait, pauseAfterMs, refusalOf, renewalMs, requestOf } from './plan.ts';
-import { encoded, readSecret, writeCertificate, writeOrder } from './secrets.ts';
+import { encoded, fullQuota, readSecret, writeCertificate, writeOrder } from './secrets.ts';
 
 /** Secrets are not watched, and one with a valid certificate may be deleted. */
 const secretPollIntervalMs = 5 * 60_000;
@@ -28,6 +31,10 @@ const secretPollIntervalMs = 5 * 60_000;
 const backoffPollIntervalMs = 60_000;
 const jobPollIntervalMs = 2_000;
 const waitPollIntervalMs = 10_000;
+/** An order that waits for its namespace's bound reports that again before its Event expires. */
+const budgetPollIntervalMs = 30 * 60_000;
+/** Further failed orders of a namespace keep no Secret in kube-system, and pause for `orderWindowMs`. */
+const failuresMax = 30;
 /** Longer reasons are cut, to fit into an Event. */
 const reasonLengthMax = 900;
 
@@ -41,18 +48,25 @@ export class Orders {
   readonly #recorder: EventRecorder;
   /** The targets that have a Job. */
   readonly #running = new Set<string>();
+  /** The targets whose failed order is stored. */
+  readonly #failed = new Set<string>();
+  readonly #budget: OrderBudget;
 
   constructor(context: ControllerContext) {
     this.#context = context;
     this.#recorder = context.recorder('certificate-controller');
+    this.#budget = new OrderBudget(context, (target) => this.wanted.has(target));
   }
 
-  /** Returns the targets of the orders that earlier leaders left. */
+  /** Returns the targets of the orders that earlier leaders left, and `NAMESPACE/` for each count of orders. */
   async resume(signal: AbortSignal): Promise<string[]> {
     const { items } = await this.#context.client.list(r.secrets, { namespace: acmeNamespace, labelSelector: orderLabel, signal });
     const orders = items.flatMap((secret) => orderIn(secret) ?? []);
     for (const { target, job } of orders) if (job) this.#running.add(target);
-    return orders.map(({ target }) => target);
+    for (const { target, failure } of orders) if (failure) this.#failed.add(target);
+
+    const counted = await this.#budget.namespaces(signal);
+    return [...orders.map(({ target }) => target), ...counted.map((namespace) => `${namespace}/`)];
   }
 
   /** Returns the time until the next step, or undefined if the certificate is no longer wanted. */
@@ -66,7 +80,9 @@ export class Orders {
     const one = this.wanted.get(target);
     if (!one) {
       await this.#close(stored, signal);
-      return undefined;
+      const { namespace = '' } = splitKey(target);
+      const isInUse = this.wanted.values().some((other) => other.namespace === namespace);
+      return isInUse || (await this.#budget.forget(namespace, signal)) ? undefined : orderWindowMs;
     }
 
     const directory = directoryOf(one.ownerClass);
@@ -80,7 +96,10 @@ export class Orders {
     }
 
     const isCurrent = !refusal && stored && isFor(stored, one);
-    if (isCurrent && record && stored.job) return this.#follow(one, stored, stored.job, record, signal);
+    if (isCurrent && record && stored.job) {
+      const outcome = await this.#runJob(one, stored.job, record, signal);
+      return outcome ? this.#endJob(one, stored, outcome, held, signal) : jobPollIntervalMs;
+    }
     if (isCurrent && stored.issued) return this.#deliver(one, stored, stored.issued, held, signal);
 
     const inputs = await this.#inputsOf(one, signal);
@@ -90,7 +109,7 @@ export class Orders {
     if (pauseMs > 0) return Math.min(pauseMs, backoffPollIntervalMs);
 
     await this.#deleteJob(stored, signal);
-    return refusal ? this.#fail(one, order, refusal, signal) : this.#start(one, order, signal);
+    return refusal ? this.#fail(one, order, refusal, signal) : this.#start(one, order, held, signal);
   }
 
   async #inputsOf(one: WantedCertificate, signal: AbortSignal): Promise<string> {
@@ -105,9 +124,18 @@ export class Orders {
     return name ? readSecret(this.#context.client, acmeNamespace, name, signal) : undefined;
   }
 
-  async #start(one: WantedCertificate, order: Order, signal: AbortSignal): Promise<number> {
+  async #start(one: WantedCertificate, order: Order, held: Secret | undefined, signal: AbortSignal): Promise<number> {
     const running = [...this.#running].flatMap((target) => this.wanted.get(target) ?? []);
     if (mustWait(one, running)) return waitPollIntervalMs;
+
+    const noRoom = held ? undefined : await this.#quotaWait(one, running, signal);
+    if (noRoom) return this.#wait(one, noRoom);
+
+    const duplicate = usesDns(one.ownerClass) && (await this.#duplicateOf(one, signal));
+    if (duplicate) return this.#deliver(one, order, duplicate, held, signal);
+
+    const wait = await this.#budget.spend(one, held, signal);
+    if (wait) return this.#wait(one, wait);
 
     // The CA is asked only if the result can be stored. Otherwise nothing would limit the attempts.
     await writeOrder(this.#context.client, { ...order, inputs: '' }, signal);
@@ -121,8 +149,42 @@ export class Orders {
     }
 
     await writeOrder(this.#context.client, { ...order, ...progress }, signal);
-    if (progress.job) this.#running.add(order.target);
+    if (progress.issued) return this.#accept(one, order, progress.issued, held, signal);
+    this.#running.add(order.target);
     return 0;
+  }
+
+  /** Delivers in the same step, so that the quota counts the Secret before the namespace's next order. */
+  async #accept(
+    one: WantedCertificate,
+    order: Order,
+    issued: Issued,
+    held: Secret | undefined,
+    signal: AbortSignal,
+  ): Promise<number> {
+    await this.#budget.noteIssued(one, renewalMs(issued.chain), signal);
+    return this.#deliver(one, { ...order, issued }, issued, held, signal);
+  }
+
+  /** The Secrets that running Jobs will add count too. */
+  async #quotaWait(
+    { namespace }: WantedCertificate,
+    running: WantedCertificate[],
+    signal: AbortSignal,
+  ): Promise<Wait | undefined> {
+    const { client } = this.#context;
+    const own = running.filter((other) => other.namespace === namespace);
+    const secrets = await Promise.all(own.map(({ secret }) => readSecret(client, namespace, secret, signal)));
+
+    const quota = await fullQuota(client, namespace, 1 + secrets.filter((secret) => !secret).length, signal);
+    if (!quota) return undefined;
+    const reason = `ResourceQuota ${quota} has no room for its Secret. Delete a Secret, or raise the quota`;
+    return { reason, waitMs: secretPollIntervalMs };
+  }
+
+  #wait({ owner }: WantedCertificate, { reason, waitMs }: Wait): number {
+    this.#recorder.record(owner, 'Warning', 'CertificateOrderWaiting', `A certificate is not ordered yet: ${reason}`);
+    return Math.min(waitMs, budgetPollIntervalMs);
   }
 
   /** Orders by HTTP-01, or prepares a Job. */
@@ -131,9 +193,6 @@ export class Orders {
     const { csr, key } = await signingRequest(one.hosts);
     const ca = await acmeClientOf(this.#context, one.ownerClass, signal);
     if (!usesDns(one.ownerClass)) return { issued: { chain: await ca.order(one.hosts, csr, signal), key } };
-
-    const issued = await this.#duplicateOf(one, signal);
-    if (issued) return { issued };
 
     if (!(await this.#secretOfClass(one, credentialsAnnotation, signal))) {
       const fix = `the class's annotation ${credentialsAnnotation} must name a Secret in ${acmeNamespace}`;
@@ -162,15 +221,23 @@ export class Orders {
     return undefined;
   }
 
-  async #follow(one: WantedCertificate, order: Order, attempt: Attempt, record: Secret, signal: AbortSignal): Promise<number> {
-    const outcome = await this.#runJob(one, attempt, record, signal);
-    if (!outcome) return jobPollIntervalMs;
-
+  async #endJob(
+    one: WantedCertificate,
+    order: Order,
+    outcome: Outcome,
+    held: Secret | undefined,
+    signal: AbortSignal,
+  ): Promise<number> {
     const ended = { ...order, job: undefined };
-    if ('issued' in outcome) await writeOrder(this.#context.client, { ...ended, ...outcome }, signal);
-    else await this.#fail(one, ended, outcome.reason, signal);
+    if ('reason' in outcome) {
+      const nextMs = await this.#fail(one, ended, outcome.reason, signal);
+      await this.#deleteJob(order, signal);
+      return nextMs;
+    }
+
+    await writeOrder(this.#context.client, { ...ended, ...outcome }, signal);
     await this.#deleteJob(order, signal);
-    return 0;
+    return this.#accept(one, ended, outcome.issued, held, signal);
   }
 
   async #runJob(
@@ -219,14 +286,22 @@ export class Orders {
     return secretPollIntervalMs;
   }
 
-  async #fail({ owner }: WantedCertificate, order: Order, cause: string, signal: AbortSignal): Promise<number> {
+  async #fail({ owner, namespace }: WantedCertificate, order: Order, cause: string, signal: AbortSignal): Promise<number> {
     const { client, clock } = this.#context;
     const lastMs = clock.wallMs();
     const { count = 0, firstMs = lastMs } = order.failure ?? {};
     const reason = cause.slice(0, reasonLengthMax);
 
     this.#recorder.record(owner, 'Warning', 'CertificateNotIssued', `${reason}. This will be retried`);
+
+    const others = [...this.#failed].filter((target) => target !== order.target && splitKey(target).namespace === namespace);
+    if (others.length >= failuresMax && !order.issued) {
+      await this.#close(order, signal);
+      return orderWindowMs;
+    }
+
     await writeOrder(client, { ...order, failure: { count: count + 1, firstMs, lastMs, reason } }, signal);
+    this.#failed.add(order.target);
     return backoffPollIntervalMs;
   }
 
@@ -234,6 +309,7 @@ export class Orders {
     if (!order) return;
     await this.#deleteJob(order, signal);
     await ifFound(this.#context.client.delete(r.secrets, orderName(order.target), { namespace: acmeNamespace, signal }));
+    this.#failed.delete(order.target);
   }
 
   async #deleteJob(order: Order | undefined, signal: AbortSignal): Promise<void> {

@@ -3,6 +3,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
 import type { Secret } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
+import { quantityValue } from '../../machinery/values/quantity.ts';
 import { ifFound } from '../../machinery/values/status.ts';
 import { directoryAnnotation } from '../../routing/ingress/acme.ts';
 import { acmeNamespace, type Issued, type Order, orderLabel, orderName } from '../../routing/ingress/acme-orders.ts';
@@ -12,6 +13,26 @@ export const encoded = (text: string | Buffer): string => Buffer.from(text).toSt
 
 export const readSecret = (client: Client, namespace: string, name: string, signal: AbortSignal): Promise<Secret | undefined> =>
   ifFound(client.get(r.secrets, name, { namespace, signal }));
+
+/** The name of a ResourceQuota that has no room for `count` more Secrets. */
+export async function fullQuota(
+  client: Client,
+  namespace: string,
+  count: number,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  for (const { metadata, spec, status } of (await client.list(r.resourceQuotas, { namespace, signal })).items) {
+    for (const resource of ['secrets', 'count/secrets']) {
+      const hard = spec?.hard?.[resource];
+      if (hard === undefined) continue;
+
+      // A new quota has no status yet.
+      const used = status?.used?.[resource] ?? String((await client.list(r.secrets, { namespace, signal })).items.length);
+      if (quantityValue(used) + count > quantityValue(hard)) return metadata.name;
+    }
+  }
+  return undefined;
+}
 
 export async function writeOrder(client: Client, order: Order, signal: AbortSignal): Promise<void> {
   const name = orderName(order.target);

@@ -175,6 +175,79 @@ test('a revoked grant ends the Job, and a deleted route ends the order', async (
   assert.not(await acme.order('web'));
 });
 
+const lookingDue = (name: string) => ({ metadata: { name, annotations: { 'kontiki.io/acme-hosts': `${name}.test` } } });
+const boundTo = (acme: { annotations: object }, count: number) =>
+  Object.assign(acme.annotations, { 'kontiki.io/acme-orders-per-namespace': String(count) });
+
+test('orders beyond the bound wait, also if their routes are deleted and created again', async () => {
+  using acme = await world();
+  boundTo(acme, 2);
+  for (const name of ['a', 'b', 'c']) await acme.want(name, `${name}.test`);
+  assert.equal([(await acme.jobs()).length, await acme.order('c')], [2, undefined]);
+
+  acme.wanted.clear();
+  await acme.pass(minute);
+  await acme.want('d', 'd.test');
+  assert.equal(await acme.jobs(), []);
+  await acme.pass(180 * minute);
+  assert.is((await acme.jobs()).length, 1);
+
+  acme.wanted.clear();
+  await acme.pass(180 * minute);
+  assert.not(await ifFound(acme.client.get(r.configMaps, 'acme-orders-default', system)));
+});
+
+test('due renewals are exempt from the bound, also those of an earlier release; Secrets that only look due are not', async () => {
+  using acme = await world();
+  await acme.client.create(r.secrets, lookingDue('old'), tenant);
+  await acme.pass(1_000);
+  await acme.want('web', 'web.test');
+  await acme.issue('web');
+
+  boundTo(acme, 0);
+  await acme.want('old', 'old.test');
+  await acme.issue('old');
+  await acme.client.patch(r.secrets, 'web', 'merge', { data: { 'tls.crt': '' } }, tenant);
+  await acme.settle();
+  assert.equal(await acme.jobs(), []);
+
+  await acme.pass(61 * day);
+  assert.is((await acme.jobs()).length, 2);
+});
+
+test('new names do not use up the orders of renewals that are not exempt', async () => {
+  using acme = await world();
+  boundTo(acme, 1);
+  await acme.want('new', 'new.test');
+  for (const name of ['a', 'b']) {
+    await acme.client.create(r.secrets, lookingDue(name), tenant);
+    await acme.want(name, `${name}.test`);
+  }
+  assert.equal([Boolean((await acme.order('a'))?.job), await acme.order('b')], [true, undefined]);
+});
+
+test('the quota of Secrets counts before the CA is asked, with the orders that are running', async () => {
+  using acme = await world();
+  await acme.client.create(r.resourceQuotas, { metadata: { name: 'small' }, spec: { hard: { secrets: '1' } } }, tenant);
+  for (const name of ['a', 'b']) await acme.want(name, `${name}.test`);
+  assert.is((await acme.jobs()).length, 1);
+  await acme.issue('a');
+  assert.equal([await acme.jobs(), await acme.order('b')], [[], undefined]);
+
+  await acme.client.delete(r.resourceQuotas, 'small', tenant);
+  await acme.settle();
+  assert.is((await acme.jobs()).length, 1);
+});
+
+test('refused orders keep a bounded number of Secrets in kube-system', async () => {
+  using acme = await world();
+  await acme.want('0', 'not-granted.example');
+  for (let index = 1; index < 35; index++)
+    acme.wanted.set(`default/${index}`, { ...acme.wanted.get('default/0')!, secret: String(index) });
+  await acme.settle();
+  assert.is((await acme.client.list(r.secrets, { ...system, labelSelector: 'kontiki.io/acme-order' })).items.length, 30);
+});
+
 test("lego's output loses the credentials, also where they overlap or are quoted in part", () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-lego-'));
   const values = { USER: 'ann', PASSWORD: 'ann.*[1\n', FILE: '{\n "key": "0123456789abcdef"\n}', X_TTL: '1' };
