@@ -1,10 +1,14 @@
 /** Finds the objects for each row of table.ts. A spec does not show what a program does, so some may work either way. */
 
+import { familyOf } from '../../lib/net/addresses.ts';
 import { isAtLeast, versionIn } from '../../lib/version.ts';
 import { type HelmChart, helmChartConfigs, helmCharts, inputsOf } from '../helm/helm-charts.ts';
 import type { ClusterSettings, KubeObject } from '../kinds/types.ts';
+import { ordersMaxDefault, ordersMaxOf } from '../network/acme-limits.ts';
+import { AddressHolders } from '../network/address-holders.ts';
 import { addressesOf, requestedAddresses, requestIn } from '../network/address-requests.ts';
 import { hostFirewallAnnotation } from '../network/host-firewall.ts';
+import { isOpen } from '../network/host-ports.ts';
 import { networkAttachmentDefinitions } from '../network/network-attachments.ts';
 import { meshIdentityOf } from '../network/tunnel-ports.ts';
 import { controlPlaneLabel } from '../nodes/node-role.ts';
@@ -16,7 +20,7 @@ import type { ManifestsConfig } from '../settings/repositories.ts';
 import { wantsBackup } from '../volumes/backups.ts';
 import { sharedModeOf } from '../volumes/shared.ts';
 import { isSnapshot, volumeSnapshots } from '../volumes/snapshots.ts';
-import { anyOf, containers, type Finder, objects, workloads } from './survey.ts';
+import { anyOf, containers, type Finder, objects, type Survey, workloads } from './survey.ts';
 
 export const publishedPorts = anyOf(
   objects(r.services, ({ spec }) => spec?.type === 'NodePort' || spec?.type === 'LoadBalancer' || spec?.externalIPs?.length),
@@ -45,7 +49,11 @@ export const withUnknownFirewall: Finder = (survey) =>
   })(survey);
 
 interface Gateway extends KubeObject {
-  spec: { addresses?: object[]; infrastructure?: { annotations?: Record<string, string> } };
+  spec: {
+    addresses?: object[];
+    listeners?: { tls?: { certificateRefs?: { name?: string }[] } }[];
+    infrastructure?: { annotations?: Record<string, string> };
+  };
 }
 
 const gateways: r.Resource<Gateway> = {
@@ -76,6 +84,7 @@ function clusterScoped<T extends KubeObject>(group: string, kind: string, resour
 }
 
 const hasUrl = ({ webhooks }: WebhookConfiguration) => webhooks?.some(({ clientConfig }) => clientConfig.url);
+const gatewayClasses = clusterScoped('gateway.networking.k8s.io', 'GatewayClass', 'gatewayclasses');
 const usesAcme = ({ metadata }: KubeObject) => metadata.annotations?.['kontiki.io/acme-directory'];
 const repositoriesOf = ({ spec }: ClusterSettings) =>
   (spec?.manifests as Partial<ManifestsConfig> | undefined)?.repositories ?? [];
@@ -85,7 +94,7 @@ export const proxiedServers = anyOf(
   objects(clusterScoped('admissionregistration.k8s.io', 'ValidatingWebhookConfiguration'), hasUrl),
   objects(r.customResourceDefinitions, ({ spec }) => spec?.conversion?.webhook?.clientConfig?.url),
   objects(r.ingressClasses, usesAcme),
-  objects(clusterScoped('gateway.networking.k8s.io', 'GatewayClass', 'gatewayclasses'), usesAcme),
+  objects(gatewayClasses, usesAcme),
   objects(r.clusterSettings, (one) => one.spec?.openId || repositoriesOf(one).some(({ git }) => git?.startsWith('http:'))),
 );
 
@@ -161,3 +170,61 @@ export const withBindMounts: Finder = async (survey) => {
 export const choosingSecretNamespace = objects(r.storageClasses, ({ parameters = {} }) =>
   Object.entries(parameters).some(([key, value]) => key.endsWith('secret-namespace') && /\$\{pvc\.(?!namespace\})/.test(value)),
 );
+
+export const losingExternalIps: Finder = async (survey) => {
+  const holders = new AddressHolders(await survey.list(r.services), await survey.list(r.nodes));
+  return objects(r.services, (service) => holders.externalIpObstacles(service).some(Boolean))(survey);
+};
+
+export const withSeveralAddresses: Finder = async (survey) => {
+  const nodes = await survey.list(r.nodes);
+  return objects(r.services, (service) => {
+    const ofPool = addressesOf(service).filter((ip) => !nodes.some((node) => isOpen(node, ip)));
+    const granted = requestedAddresses(service).filter((ip) => ofPool.includes(ip));
+    return !service.spec?.loadBalancerClass && new Set(granted.map(familyOf)).size < granted.length;
+  })(survey);
+};
+
+interface IngressRoute extends KubeObject {
+  spec?: { tls?: { secretName?: string } };
+}
+
+const ingressRoutes = ['traefik.io', 'traefik.containo.us'].map(
+  (group): r.Resource<IngressRoute> => ({
+    group,
+    version: 'v1alpha1',
+    resource: 'ingressroutes',
+    kind: 'IngressRoute',
+    namespaced: true,
+  }),
+);
+
+/** One entry for each Secret that an object orders a certificate for. */
+async function certificateRequests(survey: Survey): Promise<{ namespace: string | undefined; secret: unknown }[]> {
+  async function of<T extends KubeObject>(resource: r.Resource<T>, secretsOf: (object: T) => unknown[] | undefined) {
+    const asking = (await survey.list(resource)).filter(
+      ({ metadata }) => metadata.annotations?.['kubernetes.io/tls-acme'] === 'true',
+    );
+    return asking.flatMap((one) =>
+      (secretsOf(one) ?? []).filter(Boolean).map((secret) => ({ namespace: one.metadata.namespace, secret })),
+    );
+  }
+
+  const lists = await Promise.all([
+    of(r.ingresses, ({ spec }) => spec?.tls?.map(({ secretName }) => secretName)),
+    of(gateways, ({ spec }) => [spec?.listeners].flat().map((listener) => listener?.tls?.certificateRefs?.[0]?.name)),
+    ...ingressRoutes.map((resource) => of(resource, ({ spec }) => [spec?.tls?.secretName])),
+  ]);
+  return lists.flat();
+}
+
+/** It reads no Secrets, so it also names a namespace that has all its certificates. */
+export const orderingManyCertificates: Finder = async (survey) => {
+  const classes = [...(await survey.list(r.ingressClasses)), ...(await survey.list(gatewayClasses))].filter(usesAcme);
+  if (classes.length === 0) return [];
+
+  const ordersMax = Math.min(...classes.map((one) => ordersMaxOf(one) ?? ordersMaxDefault));
+  const byNamespace = Map.groupBy(await certificateRequests(survey), ({ namespace }) => namespace);
+  const crowded = [...byNamespace].filter(([, requests]) => new Set(requests.map(({ secret }) => secret)).size > ordersMax);
+  return crowded.map(([namespace]) => `Namespace ${namespace}`);
+};

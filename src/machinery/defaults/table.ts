@@ -202,6 +202,27 @@ export const changedDefaults = {
     affected: find.backedUpVolumes,
     isEnforced: true,
   },
+  'external-ips': {
+    release: '1.2.0',
+    change: "a Service's externalIPs get no traffic for an address or port that another Service, a pod or a node holds",
+    fix: 'use another address or port; to share a load balancer address, give both Services the same sharing key',
+    affected: find.losingExternalIps,
+    isEnforced: true,
+  },
+  'one-address': {
+    release: '1.2.0',
+    change: 'a Service, Gateway or IngressClass gets one address of the pool per IP family',
+    fix: 'create a Service, Gateway or class for each further address',
+    affected: find.withSeveralAddresses,
+    isEnforced: true,
+  },
+  'certificate-orders': {
+    release: '1.2.0',
+    change: 'a namespace places at most 30 ACME orders in 3 hours, besides its renewals',
+    fix: 'if it needs more new certificates, raise kontiki.io/acme-orders-per-namespace on the class',
+    affected: find.orderingManyCertificates,
+    isEnforced: true,
+  },
 } satisfies Record<string, ChangedDefault>;
 
 export type DefaultName = keyof typeof changedDefaults;

@@ -28,8 +28,11 @@ const asEditor = ['--as=editor', '--dry-run=server'];
 const composeLabels = { 'kontiki.io/compose-project': 'shop', 'kontiki.io/compose-service': 'web' };
 let podCount = 0;
 
-/** Each resolves with whether the new behavior applies. The other two have their own files and clusters. */
-const cases: Record<Exclude<DefaultName, 'kernel-settings' | 'pod-encryption'>, (target: Target) => Promise<boolean>> = {
+/** The first two have their own files and clusters. The others have unit tests that start from stored objects. */
+type Elsewhere = 'kernel-settings' | 'pod-encryption' | 'external-ips' | 'one-address' | 'certificate-orders';
+
+/** Each resolves with whether the new behavior applies. */
+const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise<boolean>> = {
   'service-firewall': ({ lab }) => isClosed(lab, nodePorts.unlisted),
 
   'firewall-rules': ({ lab }) => isClosed(lab, nodePorts.denied),

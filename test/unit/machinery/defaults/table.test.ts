@@ -29,7 +29,10 @@ const parameters = { 'csi.storage.k8s.io/provisioner-secret-namespace': '${pvc.n
 
 type Example = { kind: string; [field: string]: unknown };
 const examples: Record<
-  Exclude<DefaultName, 'registry-mirrors' | 'mount-flags' | 'declared-volumes' | 'kernel-settings' | 'migrate-import'>,
+  Exclude<
+    DefaultName,
+    'registry-mirrors' | 'mount-flags' | 'declared-volumes' | 'kernel-settings' | 'migrate-import' | 'certificate-orders'
+  >,
   Example
 > = {
   'service-firewall': { kind: 'Service', metadata, spec: { type: 'NodePort' } },
@@ -59,6 +62,12 @@ const examples: Record<
   'compose-bind-mounts': cronJob({ volumeMounts: [{ name: 'data' }] }, { volumes }, compose),
   'csi-secret-namespace': { kind: 'StorageClass', metadata, parameters },
   'retained-snapshots': { kind: 'PersistentVolume', metadata, spec: { claimRef: { kind: 'VolumeSnapshot', uid: 'deleted' } } },
+  'external-ips': { kind: 'Service', metadata, spec: { externalIPs: ['10.43.0.9'], ports: [{ port: 80 }] } },
+  'one-address': {
+    kind: 'Service',
+    metadata: { ...metadata, annotations: { 'metallb.io/loadBalancerIPs': '192.0.2.10,192.0.2.11' } },
+    status: { loadBalancer: { ingress: [{ ip: '192.0.2.10' }, { ip: '192.0.2.11' }] } },
+  },
   'backup-repository': { kind: 'ClusterSettings', metadata, spec: { backup: { to: '/mnt/nas' } } },
   'backup-verification': {
     kind: 'PersistentVolume',
@@ -77,6 +86,11 @@ const unaffected = [
   { kind: 'PersistentVolume', metadata: { name: 'other' }, spec: { claimRef: { kind: 'VolumeSnapshot', uid: 'kept' } } },
   { kind: 'VolumeSnapshot', metadata: { name: 'other', uid: 'kept' } },
   { kind: 'ClusterSettings', metadata: { name: 'other' }, spec: { state: { budgetMiB: 512 } } },
+  {
+    kind: 'Service',
+    metadata: { name: 'other', namespace: 'shop' },
+    spec: { clusterIP: '10.43.0.9' },
+  },
   ...['Node', 'Node', 'Service', 'StorageClass'].map((kind) => ({
     kind,
     metadata: { name: 'other' },
@@ -99,6 +113,30 @@ test('some affect every object of a kind', async () => {
   assert.equal(await affected('declared-volumes', [cronJob()]), ['CronJob x']);
   assert.equal(await affected('kernel-settings', [{ kind: 'Node', metadata }]), ['Node x']);
   assert.equal(await affected('privileged-inputs', [{ kind: 'HelmChart', metadata, spec: {} }]), ['HelmChart x']);
+});
+
+test('certificate-orders names a namespace with more certificates than its bound, of all kinds together', async () => {
+  const annotations = { 'kubernetes.io/tls-acme': 'true' };
+  const asking = (kind: string, namespace: string, spec: object) => ({
+    kind,
+    metadata: { name: 'x', namespace, annotations },
+    spec,
+  });
+  const tls = Array.from({ length: 29 }, (_, index) => ({ secretName: `cert-${index}` }));
+  const routes = [
+    asking('Ingress', 'few', { tls }),
+    asking('Ingress', 'many', { tls }),
+    asking('Gateway', 'many', { listeners: [{ tls: { certificateRefs: [{ name: 'gateway' }] } }, {}] }),
+    asking('IngressRoute', 'many', { tls: { secretName: 'route' } }),
+  ];
+  const withClass = (more = {}) => [
+    ...routes,
+    { kind: 'IngressClass', metadata: { name: 'x', annotations: { 'kontiki.io/acme-directory': 'https://ca.test', ...more } } },
+  ];
+
+  assert.equal(await affected('certificate-orders', withClass()), ['Namespace many']);
+  assert.equal(await affected('certificate-orders', withClass({ 'kontiki.io/acme-orders-per-namespace': '31' })), []);
+  assert.equal(await affected('certificate-orders', routes), []);
 });
 
 test('a firewall is unchecked on other nodes that do not report it', async () => {
