@@ -51,7 +51,7 @@ export async function writeVolume({ dir, files, group, nowMs }: WriteVolumeOptio
   for (const [path, { data, mode, owner }] of files) {
     const file = join(target, path);
     if (dirname(file) !== target) await mkdir(dirname(file), { recursive: true, mode: 0o755 });
-    for (let dir = dirname(file); dir !== target; dir = dirname(dir)) await setDirGroup(dir, group);
+    for (let dir = dirname(file); dir.startsWith(`${target}/`); dir = dirname(dir)) await setDirGroup(dir, group);
     await writeFile(file, data, { mode });
     if (group !== undefined || owner !== undefined) await chown(file, owner ?? -1, group ?? -1);
     // chmod ignores the umask, and the group must be able to read.

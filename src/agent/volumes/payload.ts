@@ -174,11 +174,11 @@ function downwardFiles(items: DownwardItem[], pod: Pod, mode: number, values: Fi
   return files;
 }
 
-/** The API validates paths; this is the last check before they become files on the host. */
+/** The last check before a path becomes a file on the host. The API accepts `.`, as Kubernetes' does. */
 function safePath(path: string): string {
-  const parts = path.split('/');
-  if (path === '' || path.startsWith('/') || parts.includes('..') || parts[0]!.startsWith('..')) {
-    throw new StorageError('Volume', `invalid path "${path}"`);
+  const parts = path.split('/').filter((part) => part && part !== '.');
+  if (parts.length === 0 || /^(\/|\.\.)|\0/.test(path) || parts.includes('..')) {
+    throw new StorageError('Volume', `invalid path ${JSON.stringify(path)}: use the relative path of a file in the volume`);
   }
-  return parts.filter((part) => part && part !== '.').join('/');
+  return parts.join('/');
 }
