@@ -30,12 +30,14 @@ export interface SearchedImage {
   registry: Endpoints;
   /** The credentials for its registry and mirrors. */
   credentials: readonly (PullCredentials | undefined)[];
-  /** repository@sha256:… that the tag is known to point to. If the registry cannot supply it, no older image will do. */
+  /** repository@sha256:… that the tag points to, according to the pod. If the registry cannot supply it, no older image will do. */
   pointsTo: string | undefined;
 }
 
 export interface FoundImage {
   config: ParsedConfig;
+  /** Only the pod says that the tag points to it, so the tag must not move for other pods. */
+  isUnconfirmed?: true;
   /** The registry digest, and the documents that prove it. */
   known?: { digest: string; documents: readonly string[]; manifest: Manifest };
   /** The credential marks that may use it from now on. Unset: unchanged. */
@@ -81,14 +83,15 @@ export class ImageSearch {
     // A digest means the same everywhere, and the offering node has checked that the pod may use the image.
     if (reference.digest !== undefined && offers[0]) return taken(offers[0], wanted);
     const marks = holdersOf(credentials);
-    let { pointsTo } = wanted;
+    const claimed = wanted.pointsTo?.startsWith(`${repositoryName(reference)}@`) ? wanted.pointsTo : undefined;
+    let confirmed: string | undefined;
     try {
       const digest = own || offers.length > 0 ? await this.#digest(wanted, signal) : undefined;
       if (digest !== undefined) {
-        pointsTo = `${repositoryName(reference)}@${digest}`;
-        if (own && present(pointsTo)?.id === own.id) return { present: own, marks };
+        confirmed = `${repositoryName(reference)}@${digest}`;
+        if (own && present(confirmed)?.id === own.id) return { present: own, marks };
         const isThis = ({ known }: Offer) => known?.digest === digest;
-        const offer = offers.find(isThis) ?? (await this.#offers(wanted, pointsTo, peerTimeoutMs, signal))[0];
+        const offer = offers.find(isThis) ?? (await this.#offers(wanted, confirmed, peerTimeoutMs, signal))[0];
         // The registry has accepted the pod's secrets.
         if (offer) return { ...taken(offer, wanted), marks };
       }
@@ -96,13 +99,15 @@ export class ImageSearch {
     } catch (error) {
       signal.throwIfAborted();
       if (!peerClient) throw error;
+      const pointsTo = confirmed ?? claimed;
       // Prefer what the registry last told other nodes. An older image is better than none, unless the pod needs the newer one.
       const knownDigest = isUnavailable(error) && pointsTo === undefined ? await peerClient.meaningOf(name, signal) : undefined;
       const found =
         (knownDigest && (await this.#withoutRegistry({ ...wanted, pointsTo: knownDigest }, true, signal))) ??
         (await this.#withoutRegistry({ ...wanted, pointsTo }, isUnavailable(error), signal));
       if (!found) throw error;
-      return isUnavailable(error) ? { ...found, away: errorMessage(error) } : found;
+      const isUnconfirmed = pointsTo !== confirmed;
+      return { ...found, ...(isUnconfirmed && { isUnconfirmed }), ...(isUnavailable(error) && { away: errorMessage(error) }) };
     }
   }
 

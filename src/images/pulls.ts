@@ -153,7 +153,7 @@ export class Pulls {
     const grants = [...(found.marks ?? []), repositoryGrant(repositoryName(reference))];
     // The offering node has checked the access to the layers, as the API has for a namespace's image.
     const isVouched = found.by !== undefined || (loopback !== undefined && reference.domain === importedDomain);
-    const references = reference.tag === undefined || reference.digest !== undefined ? [] : [name];
+    const references = reference.tag === undefined || reference.digest !== undefined || found.isUnconfirmed ? [] : [name];
     const proven = known && { name: `${repositoryName(reference)}@${known.digest}`, documents: known.documents };
     const origin: Origin = { nodes: new Set(found.by && [found.by.nodeName]), fromRegistry: found.by === undefined };
     const progress = (from: 'machines' | 'registry', bytes: number) => {

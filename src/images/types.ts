@@ -47,7 +47,7 @@ export interface PulledImage extends Image {
 }
 
 export interface PullOptions {
-  /** repository@sha256:… that the tag is known to point to. While the registry is unavailable, an older image will not do. */
+  /** repository@sha256:… that the pod requires. While the registry is unavailable, no other image will do. It moves no tag. */
   pointsTo?: string;
 }
 

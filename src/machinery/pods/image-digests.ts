@@ -1,5 +1,6 @@
 /** Image auto-update: the moved tags that nodes report, and the digests that pods require. */
 
+import { isObject } from '../../lib/collections/json.ts';
 import type { KubeObject } from '../kinds/types.ts';
 import { jsonIn } from '../objects/annotation-json.ts';
 
@@ -17,6 +18,6 @@ export const imageDigestsAnnotation = 'kontiki.io/image-digests';
 /** Empty also for a malformed annotation. */
 export function requiredDigests(object: Pick<KubeObject, 'metadata'>): Readonly<Record<string, string | undefined>> {
   const value = jsonIn(object, imageDigestsAnnotation);
-  const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
-  return Object.assign(Object.create(null), isMap ? value : {});
+  const digests = Object.entries(isObject(value) ? value : {}).filter(([, digest]) => typeof digest === 'string');
+  return Object.assign(Object.create(null), Object.fromEntries(digests));
 }

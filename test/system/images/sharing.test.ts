@@ -111,6 +111,23 @@ test('who knows that a tag has moved takes no older image', async () => {
   assert.is((await pull(two)).id, newer.id, 'of two nodes that vote the newer one counts');
 });
 
+test("the digest that a pod requires moves no tag for other pods, and cannot be another repository's", async () => {
+  registry.add('1', built);
+  const digest = registry.add('2', newer);
+  await pull(two);
+  await pull(one, ':2');
+  answersOnly(429);
+  const pointsTo = nameOf(`@${digest}`);
+  const require = (name: string) => two.store.pull(name, new Map(), never, { pointsTo });
+
+  const foreign = `${registry.host}/other/app:1`;
+  assert.match(await fails(require(foreign)), 'status 429');
+  assert.is(await two.store.find(foreign), undefined);
+
+  assert.is((await require(nameOf())).id, newer.id);
+  assert.is((await two.store.find(nameOf()))?.id, built.id);
+});
+
 test('a worker without a link serves what its Node lists, and everything else too while the registry is unreachable', async () => {
   const digest = registry.add('1', built);
   const [far, farther] = [await add('far', false), await add('farther', false)];
