@@ -4,6 +4,7 @@
  */
 
 import type { Container, Pod } from '../../machinery/kinds/types.ts';
+import { claimsToBeStatic, isMirrorPod } from '../../machinery/pods/mirror-pods.ts';
 import type { Threshold } from '../../machinery/settings/eviction.ts';
 import { formatBytes, quantityValue } from '../../machinery/values/quantity.ts';
 import { podRequests } from '../pod-facts/needs.ts';
@@ -32,10 +33,10 @@ export interface Candidate {
 }
 
 /** Static pods, and those with a critical priority. */
-export function isCritical({ metadata, spec }: Pod): boolean {
+export function isCritical(pod: Pod): boolean {
+  const { spec } = pod;
   if ((spec?.priority ?? 0) >= criticalPriorityMin || criticalClasses.includes(spec?.priorityClassName ?? '')) return true;
-  const source = metadata.annotations?.['kubernetes.io/config.source'];
-  return metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined || (source !== undefined && source !== 'api');
+  return isMirrorPod(pod) || claimsToBeStatic(pod);
 }
 
 /** The pods in eviction order, excluding critical ones. */

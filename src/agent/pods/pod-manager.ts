@@ -9,7 +9,7 @@ import { StoredFileError } from '../../lib/files/stored-file.ts';
 import type { Random } from '../../lib/random.ts';
 import { Informer } from '../../machinery/client/informer.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
-import { isMirrorPod } from '../../machinery/pods/mirror-pods.ts';
+import { isMirrorPod, withApiSource } from '../../machinery/pods/mirror-pods.ts';
 import { pods } from '../../machinery/resources/resources.ts';
 import { preempt } from '../eviction/preemption.ts';
 import { type PodRecord, podPaths } from '../pod-facts/record.ts';
@@ -68,7 +68,7 @@ export class PodManager {
       if (type === 'deleted' || isMirrorPod(object)) this.#static.kick();
       if (previous && previous.metadata.uid !== object.metadata.uid) this.#workers.get(previous.metadata.uid!)?.deletedFromApi();
       if (type === 'deleted') this.#workers.get(object.metadata.uid!)?.deletedFromApi();
-      else if (!isMirrorPod(object)) this.#seen(object);
+      else if (!isMirrorPod(object)) this.#seen(withApiSource(object));
     });
     this.#unknownEnded = this.#endUnknown();
     this.#running = [this.#informer.start(this.#stop.signal), this.#unknownEnded];

@@ -7,10 +7,12 @@ import { idsPerNamespace } from '../../host/linux/file-systems/user-namespaces.t
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Container, Pod } from '../../machinery/kinds/types.ts';
 import { isComposePod } from '../../machinery/pods/anonymous-volumes.ts';
+import { appArmorPrefix, confinesNothing, localProfileOf } from '../../machinery/pods/apparmor.ts';
 import { sysctlName } from '../../machinery/pods/sysctls.ts';
 import { quantityValue } from '../../machinery/values/quantity.ts';
 import { pageSizeName } from '../capacity/huge-pages.ts';
 import type { CgroupLimits } from '../cgroups/types.ts';
+import { AgentError } from '../errors.ts';
 import type { ProcessUser } from '../pod-facts/user.ts';
 import { capabilityRequest, containerCapabilities } from './capabilities.ts';
 import type { OciSeccomp } from './seccomp.ts';
@@ -199,18 +201,17 @@ function securityLabels(input: SpecInput): Pick<OciProcess, 'apparmorProfile' | 
   };
 }
 
-const appArmorAnnotation = 'container.apparmor.security.beta.kubernetes.io/';
-
 /** Undefined: unconfined. */
 function apparmorProfileOf({ pod, container, defaultAppArmorProfile }: SpecInput): string | undefined {
   const { appArmorProfile, privileged } = container.securityContext ?? {};
-  const { type, localhostProfile } = appArmorProfile ?? pod.spec?.securityContext?.appArmorProfile ?? {};
-  if (type === 'Localhost') return localhostProfile;
-  if (privileged || type === 'Unconfined' || !defaultAppArmorProfile) return undefined;
-  // Manifests from before Kubernetes 1.30 have no field for it.
-  const annotated = type ? undefined : pod.metadata.annotations?.[appArmorAnnotation + container.name];
-  if (annotated === 'unconfined') return undefined;
-  return annotated?.startsWith('localhost/') ? annotated.slice('localhost/'.length) : defaultAppArmorProfile;
+  const { type } = appArmorProfile ?? pod.spec?.securityContext?.appArmorProfile ?? {};
+  if (type !== 'Localhost' && (privileged || type === 'Unconfined' || !defaultAppArmorProfile)) return undefined;
+  if (!type && pod.metadata.annotations?.[appArmorPrefix + container.name] === 'unconfined') return undefined;
+
+  const local = localProfileOf(pod, container);
+  if (!confinesNothing(local)) return local ?? defaultAppArmorProfile;
+  const fix = 'name a loaded profile, or set appArmorProfile.type: Unconfined';
+  throw new AgentError('ContainerConfig', `${JSON.stringify(local)} names no AppArmor profile: ${fix}`);
 }
 
 function systemMounts(privileged: boolean): OciMount[] {

@@ -13,8 +13,10 @@ import { networkAttachmentDefinitions } from '../network/network-attachments.ts'
 import { meshIdentityOf } from '../network/tunnel-ports.ts';
 import { controlPlaneLabel } from '../nodes/node-role.ts';
 import { isComposePod } from '../pods/anonymous-volumes.ts';
+import { confinesNothing, localProfileOf } from '../pods/apparmor.ts';
 import { dataPathsOf } from '../pods/bind-mounts.ts';
 import { permissionUses } from '../pods/compose-permissions.ts';
+import { claimsToBeStatic, isMirrorPod } from '../pods/mirror-pods.ts';
 import * as r from '../resources/resources.ts';
 import type { ManifestsConfig } from '../settings/repositories.ts';
 import { wantsBackup } from '../volumes/backups.ts';
@@ -119,6 +121,11 @@ export const privileged = containers(({ securityContext }, pod) => securityConte
 export const mountingConsole = containers(({ securityContext, volumeMounts = [] }, { spec }) => {
   const withConsole = spec?.volumes?.filter(({ hostPath }) => hostPath && /^\/dev(\/console)?\/?$/.test(hostPath.path)) ?? [];
   return !securityContext?.privileged && withConsole.some(({ name }) => volumeMounts.some((mount) => mount.name === name));
+});
+
+export const claimingPrivileges = workloads((pod) => {
+  const all = [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])];
+  return (claimsToBeStatic(pod) && !isMirrorPod(pod)) || all.some((one) => confinesNothing(localProfileOf(pod, one)));
 });
 
 export const withoutMemoryLimit = containers(({ resources }) => !resources?.limits?.memory);

@@ -223,6 +223,14 @@ export const changedDefaults = {
     affected: find.orderingManyCertificates,
     isEnforced: true,
   },
+  'claimed-privileges': {
+    release: '1.2.0',
+    change:
+      'the annotation kubernetes.io/config.source makes no pod critical, and a Localhost AppArmor profile may not be empty or "unconfined"',
+    fix: 'set priorityClassName: system-node-critical, or appArmorProfile.type: Unconfined',
+    affected: find.claimingPrivileges,
+    isEnforced: true,
+  },
 } satisfies Record<string, ChangedDefault>;
 
 export type DefaultName = keyof typeof changedDefaults;

@@ -17,6 +17,15 @@ export function isMirrorPod({ metadata }: Pod): boolean {
   return metadata.annotations?.[mirrorAnnotation] !== undefined;
 }
 
+export const claimsToBeStatic = ({ metadata }: Pod): boolean =>
+  (metadata.annotations?.[configSourceAnnotation] ?? 'api') !== 'api';
+
+/** Static pods are never evicted, and preempt others. So, as in the kubelet, a pod from the API cannot choose its source. */
+export function withApiSource(pod: Pod): Pod {
+  if (!claimsToBeStatic(pod)) return pod;
+  return { ...pod, metadata: { ...pod.metadata, annotations: { ...pod.metadata.annotations, [configSourceAnnotation]: 'api' } } };
+}
+
 /** The plural names of the API resources that the pod references; empty if it can run without the API. */
 export function apiReferencesOf(spec: PodSpec): string[] {
   const { secrets, configMaps } = referencesOf(spec);

@@ -105,6 +105,12 @@ const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise
 
   'host-console': (target) => fails(target, 'busybox mknod /dev/host c 5 1 && true </dev/host'),
 
+  'claimed-privileges': (target) => {
+    const key = 'kubernetes.io/config.source';
+    const env = [{ name: 'SOURCE', valueFrom: { fieldRef: { fieldPath: `metadata.annotations['${key}']` } } }];
+    return fails(target, 'test "$SOURCE" = file', { env }, { [key]: 'file' });
+  },
+
   'privileged-inputs': async ({ lab }) => !(await succeeds(lab.ok(['create', 'secret', 'generic', 'values', ...asEditor]))),
 
   'compose-permissions': async ({ lab }) => {
@@ -169,8 +175,14 @@ function podOf(container: Partial<Container>, spec: Partial<Pod['spec']>, labels
 }
 
 /** Whether a new pod fails to pull its image or to run the script. */
-function fails({ lab, nodeName }: Target, script: string, container: Partial<Container> = {}): Promise<boolean> {
+function fails(
+  { lab, nodeName }: Target,
+  script: string,
+  container: Partial<Container> = {},
+  annotations = {},
+): Promise<boolean> {
   const pod = podOf({ command: ['sh', '-c', script], ...container }, { nodeName });
+  pod.metadata.annotations = annotations;
   const { name } = pod.metadata;
 
   return lab.ask(async (client) => {

@@ -236,4 +236,13 @@ test('the uid is a function of node, file and text', () => {
   assert.is(new Set([uid(), ...others]).size, 4);
 });
 
+test('a pod from the API cannot pass as a static pod, which is never evicted and may preempt others', async () => {
+  const fieldRef = { fieldPath: "metadata.annotations['kubernetes.io/config.source']" };
+  const container = { name: 'main', image, command: ['sleep', '1000'], env: [{ name: 'SOURCE', valueFrom: { fieldRef } }] };
+  await lab.createPod('claimant', { containers: [container] }, { annotations: { 'kubernetes.io/config.source': 'file' } });
+  await lab.running('claimant');
+
+  assert.is((await lab.shell('claimant', 'echo $SOURCE')).trim(), 'api');
+});
+
 test.run();

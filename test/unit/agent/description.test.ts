@@ -203,6 +203,13 @@ test('containers get the default AppArmor profile, unless they are privileged or
     return buildSpec({ ...input, pod }).process.apparmorProfile;
   };
   assert.equal(['unconfined', 'runtime/default', 'localhost/own'].map(annotated), [undefined, 'default', 'own']);
+
+  // Pod Security admits all of these as Localhost profiles.
+  assert.is(annotated('localhost/mostly-unconfined'), 'mostly-unconfined');
+  for (const name of ['', 'unconfined', 'unconfined\0x', ':root:unconfined']) {
+    assert.throws(() => annotated(`localhost/${name}`), /names no AppArmor profile/, name);
+    assert.throws(() => profile({ appArmorProfile: { type: 'Localhost', localhostProfile: name } }), /names no AppArmor profile/);
+  }
 });
 
 test('a command with a TTY gets a default terminal type, unless the container sets one', () => {

@@ -1,6 +1,7 @@
 /** The checks of the baseline level. Source: Kubernetes documentation, "Pod Security Standards". Pure. */
 import type { Container } from '../../../machinery/kinds/types.ts';
-import { appArmorPrefix, podSeccompAnnotation, seccompPrefix } from '../../kinds/pods/annotation-validation.ts';
+import { appArmorPrefix } from '../../../machinery/pods/apparmor.ts';
+import { podSeccompAnnotation, seccompPrefix } from '../../kinds/pods/annotation-validation.ts';
 import {
   type Check,
   containersWhere,

@@ -1,6 +1,7 @@
 /** Annotations of pods and templates that Kubernetes interprets: the deletion cost, and the old forms of seccomp and AppArmor profiles. */
 
 import type { PodSpec } from '../../../machinery/kinds/types.ts';
+import { appArmorPrefix } from '../../../machinery/pods/apparmor.ts';
 import { mirrorAnnotation } from '../../../machinery/pods/mirror-pods.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
 import { invalidValue, notPermitted } from '../../objects/field-errors.ts';
@@ -12,7 +13,6 @@ type Profile = { type: string; localhostProfile?: string };
 
 export const podSeccompAnnotation = 'seccomp.security.alpha.kubernetes.io/pod';
 export const seccompPrefix = 'container.seccomp.security.alpha.kubernetes.io/';
-export const appArmorPrefix = 'container.apparmor.security.beta.kubernetes.io/';
 const deletionCost = 'controller.kubernetes.io/pod-deletion-cost';
 const local = 'localhost/';
 const profileTypes = new Map([

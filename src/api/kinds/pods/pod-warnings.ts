@@ -4,6 +4,7 @@
  */
 
 import type { Container, KubeObject, ObjectMeta, Pod, PodSpec, PodTemplateSpec } from '../../../machinery/kinds/types.ts';
+import { appArmorPrefix } from '../../../machinery/pods/apparmor.ts';
 import { isDns1123Label, isLabelValue } from '../../../machinery/values/names.ts';
 import { isQuantity, quantityMilli } from '../../../machinery/values/quantity.ts';
 import { sameJson } from '../../../machinery/values/same-json.ts';
@@ -12,7 +13,7 @@ import { checkEach } from '../../objects/check-each.ts';
 import type { ClaimSpec } from '../../objects/claim-spec.ts';
 import { duplicateDetector } from '../../objects/field-errors.ts';
 import { sourceWarnings } from '../../objects/volume-sources.ts';
-import { appArmorPrefix, podSeccompAnnotation, profileOf, seccompPrefix } from './annotation-validation.ts';
+import { podSeccompAnnotation, profileOf, seccompPrefix } from './annotation-validation.ts';
 import { containersOf } from './containers.ts';
 import { pathWarnings } from './path-warnings.ts';
 import { portWarnings } from './port-warnings.ts';

@@ -56,6 +56,7 @@ const examples: Record<
     metadata: { ...metadata, annotations: { 'kontiki.io/wireguard-mesh': `${'A'.repeat(43)}=:8473` } },
   },
   'host-console': cronJob({ volumeMounts: [{ name: 'dev' }] }, { volumes: [{ name: 'dev', hostPath: { path: '/dev' } }] }),
+  'claimed-privileges': { kind: 'Pod', metadata: { ...metadata, annotations: { 'kubernetes.io/config.source': 'file' } } },
   'privileged-inputs': { kind: 'NetworkAttachmentDefinition', metadata },
   'compose-permissions': cronJob({}, { securityContext: { sysctls: [{ name: 'net.core.somaxconn', value: '1' }] } }, compose),
   'compose-health-gate': cronJob({}, {}, compose),
