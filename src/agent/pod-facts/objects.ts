@@ -16,6 +16,7 @@ import type { ClusterTrustBundle } from '../../machinery/kinds/kind-types.ts';
 import type { ConfigMap, KubeObject, Pod, Secret, Volume } from '../../machinery/kinds/types.ts';
 import { referencesOf } from '../../machinery/pods/pod-references.ts';
 import { clusterTrustBundles, configMaps, type Resource, secrets } from '../../machinery/resources/resources.ts';
+import { isDns1123Subdomain } from '../../machinery/values/names.ts';
 import { StorageError } from '../../storage/index.ts';
 
 export interface ObjectsOptions {
@@ -76,8 +77,8 @@ export class Objects implements ObjectWatches {
         const key = keyOf(resource, within, selector);
         if (!held.has(key)) held.set(key, this.#acquire(resource, within, selector, onChange));
       };
-      for (const name of names.configMaps) watch(configMaps as Resource, namespace, byName(name));
-      for (const name of names.secrets) watch(secrets as Resource, namespace, byName(name));
+      for (const name of names.configMaps) if (canExist(name)) watch(configMaps as Resource, namespace, byName(name));
+      for (const name of names.secrets) if (canExist(name)) watch(secrets as Resource, namespace, byName(name));
       for (const { projected } of spec?.volumes ?? []) {
         for (const { clusterTrustBundle } of projected?.sources ?? []) {
           if (clusterTrustBundle) watch(clusterTrustBundles as Resource, undefined, selectorOf(clusterTrustBundle));
@@ -108,6 +109,8 @@ export class Objects implements ObjectWatches {
 
   /** Watches a single object, not for the files of a pod. */
   holdOne<T extends KubeObject>(resource: Resource<T>, namespace: string, name: string, onChange: () => void): Held<T> {
+    if (!canExist(name)) return { get: () => undefined, isSynced: () => true, synced: async () => {}, release() {} };
+
     const { informer } = this.#acquire(resource as Resource, namespace, byName(name), onChange);
     return {
       get: () => informer.get(namespace, name) as T | undefined,
@@ -186,6 +189,9 @@ function keyOf(resource: { resource: string }, namespace: string | undefined, se
 
 /** This ConfigMap is in every namespace. Its content is stable, so a slightly stale watch is harmless. */
 const clusterCertificate = 'kube-root-ca.crt';
+
+/** The API accepts any text as a reference. In a selector it could mean more than a name, and it would fail a shared watch. */
+const canExist = (name: string) => isDns1123Subdomain(name).length === 0;
 
 const byName = (name: string) => `metadata.name=${name}`;
 const selectorOf = ({ name, signerName }: TrustBundleSource) => (name ? byName(name) : `spec.signerName=${signerName}`);

@@ -5,7 +5,7 @@ import type { KindDefinition } from '../../machinery/resources/kind.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
 import { isDns1123Subdomain, isPathSegment } from '../../machinery/values/names.ts';
 import { type FieldError, invalid, type StatusError } from '../../machinery/values/status.ts';
-import { invalidWhen, required } from './field-errors.ts';
+import { invalidValue, invalidWhen, required, tooLong } from './field-errors.ts';
 import { validateMetadata } from './metadata-validation.ts';
 
 export function invalidObject(kind: KindDefinition, name: string, errors: readonly FieldError[]): StatusError {
@@ -93,8 +93,13 @@ export function withEarlier(earlier: readonly FieldError[] = [], errors: readonl
   return [...earlier, ...errors.filter(({ field }) => !reportedFields.has(field))];
 }
 
+/** Longer names are refused. With its prefix, such a name fits into a key of the store, and percent-encoded into a request. */
+const nameBytesMax = 1_500;
+
 /** Rejects names that cannot stand in URLs and keys. Each kind validates the rest. */
 export function badName(name: string): FieldError | undefined {
   if (!name) return required('metadata.name', 'name or generateName is required');
+  if (Buffer.byteLength(name) > nameBytesMax) return tooLong('metadata.name', nameBytesMax);
+  if (!name.isWellFormed()) return invalidValue('metadata.name', name.toWellFormed(), 'must be valid Unicode');
   return invalidWhen('metadata.name', name, isPathSegment)[0];
 }

@@ -107,7 +107,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
   const ask = <T>(what: HttpRequest) => connection.askJson({ ...what, signal: what.signal ?? options.signal }) as Promise<T>;
 
   return {
-    get: (resource, name, { namespace, subresource, resourceVersion, signal } = {}) =>
+    get: async (resource, name, { namespace, subresource, resourceVersion, signal } = {}) =>
       ask({ method: 'GET', path: pathOf(resource, namespace, name, subresource), query: { resourceVersion }, signal }),
 
     async list<T extends KubeObject>(resource: Resource<T>, options: ListOptions = {}): Promise<List<T>> {
@@ -127,7 +127,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
 
     watch: (resource, options) => watchEvents(connection, resource, options),
 
-    create: (resource, object, options = {}) =>
+    create: async (resource, object, options = {}) =>
       ask({
         method: 'POST',
         path: pathOf(resource, options.namespace ?? object.metadata.namespace, options.name, options.subresource),
@@ -136,7 +136,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
         signal: options.signal,
       }),
 
-    update: (resource, object, options = {}) =>
+    update: async (resource, object, options = {}) =>
       ask({
         method: 'PUT',
         path: pathOf(resource, options.namespace ?? object.metadata.namespace, object.metadata.name, options.subresource),
@@ -145,7 +145,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
         signal: options.signal,
       }),
 
-    patch: (resource, name, type, patch, options = {}) =>
+    patch: async (resource, name, type, patch, options = {}) =>
       ask({
         method: 'PATCH',
         path: pathOf(resource, options.namespace, name, options.subresource),

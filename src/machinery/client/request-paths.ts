@@ -1,4 +1,5 @@
 import type { Resource } from '../resources/resources.ts';
+import { notFound } from '../values/status.ts';
 import type { ListOptions, WatchOptions, WriteOptions } from './client.ts';
 import { watchedObjectParameter, watchedObjectText } from './watched-objects.ts';
 
@@ -6,12 +7,23 @@ export type Query = Record<string, string | string[] | undefined>;
 
 type ResourcePath = Pick<Resource, 'group' | 'version' | 'resource' | 'namespaced'>;
 
+/** Throws StatusError NotFound for a name that no object can have. Names come from users' objects, and an empty one would mean all. */
 export function pathOf(resource: ResourcePath, namespace: string | undefined, name?: string, subresource?: string): string {
+  for (const part of [namespace || undefined, name]) {
+    if (part !== undefined && !fitsIntoPath(part)) throw notFound(resource, part);
+  }
+
   const root = resource.group ? `/apis/${resource.group}/${resource.version}` : `/api/${resource.version}`;
   const scope = resource.namespaced && namespace ? `/namespaces/${encodeURIComponent(namespace)}` : '';
   const own = name ? `/${encodeURIComponent(name)}` : '';
   return `${root}${scope}/${resource.resource}${own}${subresource ? `/${subresource}` : ''}`;
 }
+
+/** Three times the store's limit for a key, and still less than the server's for a request's headers. */
+const encodedLengthMax = 6_144;
+
+const fitsIntoPath = (name: string) =>
+  !['', '.', '..'].includes(name) && name.isWellFormed() && encodeURIComponent(name).length <= encodedLengthMax;
 
 /** See isNetworkView. */
 const networkViews: Record<string, string> = { pods: 'network', nodes: 'neighbours' };

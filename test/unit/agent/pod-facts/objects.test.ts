@@ -99,4 +99,20 @@ test('that watch is not restarted while no pod needs it: the node may no longer 
   assert.equal(requests, ['list', 'watch']);
 });
 
+test('a name that no object can have is missing, and reaches no selector or shared watch', async () => {
+  const client = { list: () => assert.unreachable('it was listed'), watch: () => assert.unreachable('it was watched') };
+  const objects = new Objects({ client: client as never, clock: new ManualClock(), random: systemRandom, logger: silentLogger });
+
+  for (const name of ['a/b', 'a,b', 'real,metadata.namespace=a', 'x'.repeat(20_000)]) {
+    const spec = { containers: [], volumes: [{ name: 'a', configMap: { name } }], imagePullSecrets: [{ name }] };
+    const held = objects.hold({ metadata: { name: 'pod', namespace: 'a' }, spec } as unknown as Pod, () => {});
+    const one = objects.holdOne(configMaps, 'a', name, () => {});
+    try {
+      assert.equal([held.configMap(name), held.secret(name), one.get(), one.isSynced()], [undefined, undefined, undefined, true]);
+    } finally {
+      for (const each of [held, one]) each.release();
+    }
+  }
+});
+
 test.run();

@@ -11,7 +11,7 @@ import { systemClock } from '../../../../src/lib/time/clock.ts';
 import type { Client } from '../../../../src/machinery/client/client.ts';
 import { createHttpClient } from '../../../../src/machinery/client/http-client.ts';
 import { Informer } from '../../../../src/machinery/client/informer.ts';
-import { configMaps } from '../../../../src/machinery/resources/resources.ts';
+import { configMaps, podDisruptionBudgets } from '../../../../src/machinery/resources/resources.ts';
 import { isReason, serviceUnavailable } from '../../../../src/machinery/values/status.ts';
 import { test } from '../../../support/uvu.ts';
 import { testCa } from '../../api/certificates.ts';
@@ -95,6 +95,34 @@ test('what is written over one is read and watched over the other', () =>
       refused = error;
     });
     assert.ok(isReason(refused, 'Forbidden'));
+  }));
+
+test('no name makes a request for one object reach its collection or another path', () =>
+  withClients(async ({ socket }) => {
+    const options = { namespace: 'default' };
+    await socket.create(configMaps, { metadata: { name: 'kept' } }, options);
+
+    for (const name of ['', '.', '..', 'kept/status', 'kept?a', '../secrets', '\ud800', 'x'.repeat(20_000)]) {
+      const requests = [
+        socket.get(configMaps, name, options),
+        socket.patch(configMaps, name, 'merge', {}, options),
+        socket.delete(configMaps, name, options),
+      ];
+      for (const result of await Promise.allSettled(requests))
+        assert.ok(result.status === 'rejected' && isReason(result.reason, 'NotFound'), name.slice(0, 20));
+    }
+    assert.is((await socket.get(configMaps, 'kept', options)).metadata.name, 'kept');
+  }));
+
+test('a name that fits into no URL or key of the store is invalid, also for kinds that take any name', () =>
+  withClients(async ({ socket }) => {
+    const create = (name: string) => socket.create(podDisruptionBudgets, { metadata: { name } }, { namespace: 'default' });
+
+    for (const name of ['x'.repeat(3_000), '€'.repeat(1_900), '\ud800'])
+      assert.ok((await create(name).catch((error: unknown) => isReason(error, 'Invalid'))) === true, name.slice(0, 20));
+
+    const { name } = (await create('€'.repeat(500))).metadata;
+    await socket.delete(podDisruptionBudgets, name, { namespace: 'default' });
   }));
 
 test.run();
