@@ -39,8 +39,8 @@ interface Selection {
 }
 
 const objectName = /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/;
-/** What the kernel accepts: up to 15 characters, without white space, slash and colon. */
-const interfaceName = /^(?!\.{1,2}$)[^\s/:%]{1,15}$/;
+/** What the kernel accepts: up to 15 bytes, without white space, slash and colon. A NUL would end the name early. */
+const isInterfaceName = (name: string) => /^(?!\.{1,2}$)[^\s/:%\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= 15;
 const macAddress = /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/i;
 /** The pod network's interface. */
 const taken = ['eth0', 'lo'];
@@ -97,7 +97,7 @@ function select(written: Selection, ownNamespace: string, ownInterface: string):
       throw wrong(`${JSON.stringify(value ?? '')} is not a valid network ${what}`);
   }
   const shown = `network ${name}`;
-  if (typeof wanted !== 'string' || !interfaceName.test(wanted))
+  if (typeof wanted !== 'string' || !isInterfaceName(wanted))
     throw wrong(`${JSON.stringify(wanted)} is not a valid interface name`);
   if (ips !== undefined && !isList(ips, isAddress))
     throw wrong(`ips of ${shown} must be a list of IP addresses, such as ["192.168.1.50/24"]`);
@@ -106,9 +106,13 @@ function select(written: Selection, ownNamespace: string, ownInterface: string):
   if (portMappings !== undefined && !isList(portMappings, isPortMapping)) {
     throw wrong(`portMappings of ${shown} must be a list such as [{"hostPort": 8080, "containerPort": 80}]`);
   }
-  if (bandwidth !== undefined && !isObject(bandwidth)) throw wrong(`bandwidth of ${shown} must be an object`);
+  // A plugin that cannot parse its input also fails DEL, which keeps the plugins before it from releasing the pod's address.
+  if (bandwidth !== undefined && !isBandwidth(bandwidth))
+    throw wrong(`bandwidth of ${shown} must be an object such as {"ingressRate": 1000000, "ingressBurst": 1000000}`);
+  if (infinibandGUID !== undefined && typeof infinibandGUID !== 'string')
+    throw wrong(`infiniband-guid of ${shown} must be a string`);
   if (cniArgs !== undefined && !isObject(cniArgs)) throw wrong(`cni-args of ${shown} must be an object`);
-  if (defaultRoute !== undefined && !isList(defaultRoute, isGateway))
+  if (defaultRoute !== undefined && !isList(defaultRoute, isPlainAddress))
     throw wrong(`default-route of ${shown} must be a list of gateways`);
   if (defaultRoute && new Set(defaultRoute.map(familyOf)).size < defaultRoute.length) {
     throw wrong(`default-route of ${shown} can have only one gateway per IP family`);
@@ -133,7 +137,11 @@ function isAddress(value: unknown): value is string {
   return parseAddress(address) !== undefined && Number(bits) <= (familyOf(address) === 'IPv4' ? 32 : 128);
 }
 
-const isGateway = (value: unknown): value is string => typeof value === 'string' && parseAddress(value) !== undefined;
+const isPlainAddress = (value: unknown): value is string => typeof value === 'string' && parseAddress(value) !== undefined;
+
+const isAmount = (value: unknown) => Number.isInteger(value) && (value as number) >= 0;
+const isBandwidth = (value: unknown) =>
+  isObject(value) && ['ingressRate', 'ingressBurst', 'egressRate', 'egressBurst'].every((key) => isAmount(value[key] ?? 0));
 
 interface PortMapping {
   hostPort: number;
@@ -145,6 +153,8 @@ const isPortMapping = (value: unknown): value is PortMapping =>
   isObject(value) &&
   isPort(value.hostPort) &&
   isPort(value.containerPort) &&
-  /^(tcp|udp|sctp)$/i.test(String(value.protocol || 'tcp'));
+  (!value.hostIP || isPlainAddress(value.hostIP)) &&
+  (!value.protocol || (typeof value.protocol === 'string' && /^(tcp|udp|sctp)$/i.test(value.protocol)));
+
 /** The portmap plugin requires the protocol, in lower case. */
 const withProtocol = (mapping: PortMapping) => ({ ...mapping, protocol: (mapping.protocol || 'tcp').toLowerCase() });
