@@ -7,6 +7,7 @@ import type {
   StorageClass,
   VolumeAttributesClass,
 } from '../../../machinery/kinds/kind-types.ts';
+import { isDns1123Subdomain } from '../../../machinery/values/names.ts';
 import { formatBytes, quantityValue } from '../../../machinery/values/quantity.ts';
 import { claimReference, provisionedBy } from '../../../machinery/volumes/binding.ts';
 import type { VolumeSnapshotContent } from '../../../machinery/volumes/snapshots.ts';
@@ -80,6 +81,11 @@ export function settingsOf(storageClass: StorageClass, claim: PersistentVolumeCl
     if (!given) continue;
     const { name, namespace } = given;
     if (!name || !namespace) throw new Error(`either name and namespace for ${which} secret must be specified, or neither`);
+    // A PVC's annotation may be any text, and the API would refuse the PV only after the driver has created the volume.
+    if (isDns1123Subdomain(name).length > 0)
+      throw new Error(
+        `${JSON.stringify(name)} is not a valid Secret name: correct ${prefix}${which}-name, or the PVC annotation that it uses`,
+      );
     settings[call] = { name, namespace };
   }
   return settings;
