@@ -40,6 +40,8 @@ function commandsPage(program: Command): string {
 
 All commands except \`kontiki dev\` take \`--config FILE\`, the daemon's configuration file. The default is the file that \`KONTIKI_CONFIG\` names, else /etc/kontiki/config.yaml; if that does not exist, the built-in defaults apply. \`kontiki dev\` commands take \`--dir DIRECTORY\`, the directory of the local cluster. \`-o json\` prints JSON. An object is named as \`TYPE/NAME\` or \`TYPE NAME\`.
 
+Control characters in the output are escaped, as in \`\\u001b\`; in tables and lists also newlines. JSON and YAML keep their values. Only archives and the output of containers pass unchanged, as with kubectl.
+
 If the reader of a pipe exits early, as \`head\` does, the command finishes its work without further output. If that cuts off a backup, an image or a key on standard output, or a prompt, the command exits with ${closedPipeExitCode}.
 
 ## Selecting a cluster
