@@ -33,7 +33,12 @@ const hostnameLabel = 'kubernetes.io/hostname';
 
 /** The suffix of raw block volume handles. */
 export const rawSuffix = '.raw';
-export const volumeFileName = (handle: string): string => (handle.endsWith(rawSuffix) ? handle : `${handle}.ext4`);
+
+/** Never a path: the API accepts any text as a handle. */
+export function volumeFileName(handle: string): string {
+  const name = handle.replaceAll('/', '%2F');
+  return name.endsWith(rawSuffix) ? name : `${name}.ext4`;
+}
 
 export function localSource(name: string, node: string, volumeMode?: string) {
   const source = { driver: localDriver, volumeAttributes: { [nodeAttribute]: node } };

@@ -5,9 +5,9 @@ import { tryParse } from '../../../lib/collections/json.ts';
 import type { Secret } from '../../../machinery/kinds/types.ts';
 
 interface RegistryEntry {
-  username?: string;
-  password?: string;
-  auth?: string;
+  username?: unknown;
+  password?: unknown;
+  auth?: unknown;
 }
 
 /**
@@ -70,10 +70,12 @@ function matchesLabel(pattern: string, label: string): boolean {
   return at <= label.length - end.length;
 }
 
+const textOf = (value: unknown): string => (value === undefined || typeof value === 'object' ? '' : String(value));
+
 /** `auth` overrides the other two fields, which some tools write as empty strings. If all are empty, there are no credentials. */
 function credentialsOf(entry: RegistryEntry | null, secret: string | undefined): PullCredentials | undefined {
-  const { username = '', password = '', auth } = entry ?? {};
-  const decoded = Buffer.from(String(auth ?? ''), 'base64').toString('utf8');
+  const [username, password] = [textOf(entry?.username), textOf(entry?.password)];
+  const decoded = Buffer.from(textOf(entry?.auth), 'base64').toString('utf8');
   const colon = decoded.indexOf(':');
   const found = colon < 0 ? { username, password } : { username: decoded.slice(0, colon), password: decoded.slice(colon + 1) };
   return found.username || found.password ? { ...found, ...(secret && { secret }) } : undefined;
