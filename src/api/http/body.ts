@@ -7,11 +7,18 @@ export const bodyBytesMax = 3 * 1024 * 1024;
 /** A refused body up to this length is read and dropped. Otherwise its sender would see a reset connection instead of the reason. */
 const skippedBytesMax = 32 * 1024 * 1024;
 
-/** StatusError 413 above the limit. */
+/** StatusError 413 above the limit, and 504 at the request's deadline. */
 export async function readBody(exchange: Exchange): Promise<Buffer> {
   const announced = Number(exchange.header('content-length') || Number.NaN);
   if (announced > bodyBytesMax) throw refuse(exchange, announced);
-  const body = announced >= 0 ? await readAnnounced(exchange) : await readUnannounced(exchange);
+
+  const body = await new Promise<Buffer>((resolve, reject) => {
+    exchange.whenLate((reason) => {
+      closeAfterResponse(exchange);
+      reject(reason);
+    });
+    (announced >= 0 ? readAnnounced(exchange) : readUnannounced(exchange)).then(resolve, reject);
+  });
   exchange.observer?.onRequestBody(body);
   return body;
 }
@@ -44,9 +51,14 @@ async function readUnannounced(exchange: Exchange): Promise<Buffer> {
 }
 
 function refuse(exchange: Exchange, length: number): StatusError {
-  // The rest of the body stays unread, so HTTP/1.1 cannot reuse the connection.
-  if (exchange.request.httpVersionMajor === 1 && length > skippedBytesMax) exchange.setHeader('connection', 'close');
+  if (length > skippedBytesMax) closeAfterResponse(exchange);
   return failure(413, 'RequestEntityTooLarge', `Request entity too large: limit is ${bodyBytesMax}`);
+}
+
+/** HTTP/1.1 cannot reuse a connection on which the rest of a body stays unread. */
+function closeAfterResponse(exchange: Exchange): void {
+  const { httpVersionMajor, complete } = exchange.request;
+  if (httpVersionMajor === 1 && !complete) exchange.setHeader('connection', 'close');
 }
 
 /** The media type in lower case, without parameters. */

@@ -39,14 +39,15 @@ import { readBody } from './body.ts';
 import type { FixedPaths } from './fixed-paths.ts';
 import { countRequest } from './metrics/metrics.ts';
 import { isNetworkView, isTrue } from './negotiation.ts';
-import { callerTimeout, callerTimeoutMs, timedOut } from './request-timeout.ts';
+import { lateResponseMs, RequestDeadline, type RequestTimers } from './request-deadline.ts';
+import { callerTimeoutMs } from './request-timeout.ts';
 import { requestWidth } from './request-width.ts';
 import type { ResourceHandler } from './resource-handler.ts';
 import { sendJson, sendStatus } from './responses.ts';
 import { isPodStream, parseResourcePath, type ResourceRoute, verbOf, watchedObjectsOf } from './routes.ts';
 import { warningHeaders } from './warnings.ts';
 
-/** The limit for all requests but watches, logs and streams. Slower ones get 504. */
+/** The limit for all requests but watches, logs and streams. Slower ones get 504, or are reset if their response has begun. */
 const requestTimeoutMs = 60_000;
 /** A client with more unread bytes of a streamed query is disconnected. */
 const unreadBytesMax = 1024 * 1024;
@@ -80,6 +81,17 @@ export interface AuthorizedRoute {
   verb: string;
 }
 
+/** A request that is being served. */
+interface Serving {
+  exchange: Exchange;
+  user: User;
+  signal: AbortSignal;
+  deadline: RequestDeadline;
+  /** Makes it a long-running request, without a deadline. */
+  lasts: () => void;
+  audit: RequestAudit | undefined;
+}
+
 export class RequestHandler {
   readonly #options: HandlerOptions;
   readonly #auditing: Auditing | undefined;
@@ -87,16 +99,17 @@ export class RequestHandler {
   readonly #longRunning = new Set<AbortController>();
   /** Time-slices a burst of requests from one packet. Separate from other work, so that requests need not wait for all of it. */
   readonly #slicer: TimeSlicer;
-  readonly #deadlines: Deadlines;
+  readonly #timers: RequestTimers;
 
   constructor(options: HandlerOptions) {
     const { closing, audit, table, clock } = options;
     this.#options = options;
     this.#slicer = new TimeSlicer(clock, { keepsUp: true });
-    this.#deadlines = new Deadlines(clock, requestTimeoutMs);
+    this.#timers = { request: new Deadlines(clock, requestTimeoutMs), lateResponse: new Deadlines(clock, lateResponseMs) };
     this.#auditing = audit && { audit, table, clock };
     closing.addEventListener('abort', () => {
-      this.#deadlines.stop();
+      this.#timers.request.stop();
+      this.#timers.lateResponse.stop();
       for (const request of this.#longRunning) request.abort(closing.reason);
     });
   }
@@ -114,11 +127,8 @@ export class RequestHandler {
     const { clock } = this.#options;
     const request = new AbortController();
     const { signal } = request;
-    let late: StatusError | undefined;
-    const timer = this.#deadlines.add(() => {
-      late = timedOut();
-      request.abort(late);
-    });
+    const deadline = new RequestDeadline(exchange, this.#timers, request);
+    deadline.start();
     let done = false;
     exchange.whenOver((reason) => {
       this.#longRunning.delete(request);
@@ -126,7 +136,7 @@ export class RequestHandler {
       if (!done) this.inTurn(() => request.abort(reason), fromMember);
     });
     const lasts = () => {
-      timer.cancel();
+      deadline.cancel();
       this.#trackLongRunning(request);
     };
     const audit = this.audit(exchange, exchange.request);
@@ -136,17 +146,17 @@ export class RequestHandler {
       const user = await this.identify(exchange, exchange.request, authenticate, signal, audit);
       const notice = isFromDashboard(exchange.request) ? undefined : this.#options.notices?.next(user);
       if (notice !== undefined) exchange.addHeader('warning', warningHeaders([notice]));
-      await this.#serve(exchange, user, signal, lasts, audit);
+      await this.#serve({ exchange, user, signal, deadline, lasts, audit });
     } catch (error) {
-      await this.#fail(exchange, late ?? error, audit);
+      await this.#fail(exchange, exchange.late ?? error, audit);
     } finally {
       done = true;
-      timer.cancel();
     }
   }
 
   /** Serves a dashboard request that is not for the API. Always responds; never rejects. */
   async handlePage(exchange: Exchange, serve: () => Promise<void>): Promise<void> {
+    new RequestDeadline(exchange, this.#timers).start();
     try {
       await serve();
     } catch (error) {
@@ -240,22 +250,17 @@ export class RequestHandler {
     return { route, verb, attributes: { verb, group, resource, subresource, namespace, name, fieldSelector, networkOnly } };
   }
 
-  async #serve(
-    exchange: Exchange,
-    user: User,
-    signal: AbortSignal,
-    lasts: () => void,
-    audit: RequestAudit | undefined,
-  ): Promise<void> {
+  async #serve(serving: Serving): Promise<void> {
+    const { exchange, user, signal, deadline, lasts, audit } = serving;
     const { resources, aggregator, upstreams, clock, store, flowControl } = this.#options;
     const startMs = clock.monotonicMs();
     const asked = await this.authorize(exchange, user, signal, audit);
-    if (!asked) return this.#servePath(exchange, user, signal, lasts, audit);
+    if (!asked) return this.#servePath(serving);
     const { route, verb } = asked;
     const long = verb === 'watch' || route.subresource === 'log' || route.subresource === 'proxy';
     if (long) lasts();
-    const sooner = long ? undefined : callerTimeout(exchange.query, clock);
-    const until = sooner ? AbortSignal.any([signal, sooner.signal]) : signal;
+    else this.#applyCallerTimeout(serving);
+    if (route.subresource === 'proxy') exchange.stalls = this.#timers.request;
     const counted = countRequest({ route, verb, long, dryRun: exchange.query.has('dryRun'), apply: isApply(exchange) });
     const sinceStart = () => (clock.monotonicMs() - startMs) / 1000;
     let code: number | undefined;
@@ -267,7 +272,8 @@ export class RequestHandler {
       // Watches need seats only for their initial events; logs and proxied requests need none.
       if (!long || verb === 'watch') {
         const width = requestWidth(store.local, route, verb, () => exchange.query);
-        leave = await this.#enter(exchange, { rule, request, width }, until);
+        leave = await this.#enter(exchange, { rule, request, width }, signal);
+        if (long) leave = this.#untilDeadline(leave);
       }
       waited = sinceStart();
       // The metrics API is the only built-in group that an extension server can replace.
@@ -279,30 +285,43 @@ export class RequestHandler {
       if (elsewhere) {
         // The end of an extension server's initial events is not visible here.
         if (long) leave?.();
-        await forward(upstreams, exchange, elsewhere, until);
+        await forward(upstreams, exchange, elsewhere, signal);
       } else {
         const lane = rule.level.name;
-        await resources.handle({ exchange, route, verb, user, signal: until, lane, notes: audit?.notes, onWatching: leave });
+        await resources.handle({ exchange, route, verb, user, signal, lane, notes: audit?.notes, onWatching: leave });
       }
     } catch (error) {
       code = error instanceof StatusError ? error.code : 500;
       throw error;
     } finally {
       leave?.();
-      sooner?.cancel();
+      // The end of a log waits for its reader, who may use a pager.
+      if (long && route.subresource !== 'log') deadline.start();
       // Without a code the client disconnected before the answer.
       counted.end(code ?? exchange.code ?? 0, sinceStart(), waited);
     }
   }
 
+  /** StatusError 400 if the caller's timeout is invalid. */
+  #applyCallerTimeout({ exchange, deadline }: Serving): void {
+    const timeoutMs = callerTimeoutMs(exchange.query);
+    if (timeoutMs <= 0 || timeoutMs >= requestTimeoutMs) return;
+
+    const timer = this.#options.clock.setTimer(timeoutMs, () => deadline.expire());
+    exchange.whenOver(() => timer.cancel());
+  }
+
+  /** A watch whose client does not read its initial events goes on without its seats. */
+  #untilDeadline(leave: ReleaseSeats): ReleaseSeats {
+    const timer = this.#timers.request.add(leave);
+    return () => {
+      timer.cancel();
+      leave();
+    };
+  }
+
   /** Serves a non-resource path. */
-  async #servePath(
-    exchange: Exchange,
-    user: User,
-    signal: AbortSignal,
-    lasts: () => void,
-    audit: RequestAudit | undefined,
-  ): Promise<void> {
+  async #servePath({ exchange, user, signal, lasts, audit }: Serving): Promise<void> {
     const { authorizer, fixed, aggregator, upstreams, own, flowControl } = this.#options;
     const { method, path } = exchange;
     const attributes = { ...pathAttributes(exchange), user };

@@ -7,6 +7,7 @@ import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import { promisify } from 'node:util';
 import { constants, createGunzip, createGzip, gzip } from 'node:zlib';
+import type { Deadlines } from '../../lib/time/deadlines.ts';
 import { textOfHeader } from './header-text.ts';
 import type { RelayedWrite } from './relayed-write.ts';
 import type { User } from './user.ts';
@@ -68,6 +69,8 @@ export class Exchange implements RequestLine {
   /** Why the exchange is over. */
   #end: Error | undefined;
   readonly #watchers: ((reason: Error) => void)[] = [];
+  #late: Error | undefined;
+  #onLate: ((reason: Error) => void) | undefined;
   readonly #headers: Record<string, string | string[]> = {};
   caller: User | undefined;
   /** Set for a write that another member relays. */
@@ -76,6 +79,8 @@ export class Exchange implements RequestLine {
   isRestore = false;
   /** Sees the bodies, and the headers of a streamed response. */
   observer: ExchangeObserver | undefined;
+  /** Limits each wait for the client, in a response without a deadline. A longer wait resets the response. */
+  stalls: Deadlines | undefined;
 
   constructor(request: IncomingMessage, response: ServerResponse) {
     this.request = request;
@@ -119,6 +124,22 @@ export class Exchange implements RequestLine {
     if (this.#end) return;
     this.#end = reason;
     for (const watcher of this.#watchers.splice(0)) watcher(reason);
+  }
+
+  /** The error of a request whose deadline has passed. */
+  get late(): Error | undefined {
+    return this.#late;
+  }
+
+  markLate(reason: Error): void {
+    this.#late ??= reason;
+    this.#onLate?.(reason);
+  }
+
+  /** Calls `listener` when the deadline passes, or at once if it has. Only the reader of the body may use this. */
+  whenLate(listener: (reason: Error) => void): void {
+    if (this.#late) listener(this.#late);
+    else this.#onLate = listener;
   }
 
   get started(): boolean {
@@ -239,14 +260,26 @@ export class Exchange implements RequestLine {
     this.#response.destroy();
   }
 
+  /** Like `destroy`, but needs nothing of the client. Unsent bytes are dropped, and the exchange is over at once. */
+  reset(): void {
+    const reason = new Error('the client did not read the response in time');
+    // A pipelined response has no socket yet. Without an error, HTTP/2 would report a regular end.
+    if (this.request.httpVersionMajor < 2) this.request.socket.destroy();
+    else this.#response.destroy(reason);
+    this.#finish(reason);
+  }
+
   #drained(writable: NodeJS.WritableStream): Promise<void> {
+    if (this.over) return Promise.resolve();
+
     return new Promise((resolve) => {
+      const stall = this.stalls?.add(() => this.reset());
       const done = () => {
+        stall?.cancel();
         writable.removeListener('drain', done);
         this.signal.removeEventListener('abort', done);
         resolve();
       };
-      if (this.over) return resolve();
       writable.once('drain', done);
       this.signal.addEventListener('abort', done, { once: true });
     });
