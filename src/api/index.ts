@@ -192,11 +192,11 @@ export function createApi(options: ApiOptions): Api {
   const whyPath = (explain: Explain): OwnPath => {
     const answerer = (user: User, query: URLSearchParams) => {
       const holding = new LocalClient(registry, authorizer, user, { holds: true });
-      return (signal: AbortSignal) => explain({ query, client: holding, signal });
+      return (signal: AbortSignal) => explain({ query, client: holding, userName: user.name, signal });
     };
     const liveQueries = new LiveQueries({ store: store.local, clock, answerer });
     return {
-      get: (user, query, signal) => explain({ query, client: client(user), signal }),
+      get: (user, query, signal) => explain({ query, client: client(user), userName: user.name, signal }),
       follow: (...asked) => liveQueries.follow(...asked),
     };
   };

@@ -38,6 +38,8 @@ export type Explain<Answer = object> = (asked: {
   query: URLSearchParams;
   client: Client;
   signal: AbortSignal;
+  /** Undefined if the daemon itself asks. */
+  userName?: string;
 }) => Promise<Answer>;
 
 export interface ApiOptions extends StateBudget {

@@ -108,7 +108,8 @@ export async function apiPart(node: Node & ApiNeeds) {
       people: () => later.people,
       server: () => serverUrl(node, shared.sharedAddress),
       whatIf: {
-        get: async (user, query, signal) => whatIfCodec.encode(await node.whatIf({ query, client: api.client(user), signal })),
+        get: async (user, query, signal) =>
+          whatIfCodec.encode(await node.whatIf({ query, client: api.client(user), userName: user.name, signal })),
         post: async (body, signal, { user }) => whatIfCodec.encode(await node.whatIfApplied(body, signal, user)),
       },
       routes: () => later.routes,

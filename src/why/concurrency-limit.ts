@@ -1,9 +1,15 @@
 /** Limits the concurrency of queries that may scan every pod in the cluster. */
 
+import { UserSlots } from '../machinery/access/user-slots.ts';
 import type { Client } from '../machinery/client/client.ts';
 import { failure } from '../machinery/values/status.ts';
 
-export interface Question {
+export interface Caller {
+  /** Undefined for the daemon: its alerts, its list of problems, and commands on its control socket. */
+  userName?: string | undefined;
+}
+
+export interface Question extends Caller {
   query: URLSearchParams;
   /** Has the caller's permissions. */
   client: Client;
@@ -12,20 +18,25 @@ export interface Question {
 
 const atOnceMax = 4;
 
-/** Excess requests get 429. */
-export function limitConcurrency<Asked, Answer>(answer: (asked: Asked) => Promise<Answer>): (asked: Asked) => Promise<Answer> {
-  let inFlight = 0;
+/** Excess requests get 429. The daemon has its own slots, so that users cannot hide problems. */
+export function limitConcurrency<Asked extends Caller, Answer>(
+  answer: (asked: Asked) => Promise<Answer>,
+): (asked: Asked) => Promise<Answer> {
+  const ofUsers = new UserSlots(atOnceMax);
+  const ofDaemon = new UserSlots(atOnceMax);
+
   return async (asked) => {
-    if (inFlight >= atOnceMax) {
-      throw failure(429, 'TooManyRequests', `${atOnceMax} requests of this type are already running: try again`, {
+    const release = asked.userName === undefined ? ofDaemon.take('') : ofUsers.take(asked.userName);
+    if (!release) {
+      throw failure(429, 'TooManyRequests', 'too many requests of this type are already running: try again', {
         retryAfterSeconds: 1,
       });
     }
-    inFlight += 1;
+
     try {
       return await answer(asked);
     } finally {
-      inFlight -= 1;
+      release();
     }
   };
 }

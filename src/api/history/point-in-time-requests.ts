@@ -5,6 +5,7 @@ import { abortable } from '../../lib/async/deferred.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Timer } from '../../lib/time/clock.ts';
 import { authenticatedGroup } from '../../machinery/access/credentials.ts';
+import { UserSlots } from '../../machinery/access/user-slots.ts';
 import { failure, StatusError } from '../../machinery/values/status.ts';
 import { StoreError } from '../../store/errors.ts';
 import type { Authenticate, RequestHandler } from '../http/handler.ts';
@@ -31,7 +32,7 @@ export class PointInTimeRequests {
   readonly #present: PresentParts;
   #loaded: Loaded[] = [];
   #timer: Timer | undefined;
-  #waiting = 0;
+  readonly #queue = new UserSlots(waitingMax);
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(source: HistorySource, present: PresentParts) {
@@ -44,9 +45,9 @@ export class PointInTimeRequests {
     const [, revision = '', rest = ''] = /^([^/?]*)(.*)$/.exec((request.url ?? '').slice(pointInTimeRoot.length)) ?? [];
     let exchange = new Exchange(request, response);
     try {
-      const { groups } = await authenticate(exchange.signal);
+      const { name, groups } = await authenticate(exchange.signal);
       if (!groups.includes(authenticatedGroup)) throw failure(401, 'Unauthorized', 'Unauthorized');
-      const handler = await abortable(this.#handlerOf(Number(revision)), exchange.signal);
+      const handler = await abortable(this.#handlerOf(Number(revision), name), exchange.signal);
       request.url = rest.startsWith('/') ? rest : `/${rest}`;
       exchange = new Exchange(request, response);
       const refused = refusal(exchange);
@@ -57,7 +58,7 @@ export class PointInTimeRequests {
     }
   }
 
-  #handlerOf(revision: number): Promise<RequestHandler> {
+  #handlerOf(revision: number, userName: string): Promise<RequestHandler> {
     const nowMs = this.#present.clock.monotonicMs();
     const known = this.#loaded.find((one) => one.revision === revision);
     if (known) {
@@ -67,12 +68,12 @@ export class PointInTimeRequests {
     if (!Number.isSafeInteger(revision) || revision < 0) {
       return Promise.reject(failure(400, 'BadRequest', `${pointInTimeRoot} must be followed by a revision`));
     }
-    if (this.#waiting >= waitingMax) {
+    const release = this.#queue.take(userName);
+    if (!release) {
       return Promise.reject(failure(429, 'TooManyRequests', 'too many concurrent point-in-time reads', { retryAfterSeconds: 5 }));
     }
-    this.#waiting++;
     // Loads run serially, since each takes a CPU core and much memory.
-    const handler = this.#last.then(() => this.#load(revision)).finally(() => this.#waiting--);
+    const handler = this.#last.then(() => this.#load(revision)).finally(release);
     this.#last = handler.catch(() => undefined);
     this.#loaded = [...this.#loaded, { revision, handler, usedMs: nowMs }]
       .sort((a, b) => b.usedMs - a.usedMs)

@@ -12,6 +12,7 @@ import { decodeJson } from '../../lib/text/bytes.ts';
 import { type Clock, delay, delayUnlessAborted } from '../../lib/time/clock.ts';
 import { SettledClock } from '../../lib/time/settled-clock.ts';
 import { isInFuture } from '../../lib/time/stored-time.ts';
+import { UserSlots } from '../../machinery/access/user-slots.ts';
 import { badRequest, failure, unauthorized } from '../../machinery/values/status.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { callerClient, callerHeaders } from '../clients/caller-client.ts';
@@ -62,6 +63,7 @@ export class RestoreRuns {
   readonly #options: RestoreRunsOptions;
   readonly #settled: SettledClock;
   readonly #running = new Map<string, Running>();
+  readonly #slots = new UserSlots(runningMax);
   readonly #closing = new AbortController();
 
   constructor(options: RestoreRunsOptions) {
@@ -85,7 +87,7 @@ export class RestoreRuns {
     if (!running) {
       await store.barrier(signal);
       // Start the restore even if the client has disconnected.
-      if (!store.get(restoreRecordPrefix + id)) running = await this.#begin(id, exchange, user);
+      if (!store.get(restoreRecordPrefix + id)) running = await this.#beginInSlot(id, exchange, user);
     }
     const end = new AbortController();
     const wait = delay(clock, responseDelayMs, AbortSignal.any([signal, end.signal]));
@@ -118,12 +120,20 @@ export class RestoreRuns {
     }
   }
 
+  async #beginInSlot(id: string, exchange: Exchange, user: User): Promise<Running> {
+    const release = this.#slots.take(user.name);
+    if (!release)
+      throw failure(429, 'TooManyRequests', 'too many restores are in progress on this node', { retryAfterSeconds: 5 });
+
+    try {
+      return await this.#begin(id, exchange, user);
+    } finally {
+      void (this.#running.get(id)?.over ?? Promise.resolve()).then(release, release);
+    }
+  }
+
   async #begin(id: string, exchange: Exchange, user: User): Promise<Running> {
     const { planning, clock, store } = this.#options;
-    if (this.#running.size >= runningMax)
-      throw failure(429, 'TooManyRequests', `${runningMax} restores are already in progress on this node`, {
-        retryAfterSeconds: 5,
-      });
     const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(durationMsMax)]);
     const plan = await planning(user, exchange.query, signal);
     const first = await plan();

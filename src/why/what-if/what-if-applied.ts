@@ -16,7 +16,7 @@ import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
 import { placementMessage } from '../../scheduler/placement-messages.ts';
 import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/simulation.ts';
 import type { Outcome } from '../../scheduler/trial.ts';
-import { limitConcurrency } from '../concurrency-limit.ts';
+import { type Caller, limitConcurrency } from '../concurrency-limit.ts';
 import { requireNodeImpactAccess } from '../rights.ts';
 import { type NamespaceObjects, type Replacement, replacementOf } from './changed-workloads.ts';
 import { claimsFor, type PlannedPod } from './new-pods.ts';
@@ -40,7 +40,7 @@ export interface AppliedAnswer extends WhatIfAnswer {
   pendingPods?: PendingPod[];
 }
 
-interface Question {
+interface Question extends Caller {
   manifests: readonly Manifest[];
   /** The namespace for objects that name none. */
   namespace: string;
