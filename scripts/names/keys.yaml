@@ -34,6 +34,8 @@ Annotations that you set:
   fs-group-policy:
     [PVC, "`None`: a pod's `fsGroup` changes no file of a built-in volume; set by a [migration](../user/migration.md)"]
   image-quota: [Namespace, "the total size of its [images](../user/images.md), such as `50Gi`"]
+  state-bytes:
+    [ResourceQuota, "in `spec.hard`: the [size of the namespace's objects](../user/requirements.md#a-quota-for-a-namespace)"]
   kept-images: ["Secret, ConfigMap", "imported [images](../user/images.md#remove-images) that count as used, separated by commas"]
   local-name: [LoadBalancer Service, "its [mDNS name](../user/home-network.md#mdns-names-local)"]
   machines:

@@ -68,6 +68,7 @@ import { askAgent } from './upstream/agents.ts';
 import { Upstreams } from './upstream/upstream.ts';
 import { createWebhooks } from './webhooks/index.ts';
 import { whatIfSandboxes } from './what-if-sandbox.ts';
+import { NamespaceSizes } from './writes/namespace-sizes.ts';
 import { ServiceClaims } from './writes/services/address-claims.ts';
 import { isUnclaimedCrd } from './writes/unclaimed-definitions.ts';
 
@@ -115,6 +116,7 @@ export function createApi(options: ApiOptions): Api {
     ]),
   );
   const openId = new OpenIdProvider(options.openId, { upstreams, clock, logger });
+  const sizes = new NamespaceSizes(options.undecrypted ?? store.local);
   const registry = new Registry({
     store,
     table,
@@ -123,6 +125,7 @@ export function createApi(options: ApiOptions): Api {
     nodeHealth,
     diskPressure,
     stateUsage: options.stateUsage,
+    sizes,
     claims,
     access,
     tokens,
@@ -263,6 +266,7 @@ export function createApi(options: ApiOptions): Api {
   });
   return {
     certificates,
+    sizes,
     client,
     suppose,
     serveThread: (port, calls, signal) =>
@@ -302,6 +306,7 @@ export function createApi(options: ApiOptions): Api {
       closed.abort(reason);
       pointInTime?.close();
       roles.close();
+      sizes.close();
       certificates.close();
       defined.close();
       references.close();

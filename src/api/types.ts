@@ -20,7 +20,7 @@ import type { RetainedLogs } from '../machinery/pods/retained-logs.ts';
 import type { KindDefinition } from '../machinery/resources/kind.ts';
 import type { AddressProblem } from '../machinery/settings/address-problem.ts';
 import type { OpenIdSettings } from '../machinery/settings/open-id.ts';
-import type { ClusterStore } from '../store/types.ts';
+import type { ClusterStore, StoreReader } from '../store/types.ts';
 import type { CertificateRegistry, CompromisedSince } from './access/certificates/registry.ts';
 import type { ExpressionWarning } from './admission-policy/type-checking.ts';
 import type { FrontProxyFiles } from './aggregation/extension-servers.ts';
@@ -31,20 +31,23 @@ import type { OwnPaths } from './requests/types.ts';
 import type { User } from './requests/user.ts';
 import type { AgentConnector } from './streams/agent-link.ts';
 import type { AgentQuery } from './upstream/agents.ts';
+import type { NamespaceSizes } from './writes/namespace-sizes.ts';
 import type { StateBudget } from './writes/state-budget.ts';
 
 /** Answers a `kontiki why` query from what the caller's client may see. Rejects with StatusError. */
 export type Explain<Answer = object> = (asked: {
   query: URLSearchParams;
   client: Client;
-  signal: AbortSignal;
   /** Undefined if the daemon itself asks. */
   userName?: string;
+  signal: AbortSignal;
 }) => Promise<Answer>;
 
 export interface ApiOptions extends StateBudget {
   pendingDefaults?(): PendingDefaults;
   store: ClusterStore;
+  /** This peer's state without decryption, for measuring it. Default: `store.local`. */
+  undecrypted?: StoreReader;
   kinds: KindDefinition[];
   agents: AgentConnector;
   nodeHealth: NodeHealth;
@@ -102,6 +105,7 @@ export interface WhatIfSandbox {
 export interface Api {
   /** Client certificates of users and programs. */
   readonly certificates: CertificateRegistry;
+  readonly sizes: NamespaceSizes;
   /** Acts as `user`, by default the system user (group system:masters). The history also records `program`. */
   client(user?: User, program?: string): Client;
   /** Copies the current state for `user`, by default the system user. */

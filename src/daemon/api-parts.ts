@@ -76,6 +76,7 @@ export async function apiPart(node: Node & ApiNeeds) {
     pendingDefaults: () => node.defaults.pending,
     kinds,
     store: encryption.store,
+    undecrypted: store,
     nodeHealth: health,
     lostSinceMs: (id) => lostSinceMs(ca, id),
     isMember: (nodeName) => store.get(nodeNameKey(nodeName)) !== undefined,

@@ -24,7 +24,7 @@ export const isPodResize = (request: AdmissionRequest): boolean => isAbout(reque
 
 export const isNewPod = (request: AdmissionRequest): boolean => isAbout(request, '', 'pods', ['CREATE']);
 
-export function refusal({ target }: AdmissionRequest, why: string, check?: AdmissionCheck): StatusError {
+export function refusal({ target }: Pick<AdmissionRequest, 'target'>, why: string, check?: AdmissionCheck): StatusError {
   const error = forbidden(groupResource(target.resolved.kind), target.name, why);
   return check ? new AdmissionError(error.status, check) : error;
 }

@@ -1,23 +1,21 @@
 /** Refuses growth when the state has reached its budget, but not what keeps the cluster running or frees space. Pure. */
 
-import { nodesGroup } from '../../machinery/access/credentials.ts';
-import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { failure, type StatusError } from '../../machinery/values/status.ts';
-import type { NamedTarget } from '../requests/types.ts';
-import { systemUser } from '../requests/user.ts';
 import { growthAllowedBytes } from './disk-pressure.ts';
+import { eventBytesMax } from './event-limits.ts';
+import type { NamespaceSizes } from './namespace-sizes.ts';
+import { isByCluster, isEvent, resourceOf, type SizedWrite } from './sized-write.ts';
 
 export interface StateBudget {
   /** The state's size, and the size at which growth is refused. Default: no limit. */
   stateUsage?: (() => { usedBytes: number; limitBytes: number | undefined }) | undefined;
 }
 
-/** Events and the Jobs of CronJobs may exceed the budget by this much. Then they are refused too, because they accumulate. */
+/** The Jobs of CronJobs may exceed the budget by this much. Then they are refused too, because they accumulate. */
 const reservePercent = 10;
 /** A larger Lease counts as data. */
 const leaseBytesMax = 4096;
 
-const eventResources = new Set(['/events', 'events.k8s.io/events']);
 /** The settings raise the budget. Operators and third-party kubelets write the others during a failover. */
 const essentialResources = new Set([
   'kontiki.io/clustersettings',
@@ -27,21 +25,17 @@ const essentialResources = new Set([
   'storage.k8s.io/volumeattachments',
 ]);
 
-interface SizedWrite {
-  target: NamedTarget;
-  object: KubeObject;
-  bytes: number;
-  /** Undefined for a creation. */
-  bytesBefore: number | undefined;
-}
-
 /** Undefined if the write is allowed. The status is the same as for full disks, for the same reasons. */
-export function budgetRefusal({ stateUsage }: StateBudget, write: SizedWrite): StatusError | undefined {
+export function budgetRefusal({ stateUsage }: StateBudget, sizes: NamespaceSizes, write: SizedWrite): StatusError | undefined {
   const usage = stateUsage?.();
-  if (usage?.limitBytes === undefined) return undefined;
+  if (usage?.limitBytes === undefined || write.growthBytes <= 0) return undefined;
 
-  const { usedBytes, limitBytes } = usage;
-  const excessBytes = usedBytes + write.bytes - (write.bytesBefore ?? 0) - limitBytes;
+  // Events give way, so they are never the reason to refuse another object.
+  const { limitBytes } = usage;
+  const otherBytes = usage.usedBytes - sizes.stored.events.total;
+  if (isEvent(write)) return eventRefusal(sizes, write, eventBytesMax(limitBytes, otherBytes));
+
+  const excessBytes = otherBytes + (write.previous ? write.growthBytes : write.bytes) - limitBytes;
   if (excessBytes <= 0 || excessBytes <= allowedExcess(write, limitBytes)) return undefined;
 
   const cause = `the cluster state would exceed its budget of ${Math.round(limitBytes / 2 ** 20)} MiB`;
@@ -49,16 +43,34 @@ export function budgetRefusal({ stateUsage }: StateBudget, write: SizedWrite): S
   return failure(507, 'ServiceUnavailable', `${cause}: ${fix}`);
 }
 
+/** A namespace within an equal share is not refused for the Events of others. */
+function eventRefusal({ stored, pending }: NamespaceSizes, write: SizedWrite, bytesMax: number): StatusError | undefined {
+  const { target, growthBytes } = write;
+  if (stored.events.total + pending.events.total + growthBytes <= bytesMax) return undefined;
+
+  const { namespace = '' } = target;
+  const { byNamespace } = stored.events;
+  const sharers = byNamespace.size + (byNamespace.has(namespace) ? 0 : 1);
+  if (stored.events.of(namespace) + pending.events.of(namespace) + growthBytes <= bytesMax / sharers) return undefined;
+
+  const cause = `the Events of namespace ${namespace} would exceed their share of the cluster state's budget`;
+  return failure(
+    507,
+    'ServiceUnavailable',
+    `${cause}: write fewer or smaller Events, or raise state.budgetMiB in ClusterSettings`,
+  );
+}
+
 /** By how many bytes the state may be above the limit after this write. */
-function allowedExcess({ target, object, bytes, bytesBefore }: SizedWrite, limitBytes: number): number {
-  const { resolved, subresource, user } = target;
-  const resource = `${resolved.kind.group}/${resolved.kind.plural}`;
-  const isCluster = user.name === systemUser.name || user.groups.includes(nodesGroup);
+function allowedExcess(write: SizedWrite, limitBytes: number): number {
+  const { target, object, bytes, previous, growthBytes } = write;
+  const resource = resourceOf(write);
+  const isCluster = isByCluster(write);
 
   if (object.metadata.deletionTimestamp) return Infinity;
-  if (bytesBefore !== undefined && (subresource === 'status' || bytes <= bytesBefore + growthAllowedBytes)) return Infinity;
+  if (previous && (target.subresource === 'status' || growthBytes <= growthAllowedBytes)) return Infinity;
 
-  if (eventResources.has(resource) || (isCluster && resource === 'batch/jobs')) return (limitBytes * reservePercent) / 100;
+  if (isCluster && resource === 'batch/jobs') return (limitBytes * reservePercent) / 100;
 
   const isLease = resource === 'coordination.k8s.io/leases' && bytes <= leaseBytesMax;
   const isManagedPod = resource === '/pods' && Boolean(object.metadata.ownerReferences?.length);

@@ -9,6 +9,7 @@ import type { RecordDecision } from '../../machinery/diagnosis/decisions.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { identicalJson } from '../../machinery/values/same-json.ts';
 import { conflict, StatusError } from '../../machinery/values/status.ts';
+import { recordOverheadBytes } from '../../store/counted-size.ts';
 import type { ClusterStore, Condition, Operation, StoreRecord } from '../../store/types.ts';
 import type { AdmissionChain } from '../admission/chain.ts';
 import type { AdmissionContext, AdmissionRequest } from '../admission/types.ts';
@@ -16,10 +17,13 @@ import { groupResource } from '../objects/kind-table.ts';
 import { dropEmpty } from '../objects/object-metadata.ts';
 import { prepareRecords, servedRecord, storedObject } from '../objects/served-records.ts';
 import { encodeObject, keepsManaged, keyOf, objectOf, parseValue, withoutManaged } from '../objects/stored-objects.ts';
-import type { Charge, SharedWrites } from '../requests/shared-writes.ts';
+import type { Charge, SharedResult, SharedWrites } from '../requests/shared-writes.ts';
 import type { NamedTarget, Written } from '../requests/types.ts';
 import { checkDiskPressure, type DiskPressure } from './disk-pressure.ts';
+import type { NamespaceSizes } from './namespace-sizes.ts';
 import type { ServiceClaims } from './services/address-claims.ts';
+import { sizeQuotaRefusal } from './size-quota.ts';
+import type { SizedWrite } from './sized-write.ts';
 import { budgetRefusal, type StateBudget } from './state-budget.ts';
 import { checkFence, firstOutcome, writtenAt } from './write-takeover.ts';
 
@@ -31,6 +35,8 @@ const ownProgram = 'kontiki';
 interface LoopContext extends DiskPressure, StateBudget {
   store: ClusterStore;
   shared: SharedWrites;
+  /** Default: neither the budget nor size quotas apply. */
+  sizes?: NamespaceSizes;
   admission: Pick<AdmissionChain, 'needsRecent'>;
 }
 
@@ -112,10 +118,11 @@ export async function writeLoop(
       continue;
     }
     if (unchanged) return presentState(record);
+    const growthBytes = bytes ? bytes.length - (held?.value.length ?? -recordOverheadBytes) : 0;
     if (value && plan.next) {
-      const write = { target, object: plan.next, bytes: value.length, bytesBefore: record?.value.length };
-      checkDiskPressure(context, target, write.bytesBefore, write);
-      const refusal = budgetRefusal(context, write);
+      const write = { target, object: plan.next, bytes: value.length, previous: record, growthBytes };
+      checkDiskPressure(context, target, record?.value.length, write);
+      const refusal = sizeRefusal(context, write);
       if (refusal && recent) throw refusal;
       if (refusal) {
         await refresh();
@@ -131,9 +138,15 @@ export async function writeLoop(
         ...(plan.operations ?? []),
       ],
     };
-    const result = plan.charges?.length
-      ? await context.shared.write({ ...transaction, charges: plan.charges }, target.signal, ids)
-      : await store.write({ ...transaction, requestId: ids?.next() }, target.signal);
+    let result: SharedResult;
+    if (growthBytes > 0) context.sizes?.pending.add(key, growthBytes);
+    try {
+      result = plan.charges?.length
+        ? await context.shared.write({ ...transaction, charges: plan.charges }, target.signal, ids)
+        : await store.write({ ...transaction, requestId: ids?.next() }, target.signal);
+    } finally {
+      if (growthBytes > 0) context.sizes?.pending.add(key, -growthBytes);
+    }
     if ('refused' in result) {
       if (recent) throw result.refused;
       await refresh();
@@ -151,6 +164,11 @@ export async function writeLoop(
     recent = true;
   }
   throw conflict(groupResource(kind), target.name);
+}
+
+function sizeRefusal(context: LoopContext, write: SizedWrite): StatusError | undefined {
+  const { store, sizes } = context;
+  return sizes && (sizeQuotaRefusal(store, sizes, write) ?? budgetRefusal(context, sizes, write));
 }
 
 /**

@@ -3,12 +3,13 @@
 import { memberPrefix } from '../../records/cluster-records.ts';
 import { TypedRecord } from '../../records/record.ts';
 import { membersIn } from '../../records/recorded-members.ts';
+import { countedBytes } from '../../store/counted-size.ts';
 import type { NodeDefaults } from '../defaults/node.ts';
 import { type PartContext, Reconciler, records } from '../part.ts';
 import type { SettingsWatcher } from '../settings/node.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { showStateUsage } from './metrics.ts';
-import { countedBytes, defaultBudget, mebibyte, nextLimit, type StateUsage } from './plan.ts';
+import { defaultBudget, mebibyte, nextLimit, type StateUsage } from './plan.ts';
 
 /** The limit that applies without `state.budgetMiB`. */
 const limitRecord = new TypedRecord<{ bytes: number }>('/kontiki/state-limit');

@@ -1,7 +1,6 @@
 /** Finds what fills the state. It reads only keys and lengths. */
-import { sizeOf } from '../../store/lazy-record.ts';
+import { countedSize } from '../../store/counted-size.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { countedBytes } from './plan.ts';
 
 const namesMax = 3;
 
@@ -14,7 +13,7 @@ export function largestParts(store: Pick<StoreReader, 'list'>): { kinds: Ranking
   const namespaces = new Map<string, number>();
 
   for (const record of store.list('/').records) {
-    const bytes = countedBytes({ keys: 1, valueBytes: sizeOf(record) });
+    const bytes = countedSize(record);
     const add = (sizes: Map<string, number>, name: string) => sizes.set(name, (sizes.get(name) ?? 0) + bytes);
     const [, root, group, plural = '', namespace = '', name] = record.key.split('/');
     if (root !== 'registry') {

@@ -4,8 +4,6 @@ import { holdsState, type MemberRecord } from '../../records/cluster-records.ts'
 export const mebibyte = 2 ** 20;
 /** The state's share of a node's memory. Above it, growth is refused. */
 const memoryPercent = 25;
-/** What a record takes beside its value: its key, indexes, and its metadata in the controllers' caches. */
-const recordOverheadBytes = 1024;
 
 export interface Budget {
   bytes: number;
@@ -20,9 +18,6 @@ export interface StateUsage {
   /** The size at which growth is refused. Undefined if it is not. */
   limitBytes: number | undefined;
 }
-
-export const countedBytes = ({ keys, valueBytes }: { keys: number; valueBytes: number }): number =>
-  valueBytes + keys * recordOverheadBytes;
 
 /** A node that is down counts too: it must load the state when it returns. */
 export function defaultBudget(members: readonly Pick<MemberRecord, 'nodeName' | 'log' | 'memoryBytes'>[]): Budget | undefined {

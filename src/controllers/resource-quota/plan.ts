@@ -4,7 +4,7 @@ import type { ResourceQuota } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { attributesClassesOf, storageClassOf } from '../../machinery/objects/storage-classes.ts';
 import { countUsage } from '../../machinery/pods/quota.ts';
-import { countedResource, isNeverCounted } from '../../machinery/pods/quota-usage.ts';
+import { countedResource, isNeverCounted, stateBytesQuota } from '../../machinery/pods/quota-usage.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import type { GroupResource } from '../../machinery/values/status.ts';
 
@@ -22,7 +22,7 @@ export function isUncounted({ spec, status }: ResourceQuota): boolean {
 export function counts({ spec }: ResourceQuota, { group, resource }: GroupResource): boolean {
   return Object.keys(spec?.hard ?? {}).some((name) => {
     const counted = countedResource(name);
-    return counted.group === group && counted.resource === resource;
+    return name !== stateBytesQuota && counted.group === group && counted.resource === resource;
   });
 }
 
@@ -70,7 +70,7 @@ export function planQuota(
   const used = countUsage(quota, watched, nowMs);
   for (const name of Object.keys(used)) {
     const of = countedResource(name);
-    if (isNeverCounted(of) || objectsOf(of)) continue;
+    if (name === stateBytesQuota || isNeverCounted(of) || objectsOf(of)) continue;
     const before = quota.status?.used?.[name];
     if (before === undefined) delete used[name];
     else used[name] = before;

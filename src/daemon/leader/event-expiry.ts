@@ -1,18 +1,20 @@
 /**
  * Deletes Events an hour after their last write, as Kubernetes does. The leader samples the store's revision each minute and takes an
- * Event's age from that, so a new leader begins after its first hour. Above `eventsMax`, the oldest are deleted earlier.
+ * Event's age from that, so a new leader begins after its first hour. Above `eventsMax`, the namespaces with the most Events
+ * lose their oldest earlier.
  */
+import { surplusEvents } from '../../api/writes/event-limits.ts';
+import { eventsPrefix } from '../../api/writes/namespace-sizes.ts';
 import { Reconciler } from '../../cluster/part.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { ClusterStore, StoreRecord } from '../../store/types.ts';
+import type { ClusterStore } from '../../store/types.ts';
 
-const prefix = '/registry/core/events/';
 const ttlMs = 3_600_000;
 /** Each pod start creates five, of 1 KB each, and every control-plane node keeps them in memory. */
 export const eventsMax = 50_000;
 const intervalMs = 60_000;
-const deletedAtOnceMax = 128;
+export const deletedAtOnceMax = 128;
 
 export function eventExpiry({ store, clock, logger }: { store: ClusterStore; clock: Clock; logger: Logger }): Reconciler {
   let samples: { atMs: number; revision: number }[] = [];
@@ -26,9 +28,12 @@ export function eventExpiry({ store, clock, logger }: { store: ClusterStore; clo
       samples.push({ atMs: nowMs, revision: store.revision });
       const last = samples.findLastIndex(({ atMs }) => atMs <= nowMs - ttlMs);
       samples = samples.slice(Math.max(0, last));
-      const { records } = store.list(prefix);
-      const revision = Math.max(last < 0 ? 0 : samples[0]!.revision, lastOfSurplus(records));
-      const old = records.filter(({ modRevision }) => modRevision <= revision);
+      const { records } = store.list(eventsPrefix);
+      const revision = last < 0 ? 0 : samples[0]!.revision;
+      const { expired = [], recent = [] } = Object.groupBy(records, ({ modRevision }) =>
+        modRevision <= revision ? 'expired' : 'recent',
+      );
+      const old = [...expired, ...surplusEvents(recent, recent.length - eventsMax, () => 1)];
       for (let from = 0; from < old.length; from += deletedAtOnceMax) {
         const some = old.slice(from, from + deletedAtOnceMax);
         // If one has just recurred, the whole batch stays for another minute.
@@ -38,11 +43,4 @@ export function eventExpiry({ store, clock, logger }: { store: ClusterStore; clo
     },
     failure: 'failed to delete expired Events; retrying',
   });
-}
-
-/** The revision of the newest Event beyond `eventsMax`, or 0. */
-function lastOfSurplus(records: readonly StoreRecord[]): number {
-  if (records.length <= eventsMax) return 0;
-  const revisions = new Float64Array(records.map(({ modRevision }) => modRevision));
-  return revisions.sort().at(-eventsMax - 1)!;
 }

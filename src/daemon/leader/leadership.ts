@@ -1,6 +1,7 @@
 /** Runs what only the leader runs, for one term at a time: the controllers, the bootstrap objects, and the parts' leader tasks. */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { StateBudget } from '../../api/writes/state-budget.ts';
 import type { NodeDefaults } from '../../cluster/defaults/node.ts';
 import { quarantinedKeys } from '../../cluster/problems/index.ts';
 import { ensureSettings } from '../../cluster/settings/index.ts';
@@ -17,8 +18,10 @@ import { membersIn } from '../../records/recorded-members.ts';
 import type { RoleContext } from '../role.ts';
 import { ControllerStalls } from './controller-stalls.ts';
 import { eventExpiry } from './event-expiry.ts';
+import { eventTrimming } from './event-trimming.ts';
 import { repeatUntilDone } from './repeat-until-done.ts';
 import { type RunControllersOptions, type RunningControllers, runControllers } from './run-controllers.ts';
+import { sizeQuotaStatus } from './size-quota-status.ts';
 import { tagResolver } from './tag-resolver.ts';
 
 interface Needs
@@ -29,6 +32,7 @@ interface Needs
   settings: SettingsRecord;
   shared: SettingsWatcher;
   defaults: NodeDefaults;
+  stateUsage: StateBudget['stateUsage'];
 }
 
 export function leadershipPart(node: Needs) {
@@ -92,9 +96,15 @@ class Leadership {
   }
 
   async #runAsLeader(term: number, signal: AbortSignal): Promise<void> {
-    const { config, api, state, encryption, shared, leaderTasks, host, clock, logger } = this.#node;
+    const { config, api, state, encryption, shared, leaderTasks, stateUsage, host, clock, logger } = this.#node;
     const store = state.cluster;
-    const tasks = [...leaderTasks.flatMap((create) => create()), eventExpiry({ store, clock: host.alignedClock, logger })];
+    const sizing = { store: encryption.store, sizes: api.sizes, clock: host.alignedClock, logger };
+    const tasks = [
+      ...leaderTasks.flatMap((create) => create()),
+      eventExpiry({ store, clock: host.alignedClock, logger }),
+      eventTrimming({ ...sizing, stateUsage }),
+      sizeQuotaStatus({ ...sizing, client: api.client() }),
+    ];
     const repeat = (what: string, run: () => Promise<void>) => repeatUntilDone(what, { run, signal, clock, logger });
     logger.info({ code: 'LeaderElected', term }, 'became the leader');
     for (const task of tasks) task.start();

@@ -11,6 +11,9 @@ import { compareQuantities, isWhole, quantityValue } from '../values/quantity.ts
 import type { GroupResource } from '../values/status.ts';
 import { type Amounts, podAmounts, sharesResources } from './pod-resources.ts';
 
+/** The size of all objects of a namespace. Only the API server can measure it, so no object's usage includes it. */
+export const stateBytesQuota = 'kontiki.io/state-bytes';
+
 const classSuffix = '.storageclass.storage.k8s.io/';
 const deviceClassSuffix = '.deviceclass.resource.k8s.io/devices';
 /** A request for all devices counts as the maximum per claim. */

@@ -6,7 +6,7 @@ import { sumQuantities } from '../values/quantity.ts';
 import type { GroupResource } from '../values/status.ts';
 import type { Amounts } from './pod-resources.ts';
 import { qosClassOf } from './qos.ts';
-import { countedResource, isNeverCounted, usageOf } from './quota-usage.ts';
+import { countedResource, isNeverCounted, stateBytesQuota, usageOf } from './quota-usage.ts';
 
 type Requirement = NonNullable<NonNullable<NonNullable<ResourceQuota['spec']>['scopeSelector']>['matchExpressions']>[number];
 
@@ -70,6 +70,7 @@ function hasCrossNamespaceAffinity({ affinity }: PodSpec): boolean {
 /** The resources whose objects must be counted for a quota, without duplicates. */
 export function countedResources(hard: Amounts): GroupResource[] {
   const all = Object.keys(hard)
+    .filter((name) => name !== stateBytesQuota)
     .map(countedResource)
     .filter((of) => !isNeverCounted(of));
   const text = ({ group, resource }: GroupResource) => `${group}/${resource}`;
@@ -94,5 +95,7 @@ export function countUsage(
       }
     }
   }
-  return Object.fromEntries([...counts].map(([name, seen]) => [name, sumQuantities(seen)]));
+  const used = Object.fromEntries([...counts].map(([name, seen]) => [name, sumQuantities(seen)]));
+  if (stateBytesQuota in used) used[stateBytesQuota] = quota.status?.used?.[stateBytesQuota] ?? '0';
+  return used;
 }

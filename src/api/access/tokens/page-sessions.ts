@@ -8,6 +8,8 @@ import { decodeJson } from '../../../lib/text/bytes.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { SettledClock } from '../../../lib/time/settled-clock.ts';
 import { isInFuture } from '../../../lib/time/stored-time.ts';
+import { accountableUser } from '../../../machinery/access/user-slots.ts';
+import { countedSize } from '../../../store/counted-size.ts';
 import type { ClusterStore, Operation } from '../../../store/types.ts';
 import { objectOf } from '../../objects/stored-objects.ts';
 import type { User } from '../../requests/user.ts';
@@ -25,6 +27,8 @@ const codeMs = 15 * 60_000;
 const renewalMs = 3_600_000;
 /** Maximum number of expired sessions and codes deleted when a new one is created. */
 const sweptMax = 100;
+/** No quota counts sessions and codes. When those of one user exceed this, the least recently used ones end. */
+const userBytesMax = 512 * 1024;
 
 /** A token, verified on each request, or a user authenticated by certificate. */
 export type Identity = { token: string; refreshToken?: string } | { user: User; untilMs?: number };
@@ -57,14 +61,14 @@ export class DashboardSessions {
   /** Returns the session's secret. `name` is that of the identity's user. */
   async open(name: string, identity: Identity, signal: AbortSignal): Promise<string> {
     const { secret, operation } = this.#made(sessionPrefix, name, identity);
-    await this.#store.write({ conditions: [], operations: [operation, ...this.#sweep()] }, signal);
+    await this.#store.write({ conditions: [], operations: [operation, ...this.#sweep(name)] }, signal);
     return secret;
   }
 
   /** Issues a one-time code for a new session. */
   async issueCode(name: string, identity: Identity, signal: AbortSignal): Promise<string> {
     const { secret, operation } = this.#made(codePrefix, name, identity);
-    await this.#store.write({ conditions: [], operations: [operation, ...this.#sweep()] }, signal);
+    await this.#store.write({ conditions: [], operations: [operation, ...this.#sweep(name)] }, signal);
     return secret;
   }
 
@@ -142,9 +146,20 @@ export class DashboardSessions {
     return { key, modRevision: stored.modRevision, record };
   }
 
-  #sweep(): Operation[] {
+  /** Deletes what has expired, and what `name` has too much. */
+  #sweep(name: string): Operation[] {
     const nowMs = this.#settled.wallMs();
-    const ended = this.#store.list(pagePrefix).records.filter(({ key, value }) => hasEnded(key, decodeJson(value), nowMs));
+    const newestFirst = this.#store.list(pagePrefix).records.toSorted((a, b) => b.modRevision - a.modRevision);
+
+    let userBytes = 0;
+    const ended = newestFirst.filter((stored) => {
+      const record = decodeJson<SessionRecord>(stored.value);
+      if (hasEnded(stored.key, record, nowMs)) return true;
+      if (accountableUser(record.name) !== accountableUser(name)) return false;
+
+      userBytes += countedSize(stored);
+      return userBytes > userBytesMax;
+    });
     return ended.slice(0, sweptMax).map(({ key }) => ({ type: 'delete', key }));
   }
 }

@@ -3,6 +3,7 @@
 import type { ResourceQuota } from '../../../machinery/kinds/kind-types.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import type { Amounts } from '../../../machinery/pods/pod-resources.ts';
+import { stateBytesQuota } from '../../../machinery/pods/quota-usage.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { sameJson } from '../../../machinery/values/same-json.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -92,7 +93,7 @@ const isCounted = (name: string) => isStandardResource(name) && name !== 'storag
 
 function validateScopes({ hard = {}, scopes: given = [], scopeSelector }: Spec): FieldError[] {
   const errors: FieldError[] = [];
-  const names = Object.keys(hard).filter(isCounted);
+  const names = Object.keys(hard).filter((name) => isCounted(name) || name === stateBytesQuota);
   // Errors that contain a whole list are reported once.
   const misfit = (scope: string) => unfit(scope, names).length > 0;
   if (!given.every((scope) => scopes.has(scope))) errors.push(invalidValue('spec.scopes', given, 'unsupported scope'));

@@ -1,9 +1,12 @@
 /** The dashboard's files and sign-in, requested as a browser does. */
 
 import * as assert from 'uvu/assert';
+import { DashboardSessions, pagePrefix } from '../../../../src/api/access/tokens/page-sessions.ts';
+import { systemClock } from '../../../../src/lib/time/clock.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { test } from '../../../support/uvu.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
+import { MemoryCluster } from '../memory-cluster.ts';
 
 const page = { 'kontiki-page': '1' };
 const cookieOf = (headers: Record<string, unknown>) => String((headers['set-cookie'] as string[])[0]).split(';')[0] as string;
@@ -21,6 +24,21 @@ test('a browser that opens / is redirected to the dashboard, and other clients g
   assert.equal([redirected.code, redirected.headers.location], [302, '/ui/']);
   assert.ok((await api.request('/')).json<{ paths: string[] }>().paths.includes('/version'));
   await api.close();
+});
+
+test("a namespace's service accounts cannot fill the state with sign-in links, and others keep theirs", async () => {
+  const store = await MemoryCluster.open();
+  const sessions = new DashboardSessions({ store, clock: systemClock });
+  const { signal } = new AbortController();
+  const issue = (name: string) => sessions.issueCode(name, { token: 'x'.repeat(100_000) }, signal);
+
+  const other = await issue('system:serviceaccount:calm:a');
+  const codes: string[] = [];
+  for (let n = 0; n < 20; n++) codes.push(await issue(`system:serviceaccount:noisy:a${n}`));
+
+  assert.is(store.list(pagePrefix).records.length, 7);
+  assert.not(await sessions.redeem(codes[0]!, signal));
+  for (const code of [other, codes.at(-1)!]) assert.ok(await sessions.redeem(code, signal));
 });
 
 test('everybody gets the page, under rules that keep foreign scripts and frames out', async () => {

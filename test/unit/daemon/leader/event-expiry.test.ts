@@ -38,18 +38,19 @@ test('events go an hour after they have happened last, and nothing else goes', a
   await task.stop();
 });
 
-test('of too many events the oldest go within a minute, whatever their names', async () => {
+test('of too many events, the oldest of the namespace with the most go within a minute, whatever their names', async () => {
   const { store, clock, put, left } = await cluster();
   const task = eventExpiry({ store, clock, logger: silentLogger });
   task.start();
-  for (const name of ['z', 'again', 'a', 'stays']) await put(`events/first/${name}`);
-  for (let count = 2; count < eventsMax; count += 100) {
-    await put(...Array.from({ length: Math.min(100, eventsMax - count) }, (_, index) => `events/later/${count + index}`));
+  await put('events/calm/oldest');
+  for (const name of ['z', 'again', 'a', 'stays']) await put(`events/noisy/${name}`);
+  for (let count = 3; count < eventsMax; count += 100) {
+    await put(...Array.from({ length: Math.min(100, eventsMax - count) }, (_, index) => `events/noisy/t${count + index}`));
   }
-  await put('events/first/again');
+  await put('events/noisy/again');
   await clock.advance(minuteMs);
   assert.is(left().length, eventsMax);
-  assert.equal(left().slice(0, 2), ['events/first/again', 'events/first/stays']);
+  assert.equal(left().slice(0, 3), ['events/calm/oldest', 'events/noisy/again', 'events/noisy/stays']);
   await task.stop();
 });
 
