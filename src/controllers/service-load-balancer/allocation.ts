@@ -53,7 +53,7 @@ export function allocate(own: Holder, state: PoolState): Allocation {
 }
 
 function withRequest(own: Holder, requested: readonly string[], state: PoolState): Allocation {
-  const problem = requested.map((ip) => refusalOf(ip, own, state)).find(Boolean);
+  const problem = refusalOfRequest(requested, own, state);
   if (problem) return { addresses: [], problem };
 
   const granted = onePerFamily(requested, own);
@@ -76,6 +76,13 @@ function onePerFamily(requested: readonly string[], { addresses }: Holder): stri
   return [...byFamily].flatMap((ips) => ips.find((ip) => addresses.includes(ip)) ?? ips.slice(0, 1));
 }
 
+/** Others may hold the addresses that the Service would not get anyway. */
+function refusalOfRequest(requested: readonly string[], own: Holder, state: PoolState): string | undefined {
+  const granted = onePerFamily(requested, own);
+  const alone = { ...state, others: [] };
+  return requested.map((ip) => refusalOf(ip, own, granted.includes(ip) ? state : alone)).find(Boolean);
+}
+
 /** The addresses that a Service is about to get. A request that cannot be met reserves none. */
 function reservedBy(one: Holder, state: PoolState): string[] {
   const requested = requestedAddresses(one.service);
@@ -83,7 +90,7 @@ function reservedBy(one: Holder, state: PoolState): string[] {
   if (lacking.length === 0 || one.isFixed) return [];
 
   const rest = { ...state, others: state.others.filter((other) => other !== one) };
-  return requested.some((ip) => refusalOf(ip, one, rest)) ? [] : lacking;
+  return refusalOfRequest(requested, one, rest) ? [] : lacking;
 }
 
 /** Its present address, else one that it may share, else one that nobody has or requests. */

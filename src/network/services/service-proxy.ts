@@ -211,10 +211,7 @@ export class ServiceProxy {
       const service = () => this.#options.services.get(splitKey(key).namespace, splitKey(key).name);
       return this.#held.of(service, frontends);
     });
-    // A Gateway's UDP listener must not replace a node port.
-    const isTaken = ({ ip, port }: ServiceFrontend) =>
-      !ip && ofServices.some((one) => !one.ip && one.port === port && one.protocol === 'udp');
-    return [...ofServices, ...this.#extraFrontends.filter((one) => !isTaken(one)), ...this.#ingressFrontends];
+    return [...ofServices, ...this.#extraFrontends, ...this.#ingressFrontends];
   }
 
   #compute(): void {

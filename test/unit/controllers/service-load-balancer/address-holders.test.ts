@@ -211,6 +211,8 @@ test('a Service takes one address per family, and a request that cannot be met r
 
   assert.equal(allocate({ service: greedy, addresses: [first, second] }, state).addresses, [first]);
   assert.equal(allocate({ service: greedy, addresses: [second] }, state).addresses, [second]);
+  const others = [{ ...late, addresses: [second] }];
+  assert.equal(allocate({ service: greedy, addresses: [first] }, { ...state, others }).addresses, [first]);
   assert.equal([beside(greedy), beside(asking(`${first},${second},192.0.2.99`))], [[second], [first]]);
 
   greedy.metadata.labels = { 'service.kubernetes.io/service-proxy-name': 'kontiki-ingress' };
