@@ -34,9 +34,10 @@ export function endpointSliceMirroringController(context: ControllerContext): Co
     const { namespace = '', name } = splitKey(key);
     const source = endpoints.get(namespace, name);
     const wanted = planMirrors(services.get(namespace, name), source);
-    const existing = slices.byIndex(mirrorIndex, key);
+    const existing = new Map(slices.byIndex(mirrorIndex, key).map((slice) => [slice.metadata.name, slice]));
     for (const mirror of wanted) {
-      const found = existing.find(({ metadata }) => metadata.name === mirror.metadata.name);
+      const found = existing.get(mirror.metadata.name);
+      existing.delete(mirror.metadata.name);
       if (!found && source) {
         const metadata = { ...mirror.metadata, namespace, ownerReferences: [controllerReference(source, r.endpoints)] };
         await unless('AlreadyExists', client.create(r.endpointSlices, { ...mirror, metadata }, { namespace, signal }));
@@ -48,8 +49,7 @@ export function endpointSliceMirroringController(context: ControllerContext): Co
         await client.update(r.endpointSlices, { ...found, metadata, endpoints: mirror.endpoints }, { signal });
       }
     }
-    for (const { metadata } of existing) {
-      if (wanted.some((mirror) => mirror.metadata.name === metadata.name)) continue;
+    for (const { metadata } of existing.values()) {
       await unless('NotFound', client.delete(r.endpointSlices, metadata.name, { namespace, signal }));
     }
   }

@@ -31,9 +31,10 @@ export function planMirrors(service: Service | undefined, endpoints: Endpoints |
       ...(addresses ?? []).map((address) => ({ address, ready: true })),
       ...(notReadyAddresses ?? []).map((address) => ({ address, ready: false })),
     ];
+    const keys = { IPv4: canonical(['IPv4', ports ?? []]), IPv6: canonical(['IPv6', ports ?? []]) };
     for (const { address, ready } of listed) {
       const addressType = isIPv6(address.ip) ? 'IPv6' : 'IPv4';
-      const key = canonical([addressType, ports ?? []]);
+      const key = keys[addressType];
       const mirror = mirrors.get(key) ?? {
         metadata: {
           name: `${name}-${createHash('sha256').update(key).digest('hex').slice(0, 10)}`,

@@ -133,11 +133,15 @@ function fill(
 
 function groupByPorts(service: Service, backends: Backend[], endpointFor: (backend: Backend) => Endpoint) {
   const groups = new Map<string, { ports: SlicePort[]; endpoints: Map<string, Endpoint> }>();
+  // Most pods have the same ports, and a Service may have thousands.
+  const normalized = new Map<string, { ports: SlicePort[]; key: string }>();
   for (const backend of backends) {
-    const ports = portList(portsOf(service, backend.pod));
+    const own = portsOf(service, backend.pod);
+    const text = JSON.stringify(own);
+    const { ports, key } = normalized.get(text) ?? withKey(portList(own));
+    normalized.set(text, { ports, key });
     // Clients of a headless Service resolve names, which do not depend on ports.
     if (ports.length === 0 && (service.spec?.ports?.length ?? 0) > 0 && !isHeadless(service)) continue;
-    const key = canonical(ports);
     const group = groups.get(key) ?? { ports, endpoints: new Map() };
     groups.set(key, group);
     const endpoint = endpointFor(backend);
@@ -145,6 +149,8 @@ function groupByPorts(service: Service, backends: Backend[], endpointFor: (backe
   }
   return groups;
 }
+
+const withKey = (ports: SlicePort[]) => ({ ports, key: canonical(ports) });
 
 /** Normalized, so that equal sets of ports compare as equal. */
 function portList(ports: readonly SlicePort[] | null | undefined): SlicePort[] {
@@ -154,7 +160,8 @@ function portList(ports: readonly SlicePort[] | null | undefined): SlicePort[] {
     protocol: protocol ?? 'TCP',
     ...(appProtocol ? { appProtocol } : {}),
   })) as SlicePort[];
-  return list.sort((a, b) => (canonical(a) < canonical(b) ? -1 : 1));
+  const keyed = list.map((port) => ({ port, key: canonical(port) }));
+  return keyed.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ port }) => port);
 }
 
 function endpointOf(
