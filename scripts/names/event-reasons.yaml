@@ -97,6 +97,11 @@ own:
     HostShared: [Warning, "[another namespace](../user/ingress.md#hosts-and-namespaces) uses the same host"]
     NameAnnounced: [Normal, an mDNS name is announced]
     NameTaken: [Warning, another device has the mDNS name]
+    NotApplied:
+      [
+        Warning,
+        "nodes leave out a [faulty or oversized](limits.md#service-rules-networkpolicies-and-dns) Service, EndpointSlice, NetworkPolicy, host port or mDNS name, or a part of it",
+      ]
     PathNotSupported: [Warning, a path cannot be served]
     PathTaken: [Warning, an older Ingress serves the same host and path]
     PortUnavailable: [Warning, a port is already in use on a node]

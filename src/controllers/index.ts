@@ -42,6 +42,7 @@ import { jobController } from './job/index.ts';
 import { jobOrphansController } from './job/orphans.ts';
 import { kubernetesServiceController } from './kubernetes-service/index.ts';
 import { namespaceController } from './namespace/index.ts';
+import { networkChecksController } from './network-checks/index.ts';
 import { nodeIpamController } from './node-ipam/index.ts';
 import { nodeLifecycleController } from './node-lifecycle/index.ts';
 import { persistentVolumeController } from './persistent-volume/index.ts';
@@ -115,6 +116,7 @@ const all = [
   serviceAddressesController,
   serviceCidrController,
   serviceLoadBalancerController,
+  networkChecksController,
   ingressController,
   namespaceController,
   serviceAccountController,

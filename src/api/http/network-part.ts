@@ -9,6 +9,7 @@ import { currentProbeAnnotation } from '../../machinery/network/network-probe.ts
 import { servedAddressesAnnotation } from '../../machinery/network/served-addresses.ts';
 import { headlessLabel, managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import { meshAnnotation, wireguardKeyAnnotation } from '../../machinery/network/tunnel-ports.ts';
+import { withLabelsOnly } from '../../machinery/network-checks/values.ts';
 
 type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 
@@ -19,6 +20,16 @@ export const hasNetworkPart = ({ group, plural }: { group: string; plural: strin
 
 /** `namesOnly`: keeps only what DNS needs of a Service or slice. */
 export function networkPart(object: KubeObject, namesOnly = false): KubeObject {
+  try {
+    return partOf(object, namesOnly);
+  } catch (error) {
+    // One stored object with a field of the wrong type must not fail the lists and watches of all nodes.
+    if (!(error instanceof TypeError)) throw error;
+    return withLabelsOnly(object);
+  }
+}
+
+function partOf(object: KubeObject, namesOnly: boolean): KubeObject {
   switch (object.kind) {
     case 'Node':
       return partOfNode(object);
@@ -42,7 +53,7 @@ function partOfPod(object: KubeObject): KubeObject {
     kind,
     metadata: { name, namespace, uid, resourceVersion, labels },
     spec: { nodeName, hostNetwork, containers: containers.map(portsOf), initContainers: initContainers?.map(portsOf) },
-    status: { phase: status?.phase, podIP: status?.podIP, podIPs: status?.podIPs },
+    status: { phase: status?.phase, podIP: status?.podIP, podIPs: status?.podIPs?.map(({ ip }) => ({ ip })) },
   } as Pod;
 }
 

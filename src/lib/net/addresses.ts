@@ -1,5 +1,5 @@
 /** IP addresses and CIDRs of both families: IPv4 as numbers, IPv6 as bigints. Pure. */
-import { isIPv6 } from 'node:net';
+import { isIPv4, isIPv6 } from 'node:net';
 import ipaddr from 'ipaddr.js';
 
 export type Family = 'IPv4' | 'IPv6';
@@ -29,6 +29,25 @@ export function formatAddress(address: Address): string {
 export function canonical(text: string): string {
   const address = parseAddress(text);
   return address === undefined ? text : formatAddress(address);
+}
+
+/** The text of an address for other programs. Undefined if it is none, or is IPv4-mapped: programs disagree on its family. */
+export function canonicalIp(text: string): string | undefined {
+  if (isIPv4(text)) return text;
+
+  const address = parseAddress(text);
+  const isMapped = typeof address === 'bigint' && address >> 32n === 0xffffn;
+  return address === undefined || isMapped ? undefined : formatAddress(address);
+}
+
+/** Like `canonicalIp`, and clears the host bits. An address alone stands for itself. */
+export function canonicalCidr(text: string): string | undefined {
+  const [, ip = '', bits] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
+  const address = parseAddress(canonicalIp(ip) ?? '');
+  if (address === undefined) return undefined;
+
+  const prefixBits = Number(bits ?? bitsOf(address));
+  return prefixBits <= bitsOf(address) ? `${formatAddress(firstOf(address, prefixBits))}/${prefixBits}` : undefined;
 }
 
 /** `host:port`, with IPv6 in brackets. */

@@ -4,6 +4,7 @@
  */
 import { isAtLeast } from '../../lib/version.ts';
 import * as find from './affected.ts';
+import { notFullyApplied } from './not-applied.ts';
 import type { Finder } from './survey.ts';
 
 export interface ChangedDefault {
@@ -193,6 +194,14 @@ export const changedDefaults = {
     change: 'a retained snapshot whose VolumeSnapshot was deleted is not the data source for that name',
     fix: 'to make a PVC from it, run kontiki volume import with its file',
     affected: find.retainedSnapshots,
+    isEnforced: true,
+  },
+  'network-limits': {
+    release: '1.2.0',
+    change:
+      "nodes leave out what is invalid in Services, NetworkPolicies and host ports, and limit the size of a namespace's rules",
+    fix: 'correct these objects, or give them fewer ports, addresses and peers; a hostIP must be an IP address',
+    affected: notFullyApplied,
     isEnforced: true,
   },
   'backup-verification': {

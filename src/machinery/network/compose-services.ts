@@ -63,6 +63,12 @@ export function composeServicesOf({ metadata: { labels } }: Pod, services: reado
   });
 }
 
+/** For a virtual IP, the key of the Service that has its endpoints. */
+export function headlessKeyOf({ metadata: { namespace, annotations } }: Service): string | undefined {
+  const name = annotations?.[virtualIpOfAnnotation];
+  return name ? `${namespace}/${name}` : undefined;
+}
+
 /** For a virtual IP, the headless Service that has its pods. Otherwise the Service itself. */
 export function serviceBehind(service: Service, services: readonly Service[]): Service {
   const { namespace, annotations } = service.metadata;

@@ -53,7 +53,7 @@ const isKept = (item: object | undefined): item is Kept => Array.isArray(item);
 
 function listOf(object: KubeObject): readonly object[] {
   const list = paths.get(object.kind)?.reduce<unknown>((part, name) => (part as Members | undefined)?.[name], object);
-  return (list ?? []) as object[];
+  return Array.isArray(list) ? list : [];
 }
 
 function withList(object: KubeObject, list: readonly object[]): KubeObject {

@@ -10,7 +10,7 @@ import { systemRandom as random } from '../../lib/random.ts';
 import { systemClock as clock } from '../../lib/time/clock.ts';
 import { createHttpClient } from '../../machinery/client/http-client.ts';
 import { Informer } from '../../machinery/client/informer.ts';
-import { endpointSlices, nodes, serviceCidrs, services } from '../../machinery/resources/resources.ts';
+import { nodes, serviceCidrs } from '../../machinery/resources/resources.ts';
 import type { DnsListener } from '../pod/types.ts';
 import { AnswerCache } from './cache.ts';
 import { Forwarder } from './forwarder.ts';
@@ -19,7 +19,7 @@ import { DnsMetrics } from './metrics.ts';
 import { Resolver } from './resolver.ts';
 import { DnsServer } from './server.ts';
 import { Zone } from './zone.ts';
-import { syncNames, syncRanges } from './zone-sync.ts';
+import { nameInformers, syncNames, syncRanges } from './zone-sync.ts';
 
 export interface DnsOptions {
   apiSocket: string;
@@ -46,13 +46,12 @@ async function main(options: DnsOptions): Promise<void> {
   const zone = new Zone(domain, options);
   const stopping = new AbortController();
   const common = { client, clock, random, logger };
-  const all = new Informer({ ...common, resource: services, namesOnly: true });
-  const slices = new Informer({ ...common, resource: endpointSlices, namesOnly: true });
+  const { services, slices } = nameInformers(common);
   const hosts = new Informer({ ...common, resource: nodes, networkOnly: true });
   const cidrs = new Informer({ ...common, resource: serviceCidrs });
-  syncNames(zone, all, slices);
+  syncNames(zone, services, slices);
   syncRanges(zone, hosts, cidrs);
-  for (const informer of [all, slices, hosts, cidrs]) void informer.start(stopping.signal);
+  for (const informer of [services, slices, hosts, cidrs]) void informer.start(stopping.signal);
 
   const metrics = new DnsMetrics();
   const outside = new Upstreams(options);
@@ -75,7 +74,7 @@ async function main(options: DnsOptions): Promise<void> {
     for (const server of servers) server.close();
     process.exit(0);
   });
-  await Promise.all([all.synced(stopping.signal), slices.synced(stopping.signal)]);
+  await Promise.all([services.synced(stopping.signal), slices.synced(stopping.signal)]);
   const listeners = await Promise.all(
     addresses.map(async (address, index): Promise<DnsListener> => {
       const ports = await servers[index]!.listen();

@@ -1,5 +1,5 @@
 /** Answers a DNS query from the cluster's names, configured names, the cache, or another server. */
-import { type Answer, decode, encode, type Packet } from 'dns-packet';
+import { type Answer, decode, encode, encodingLength, type Packet } from 'dns-packet';
 import type { Random } from '../../lib/random.ts';
 import type { AnswerCache } from './cache.ts';
 import type { Forwarder } from './forwarder.ts';
@@ -36,6 +36,8 @@ const aliasesMax = 8;
 const plainBytesMax = 512;
 /** Fits into a packet on any network path. */
 const ourBytesMax = 1_232;
+/** TCP's length prefix has 16 bits. */
+const messageBytesMax = 65_535;
 const flags = { authoritative: 0x0400, truncated: 0x0200, desired: 0x0100, available: 0x0080 };
 const codes = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3 };
 
@@ -116,7 +118,7 @@ export class Resolver {
       authorities: answers.length === 0 ? [soa] : [],
       additionals: [...(reply.additionals ?? []), ...(offeredBytes(query, question) ? [ourOptions] : [])],
     };
-    const message = encode(packet);
+    const message = encodeLimited(packet);
     // Copy the name as it was written: some clients randomize its case and compare.
     query.copy(message, 12, 12, question.end);
     return message;
@@ -136,6 +138,21 @@ export class Resolver {
     // Not every server supports TCP.
     return decode(codeOf(whole) === codes.SERVFAIL ? short : whole).answers ?? [];
   }
+}
+
+/** Leaves out the records that no message can hold: first the additional ones, then answers, with the flag for truncation. */
+function encodeLimited(packet: Packet): Buffer {
+  if (encodingLength(packet) <= messageBytesMax) return encode(packet);
+
+  const { answers = [], additionals = [] } = packet;
+  const bare = { ...packet, answers: [] as Answer[], additionals: additionals.filter((one) => one === ourOptions) };
+  let bytes = encodingLength(bare);
+  for (const answer of answers) {
+    bytes += encodingLength({ answers: [answer] }) - encodingLength({});
+    if (bytes > messageBytesMax) return encode({ ...bare, flags: (packet.flags ?? 0) | flags.truncated });
+    bare.answers.push(answer);
+  }
+  return encode(bare);
 }
 
 const ourOptions: Answer = {

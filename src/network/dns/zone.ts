@@ -8,6 +8,7 @@ import type { Answer } from 'dns-packet';
 import { type Address, familyOf, parseAddress } from '../../lib/net/addresses.ts';
 import type { EndpointSlice, Service } from '../../machinery/kinds/types.ts';
 import { hasHealthGate, podAliasesAnnotation, virtualIpAnnotation } from '../../machinery/network/compose-services.ts';
+import { once } from '../../machinery/network-checks/values.ts';
 import { dnsAliasesAnnotation, isDnsScope } from '../../machinery/pods/compose-options.ts';
 import { addressesOf, type Range } from '../pod/ranges.ts';
 
@@ -59,6 +60,8 @@ export class Zone {
   readonly #aliases = new Map<string, Set<Entry>>();
   /** Names by the reverse name of their address, with their service. */
   readonly #reverse = new Map<string, Map<string, string>>();
+  /** The Service that has a cluster IP, by its reverse name. */
+  readonly #holders = new Map<string, string>();
   /** Pod and Service CIDRs, for which this zone is authoritative. */
   #ranges: readonly Range<Address>[] = [];
   readonly #hasVirtualIps: boolean;
@@ -81,7 +84,10 @@ export class Zone {
       this.#aliases.set(key, (this.#aliases.get(key) ?? new Set<Entry>()).add(entry));
     }
     const fullName = this.#nameOf(namespace, name);
-    for (const ip of entry.clusterIps) this.#point(ip, `${namespace}/${name}`, fullName);
+    for (const ip of entry.clusterIps) {
+      this.#point(ip, `${namespace}/${name}`, fullName);
+      this.#holders.set(reverseName(ip), `${namespace}/${name}`);
+    }
     for (const [host, addresses] of entry.endpoints)
       for (const { ip } of addresses) this.#point(ip, `${namespace}/${name}`, `${host}.${fullName}`);
   }
@@ -103,6 +109,7 @@ export class Zone {
       const names = this.#reverse.get(reverse);
       names?.delete(`${namespace}/${name}`);
       if (names?.size === 0) this.#reverse.delete(reverse);
+      if (this.#holders.get(reverse) === `${namespace}/${name}`) this.#holders.delete(reverse);
     }
   }
 
@@ -219,8 +226,11 @@ export class Zone {
   }
 
   #resolveAddress(name: string, type: string): Reply | undefined {
-    const names = this.#reverse.get(name);
-    if (names) return found(type === 'PTR' ? [...names.values()].map((data) => ({ type: 'PTR', name, ttl, data })) : []);
+    const byService = this.#reverse.get(name);
+    // As in CoreDNS, an endpoint adds no name to another Service's cluster IP.
+    const held = byService?.get(this.#holders.get(name) ?? '');
+    const names = held ? [held] : byService?.values();
+    if (names) return found(type === 'PTR' ? [...names].map((data) => ({ type: 'PTR', name, ttl, data })) : []);
     const asked = addressesBehind(name);
     const isOurs = asked && this.#ranges.some(([first, last]) => first <= asked[0] && asked[1] <= last);
     if (!isOurs) return undefined;
@@ -258,6 +268,9 @@ interface SrvTarget {
   ips: string[];
 }
 
+/** More than a message holds. Endpoints and ports multiply, so the search ends here. */
+const recordsMax = 4_096;
+
 /** The SRV targets of a Service. A dual-stack host is one target. */
 function srvTargetsOf(
   { clusterIps, ports, endpoints }: Entry,
@@ -268,14 +281,22 @@ function srvTargetsOf(
     clusterIps.length > 0
       ? [[service, clusterIps.map((ip) => ({ ip, ports }))]]
       : [...endpoints].map(([host, at]) => [`${host}.${service}`, at]);
-  return hosts.flatMap(([target, at]) => {
-    const open = at.flatMap(({ ip, ports: own }) => own.filter(fits).map(({ port }) => ({ ip, port })));
-    return [...Map.groupBy(open, ({ port }) => port)].map(([port, same]) => ({
-      target,
-      port,
-      ips: [...new Set(same.map(({ ip }) => ip))],
-    }));
-  });
+
+  // The endpoints of a slice share their list of ports.
+  const fitting = once((list: Port[]) => list.filter(fits));
+  const targets = new Map<string, SrvTarget>();
+  let count = 0;
+  for (const [target, at] of hosts) {
+    for (const { ip, ports: own } of at) {
+      for (const { port } of fitting(own)) {
+        if (count++ === recordsMax) return [...targets.values()];
+
+        const known = targets.getOrInsert(`${target} ${port}`, { target, port, ips: [] });
+        if (!known.ips.includes(ip)) known.ips.push(ip);
+      }
+    }
+  }
+  return [...targets.values()];
 }
 
 function portRecords(name: string, targets: readonly SrvTarget[]): Reply {
@@ -351,6 +372,7 @@ function entryOf(service: Service, slices: readonly EndpointSlice[]): Entry {
   const seen = new Set<string>();
   for (const slice of slices) {
     if (slice.addressType === 'FQDN') continue;
+    const slicePorts = ports(slice.ports);
     for (const {
       addresses: [ip],
       conditions,
@@ -361,7 +383,7 @@ function entryOf(service: Service, slices: readonly EndpointSlice[]): Entry {
       // hostNetwork pods on one node share its address.
       if (seen.has(`${host} ${ip}`)) continue;
       seen.add(`${host} ${ip}`);
-      entry.endpoints.set(host, [...(entry.endpoints.get(host) ?? []), { ip, ports: ports(slice.ports) }]);
+      entry.endpoints.getOrInsert(host, []).push({ ip, ports: slicePorts });
     }
   }
   return entry;

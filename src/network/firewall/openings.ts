@@ -1,5 +1,5 @@
 /** What the cluster needs from the host's firewall. Pure. */
-import { parseAddress } from '../../lib/net/addresses.ts';
+import { canonicalCidr, canonicalIp } from '../../lib/net/addresses.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
 import { vxlanPort } from '../../machinery/network/tunnel-ports.ts';
 
@@ -35,8 +35,8 @@ export function openingsOf({ nodeName, nodes, podPorts, peerPorts, tunnelPorts, 
   const nodeIps = addresses.filter(({ type }) => type === 'InternalIP' || type === 'ExternalIP').map(({ address }) => address);
   return {
     // These strings become part of firewall rules, and a Node's status can hold any text.
-    podCidrs: distinct(podCidrs.filter(isCidr)),
-    nodeIps: distinct(nodeIps.filter(isIp)),
+    podCidrs: distinct(podCidrs.flatMap((cidr) => canonicalCidr(cidr) ?? [])),
+    nodeIps: distinct(nodeIps.flatMap((ip) => canonicalIp(ip) ?? [])),
     podPorts,
     nodePorts: { tcp: peerPorts, udp: tunnelPorts.filter((port) => port === vxlanPort) },
     wireguardPorts: tunnelPorts.filter((port) => port !== vxlanPort),
@@ -45,5 +45,3 @@ export function openingsOf({ nodeName, nodes, podPorts, peerPorts, tunnelPorts, 
 }
 
 const distinct = (texts: readonly string[]) => [...new Set(texts)].sort();
-const isIp = (text: string) => /^[\da-f.:]+$/i.test(text) && parseAddress(text) !== undefined;
-const isCidr = (text: string) => isIp(/^(.*)\/\d{1,3}$/.exec(text)?.[1] ?? '');

@@ -4,6 +4,7 @@
  */
 
 import type { Executor } from '../../host/executor.ts';
+import { attempts } from '../../lib/async/attempts.ts';
 import { CoalescingWriter } from '../../lib/async/coalescing-writer.ts';
 import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -124,12 +125,17 @@ export class LocalNames {
       const named = wanted.get(name);
       if (!named || keyOf(named) !== keyOf(entry.named)) await this.#end(entry);
     }
+
+    // A name that cannot be published must not keep the others back.
+    const { attempt, end } = attempts();
     for (const [name, named] of wanted) {
       const entry: Entry = this.#entries.get(name) ?? { named, refusals: 0 };
       this.#entries.set(name, entry);
       entry.named = named;
-      if (!entry.publication && !entry.again) await this.#publish(entry);
+      if (!entry.publication && !entry.again) await attempt(this.#publish(entry));
     }
+    end();
+
     if (this.#entries.size > 0) return;
     const publisher = this.#publisher;
     this.#publisher = undefined;

@@ -1,8 +1,9 @@
 /** Decides which mDNS names this node announces. Pure: all nodes reach the same result from the same objects. */
 
-import { canonical } from '../../lib/net/addresses.ts';
+import { canonical, canonicalIp } from '../../lib/net/addresses.ts';
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Node, Service } from '../../machinery/kinds/types.ts';
+import { isLocalName, localHostsOf, localNamesMax, textsIn } from '../../machinery/network-checks/local-names.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import type { RouteOutcome } from '../../routing/gateway/attachment.ts';
 import { localNameOf } from '../../routing/local-name.ts';
@@ -14,36 +15,29 @@ export interface LocalName extends NameWithAddresses {
   about: KubeObject;
 }
 
-const form = /^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\.)+local$/;
-
-function named(host: string | undefined, about: KubeObject, addresses: readonly (string | undefined)[]): LocalName[] {
-  const name = (host ?? '').toLowerCase();
-  const known = addresses.flatMap((ip) => (ip ? canonical(ip) : []));
-  return form.test(name) && known.length > 0 ? [{ name, addresses: known, about }] : [];
+function named(hosts: readonly string[], about: KubeObject, given: readonly string[]): LocalName[] {
+  const names = hosts.map((host) => host.toLowerCase()).filter(isLocalName);
+  const addresses = names.length > 0 ? given.flatMap((ip) => canonicalIp(ip) ?? []) : [];
+  return addresses.length > 0 ? names.slice(0, localNamesMax).map((name) => ({ name, addresses, about })) : [];
 }
 
 /** The hosts of Ingresses and routes that are served here. */
 export function routedNames(ingresses: readonly Ingress[], routes: readonly RouteOutcome[]): LocalName[] {
-  const ofIngresses = ingresses.flatMap((ingress) => {
-    const addresses = (ingress.status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip);
-    return (ingress.spec?.rules ?? []).flatMap(({ host }) => named(host, ingress, addresses));
-  });
+  const ofIngresses = ingresses.flatMap((ingress) =>
+    named(localHostsOf(ingress), ingress, textsIn(ingress.status?.loadBalancer?.ingress, 'ip')),
+  );
   const ofRoutes = routes.flatMap(({ route, attachments }) =>
     attachments.flatMap(({ listeners }) =>
-      listeners.flatMap(({ held, hostnames }) => {
-        const addresses = (held.gateway.status?.addresses ?? []).map(({ value }) => value);
-        return hostnames.flatMap((host) => named(host, route, addresses));
-      }),
+      listeners.flatMap(({ held, hostnames }) => named(hostnames, route, textsIn(held.gateway.status?.addresses, 'value'))),
     ),
   );
   return [...ofIngresses, ...ofRoutes];
 }
 
 export function serviceNames(services: readonly Service[]): LocalName[] {
-  return services.flatMap((service) => {
-    const addresses = (service.status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip);
-    return named(localNameOf(service), service, addresses);
-  });
+  return services.flatMap((service) =>
+    named([localNameOf(service) ?? ''], service, textsIn(service.status?.loadBalancer?.ingress, 'ip')),
+  );
 }
 
 /**

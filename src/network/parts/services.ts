@@ -1,8 +1,9 @@
 /** What decides the pod network's rules: Services, host ports and NetworkPolicies. */
 
 import { bypassProxy } from '../../lib/http/bypass.ts';
-import { Informer } from '../../machinery/client/informer.ts';
+import { checkService, checkSlice } from '../../machinery/network-checks/services.ts';
 import { endpointSlices, services as serviceResource } from '../../machinery/resources/resources.ts';
+import { CheckedInformer } from '../checked-informer.ts';
 import { dnsPods, dnsService, isDnsService } from '../dns/dns-service.ts';
 import { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import { HostPorts } from '../ports/host-ports.ts';
@@ -24,8 +25,9 @@ export function servicesPart(context: NetworkContext) {
   const retry = (again: () => void) => void clock.setTimer(retryMs, () => signal.aborted || again());
 
   // These two have only the fields that `networkPart` leaves.
-  const services = new Informer({ client, resource: serviceResource, networkOnly: true, clock, random, logger });
-  const slices = new Informer({ client, resource: endpointSlices, networkOnly: true, clock, random, logger });
+  const watched = { client, networkOnly: true, clock, random, logger };
+  const services = new CheckedInformer({ ...watched, resource: serviceResource }, checkService);
+  const slices = new CheckedInformer({ ...watched, resource: endpointSlices }, checkSlice);
   runInBackground(() => services.start(signal));
   runInBackground(() => slices.start(signal));
 
@@ -48,6 +50,7 @@ export function servicesPart(context: NetworkContext) {
   const policies = new PolicyEnforcer({
     client,
     network,
+    events: context.events,
     clock,
     random,
     logger,

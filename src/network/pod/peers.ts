@@ -1,5 +1,5 @@
 /** What the pod network needs to know of the other nodes. Pure. */
-import { parseAddress } from '../../lib/net/addresses.ts';
+import { canonicalIp } from '../../lib/net/addresses.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
 import { meshIdentityOf, wireguardKeyAnnotation } from '../../machinery/network/tunnel-ports.ts';
 import type { NodePeer } from './types.ts';
@@ -9,12 +9,13 @@ export function peersOf(nodes: readonly Node[], ownName: string): NodePeer[] {
   const peers = nodes.flatMap((node): NodePeer[] => {
     const { metadata, status } = node;
     const podCidr = rangesOf(node);
+    // A Node's status can hold any text, and these become part of rules.
     const addresses = (kind: string) =>
-      (status?.addresses ?? []).flatMap(({ type, address }) => (type === kind ? [address] : []));
+      (status?.addresses ?? []).flatMap(({ type, address }) => (type === kind ? (canonicalIp(address) ?? []) : []));
     const nodeIps = addresses('InternalIP');
     const [nodeIp] = nodeIps;
     if (metadata.name === ownName || !podCidr || !nodeIp) return [];
-    const externalIp = addresses('ExternalIP').find((address) => parseAddress(address) !== undefined);
+    const [externalIp] = addresses('ExternalIP');
     const publicKey = metadata.annotations?.[wireguardKeyAnnotation];
     return [{ nodeName: metadata.name, nodeIp, nodeIps, externalIp, podCidr, publicKey, mesh: meshIdentityOf(node) }];
   });

@@ -42,13 +42,13 @@ type Elements = Map<string, Map<string, string>>;
 interface Arranged {
   sets: Map<string, ReadonlyMap<string, string>>;
   maps: Elements;
-  /** Rules by chain. */
-  chains: Map<string, readonly string[]>;
+  /** Rules by chain, one per line. */
+  chains: Map<string, string>;
 }
 
 export class PolicyRules {
   /** The rules that the kernel has, by chain; undefined if unknown, so that all are written again. */
-  #applied: Map<string, readonly string[]> | undefined;
+  #applied: Map<string, string> | undefined;
   readonly #sets = new Names(setPrefix);
   readonly #chains = new Names('policy');
 
@@ -59,14 +59,14 @@ export class PolicyRules {
   change(isolations: readonly PodIsolation[], present: Content): { part: Part; done: () => void } {
     const { sets, maps, chains } = this.#arrange(isolations, present);
     const before = this.#applied;
-    const changed = [...chains].filter(([name, rules]) => before?.get(name)?.join('\n') !== rules.join('\n'));
+    const changed = [...chains].filter(([name, rules]) => before?.get(name) !== rules);
     const lines = [
       ...(before ? [] : fixed),
       ...[...sets.keys()].flatMap((name) => (present.has(name) ? [] : [`add set ${table} ${name} { type ipv4_addr; }`])),
       ...changed.flatMap(([name, rules]) => [
         `add chain ${table} ${name}`,
         `flush chain ${table} ${name}`,
-        ...rules.map((rule) => `add rule ${table} ${name} ${rule}`),
+        ...rules.split('\n').map((rule) => `add rule ${table} ${name} ${rule}`),
       ]),
     ];
     // Unused sets stay in the kernel, empty.
@@ -87,28 +87,29 @@ export class PolicyRules {
 
   #arrange(isolations: readonly PodIsolation[], present: Content): Arranged {
     const directions = isolations.flatMap(({ ip, ingress, egress, drops }) => [
-      ...(ingress ? [{ ip, drops, map: 'policies_in', side: 'saddr', allowances: ingress }] : []),
-      ...(egress ? [{ ip, drops, map: 'policies_out', side: 'daddr', allowances: egress }] : []),
+      ...(ingress ? [{ ip, drops, map: 'policies_in', side: 'saddr' as const, allowances: ingress }] : []),
+      ...(egress ? [{ ip, drops, map: 'policies_out', side: 'daddr' as const, allowances: egress }] : []),
     ]);
-    const groups = new Map(
-      directions.flatMap(({ allowances }) => allowances.flatMap(({ pods }) => (pods ? [[pods.name, pods.ips]] : []))),
-    );
+    // Pods with the same policies have the same list.
+    const lists = new Set(directions.map(({ allowances }) => allowances));
+    const groups = new Map([...lists].flat().flatMap(({ pods }) => (pods ? [[pods.name, pods.ips]] : [])));
     const isFirst = this.#applied === undefined;
     const found = new Map(isFirst ? [...present].map(([name, ips]) => [textOf(ips.keys()), name]) : []);
     const namesOfSets = this.#sets.give(groups.keys(), (group) => found.get(textOf(groups.get(group) ?? [])));
     const sets = new Map([...groups].map(([name, ips]) => [namesOfSets.get(name) as string, setOf(ips)]));
+    const written = { saddr: new Map<unknown, string>(), daddr: new Map<unknown, string>() };
     const judged = directions.map(({ allowances, side, drops, ...rest }) => {
-      const rules = [...new Set(allowances.flatMap((allowance) => rulesOf(allowance, side, namesOfSets)))].sort();
-      return { ...rest, rules: [...rules, drops ? 'drop' : 'goto policy_refuse'] };
+      const allowed = written[side].getOrInsertComputed(allowances, () => allowingText(allowances, side, namesOfSets));
+      return { ...rest, rules: allowed + (drops ? 'drop' : 'goto policy_refuse') };
     });
     const existing = new Map(
-      isFirst ? judged.map(({ ip, map, rules }) => [rules.join('\n'), present.get(map)?.get(ip)?.replace('jump ', '')]) : [],
+      isFirst ? judged.map(({ ip, map, rules }) => [rules, present.get(map)?.get(ip)?.replace('jump ', '')]) : [],
     );
-    const chainOf = this.#chains.give(new Set(judged.map(({ rules }) => rules.join('\n'))), (rules) => existing.get(rules));
+    const chainOf = this.#chains.give(new Set(judged.map(({ rules }) => rules)), (rules) => existing.get(rules));
     const maps: Elements = new Map(['policies_in', 'policies_out'].map((name) => [name, new Map()]));
-    const chains = new Map<string, readonly string[]>();
+    const chains = new Map<string, string>();
     for (const { ip, map, rules } of judged) {
-      const chain = chainOf.get(rules.join('\n')) as string;
+      const chain = chainOf.get(rules) as string;
       chains.set(chain, rules);
       maps.get(map)?.set(ip, `jump ${chain}`);
     }
@@ -117,6 +118,14 @@ export class PolicyRules {
 }
 
 const textOf = (ips: Iterable<string>) => [...ips].sort().join();
+
+function allowingText(allowances: readonly Allowance[], side: string, sets: ReadonlyMap<string, string>): string {
+  const rules = new Set(allowances.flatMap((allowance) => rulesOf(allowance, side, sets)));
+  return [...rules]
+    .sort()
+    .map((rule) => `${rule}\n`)
+    .join('');
+}
 
 function rulesOf({ pods, blocks, ports }: Allowance, side: string, sets: ReadonlyMap<string, string>): string[] {
   const peer = pods

@@ -13,10 +13,12 @@ import {
 
 export type Range<T extends Address = number> = readonly [first: T, last: T];
 
+const compare = (a: Address, b: Address) => (a < b ? -1 : Number(a > b));
+
 /** Returns sorted ranges that do not overlap. */
 export function mergeRanges<T extends Address>(ranges: readonly Range<T>[]): Range<T>[] {
   const merged: [T, T][] = [];
-  for (const [first, last] of ranges.toSorted((a, b) => (a[0] < b[0] ? -1 : Number(a[0] > b[0])))) {
+  for (const [first, last] of ranges.toSorted((a, b) => compare(a[0], b[0]))) {
     const before = merged.at(-1);
     if (!before || first > plus(before[1], 1)) merged.push([first, last]);
     else if (last > before[1]) before[1] = last;
@@ -46,13 +48,15 @@ export function addressesOf(block: string, family: Family): Range<Address> | und
 
 /** Blocks of one family without those that lie in others: the kernel refuses a set in which ranges overlap. */
 export function outermost(blocks: readonly string[]): string[] {
-  const bitsIn = (block: string) => Number(block.split('/')[1] ?? 128);
-  const kept = new Map<string, Range<Address>>();
-  for (const block of blocks.toSorted((a, b) => bitsIn(a) - bitsIn(b))) {
+  const ranges = blocks.flatMap((block) => {
     const range = addressesOf(block, familyOf(block));
-    if (range && !kept.values().some(([first, last]) => first <= range[0] && range[1] <= last)) kept.set(block, range);
-  }
-  return [...kept.keys()];
+    return range ? [{ block, first: range[0], last: range[1] }] : [];
+  });
+  ranges.sort((a, b) => compare(a.first, b.first) || compare(b.last, a.last));
+
+  const kept: typeof ranges = [];
+  for (const range of ranges) if (range.last > (kept.at(-1)?.last ?? -1)) kept.push(range);
+  return kept.map(({ block }) => block);
 }
 
 export const addressText = ([first, last]: Range<Address>) =>

@@ -5,9 +5,10 @@
  */
 
 import { parseAddress } from '../../lib/net/addresses.ts';
+import { BackendChains } from './backend-chains.ts';
 import { clientChains } from './client-filter.ts';
 import { ChangingElements, type Part, setOf, table } from './elements.ts';
-import { FrontendGroups, keyOf } from './frontend-groups.ts';
+import { FrontendChanges, keyOf } from './frontend-changes.ts';
 import { programsOnly } from './loopback.ts';
 import { outermost } from './ranges.ts';
 import type { ServiceBackend, ServiceFrontend } from './types.ts';
@@ -149,13 +150,10 @@ export function otherNodes(addresses: readonly string[], gateways: readonly stri
 export class ServiceRules {
   /** False: the kernel may lack the declarations and chains that all services share. */
   #declared = false;
-  /** Existing chains. They are never deleted: kernels before 6.2 cannot delete one together with the last reference to it. */
-  #chains = new Set<string>();
-  /** The rules of each chain that a service has needed. */
-  readonly #needed = new Map<string, string[]>();
-  readonly #groups = new FrontendGroups();
+  readonly #chains = new BackendChains();
+  readonly #frontends = new FrontendChanges();
   readonly #elements = new Map(maps.map((name) => [name, new ChangingElements()]));
-  /** How many frontends route to a pod, by its `service_self` element. All other elements belong to one group. */
+  /** How many frontends route to a pod, by its `service_self` element. All other elements belong to one frontend. */
   readonly #uses = new Map<string, number>();
 
   /**
@@ -163,19 +161,23 @@ export class ServiceRules {
    * whose elements the next call changes, and the function to call after it was applied.
    */
   change(frontends: readonly ServiceFrontend[], ranges: readonly string[]): { part: Part; done: () => void } {
-    const { gone, come } = this.#groups.change(frontends);
-    for (const group of gone) putElements(group, (map, key) => this.#put(map, key, undefined), this.#needed);
-    for (const group of come) putElements(group, (map, key, value = '') => this.#put(map, key, value), this.#needed);
+    const { gone, come } = this.#frontends.change(frontends);
+    for (const frontend of gone)
+      putElements(
+        frontend,
+        (map, key) => this.#put(map, key, undefined),
+        (chain) => this.#chains.release(chain),
+      );
+    for (const frontend of come)
+      putElements(
+        frontend,
+        (map, key, value = '') => this.#put(map, key, value),
+        (chain, rules) => this.#chains.use(chain, rules),
+      );
+
     const content = [...new Map([...this.#elements, ['service_ranges', setOf(outermost(ranges))]])];
-    const fresh = [...this.#needed].filter(([name]) => !this.#chains.has(name));
-    const lines = [
-      ...(this.#declared ? [] : [...declarations, ...clientChains, ...fixedChains()]),
-      ...fresh.flatMap(([name, rules]) => [
-        `add chain ${table} ${name}`,
-        `flush chain ${table} ${name}`,
-        ...rules.map((rule) => `add rule ${table} ${name} ${rule}`),
-      ]),
-    ];
+    const backendChains = this.#chains.change();
+    const lines = [...(this.#declared ? [] : [...declarations, ...clientChains, ...fixedChains()]), ...backendChains.lines];
     return {
       part: {
         lines,
@@ -184,7 +186,7 @@ export class ServiceRules {
       },
       done: () => {
         this.#declared = true;
-        for (const [name] of fresh) this.#chains.add(name);
+        backendChains.done();
       },
     };
   }
@@ -192,7 +194,7 @@ export class ServiceRules {
   /** The chains may be gone, or be those of another release. */
   forget(): void {
     this.#declared = false;
-    this.#chains.clear();
+    this.#chains.forget();
   }
 
   #put(map: string, key: string, value: string | undefined): void {
@@ -221,41 +223,39 @@ function fixedChains(): string[] {
   ];
 }
 
-/** Passes a group's elements to `put`, and records the chains that they jump to. */
+/** Passes a frontend's elements to `put`, and the chains that they jump to to `need`. */
 function putElements(
-  frontends: readonly ServiceFrontend[],
+  frontend: ServiceFrontend,
   put: (map: string, key: string, value?: string) => void,
-  chainsNeeded: Map<string, string[]>,
+  need: (chain: string, rules: readonly string[]) => void,
 ): void {
-  const ids = podIds(frontends);
-  for (const frontend of frontends) {
-    const { ip, backends, outside, sources } = frontend;
-    for (const backend of backends) put('service_self', `${backend.ip} . ${backend.ip}`);
-    if (ip && frontend.protocol === 'all') {
-      put('service_addresses', ip, `goto ${backends.length ? spreadAllPorts(ip, backends) : 'service_refuse'}`);
-      continue;
-    }
+  const { ip, backends, outside, sources } = frontend;
+  for (const backend of backends) put('service_self', `${backend.ip} . ${backend.ip}`);
+  if (ip && frontend.protocol === 'all') {
+    put('service_addresses', ip, `goto ${backends.length ? spreadAllPorts(ip, backends) : 'service_refuse'}`);
+    return;
+  }
 
-    const key = keyOf(frontend);
-    const [all, away] = ip
-      ? (['service_ports', 'service_ports_outside'] as const)
-      : (['node_ports', 'node_ports_outside'] as const);
-    if (ip && sources) {
-      put('guarded', key);
-      for (const range of outermost(sources)) put('guarded_for', `${key} . ${range.replace(/(?<=\.\d+)\/32$|\/128$/, '')}`);
-    }
-    put(
-      all,
-      key,
-      backends.length
-        ? `goto ${chainFor(frontend, insideKind(frontend), backends, key)}`
-        : `goto service_${frontend.drop ? 'drop' : 'refuse'}`,
-    );
-    if (outside) {
-      const kind = ip ? kinds.outside : kinds.nodeOutside;
-      const noBackendVerdict = `goto service_${backends.length ? 'drop' : 'refuse'}`;
-      put(away, key, outside.length ? `goto ${chainFor(frontend, kind, outside, key)}` : noBackendVerdict);
-    }
+  const key = keyOf(frontend);
+  const ids = podIds(frontend);
+  const [all, away] = ip
+    ? (['service_ports', 'service_ports_outside'] as const)
+    : (['node_ports', 'node_ports_outside'] as const);
+  if (ip && sources) {
+    put('guarded', key);
+    for (const range of outermost(sources)) put('guarded_for', `${key} . ${range.replace(/(?<=\.\d+)\/32$|\/128$/, '')}`);
+  }
+  put(
+    all,
+    key,
+    backends.length
+      ? `goto ${chainFor(frontend, insideKind(frontend), backends, key)}`
+      : `goto service_${frontend.drop ? 'drop' : 'refuse'}`,
+  );
+  if (outside) {
+    const kind = ip ? kinds.outside : kinds.nodeOutside;
+    const noBackendVerdict = `goto service_${backends.length ? 'drop' : 'refuse'}`;
+    put(away, key, outside.length ? `goto ${chainFor(frontend, kind, outside, key)}` : noBackendVerdict);
   }
 
   /** Fills the map for the chain, and returns the chain. */
@@ -276,7 +276,7 @@ function putElements(
         put(`${prefix}_targets${suffix}`, `${key} . ${mark}`, `${backend.ip} . ${backend.port}`);
     }
     const name = `stick${ip ? '' : '_node'}${suffix}${keepsPods ? '_local' : ''}_${backends.length}_${stickySeconds}`;
-    chainsNeeded.set(name, stickyRules(ip !== undefined, suffix, backends.length, stickySeconds, keepsPods));
+    need(name, stickyRules(ip !== undefined, suffix, backends.length, stickySeconds, keepsPods));
     return name;
   }
 
@@ -284,7 +284,7 @@ function putElements(
     for (const [index, { ip }] of backends.entries()) put('address_slots', `${address} . ${index}`, ip);
 
     const chain = `pick_address_${backends.length}`;
-    chainsNeeded.set(chain, [`meta mark set ${chance(backends.length)}`, 'dnat ip to ip daddr . meta mark map @address_slots']);
+    need(chain, [`meta mark set ${chance(backends.length)}`, 'dnat ip to ip daddr . meta mark map @address_slots']);
     return chain;
   }
 
@@ -299,7 +299,7 @@ function putElements(
       for (const mark of marksOf(first + index, keepsPods)) put(slots, `${key} . ${mark}`, `${ip} . ${port}`);
     }
     const chain = `${name}${keepsPods ? '_local' : ''}_${backends.length}`;
-    chainsNeeded.set(chain, [
+    need(chain, [
       `meta mark set ${chance(backends.length, first)}`,
       ...(keepsPods ? [keepPodAddress] : []),
       `dnat ip to ${fields} . meta mark map @${slots}`,
@@ -337,22 +337,28 @@ function stickyRules(ofService: boolean, suffix: string, count: number, seconds:
 /**
  * Stable pod ids, derived from their addresses. Session affinity entries outlive the agent and other pods, so an id must always
  * mean the same pod. Ids leave the masquerade bit free. Only addresses outside the pod network can collide; the later one gets
- * the next free id.
+ * a free id. Each frontend has its own, so no Service can take another's.
  */
-function podIds(frontends: readonly ServiceFrontend[]): Map<string, number> {
-  const sticky = frontends.filter(({ stickySeconds }) => stickySeconds !== undefined);
-  const addresses = [
-    ...new Set(sticky.flatMap(({ backends, outside = [] }) => [...backends, ...outside].map(({ ip }) => ip))),
-  ].sort();
+function podIds({ stickySeconds, backends, outside = [] }: ServiceFrontend): Map<string, number> {
+  if (stickySeconds === undefined) return new Map();
+
+  const addresses = [...new Set([...backends, ...outside].map(({ ip }) => ip))].sort();
   const taken = new Set<number>();
+  // Where the last search for a free id ended, by the id's low bits.
+  const searched = new Map<number, number>();
   const below = masqueradeMark - 1;
   return new Map(
     addresses.map((ip) => {
       const address = BigInt(parseAddress(ip) ?? 0);
       // Pods of one node differ in the low bits; nodes in the bits above or, with IPv6, at the end of the /64 prefix.
       const preferredId = Number((address % 65_536n) + ((address >> 64n) % 8_192n) * 65_536n);
-      let id = (preferredId % below) + 1 + Math.floor(preferredId / below) * 2 * masqueradeMark;
-      while (taken.has(id)) id += 2 * masqueradeMark;
+      const lowBits = (preferredId % below) + 1;
+      let id = lowBits + Math.floor(preferredId / below) * 2 * masqueradeMark;
+      if (taken.has(id)) {
+        id = searched.get(lowBits) ?? lowBits;
+        while (taken.has(id)) id += 2 * masqueradeMark;
+        searched.set(lowBits, id);
+      }
       taken.add(id);
       return [ip, id];
     }),

@@ -97,6 +97,8 @@ export interface PodIsolation {
   egress?: readonly Allowance[];
   /** Denied packets are dropped, not rejected. */
   drops?: boolean;
+  /** It has no allowances, since its namespace's policies are too large for this node. */
+  isOverLimit?: boolean;
 }
 
 export interface AllowedPort {

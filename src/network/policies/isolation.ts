@@ -11,6 +11,7 @@ import type {
   NetworkPolicyPort,
 } from '../../machinery/kinds/kind-types.ts';
 import type { LabelSelector, Namespace, Pod } from '../../machinery/kinds/types.ts';
+import { checkPolicy, entriesPerRule, policyEntriesMax } from '../../machinery/network-checks/policies.ts';
 import { labelSelectorMatches } from '../../machinery/objects/selectors.ts';
 import { composeProjectLabel } from '../../machinery/pods/anonymous-volumes.ts';
 import { namedPort } from '../../machinery/pods/named-port.ts';
@@ -73,7 +74,9 @@ function namedPeersOf(
   own: readonly PodWithIp[],
   policies: readonly NetworkPolicy[],
 ): (NetworkPolicyPeer & { namespace: string })[] {
-  const applying = policies.filter((policy) => own.some(({ pod }) => appliesTo(policy, pod)));
+  const applying = policies
+    .map((policy) => checkPolicy(policy).object)
+    .filter((policy) => own.some(({ pod }) => appliesTo(policy, pod)));
   return applying.flatMap(({ metadata: { namespace = '' }, spec }) => {
     const from = ((spec?.ingress ?? []) as NetworkPolicyIngressRule[]).flatMap(({ from }) => from ?? []);
     const to = (spec?.egress ?? []).flatMap(({ to, ports }) => {
@@ -99,22 +102,53 @@ function appliesTo({ metadata, spec }: NetworkPolicy, pod: Pod): boolean {
 const isOfCompose = ({ metadata }: NetworkPolicy) => metadata.labels?.[composeProjectLabel] !== undefined;
 
 function isolationsIn(family: Family, own: readonly PodWithIp[], view: PolicyView): PodIsolation[] {
-  if (own.length === 0) return [];
-  const peers = new Peers(view, family);
+  const selections: Selections = new Map();
+  return [...Map.groupBy(own, ({ pod }) => pod.metadata.namespace).values()].flatMap((ofNamespace) =>
+    isolationsInNamespace(ofNamespace, view.policies, new Peers(view, family, selections)),
+  );
+}
+
+/** Earlier pods have the first claim to the namespace's entries. Pods with the same rules share them. */
+function isolationsInNamespace(own: readonly PodWithIp[], policies: readonly NetworkPolicy[], peers: Peers): PodIsolation[] {
+  const checked = policies.map(checkPolicy);
+  const shared = new Map<string, Omit<PodIsolation, 'ip'>>();
+
   return own.flatMap(({ pod, ip }): PodIsolation[] => {
-    const applying = view.policies.filter((policy) => appliesTo(policy, pod));
-    const ingress = applying.filter(({ spec }) => spec?.policyTypes?.includes('Ingress'));
-    const egress = applying.filter(({ spec }) => spec?.policyTypes?.includes('Egress'));
-    if (ingress.length + egress.length === 0) return [];
-    return [
-      {
-        ip,
-        ...(applying.some(isOfCompose) && { drops: true }),
-        ...(ingress.length > 0 && { ingress: ingress.flatMap((policy) => allowedIn(policy, pod, peers)) }),
-        ...(egress.length > 0 && { egress: egress.flatMap((policy) => allowedOut(policy, peers)) }),
-      },
-    ];
+    const selecting = checked.filter(({ object }) => appliesTo(object, pod));
+    if (selecting.length === 0) return [];
+
+    const applying = selecting.map(({ object }) => object);
+    const key = JSON.stringify([applying.map(({ metadata }) => metadata.name), namedPortsOf(pod)]);
+    const entries = selecting.reduce((total, policy) => total + policy.entries, 0);
+    return [{ ip, ...shared.getOrInsertComputed(key, () => limitedIsolation(applying, entries, { pod, peers })) }];
   });
+}
+
+const namedPortsOf = ({ spec }: Pod) =>
+  [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].map(({ restartPolicy, ports = [] }) => [
+    restartPolicy,
+    ports.filter(({ name }) => name),
+  ]);
+
+function limitedIsolation(
+  applying: readonly NetworkPolicy[],
+  entries: number,
+  { pod, peers }: { pod: Pod; peers: Peers },
+): Omit<PodIsolation, 'ip'> {
+  const ingress = applying.filter(({ spec }) => spec?.policyTypes?.includes('Ingress'));
+  const egress = applying.filter(({ spec }) => spec?.policyTypes?.includes('Egress'));
+  const isolation = (inbound: Allowance[], outbound: Allowance[]) => ({
+    ...(applying.some(isOfCompose) && { drops: true }),
+    ...(ingress.length > 0 && { ingress: inbound }),
+    ...(egress.length > 0 && { egress: outbound }),
+  });
+  const denied = { ...isolation([], []), isOverLimit: true };
+  if (entries > peers.entriesLeft) return denied;
+
+  peers.entriesLeft -= entries;
+  const inbound = ingress.flatMap((policy) => allowedIn(policy, pod, peers));
+  const outbound = egress.flatMap((policy) => allowedOut(policy, peers));
+  return peers.entriesLeft < 0 ? denied : isolation(inbound, outbound);
 }
 
 function allowedIn({ metadata: { namespace = '' }, spec }: NetworkPolicy, pod: Pod, peers: Peers): Allowance[] {
@@ -147,17 +181,24 @@ function onPorts(named: unknown[] | undefined, ports: AllowedPort[] = [], peers:
   return ports.length ? peers.map((peer) => ({ ...peer, ports })) : [];
 }
 
-/** Finds the pods and addresses that rules name as peers. The result for equal selectors is shared. */
+/** The pods that each pair of selectors finds. All namespaces share them. */
+type Selections = Map<string, PodWithIp[]>;
+
+/** Finds the pods and addresses that one namespace's rules name as peers. */
 class Peers {
+  /** What is left of the namespace's limit. Each selected pod is an entry. Below zero, selectors find nothing. */
+  entriesLeft = policyEntriesMax;
   readonly #family: Family;
   readonly #pods: readonly PodWithIp[];
   readonly #namespaces: readonly Namespace[];
-  readonly #selected = new Map<string, PodWithIp[]>();
+  readonly #selections: Selections;
+  readonly #counted = new Set<string>();
 
-  constructor({ pods, namespaces }: PolicyView, family: Family) {
+  constructor({ pods, namespaces }: PolicyView, family: Family, selections: Selections) {
     this.#family = family;
     this.#pods = pods;
     this.#namespaces = namespaces;
+    this.#selections = selections;
   }
 
   of(peers: readonly NetworkPolicyPeer[] | undefined, namespace: string): Allowance[] {
@@ -180,6 +221,9 @@ class Peers {
       if (peer.ipBlock) return [];
       const { name, found } = this.#select(peer, namespace);
       const byNumber = Map.groupBy(found, ({ pod }) => namedPort(pod, wanted, protocol));
+      // The policy's own size has a rule for only one of the numbers.
+      this.entriesLeft -= Math.max(0, byNumber.size - 1) * entriesPerRule;
+      this.#count(`${name} ${protocol} ${wanted}`, found.length);
       return [...byNumber].flatMap(([number, list]): Allowance[] => {
         if (number === undefined) return [];
         const ips = list.map(({ ip }) => ip);
@@ -193,16 +237,24 @@ class Peers {
 
   #select({ podSelector, namespaceSelector }: NetworkPolicyPeer, own: string): { name: string; found: PodWithIp[] } {
     const name = JSON.stringify([namespaceSelector ?? own, podSelector ?? {}]);
-    let found = this.#selected.get(name);
+    if (this.entriesLeft < 0) return { name, found: [] };
+
+    let found = this.#selections.get(name);
     if (!found) {
       const within = new Set(namespaceSelector ? namesOf(this.#namespaces, namespaceSelector as LabelSelector) : [own]);
       found = this.#pods.filter(
         ({ pod: { metadata } }) =>
           within.has(metadata.namespace ?? '') && labelSelectorMatches((podSelector ?? {}) as LabelSelector, metadata.labels),
       );
-      this.#selected.set(name, found);
+      this.#selections.set(name, found);
     }
+    this.#count(name, found.length);
     return { name, found };
+  }
+
+  #count(set: string, entries: number): void {
+    if (!this.#counted.has(set)) this.entriesLeft -= entries;
+    this.#counted.add(set);
   }
 }
 

@@ -3,9 +3,11 @@
  * every pod change would otherwise go to every node. Pods have only the fields that agents may read of other nodes' pods.
  */
 import type { Timer } from '../../lib/time/clock.ts';
-import { type Change, Informer, type InformerOptions } from '../../machinery/client/informer.ts';
+import type { Change, Informer, InformerOptions } from '../../machinery/client/informer.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
+import { checkPod } from '../../machinery/network-checks/pods.ts';
 import { pods } from '../../machinery/resources/resources.ts';
+import { CheckedInformer } from '../checked-informer.ts';
 import type { PeerNamespaces } from './isolation.ts';
 
 export interface PeerPodsOptions extends Pick<InformerOptions<Pod>, 'client' | 'clock' | 'random' | 'logger'> {
@@ -64,7 +66,10 @@ export class PeerPods {
 
   #begin(namespace: string | undefined): NamespaceWatch {
     const { client, clock, random, logger, onChange } = this.#options;
-    const informer = new Informer({ client, clock, random, logger, resource: pods, namespace, networkOnly: true });
+    const informer = new CheckedInformer(
+      { client, clock, random, logger, resource: pods, namespace, networkOnly: true },
+      checkPod,
+    );
     const namespaceWatch: NamespaceWatch = { informer, stop: new AbortController() };
     // The first list is awaited by the caller.
     informer.onChange((change) => informer.isSynced && !namespaceWatch.lingers && onChange(change));

@@ -12,9 +12,13 @@ import { timeoutSignal } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { type Change, Informer } from '../../machinery/client/informer.ts';
 import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
+import { fixText } from '../../machinery/diagnosis/hints.ts';
 import type { NetworkPolicy } from '../../machinery/kinds/kind-types.ts';
 import type { Namespace, Pod } from '../../machinery/kinds/types.ts';
+import { checkPod } from '../../machinery/network-checks/pods.ts';
+import { policyEntriesMax } from '../../machinery/network-checks/policies.ts';
 import { podAddresses } from '../../machinery/pods/addresses.ts';
+import type { PodEvents } from '../../machinery/pods/pod-events.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import type { PodIsolation, PodNetwork } from '../pod/types.ts';
@@ -27,6 +31,7 @@ export interface PolicyEnforcerOptions {
   nodeName: string;
   /** Pseudo-pods besides those of the API. Call `refresh` when they change. */
   furtherPods?: () => Promise<readonly PodWithIp[]>;
+  events?: PodEvents;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -40,6 +45,12 @@ export interface PolicyEnforcerOptions {
 /** How long a pod's start waits for the API. */
 const answerMsMax = 2_000;
 
+const overLimitMessage = [
+  `The NetworkPolicies of this namespace need more than ${policyEntriesMax} entries on this node.`,
+  'They allow this pod nothing, and still isolate it.',
+  fixText(['give them fewer peers and ports', 'let their peers select fewer pods']),
+].join(' ');
+
 export class PolicyEnforcer {
   readonly #options: PolicyEnforcerOptions;
   readonly #policies: Informer<NetworkPolicy>;
@@ -49,7 +60,7 @@ export class PolicyEnforcer {
   readonly #peers: PeerPods;
   readonly #writes: CoalescingWriter;
   /** This node's pods, by uid. Their addresses are known here before the API has them. */
-  readonly #own = new Map<string, { pod: Pod; ips: readonly string[] }>();
+  readonly #own = new Map<string, { pod: Pod; ips: readonly string[]; isOverLimit?: boolean }>();
   /** Matches the possible peers as of the last write. Anything that changes the result triggers another write. */
   #mayBePeer: (pod: Pod) => boolean = () => false;
   #live = false;
@@ -161,7 +172,7 @@ export class PolicyEnforcer {
     await Promise.all([this.#namespaces.synced(signal), this.#pods.synced(signal)]);
     const further = (await this.#options.furtherPods?.()) ?? [];
     const own = [...this.#own.values()].flatMap(({ pod, ips }) => {
-      const latest = this.#latest(pod);
+      const latest = checkPod(this.#latest(pod)).object;
       return ips.map((ip) => ({ pod: latest, ip }));
     });
     // A change while peers are being listed triggers another write.
@@ -171,7 +182,19 @@ export class PolicyEnforcer {
     const others = peers().flatMap((pod) =>
       pod.spec?.nodeName === nodeName ? [] : podAddresses(pod).map((ip) => ({ pod, ip })),
     );
-    return isolationsOf(own, { ...rules, pods: [...own, ...others, ...further] });
+    const isolations = isolationsOf(own, { ...rules, pods: [...own, ...others, ...further] });
+    this.#reportOverLimit(isolations);
+    return isolations;
+  }
+
+  /** Only this node knows which of its pods these are. The leader reports a policy that is too large by itself. */
+  #reportOverLimit(isolations: readonly PodIsolation[]): void {
+    const denied = new Set(isolations.filter(({ isOverLimit }) => isOverLimit).map(({ ip }) => ip));
+    for (const own of this.#own.values()) {
+      const isOverLimit = own.ips.some((ip) => denied.has(ip));
+      if (isOverLimit && !own.isOverLimit) this.#options.events?.record(own.pod, 'Warning', 'NotApplied', overLimitMessage);
+      own.isOverLimit = isOverLimit;
+    }
   }
 
   /** The pod as last seen, since its labels may have changed. */

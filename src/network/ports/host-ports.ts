@@ -6,6 +6,7 @@ import { familyOf } from '../../lib/net/addresses.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import type { HostPort } from '../../machinery/network/host-ports.ts';
+import { checkPod } from '../../machinery/network-checks/pods.ts';
 import type { HostPortForward, PodNetwork } from '../pod/types.ts';
 
 type Port = Omit<HostPortForward, 'podIp'>;
@@ -31,7 +32,8 @@ export interface HeldPort extends HostPort {
 }
 
 export function forwardsOf(pod: Pod): Port[] {
-  const containers = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])];
+  const { spec } = checkPod(pod).object;
+  const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])];
   return containers.flatMap(({ ports = [] }) =>
     ports.flatMap(({ hostPort, hostIP, containerPort, protocol }) => {
       if (!hostPort) return [];

@@ -9,6 +9,7 @@ import type { EndpointSlice, Service } from '../../machinery/kinds/types.ts';
 import { isAddressService } from '../../machinery/network/address-requests.ts';
 import { virtualIpOfAnnotation } from '../../machinery/network/compose-services.ts';
 import { headlessLabel } from '../../machinery/network/slice-labels.ts';
+import { once } from '../../machinery/network-checks/values.ts';
 import { preferLocalAnnotation } from '../../machinery/pods/compose-options.ts';
 import type { ServiceBackend, ServiceFrontend } from '../pod/types.ts';
 
@@ -79,7 +80,8 @@ function frontendsIn(
   const { spec = {}, status } = service;
   const ofFamily = (ips: readonly string[]) => [...new Set(ips)].filter((ip) => isIP(ip) && familyOf(ip) === family);
   const clusterIps = ofFamily([spec.clusterIP ?? '', ...(spec.clusterIPs ?? [])]);
-  const balanced = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, ipMode }) => (ip && ipMode !== 'Proxy' ? [ip] : []));
+  const balanced = new Set(status?.loadBalancer?.ingress?.flatMap(({ ip, ipMode }) => (ip && ipMode !== 'Proxy' ? [ip] : [])));
+  const sources = sourcesOf(service, family);
   const publicIps = ofFamily([...(spec.externalIPs ?? []), ...balanced]);
   const prefersLocal = service.metadata.annotations?.[preferLocalAnnotation] === 'true';
   const stickySeconds =
@@ -88,7 +90,8 @@ function frontendsIn(
     const endpoints = endpointsOf(port, slices, topology, family);
     const everywhere = choose(endpoints, topology);
     const here = choose(endpoints.filter(({ local }) => local));
-    const servesHere = here.some(({ ip }) => everywhere.some((backend) => backend.ip === ip));
+    const ipsHere = new Set(here.map(({ ip }) => ip));
+    const servesHere = everywhere.some(({ ip }) => ipsHere.has(ip));
     const common = { protocol: protocols[port.protocol as 'TCP'] ?? 'tcp', stickySeconds } as const;
     const inside =
       spec.internalTrafficPolicy === 'Local' ? { backends: here, drop: everywhere.length > 0 } : { backends: everywhere };
@@ -98,7 +101,7 @@ function frontendsIn(
     const ofNode = family === 'IPv6' ? { family } : {};
     return [
       ...clusterIps.map((ip) => ({ ...common, ip, port: port.port, ...inside })),
-      ...publicIps.map((ip) => ({ ...open, ip, port: port.port, sources: sourcesOf(service, balanced.includes(ip), family) })),
+      ...publicIps.map((ip) => ({ ...open, ip, port: port.port, sources: balanced.has(ip) ? sources : undefined })),
       ...(port.nodePort ? [{ ...open, ...ofNode, port: port.nodePort }] : []),
     ];
   });
@@ -110,9 +113,9 @@ export function backendsOf(port: ServicePort, slices: readonly EndpointSlice[], 
 }
 
 /** The allowed clients, which apply to load balancer addresses only. */
-function sourcesOf({ spec }: Service, isBalanced: boolean, family: Family): readonly string[] | undefined {
+function sourcesOf({ spec }: Service, family: Family): readonly string[] | undefined {
   const ranges = (spec?.loadBalancerSourceRanges ?? []).map((range) => range.trim()).filter(Boolean);
-  if (!isBalanced || ranges.length === 0) return undefined;
+  if (ranges.length === 0) return undefined;
   // If all ranges are of the other IP family, no client of this one is allowed.
   return ranges.filter((range) => familyOf(range) === family);
 }
@@ -134,8 +137,14 @@ export function healthCheckOf(
   };
 }
 
+/** A slice may have 20,000 ports, and each port of its Service looks for one. */
+const targetPortsOf = once(
+  (ports: NonNullable<EndpointSlice['ports']>) =>
+    new Map(ports.toReversed().map(({ name, protocol, port }) => [`${protocol ?? 'TCP'} ${name ?? ''}`, port])),
+);
+
 function targetPortOf({ name, protocol = 'TCP' }: ServicePort, ports: EndpointSlice['ports']): number | undefined {
-  return ports?.find((each) => (each.name ?? '') === (name ?? '') && (each.protocol ?? 'TCP') === protocol)?.port || undefined;
+  return (ports && targetPortsOf(ports).get(`${protocol} ${name ?? ''}`)) || undefined;
 }
 
 function endpointsOf(

@@ -10,8 +10,9 @@ import type { Client } from '../../machinery/client/client.ts';
 import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/kinds/types.ts';
-import { virtualIpOfAnnotation } from '../../machinery/network/compose-services.ts';
+import { headlessKeyOf } from '../../machinery/network/compose-services.ts';
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
+import { entriesOfService, ServiceLimit } from '../../machinery/network-checks/service-limit.ts';
 import { serviceCidrs } from '../../machinery/resources/resources.ts';
 import { unless } from '../../machinery/values/status.ts';
 import { addressesOf } from '../pod/ranges.ts';
@@ -45,12 +46,6 @@ export const zoneLabel = 'topology.kubernetes.io/zone';
 export const sliceIndex = 'service';
 const virtualIpIndex = 'virtualIpOf';
 
-/** For a virtual IP, the key of the Service that has its endpoints. */
-function headlessKeyOf({ metadata: { namespace, annotations } }: Service): string | undefined {
-  const name = annotations?.[virtualIpOfAnnotation];
-  return name ? `${namespace}/${name}` : undefined;
-}
-
 export class ServiceProxy {
   readonly #options: ServiceProxyOptions;
   /** Keyed by service. */
@@ -61,6 +56,7 @@ export class ServiceProxy {
   /** Frontends that belong to no Service. */
   #extraFrontends: readonly ServiceFrontend[] = [];
   #ingressFrontends: readonly ServiceFrontend[] = [];
+  readonly #limit = new ServiceLimit();
   readonly #changed = new Set<string>();
   #zone: string | undefined;
   readonly #readyBeforeOutage = new Set<string>();
@@ -215,14 +211,19 @@ export class ServiceProxy {
   }
 
   #compute(): void {
-    const { services, slices } = this.#options;
+    const { services } = this.#options;
     const topology = this.topology();
     if (topology.zone !== this.#zone) for (const service of services.list()) this.#changed.add(keyOf(service));
     this.#zone = topology.zone;
+
+    const sizes = [...this.#changed].map((key) => {
+      const { service, own } = this.#objectsAt(key);
+      return [key, service ? entriesOfService(service, own) : 0] as const;
+    });
+    for (const key of this.#limit.update(sizes)) this.#changed.add(key);
+
     for (const key of this.#changed) {
-      const [namespace, name = ''] = key.split('/');
-      const service = this.#options.isDisabled ? undefined : services.get(namespace, name);
-      const own = slices.byIndex(sliceIndex, (service && headlessKeyOf(service)) ?? key);
+      const { service, own } = this.#limit.isLeftOut(key) ? { service: undefined, own: [] } : this.#objectsAt(key);
       const frontends = service ? frontendsOf(service, own, topology) : [];
       const healthCheck = service && healthCheckOf(service, own, topology);
       if (healthCheck) this.#healthChecks.set(key, healthCheck);
@@ -231,6 +232,13 @@ export class ServiceProxy {
       else this.#frontends.delete(key);
     }
     this.#changed.clear();
+  }
+
+  #objectsAt(key: string): { service: Service | undefined; own: EndpointSlice[] } {
+    const { services, slices, isDisabled } = this.#options;
+    const { namespace, name } = splitKey(key);
+    const service = isDisabled ? undefined : services.get(namespace, name);
+    return { service, own: service ? slices.byIndex(sliceIndex, headlessKeyOf(service) ?? key) : [] };
   }
 }
 

@@ -147,6 +147,21 @@ const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise
     return ready === 'false';
   },
 
+  'network-limits': async ({ lab }) => {
+    const name = 'long-label';
+    const spec = { type: 'ExternalName', externalName: `${'x'.repeat(64)}.example` };
+    await apply(lab, { apiVersion: 'v1', kind: 'Service', metadata: { name }, spec });
+    const events = await lab.ok([
+      'delete',
+      'events',
+      `--field-selector=reason=NotApplied,involvedObject.name=${name}`,
+      '-o=name',
+    ]);
+    // It would make the next upgrade wait for a confirmation.
+    await lab.ok(['delete', 'service', name]);
+    return events.includes(name);
+  },
+
   'csi-secret-namespace': refusesSecretNamespace,
   'retained-snapshots': refusesRetainedSnapshot,
   'backup-verification': verifiesBackups,

@@ -62,6 +62,7 @@ const examples: Record<
   'compose-health-gate': cronJob({}, {}, compose),
   'compose-bind-mounts': cronJob({ volumeMounts: [{ name: 'data' }] }, { volumes }, compose),
   'csi-secret-namespace': { kind: 'StorageClass', metadata, parameters },
+  'network-limits': cronJob({ ports: [{ containerPort: 80, hostPort: 80, hostIP: 'localhost' }] }),
   'retained-snapshots': { kind: 'PersistentVolume', metadata, spec: { claimRef: { kind: 'VolumeSnapshot', uid: 'deleted' } } },
   'external-ips': { kind: 'Service', metadata, spec: { externalIPs: ['10.43.0.9'], ports: [{ port: 80 }] } },
   'one-address': {

@@ -77,6 +77,48 @@ test('other names, wildcards and what has no address yet are not announced', () 
   assert.equal(routedNames([...hosts, ingress('photos.local')], []), []);
 });
 
+test('only what fits into a message is announced, and a bounded number of names', () => {
+  const hostile = [ingress(`${'a.'.repeat(200)}local`, ...all), ingress('photos.local', 'gateway.example')];
+  const wrongTypes = [
+    { spec: { rules: {} } },
+    { spec: { rules: [null, { host: 7 }] } },
+    { status: { loadBalancer: { ingress: 7 } } },
+  ];
+  const damaged = wrongTypes.map((fields) => ({ ...ingress('photos.local', ...all), ...fields }) as Ingress);
+  assert.equal(routedNames([...hostile, ...damaged], []), []);
+
+  const rules = Array.from({ length: 1_000 }, (_, index) => ({ host: `h${index}.local` }));
+  assert.is(routedNames([{ ...ingress('', ...all), spec: { rules } }], []).length, 256);
+});
+
+test('a name that cannot be published does not keep the next one back', async () => {
+  const clock = new ManualClock();
+  const published: string[] = [];
+  const link = { ifindex: 2, ifname: 'eth0', addr_info: [{ local: '192.0.2.1', prefixlen: 24 }] };
+  const informerOf = (items: readonly object[]) =>
+    ({ list: () => items, byIndex: () => items, addIndex() {}, onChange() {}, synced: async () => {} }) as never;
+  const publish = async ({ name }: NameWithAddresses) => {
+    if (name === 'refused.local') throw new Error('too many entries');
+    published.push(name);
+    return { end: async () => {} };
+  };
+  const failed = Promise.withResolvers<void>();
+  const names = new LocalNames({
+    ...{ nodeName: 'a', nodeIp: '192.0.2.1', clock, random: seededRandom(1), logger: silentLogger },
+    services: informerOf(['refused', 'music'].map((name) => service(name, '192.0.2.1'))),
+    nodes: informerOf([nodes[0]!]),
+    executor: { run: async () => ({ exitCode: 0, stdout: JSON.stringify([link]), stderr: '' }) } as unknown as Executor,
+    events: { record() {} },
+    contact: new QuorumContact(clock),
+    publisher: async () => ({ publish, close: async () => {} }),
+    retry: () => failed.resolve(),
+  });
+
+  await names.start(new AbortController().signal);
+  await failed.promise;
+  assert.equal(published, ['music.local']);
+});
+
 test('a conflicting name is probed again, reported if the conflict lasts, and reported again when it is free', async () => {
   const clock = new ManualClock();
   const events: unknown[][] = [];
