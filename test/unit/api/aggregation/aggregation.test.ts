@@ -1,5 +1,6 @@
 /** Aggregated API groups: availability, the identity passed to extension servers, and discovery. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import http2 from 'node:http2';
 import https from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import * as assert from 'uvu/assert';
@@ -13,6 +14,7 @@ import { systemRandom } from '../../../../src/lib/random.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
 import { clusterSettings, configMaps, endpointSlices, services } from '../../../../src/machinery/resources/resources.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
+import { until } from '../../../support/until.ts';
 import { suite } from '../../../support/uvu.ts';
 import { testCa } from '../certificates.ts';
 import { type FakeAgents, fakeAgents } from '../fake-agent.ts';
@@ -190,6 +192,14 @@ test('an APIService becomes available step by step, and reports what is missing'
   await client().create(endpointSlices, { metadata, ...slice, endpoints }, { namespace });
   assert.equal(await available('Passed').then(({ status: is, message }) => [is, message]), ['True', 'all checks passed']);
   await stopAggregator();
+});
+
+test('a response that its client does not read is reset at the deadline', async () => {
+  const options = { ca: world.issuer.ca, ...world.admin, settings: { initialWindowSize: 0 } };
+  const session = http2.connect(`https://127.0.0.1:${world.port}`, options);
+  const stream = session.request({ ':path': `${root}/meters?timeout=500ms` }).on('error', () => undefined);
+  await until(() => stream.rstCode === http2.constants.NGHTTP2_INTERNAL_ERROR);
+  session.destroy();
 });
 
 test('requests go on with the front proxy’s certificate and the caller’s name, and only when the caller may', async () => {

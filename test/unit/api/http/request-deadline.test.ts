@@ -14,7 +14,9 @@ import { ManualClock } from '../../../support/manual-clock.ts';
 import { untilWith } from '../../../support/until.ts';
 import { test } from '../../../support/uvu.ts';
 import { type FakeAgents, fakeAgents } from '../fake-agent.ts';
+import { recordedHistory } from '../history/recorded-history.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
+import { MemoryCluster } from '../memory-cluster.ts';
 
 const until = untilWith({ timeoutMs: 30_000 });
 const deadlineMs = 60_000;
@@ -102,6 +104,16 @@ test('HTTP/2: every unread response is reset at the deadline, and the connection
   await Promise.all(streams.map(wasReset));
   await seated(0);
   await unread(session, '/version');
+});
+
+test('an unread point-in-time list is reset', async () => {
+  const store = await MemoryCluster.open();
+  const past = await listeningApi({ store, clock, history: await recordedHistory(store) });
+  const stream = await unread(http2Session({ port: past.port }), `/kontiki/past/${store.revision}/api/v1/namespaces`);
+
+  await clock.advance(deadlineMs);
+  await wasReset(stream);
+  await past.close();
 });
 
 test("the caller's timeout ends an unread response sooner", async () => {
