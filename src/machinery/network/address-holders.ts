@@ -14,6 +14,9 @@ export const apiAddressAnnotation = 'kontiki.io/api-address';
 
 export const externalIpFix = 'use another address in spec.externalIPs, or another port';
 
+/** Pairs of an external IP and a port, per Service. Nodes still check the others, but nothing reports them. */
+const examinedMax = 1_000;
+
 const isApiService = ({ metadata }: Service): boolean => metadata.namespace === 'default' && metadata.name === 'kubernetes';
 
 const portsOf = ({ spec }: Service): Port[] => (spec?.ports ?? []).map(({ port, protocol = 'TCP' }) => ({ port, protocol }));
@@ -79,8 +82,9 @@ export class AddressHolders {
 
   /** The first obstacle at each external IP that has one. */
   *externalIpObstacles(service: Service): Generator<string> {
-    const ports = portsOf(service);
-    for (const ip of cachedClaimsOf(service).externalIps) {
+    const ports = portsOf(service).slice(0, examinedMax);
+    const ips = cachedClaimsOf(service).externalIps.values();
+    for (const ip of ips.take(examinedMax / Math.max(1, ports.length))) {
       const obstacles = ports.values().map((port) => this.obstacle(service, ip, port));
       const obstacle = obstacles.find(Boolean);
       if (obstacle) yield obstacle;

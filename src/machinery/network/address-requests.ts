@@ -73,7 +73,7 @@ export function sharingObstacle(a: Service, b: Service): string | undefined {
   if (!isKubeVip && (!sharingKeyOf(a) || sharingKeyOf(a) !== sharingKeyOf(b))) return 'they have no common sharing key';
   if (!admitsNamespace(a, b) || !admitsNamespace(b, a)) return `each must list the other's namespace in ${namespaceKeys[0]}`;
 
-  const port = portsOf(a).find((one) => portsOf(b).includes(one));
+  const [port] = new Set(portsOf(a)).intersection(new Set(portsOf(b)));
   if (port) return `both use port ${port}`;
 
   // One node answers for the address, so it must suit both.

@@ -4,6 +4,7 @@ import { allocate } from '../../../../src/controllers/service-load-balancer/allo
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { canonical } from '../../../../src/lib/net/addresses.ts';
 import type { Node, Service } from '../../../../src/machinery/kinds/types.ts';
+import { AddressHolders } from '../../../../src/machinery/network/address-holders.ts';
 import { AddressPool } from '../../../../src/machinery/network/address-pool.ts';
 import { addressesOf } from '../../../../src/machinery/network/address-requests.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
@@ -96,6 +97,12 @@ test("an external IP gets a free port of a pool address in the holder's namespac
   const asking = { externalIPs: [first], ...on(81) };
   assert.is(await receivers([owner, stored('guest', asking, { annotations })], first, 81), 'guest');
   assert.is(await receivers([owner, stored('owner', asking, { name: 'mail' })], first, 81), 'owner');
+});
+
+test('the search for obstacles is bounded, however many addresses and ports a Service lists', () => {
+  const numbers = Array.from({ length: 200 }, (_, index) => index + 1);
+  const guest = stored('guest', { externalIPs: numbers.map((number) => `10.42.0.${number}`), ...on(...numbers) });
+  assert.is([...new AddressHolders([guest], [node]).externalIpObstacles(guest)].length, 5);
 });
 
 async function teams({ client, make, check, clock }: World) {
