@@ -1,6 +1,7 @@
 import type { GarbagePolicy, RegistrySettings, SharedImages } from '../images/index.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import type { PendingDefaults } from '../machinery/defaults/table.ts';
+import type { RecentFailure } from '../machinery/diagnosis/failing-loops.ts';
 import type { Node } from '../machinery/kinds/types.ts';
 import type { RuntimeName } from '../machinery/pods/runtime-names.ts';
 import type { BuiltIn } from '../machinery/settings/built-ins.ts';
@@ -138,6 +139,8 @@ export interface AgentAnswer {
   executorSilentMs: number;
   /** A debugger is attached and may pause the agent. */
   debugged: boolean;
+  /** Its failing loops, and those of the DNS process. */
+  failures?: RecentFailure[];
 }
 
 export type AgentMessage = AgentAnswer | typeof podsEnded | { trialPod: { problem?: string } };

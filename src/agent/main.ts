@@ -10,6 +10,7 @@ import { OperationalError } from '../host/errors.ts';
 import { createExecutor, type ExecutorClient } from '../host/linux/executor/executor.ts';
 import { raiseInotifyInstances } from '../host/linux/file-systems/inotify.ts';
 import { succeedAgent, succeedExecutor } from '../host/linux/processes/orphans.ts';
+import { FailingLoops } from '../lib/async/loop-health.ts';
 import { createLogger } from '../lib/logging/logger.ts';
 import { memoryReleaser } from '../lib/process/memory-releaser.ts';
 import { threadPoolAnswers } from '../lib/process/thread-pool.ts';
@@ -19,8 +20,9 @@ import { delay, systemClock } from '../lib/time/clock.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import { EventRecorder, eventFlushMsMax } from '../machinery/client/events.ts';
 import { createHttpClient } from '../machinery/client/http-client.ts';
+import { lastingFailures } from '../machinery/diagnosis/failing-loops.ts';
 import { observeApiRequest } from '../machinery/metrics/agent-metrics.ts';
-import { createNodeNetwork } from '../network/index.ts';
+import { createNodeNetwork, readDnsFailures } from '../network/index.ts';
 import { type Agent, createAgent } from './agent.ts';
 import { type AgentMessage, type AgentOptions, type DaemonMessage, podsEnded } from './agent-options.ts';
 import { readHostInfo } from './capacity/host-info.ts';
@@ -35,8 +37,9 @@ const stopMsMax = 8_000;
 
 async function main(): Promise<void> {
   const options = JSON.parse(process.argv[2] ?? '') as AgentOptions;
-  const logger = createLogger('agent', options.logLevel);
   const clock = systemClock;
+  const failingLoops = new FailingLoops(clock);
+  const logger = failingLoops.attach(createLogger('agent', options.logLevel));
   let executor: ExecutorClient | undefined;
   let agent: Agent | undefined;
   let events: EventRecorder | undefined;
@@ -79,8 +82,9 @@ async function main(): Promise<void> {
     }
     // The daemon's check wakes this process anyway, so this needs no timer.
     releaseMemory().catch((error) => logger.warn({ error }, 'failed to release unused memory'));
+    const failures = [...lastingFailures(failingLoops), ...readDnsFailures(options.apiSocket, clock.wallMs())];
     void threadPoolAnswers().then(() =>
-      sendToDaemon({ executorSilentMs: executor?.silentMs ?? 0, debugged: debuggerUrl() !== undefined }),
+      sendToDaemon({ executorSilentMs: executor?.silentMs ?? 0, debugged: debuggerUrl() !== undefined, failures }),
     );
   });
   const flushEvents = () => Promise.race([events?.flush(), delay(clock, eventFlushMsMax)]);

@@ -2,7 +2,6 @@
 
 import type { HostNetwork } from '../host/host.ts';
 import { deviceOf, successorOf } from '../host/interfaces.ts';
-import { LoopHealth } from '../lib/async/loop-health.ts';
 import { RepeatingTask } from '../lib/async/repeating-task.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import { familyOf } from '../lib/net/addresses.ts';
@@ -37,7 +36,7 @@ export class AddressWatch extends RepeatingTask {
 
   constructor(options: AddressWatchOptions) {
     super({
-      health: new LoopHealth("the host's IP addresses", options.logger),
+      health: undefined,
       clock: options.clock,
       intervalMs: () => (this.#found ? pollIntervalMs : idleIntervalMs),
       run: () => this.#poll(),

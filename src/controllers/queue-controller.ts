@@ -16,6 +16,7 @@ export interface QueueController extends Controller {
 
 export interface QueueControllerOptions {
   readonly name: string;
+  /** The workers for one namespace. There are twice as many in all, unless it is 1: then no two runs overlap. */
   readonly concurrency: number;
   /** Maps a key to its object: by `keyOf` for one resource, or with this function. Omitted if keys name no object. */
   readonly keysOf?: Resource | ((key: string) => ObjectLocator | undefined);
@@ -30,7 +31,7 @@ export function queueController(context: ControllerContext, options: QueueContro
   const { progress, setAside } = context;
   const objectOf = typeof keysOf === 'function' ? keysOf : (key: string) => keysOf && objectRefOf(keysOf, key);
   progress.add(name);
-  const queue = new WorkQueue({ clock: context.clock, logger: context.logger.child({ controller: name }) });
+  const queue = new WorkQueue({ name, objectOf, clock: context.clock, logger: context.logger.child({ controller: name }) });
   async function work(key: string, signal: AbortSignal): Promise<void> {
     const waitMs = await setAside.waitMs(name, key, signal);
     if (waitMs > 0) return queue.addAfter(key, waitMs);

@@ -19,6 +19,7 @@ import type { Logger } from '../lib/logging/logger.ts';
 import type { Clock } from '../lib/time/clock.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import type { PendingDefaults } from '../machinery/defaults/table.ts';
+import type { RecentFailure } from '../machinery/diagnosis/failing-loops.ts';
 import type { BuiltIn } from '../machinery/settings/built-ins.ts';
 import type { PeerRunner } from '../peer/peer-protocol.ts';
 import type { ProgramFacts } from '../records/cluster-records.ts';
@@ -73,6 +74,8 @@ export interface AgentHandle {
   readonly silentMs: number;
   /** How long the agent's executor had been unresponsive at the agent's last report. */
   readonly executorSilentMs: number;
+  /** The agent's failing loops at its last report. */
+  readonly failures?: readonly RecentFailure[] | undefined;
   /** Loads the agent, which then waits for `start`. */
   prepare(): void;
   start(): void;

@@ -8,6 +8,7 @@ import { defaultsPart, loadDefaultsPart, workerDefaultsPart } from '../cluster/d
 import { gitopsPart } from '../cluster/gitops/index.ts';
 import { closeHistoryPart, historyPart, openHistoryPart } from '../cluster/history/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
+import type { HealthTable } from '../cluster/membership/health-table.ts';
 import {
   announcePart,
   feedPart,
@@ -21,13 +22,14 @@ import {
 import type { Joining } from '../cluster/membership/node.ts';
 import { issuerPart, keyRotationPart, pkiCallsPart, workerKeysPart } from '../cluster/pki/index.ts';
 import type { UserAdministration } from '../cluster/pki/users/users.ts';
-import { type ProblemFinder, problemsPart } from '../cluster/problems/index.ts';
+import { loopReportPart, type ProblemFinder, problemsPart, workerLoopReportPart } from '../cluster/problems/index.ts';
 import { quorumPart } from '../cluster/quorum/index.ts';
 import { settingsPart, workerSettingsPart } from '../cluster/settings/index.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
 import { startUpgradePart, upgradePart, workerUpgradePart } from '../cluster/upgrade/index.ts';
 import { vipCheckPart, vipPart } from '../cluster/vip/index.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
+import type { FailingLoops } from '../lib/async/loop-health.ts';
 import { Role } from '../lib/process/role.ts';
 import type { AlertReport } from '../rpc/messages/alerts.ts';
 import type { ControlPlaneHandlers } from '../rpc/table.ts';
@@ -54,6 +56,7 @@ import { agentApiPart, apiProxyPart } from './worker-api.ts';
 
 interface ControlPlaneGiven extends RoleContext, Platform {
   join?: Joining;
+  failingLoops: FailingLoops;
   disk: DiskSpace;
   demote(index: number): void;
   restart(between: () => void): Promise<never>;
@@ -66,6 +69,7 @@ interface ControlPlaneLater extends Partial<ReturnType<typeof leadershipPart>> {
   people: UserAdministration;
   routes: ControlPlaneHandlers;
   problems: ProblemFinder;
+  health: HealthTable;
   alerts: () => Promise<AlertReport>;
 }
 
@@ -113,6 +117,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(agentPart)
   .add(backupPart)
   .add(alertsPart)
+  .add(loopReportPart)
   .add(pkiCallsPart)
   .add(membershipCallsPart)
   .add(statusCallsPart)
@@ -122,7 +127,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
 
 /** A node that holds no log and no state. It takes part in transport and gossip, and runs pods. */
 export const worker = new Role<
-  RoleContext & Platform & { join?: Joining; promote(): void },
+  RoleContext & Platform & { join?: Joining; failingLoops: FailingLoops; promote(): void },
   Partial<ReturnType<typeof apiProxyPart> & ReturnType<typeof leadershipPart>>
 >()
   .add(mssClampPart)
@@ -141,6 +146,7 @@ export const worker = new Role<
   .add(remotePart)
   .add(workerUpgradePart)
   .add(feedPart)
+  .add(workerLoopReportPart)
   .add(workerRpcPart)
   .add(apiProxyPart)
   .add(startUpgradePart);

@@ -4,6 +4,7 @@ import { decommission } from '../cluster/membership/index.ts';
 import type { Joining } from '../cluster/membership/node.ts';
 import type { Lifecycle } from '../cluster/part.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
+import { FailingLoops } from '../lib/async/loop-health.ts';
 import { NodeError } from '../lib/node-error.ts';
 import type { PeerThread } from '../peer/peer-thread-handle.ts';
 import type { AgentHandle, Platform } from './platform.ts';
@@ -83,7 +84,8 @@ function contextOf<Options extends NodeOptions>(options: Options, parent?: Abort
     decommissioning = decommission({ ...options, stop: context.close }).then(options.onRemoved);
     await decommissioning;
   }
-  const context = { ...options, ...createScope(parent), leaveCluster };
+  const failingLoops = new FailingLoops(options.clock);
+  const context = { ...options, ...createScope(parent), logger: failingLoops.attach(options.logger), failingLoops, leaveCluster };
   return { context, departed: () => decommissioning };
 }
 

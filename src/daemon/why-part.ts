@@ -8,7 +8,7 @@ import type { Api } from '../api/types.ts';
 import { alertsIn } from '../cluster/alerts/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
 import type { PartContext } from '../cluster/part.ts';
-import { nodeProblems, type ProblemFinder } from '../cluster/problems/index.ts';
+import { failingLoopsIn, nodeProblems, type ProblemFinder } from '../cluster/problems/index.ts';
 import type { QuorumMonitor } from '../cluster/quorum/node.ts';
 import type { SettingsWatcher } from '../cluster/settings/node.ts';
 import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
@@ -17,6 +17,7 @@ import { usualDeadAfterMs } from '../gossip/failure-detector.ts';
 import { fencedAfterMs } from '../gossip/lease.ts';
 import type { Node } from '../machinery/kinds/types.ts';
 import type { Manifest } from '../machinery/manifests/reading.ts';
+import type { NodeHealth } from '../machinery/nodes/node-health.ts';
 import { isReady } from '../machinery/objects/conditions.ts';
 import { subjectAccessReviews } from '../machinery/resources/resources.ts';
 import { badRequest } from '../machinery/values/status.ts';
@@ -33,7 +34,7 @@ interface Needs {
   quorum: QuorumMonitor;
   shared: SettingsWatcher;
   journal: DecisionJournal;
-  later: { api: Api; administration: MemberAdministration; problems: ProblemFinder };
+  later: { api: Api; administration: MemberAdministration; problems: ProblemFinder; health: NodeHealth };
 }
 
 const agentTimeoutMs = 5_000;
@@ -80,6 +81,7 @@ export function whyPart({ local, encryption, quorum, shared, journal, later, hos
       usage: (query, signal) => later.api.usage(query, signal),
       failures: () => failures.check(),
       nodeProblems: () => nodeProblems(alertsIn(local)),
+      failingLoops: () => failingLoopsIn(encryption.store.local, later.health),
       hostUses: () => storedHostUses(encryption.store.local),
       namespacedResources: () => listed(later.api.kinds()).filter(({ namespaced }) => namespaced),
       clock,

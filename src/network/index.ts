@@ -49,6 +49,7 @@ export { zoneLabel } from './services/service-proxy.ts';
 // For `kontiki doctor`, which inspects the host.
 
 export { pluginProgram } from './cni/plugins.ts';
+export { readDnsFailures } from './dns/failure-file.ts';
 export { addressesOn, clientFilterOf, outerLinks } from './firewall/client-policy.ts';
 export type { HostChain } from './firewall/host-rules.ts';
 export { blockingChains, parseFilterTable } from './firewall/iptables-rules.ts';

@@ -3,6 +3,7 @@
  * concurrently. It writes bindings, the PodScheduled condition and events, and preempts pods of lower priority.
  */
 
+import { LoopHealth } from '../lib/async/loop-health.ts';
 import { TimeSlicer } from '../lib/async/time-slicer.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
@@ -38,6 +39,7 @@ import { schedule } from './schedule.ts';
 import type { ClusterChange, DefaultSpread } from './types.ts';
 import { VolumeBinder } from './volume-binder.ts';
 import { differ, filtersAffectedBy, isOpen, mayRepelPods, nodeChanges } from './wake-ups.ts';
+import { type Slot, stuckMs, WriteSlots } from './write-slots.ts';
 
 export interface StartSchedulerOptions {
   readonly client: Client;
@@ -67,8 +69,6 @@ export interface SchedulerSettings {
 const portIndex = 'machine-port';
 const schedulerName = 'default-scheduler';
 export const loopName = 'scheduler';
-/** Concurrent binding limit; further decisions wait. High enough that bindings queue up during a log write and share the next entry. */
-const bindingsMax = 128;
 
 /** Runs until the signal is aborted; resolves when the last binding has ended. */
 export async function startScheduler(options: StartSchedulerOptions, signal: AbortSignal): Promise<void> {
@@ -111,6 +111,12 @@ const schedulingFields = ({ metadata, status }: Pod) => [
   status?.resourceClaimStatuses,
 ];
 
+interface BindingTarget {
+  nodeName: string;
+  plan: DevicePlan | undefined;
+  beganMs: number;
+}
+
 class Scheduler {
   readonly #options: StartSchedulerOptions;
   readonly #signal: AbortSignal;
@@ -125,11 +131,9 @@ class Scheduler {
   readonly #rebalancer: Rebalancer | undefined;
   readonly #writes = new Set<Promise<void>>();
   readonly #progress: LoopProgress;
-  /**
-   * Bindings waiting for volumes or devices. They are exempt from the limit, since they may take long and must not delay other
-   * pods.
-   */
-  #waiting = 0;
+  readonly #slots: WriteSlots;
+  /** Its keys are those of pods. */
+  readonly #health: LoopHealth;
   #wake: (() => void) | undefined;
   /** Nodes that exist at startup do not count as new. */
   #runs = false;
@@ -143,6 +147,8 @@ class Scheduler {
     this.#options = options;
     this.#progress = options.progress ?? new LoopProgress(clock);
     this.#progress.add(loopName);
+    this.#slots = new WriteSlots(clock);
+    this.#health = new LoopHealth(loopName, logger);
     this.#signal = signal;
     this.#pods = pods;
     const onChange = (change: ClusterChange) => {
@@ -168,7 +174,7 @@ class Scheduler {
       random,
       logger,
       signal,
-      run: (work) => this.#write(work),
+      run: (work) => this.#write(undefined, () => work),
       onSpaceFreed: () => this.#changed('pod-gone'),
     });
     const { enabled = false, pauseSeconds = 0 } = options.settings?.rebalancing ?? {};
@@ -220,6 +226,8 @@ class Scheduler {
   podChanged({ type, object, previous }: Change<Pod>): void {
     const key = keyOf(object);
     const uid = object.metadata.uid ?? '';
+    if (type === 'deleted' || object.spec?.nodeName || !this.#isMine(object)) this.#health.succeeded(key);
+
     const finished = object.status?.phase === 'Succeeded' || object.status?.phase === 'Failed';
     if (type === 'deleted' || finished) {
       this.#pending.delete(key);
@@ -253,17 +261,19 @@ class Scheduler {
     this.#runs = true;
     const rebalanced = this.#rebalancer?.run(this.#signal);
     while (!this.#signal.aborted) {
-      const next = this.#canBindMore ? this.#pending.pop() : undefined;
+      const hasSlot = this.#slots.hasFree;
+      const next = hasSlot ? this.#pending.pop() : undefined;
       if (next) {
         const { key, pod } = next;
         const { name, namespace = '' } = pod.metadata;
         const work = { loop: loopName, key, object: { resource: r.pods, namespace, name } };
         if (this.#options.isSetAside?.(key, pod)) this.#pending.park(next, new Set());
-        else await this.#progress.run(work, async () => this.#decide(next));
+        else if (!this.#slots.admits(namespace)) this.#pending.postpone(next);
+        else await this.#progress.run(work, async () => this.#tryToDecide(next));
         if (yielder.over()) await yielder.next();
         continue;
       }
-      const waitMs = this.#canBindMore ? this.#pending.nextMs() : undefined;
+      const waitMs = hasSlot ? this.#pending.nextMs() : stuckMs;
       await new Promise<void>((resolve) => {
         const timer = waitMs === undefined ? undefined : clock.setTimer(waitMs, resolve);
         this.#wake = () => {
@@ -275,17 +285,30 @@ class Scheduler {
     }
     this.#signal.removeEventListener('abort', onAbort);
     await Promise.all(this.#writes);
+    this.#health.stopped();
     await rebalanced;
     await this.#recorder.flush();
-  }
-
-  get #canBindMore(): boolean {
-    return this.#writes.size - this.#waiting < bindingsMax;
   }
 
   #isMine({ metadata, spec }: Pod): boolean {
     const gated = (spec?.schedulingGates?.length ?? 0) > 0;
     return !metadata.deletionTimestamp && !gated && (spec?.schedulerName ?? schedulerName) === schedulerName;
+  }
+
+  /** One pod that the scheduler cannot handle must not stop it for all others. */
+  #tryToDecide(pending: PendingPod): void {
+    try {
+      this.#decide(pending);
+    } catch (error) {
+      this.#options.logger.warn({ code: 'SyncFailed', key: pending.key, error }, 'failed to schedule a pod; retrying');
+      this.#retry(pending, error);
+    }
+  }
+
+  #retry(pending: PendingPod, error: unknown): void {
+    const { namespace, name } = pending.pod.metadata;
+    this.#health.failed(error, { key: pending.key, subject: { resource: r.pods, namespace, name } });
+    this.#pending.retry(pending);
   }
 
   #decide(pending: PendingPod): void {
@@ -305,9 +328,13 @@ class Scheduler {
         // A pod for which others are being preempted is about to fit.
         const sites = waitsFor ? undefined : replicaSites(needs, this.#cache.snapshot(), decision, clock.wallMs());
         const reported = this.#report(pending.pod, 'Unschedulable', explainUnschedulable(decision), { hint, waitsFor });
-        this.#write(reported.then(() => this.#requestReplicas(pending.pod, sites?.inSync === false ? sites.nodes : [])));
+        this.#write(pending.pod, () =>
+          reported.then(() => this.#requestReplicas(pending.pod, sites?.inSync === false ? sites.nodes : [])),
+        );
       }
-      if (decision.nodes.some(({ failure }) => failure === elsewhere)) this.#write(this.#releaseDevices(pending.pod));
+      if (decision.nodes.some(({ failure }) => failure === elsewhere))
+        this.#write(pending.pod, () => this.#releaseDevices(pending.pod));
+      this.#health.succeeded(pending.key);
       return;
     }
     // The space that was reserved for it on another node is free now.
@@ -315,7 +342,8 @@ class Scheduler {
     const node = this.#cache.snapshot().byName.get(decision.node)?.node;
     const plan = node && this.devices.assume(pending.pod, node);
     this.#cache.assume(needs, decision.node);
-    this.#write(this.#bind(pending, decision.node, plan, beganMs));
+    const target = { nodeName: decision.node, plan, beganMs };
+    this.#write(pending.pod, (slot) => this.#bind(pending, target, slot));
   }
 
   #observeAttempt(result: AttemptResult, beganMs: number): void {
@@ -327,20 +355,23 @@ class Scheduler {
     if (this.#pending.size > 0) this.#pending.wake(filtersAffectedBy(changes));
   }
 
-  #write(work: Promise<void>): void {
-    const job = work.finally(() => {
+  #write(pod: Pod | undefined, work: (slot: Slot) => Promise<void>): void {
+    const slot = { namespace: pod?.metadata.namespace ?? '', sinceMs: 0 };
+    this.#slots.take(slot);
+    const job = work(slot).finally(() => {
+      this.#slots.release(slot);
       this.#writes.delete(job);
       this.#wake?.();
     });
     this.#writes.add(job);
   }
 
-  async #bind(pending: PendingPod, nodeName: string, plan: DevicePlan | undefined, beganMs: number): Promise<void> {
+  async #bind(pending: PendingPod, { nodeName, plan, beganMs }: BindingTarget, slot: Slot): Promise<void> {
     const { record, logger } = this.#options;
     const { pod, key } = pending;
     try {
-      if (plan) await this.#waitFor(this.devices.bind(plan, this.#signal));
-      await this.#bindVolumes(pod, nodeName);
+      if (plan) await this.#waitFor(this.devices.bind(plan, this.#signal), slot);
+      await this.#bindVolumes(pod, nodeName, slot);
       await this.#binder.bind(pod, nodeName);
       this.#observeAttempt('scheduled', beganMs);
       this.#recorder.record(pod, 'Normal', 'Scheduled', `Successfully assigned ${key} to ${nodeName}`);
@@ -356,26 +387,27 @@ class Scheduler {
       // Use the server's current state: the pod may be bound if only the response was lost, or it may be gone.
       const now = this.#pods.get(pod.metadata.namespace, pod.metadata.name);
       if (now?.metadata.uid !== uid || now.spec?.nodeName || !this.#isMine(now)) return;
-      this.#pending.retry({ ...pending, pod: now });
+      this.#retry({ ...pending, pod: now }, error);
       // Conflicts with other writers are normal. A refusal by a policy or webhook is reported.
       if (isReason(error, 'Conflict')) return;
       await this.#report(now, 'SchedulerError', `binding rejected: ${errorMessage(error)}`);
     }
   }
 
-  async #bindVolumes(pod: Pod, nodeName: string): Promise<void> {
+  async #bindVolumes(pod: Pod, nodeName: string, slot: Slot): Promise<void> {
     const node = this.#cache.snapshot().byName.get(nodeName)?.node;
     const bound = node && this.volumes.bind(pod, node, this.#signal);
-    if (bound) await this.#waitFor(bound);
+    if (bound) await this.#waitFor(bound, slot);
   }
 
-  async #waitFor(work: Promise<void>): Promise<void> {
-    this.#waiting += 1;
+  /** Volumes and devices may take long, and must not delay other pods. So the binding gives up its slot meanwhile. */
+  async #waitFor(work: Promise<void>, slot: Slot): Promise<void> {
+    this.#slots.release(slot);
     this.#wake?.();
     try {
       await work;
     } finally {
-      this.#waiting -= 1;
+      this.#slots.take(slot);
     }
   }
 

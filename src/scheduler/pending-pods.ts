@@ -72,7 +72,7 @@ export class PendingPods {
     this.#entries.delete(key);
   }
 
-  /** The next pod to try. The caller must return it by `park` or `retry`, unless it is bound or deleted. */
+  /** The next pod to try. The caller must return it by `park`, `retry` or `postpone`, unless it is bound or deleted. */
   pop(): PendingPod | undefined {
     this.#ripen();
     for (;;) {
@@ -99,7 +99,17 @@ export class PendingPods {
 
   /** Something other than the nodes failed: the pod is tried again after its back-off. */
   retry(pending: PendingPod): void {
-    const untilMs = this.#clock.monotonicMs() + retryDelayMs(pending.attempts);
+    this.#backOff(pending, retryDelayMs(pending.attempts));
+  }
+
+  /** The pod was not tried, and gets another turn soon. */
+  postpone(pending: PendingPod): void {
+    pending.attempts -= 1;
+    this.#backOff(pending, backoffMsMin);
+  }
+
+  #backOff(pending: PendingPod, delayMs: number): void {
+    const untilMs = this.#clock.monotonicMs() + delayMs;
     this.#entries.set(pending.key, { pending, state: { in: 'backoff', untilMs } });
     this.#ripeAtMs = Math.min(this.#ripeAtMs, untilMs);
   }

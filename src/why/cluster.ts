@@ -41,8 +41,7 @@ export async function scopeOf(query: URLSearchParams, sources: Sources): Promise
   return new SearchScope(sources, (isNarrow && query.get('namespace')) || undefined, await sources.isAdmin());
 }
 
-export async function explainCluster(query: URLSearchParams, sources: Sources, find: FindProblems): Promise<ClusterExplanation> {
-  const scope = await scopeOf(query, sources);
+export async function explainCluster(scope: SearchScope, sources: Sources, find: FindProblems): Promise<ClusterExplanation> {
   const { items, more, unknown } = await find(scope, sources);
   const chosen = new Set(items.filter(({ isExplained }) => isExplained).slice(0, explainedMax));
   const problems = await Promise.all(items.map((one) => (chosen.has(one) ? explained(one, sources) : described(one))));

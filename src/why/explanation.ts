@@ -125,6 +125,7 @@ export type CauseCode =
   | 'dependency-down'
   | 'policy-blocks'
   | 'built-in-disabled'
+  | 'sync-failing'
   | 'ingress-not-served'
   | 'address-not-assigned'
   | 'credentials-unusable'

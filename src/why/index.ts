@@ -24,7 +24,7 @@ import { RecentAnswers } from './node-evidence.ts';
 import { objectAsked } from './question.ts';
 import { type Labelled, withReleasedState } from './released-states.ts';
 import { may } from './rights.ts';
-import { unreadText } from './search-scope.ts';
+import { isApiFailure, unreadText } from './search-scope.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
 import { failuresText } from './what-if/failures.ts';
 
@@ -140,10 +140,14 @@ async function fromLocalState(
 
 /** Failures are omitted for callers who may not read the objects that they name. */
 async function cluster(query: URLSearchParams, sources: Sources, find: FindProblems, state?: string): Promise<ClusterAnswer> {
-  const [explanation, failures] = await Promise.all([
-    explainCluster(query, sources, find),
-    query.get('failures') === 'false' ? undefined : sources.failures(),
-  ]);
+  const scope = await scopeOf(query, sources);
+  const onError = (error: unknown) => {
+    if (isApiFailure(error)) throw error;
+    scope.fail('the impact of node failures', error);
+    return undefined;
+  };
+  const failures = query.get('failures') === 'false' ? undefined : await sources.failures().catch(onError);
+  const explanation = await explainCluster(scope, sources, find);
   const { more, unread, unknown } = explanation;
   const problems = explanation.problems.map(withReleasedState);
   const found = answer('Cluster', { ...explanation, state: state ?? explanation.state }, [], sources.nowMs);

@@ -9,6 +9,7 @@ import { type Diagnosis, type Explanation, withFindings } from './explanation.ts
 import { ingressHealth, ingressRouteHealth, serviceHealth } from './health/routes.ts';
 import { claimHealth, podHealth, workloadHealth } from './health/workloads.ts';
 import { explainHelmChart } from './helm-chart.ts';
+import { withRouteSync, withServiceSync } from './network/failing-sync.ts';
 import { explainIngress } from './network/ingress.ts';
 import { explainIngressRoute } from './network/ingress-route.ts';
 import { withLocalNames } from './network/local-names.ts';
@@ -68,9 +69,11 @@ const explained: readonly Explained[] = [
   kind(r.horizontalPodAutoscalers, 'hpa', explainAutoscaler),
   kind(r.podDisruptionBudgets, 'pdb', explainBudget),
   kind(r.persistentVolumeClaims, 'pvc', withHealth(explainClaim, claimHealth)),
-  kind(r.services, 'svc', withLocalNames(withHealth(explainService, serviceHealth))),
-  kind(r.ingresses, 'ing', withLocalNames(withHealth(explainIngress, ingressHealth))),
-  ...ingressRoutes.map((resource) => kind(resource, 'ingressroute', withHealth(explainIngressRoute, ingressRouteHealth))),
+  kind(r.services, 'svc', withServiceSync(withLocalNames(withHealth(explainService, serviceHealth)))),
+  kind(r.ingresses, 'ing', withRouteSync(withLocalNames(withHealth(explainIngress, ingressHealth)))),
+  ...ingressRoutes.map((resource) =>
+    kind(resource, 'ingressroute', withRouteSync(withHealth(explainIngressRoute, ingressRouteHealth))),
+  ),
   kind(r.nodes, 'no', explainNode),
   kind(r.namespaces, 'ns', explainNamespace),
   kind(r.customResourceDefinitions, 'crd', explainDefinition),

@@ -1,9 +1,18 @@
 /** The objects that a search for problems covers, and what it had to leave out. */
 
+import { errorMessage } from '../lib/errors.ts';
+import { keyOf } from '../machinery/client/informer.ts';
 import type { UnknownCheck } from '../machinery/diagnosis/problems.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
 import type * as r from '../machinery/resources/resources.ts';
+import { StatusError } from '../machinery/values/status.ts';
 import type { Sources } from './sources.ts';
+
+/** Further objects that could not be checked are not named. */
+const leftOutMax = 10;
+
+/** The API could not answer, which is no fault of an object. */
+export const isApiFailure = (error: unknown): boolean => error instanceof StatusError && error.code >= 429;
 
 export class SearchScope {
   readonly unread = new Set<string>();
@@ -12,12 +21,49 @@ export class SearchScope {
   readonly isAdmin: boolean;
   readonly #sources: Sources;
   readonly #allowed = new Map<r.Resource, Promise<boolean>>();
+  readonly #leftOut = new Set<string>();
 
   /** Without `namespace`, it covers all. */
   constructor(sources: Sources, namespace: string | undefined, isAdmin = false) {
     this.#sources = sources;
     this.namespace = namespace;
     this.isAdmin = isAdmin;
+  }
+
+  covers({ namespace }: { namespace?: string | undefined }): boolean {
+    return !this.namespace || !namespace || namespace === this.namespace;
+  }
+
+  /** Records a check that has thrown. */
+  fail(check: string, error: unknown): void {
+    // An error may name objects that the caller may not read.
+    this.unknown.push({ check, reason: this.isAdmin ? errorMessage(error) : 'an administrator can see the error' });
+  }
+
+  /** Records an object on which a check has thrown. The caller must be allowed to list it. */
+  leaveOut(resource: r.Resource, object: Pick<KubeObject, 'metadata'>, error: unknown): void {
+    const check = `${resource.kind} ${keyOf(object)}`;
+    if (this.#leftOut.has(check) || this.#leftOut.size >= leftOutMax) return;
+    this.#leftOut.add(check);
+    this.fail(check, error);
+  }
+
+  /** Like `flatMap`, but an object on which `check` throws costs only its own results. */
+  async each<T extends KubeObject, R>(
+    resource: r.Resource<T>,
+    objects: readonly T[],
+    check: (object: T) => R[] | Promise<R[]>,
+  ): Promise<R[]> {
+    const results = objects.map(async (object) => {
+      try {
+        return await check(object);
+      } catch (error) {
+        if (isApiFailure(error)) throw error;
+        this.leaveOut(resource, object, error);
+        return [];
+      }
+    });
+    return (await Promise.all(results)).flat();
   }
 
   async mayList(resource: r.Resource): Promise<boolean> {

@@ -9,6 +9,7 @@ import {
   refusedRequests,
   type Unplaced,
 } from '../machinery/diagnosis/decisions.ts';
+import type { NodeLoopFailure } from '../machinery/diagnosis/failing-loops.ts';
 import type { QuorumLoss } from '../machinery/diagnosis/quorum-loss.ts';
 import type { Event, KubeObject, Pod } from '../machinery/kinds/types.ts';
 import type { UsageAnswer } from '../machinery/metrics/usage.ts';
@@ -55,6 +56,8 @@ export interface SourcesOptions {
   failures?: (() => Promise<NodeFailure[]>) | undefined;
   /** If omitted, node problems are not reported. */
   nodeProblems?: (() => NodeProblem[]) | undefined;
+  /** Their errors are only for administrators. */
+  failingLoops?: () => NodeLoopFailure[];
   /** The hosts of all namespaces. If omitted, shared hosts are not reported. */
   hostUses?: (() => HostUse[]) | undefined;
   /** '0' reads this node's state, which needs no quorum. Default: the latest. */
@@ -75,6 +78,7 @@ export class Sources {
   readonly #options: SourcesOptions;
   readonly nodeEvidence: NodeEvidence;
   readonly #lists = new Map<string, Promise<KubeObject[] | 'forbidden' | undefined>>();
+  #failingLoops: NodeLoopFailure[] | undefined;
 
   constructor(options: SourcesOptions) {
     this.#options = options;
@@ -96,6 +100,12 @@ export class Sources {
 
   readyNodes(): string[] {
     return this.#options.readyNodes?.() ?? [];
+  }
+
+  /** The nodes on which this loop keeps failing. */
+  failuresOf(loop: string): NodeLoopFailure[] {
+    this.#failingLoops ??= this.#options.failingLoops?.() ?? [];
+    return this.#failingLoops.filter((failure) => failure.loop === loop);
   }
 
   isDisabled(name: BuiltIn): boolean {

@@ -1,9 +1,12 @@
 /** Runs a pod's steps in sequence, sleeping between them until a deadline or an event. */
 
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { Backoff } from '../../lib/time/backoff.ts';
 import type { Clock } from '../../lib/time/clock.ts';
+import type { ObjectLocator } from '../../machinery/client/loop-progress.ts';
 import { observeDuration } from '../../machinery/metrics/agent-metrics.ts';
+import { pods } from '../../machinery/resources/resources.ts';
 import type { Waker } from '../pod-facts/waker.ts';
 
 const errorRetryMsMin = 250;
@@ -15,6 +18,7 @@ export interface PodLoopOptions {
   terminating: () => boolean;
   /** The step was cancelled, and the next one starts from the new state at once. */
   isCancelled: (error: unknown) => boolean;
+  pod: Pick<ObjectLocator, 'namespace' | 'name'>;
   waker: Waker;
   clock: Clock;
   logger: Logger;
@@ -22,8 +26,9 @@ export interface PodLoopOptions {
 }
 
 export async function repeatSteps(options: PodLoopOptions): Promise<void> {
-  const { step, terminating, isCancelled, waker, clock, logger, signal } = options;
+  const { step, terminating, isCancelled, pod, waker, clock, logger, signal } = options;
   const backoff = new Backoff(errorRetryMsMin, errorRetryMsMax);
+  const health = new LoopHealth('pods', logger);
   while (!signal.aborted) {
     const seen = waker.count;
     try {
@@ -31,14 +36,17 @@ export async function repeatSteps(options: PodLoopOptions): Promise<void> {
       const operation_type = terminating() ? 'terminate' : 'sync';
       const next = await step();
       observeDuration('podWorker', { operation_type }, (clock.monotonicMs() - beganMs) / 1_000);
-      if (next === 'gone') return;
+      if (next === 'gone') break;
       backoff.reset();
+      health.succeeded();
       await waker.sleep(seen, next, signal);
     } catch (error) {
-      if (signal.aborted) return;
+      if (signal.aborted) break;
       if (isCancelled(error)) continue;
+      health.failed(error, { subject: { resource: pods, ...pod } });
       logger.warn({ error }, 'failed to sync pod; retrying');
       await waker.sleep(waker.count, clock.wallMs() + backoff.nextMs(), signal);
     }
   }
+  health.stopped();
 }

@@ -355,6 +355,7 @@ export class PodWorker implements PodContext, EvictablePod {
       step: () => this.#step(),
       terminating: () => this.terminating,
       isCancelled: (error) => this.#work.hasRestarted(error) || (this.terminating && error === this.#work.signal.reason),
+      pod: { namespace, name },
       waker: this.waker,
       clock: this.#parts.clock,
       logger: this.#parts.logger.child({ pod: `${namespace}/${name}`, uid: this.uid }),

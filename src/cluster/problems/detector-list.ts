@@ -13,6 +13,7 @@ import { helmChartDetector, manifestDetector, pruningDetector } from './detector
 import { historyDetector } from './detectors/history.ts';
 import { mountDetector, volumeIoDetector } from './detectors/io-faults.ts';
 import { jobDetector } from './detectors/jobs.ts';
+import { loopDetector } from './detectors/loops.ts';
 import { nodeDetector, quorumDetector } from './detectors/nodes.ts';
 import { podNetworkDetector } from './detectors/pod-network.ts';
 import { podLimitDetector, requestDetector } from './detectors/ready-but-failing.ts';
@@ -30,6 +31,7 @@ export const detectors: readonly Detector[] = [
   quorumDetector,
   vipDetector,
   podNetworkDetector,
+  loopDetector,
   cloneDetector,
   networkDetector,
   diskLatencyDetector,

@@ -7,6 +7,7 @@ import { TimeSlicer } from '../../lib/async/time-slicer.ts';
 import { asBuffer } from '../../lib/text/bytes.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
+import type { NodeLoopFailure } from '../../machinery/diagnosis/failing-loops.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { NodeHealth } from '../../machinery/nodes/node-health.ts';
 import type { UpgradeReport } from '../../machinery/nodes/upgrade-report.ts';
@@ -34,6 +35,7 @@ export interface NodeState {
   leaderVip: () => Promise<VipStatus | undefined>;
   upgrade: () => UpgradeReport | undefined;
   quarantinedKeys: () => QuarantinedKey[];
+  failingLoops: () => NodeLoopFailure[];
   alerts: () => AlertRecord;
   stateUsage: () => StateUsage;
   defaults: { pending: PendingDefaults };
@@ -45,6 +47,19 @@ export interface NodeState {
 export class FactCache {
   readonly derived = new WeakMap<object, Map<Resource, { revision: number; byKey: Map<string, unknown[]> }>>();
   readonly slow = new WeakMap<object, { atMs: number; result: Promise<unknown>; hasFailed: boolean }>();
+}
+
+/** An object on which a detector has thrown. */
+export class Unreadable {
+  readonly resource: Resource;
+  readonly metadata: KubeObject['metadata'];
+  readonly error: unknown;
+
+  constructor(resource: Resource, { metadata: { namespace, name } }: KubeObject, error: unknown) {
+    this.resource = resource;
+    this.metadata = { namespace, name };
+    this.error = error;
+  }
 }
 
 const slowMs = 10 * 60_000;
@@ -61,6 +76,8 @@ export class Facts {
   readonly nowMs: number;
   /** False in the leader's rounds. */
   readonly isRequest: boolean;
+  /** The objects that `derive` has left out. */
+  readonly unreadable: Unreadable[] = [];
   readonly #cache: FactCache;
   readonly #turns: TimeSlicer;
   readonly #results = new Map<object, unknown>();
@@ -107,12 +124,15 @@ export class Facts {
 
       let results: unknown[] | undefined;
       if (record.modRevision <= knownRevision) results = known?.byKey.get(record.key);
-      else if (!markers || markers.some((text) => asBuffer(record.value).includes(text))) results = pure(objectOf(record) as T);
+      else if (!markers || markers.some((text) => asBuffer(record.value).includes(text)))
+        results = resultsOf(resource, objectOf(record) as T, pure);
       if (results?.length) byKey.set(record.key, results);
     }
 
     this.#cache.derived.set(pure, (byResource ?? new Map()).set(resource, { revision, byKey }));
-    return [...byKey.values()].flat() as R[];
+    const all = [...byKey.values()].flat();
+    for (const result of all) if (result instanceof Unreadable) this.unreadable.push(result);
+    return all.filter((result) => !(result instanceof Unreadable)) as R[];
   }
 
   /** For what changes slowly and is costly to check: the result is reused for ten minutes. */
@@ -138,5 +158,14 @@ export class Facts {
     });
     this.#cache.slow.set(read, entry);
     return entry.result;
+  }
+}
+
+/** One malformed object must not hide the problems of all others. */
+function resultsOf<T extends KubeObject>(resource: Resource<T>, object: T, pure: (object: T) => unknown[]): unknown[] {
+  try {
+    return pure(object);
+  } catch (error) {
+    return [new Unreadable(resource, object, error)];
   }
 }

@@ -1,5 +1,4 @@
 /** Runs the detectors: for the leader's alerts, and for a user's request. */
-import { errorMessage } from '../../lib/errors.ts';
 import type { Problem, ProblemList } from '../../machinery/diagnosis/problems.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import type { SearchScope } from '../../why/search-scope.ts';
@@ -46,14 +45,16 @@ export class ProblemFinder {
       try {
         return await ('search' in detector ? detector.search(scope, sources) : visibleProblems(detector, facts, scope));
       } catch (error) {
-        // An error may name objects that the caller may not read.
-        const reason = scope.isAdmin ? errorMessage(error) : 'an administrator can see the error';
-        scope.unknown.push({ check: detector.name, reason });
+        scope.fail(detector.name, error);
         return [];
       }
     };
 
     const found = this.#withAlertState((await Promise.all(this.#detectors.map(run))).flat());
+    for (const { resource, metadata, error } of facts.unreadable) {
+      if (scope.covers(metadata) && (await scope.mayList(resource))) scope.leaveOut(resource, { metadata }, error);
+    }
+
     const { critical = [], warning = [] } = Object.groupBy(found, ({ severity }) => severity);
     const items = [...fairOrder(critical), ...fairOrder(warning)].slice(0, listedMax);
     const unknown = scope.unknown.toSorted((a, b) => a.check.localeCompare(b.check));
@@ -85,7 +86,7 @@ async function visibleProblems(detector: StateDetector, facts: Facts, scope: Sea
   if (readable.length === 0 && !scope.isAdmin) return [];
 
   const isVisible = ({ object }: Problem) => {
-    if (scope.namespace && object?.namespace && object.namespace !== scope.namespace) return false;
+    if (object && !scope.covers(object)) return false;
     return scope.isAdmin || readable.some(({ group, resource }) => group === object?.group && resource === object.resource);
   };
   const visible = (await detector.detect(facts)).filter(isVisible);

@@ -1,9 +1,11 @@
 /** The one list of the cluster's problems. `why cluster`, alerts, `status`, `doctor` and the dashboard are views of it. */
 
 import type { Api, Explain } from '../../api/types.ts';
+import type { FailingLoops } from '../../lib/async/loop-health.ts';
+import { lastingFailures, type RecentFailure } from '../../machinery/diagnosis/failing-loops.ts';
 import type { ProblemList } from '../../machinery/diagnosis/problems.ts';
-import type { AlertRecord } from '../../rpc/messages/alerts.ts';
-import type { Handlers } from '../../rpc/table.ts';
+import type { AlertRecord, LoopFailureReport } from '../../rpc/messages/alerts.ts';
+import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { backupReport } from '../backup/index.ts';
 import type { NodeDefaults } from '../defaults/node.ts';
@@ -11,11 +13,14 @@ import { manifestStatus } from '../gitops/index.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
 import type { HealthTable } from '../membership/health-table.ts';
 import type { PartContext } from '../part.ts';
+import type { QuorumMonitor } from '../quorum/node.ts';
 import type { SettingsWatcher } from '../settings/node.ts';
 import { upgradeReport } from '../upgrade/index.ts';
 import { detectors } from './detector-list.ts';
 import type { NodeState } from './facts.ts';
 import { ProblemFinder } from './finder.ts';
+import { failingLoopsIn, storeFailingLoops } from './loop-record.ts';
+import { loopReporter } from './loop-reporter.ts';
 import { quarantinedKeys } from './quarantine-record.ts';
 
 export { fillingText, fillingUp } from './detectors/disks.ts';
@@ -23,6 +28,7 @@ export { isNewlyCutOff, nodePrefix } from './detectors/pod-network.ts';
 export { nodeProblems } from './detectors/slow-network.ts';
 export { quarantinedKeys, quarantineMs, quarantineRecords } from './quarantine-record.ts';
 export type { ProblemFinder };
+export { failingLoopsIn };
 
 interface Needs extends PartContext {
   encryption: { store: ClusterStore };
@@ -54,6 +60,7 @@ export function problemsPart(node: Needs) {
     leaderVip: node.leaderVip,
     upgrade: () => upgradeReport(store),
     quarantinedKeys: () => quarantinedKeys(store, clock),
+    failingLoops: () => failingLoopsIn(store, health),
     alerts: node.storedAlerts,
     stateUsage: node.stateUsage,
     defaults,
@@ -61,8 +68,44 @@ export function problemsPart(node: Needs) {
     clock,
   };
 
-  const handlers: Handlers<'GET /problems'> = { 'GET /problems': (_, signal) => problemsForNodes(explain, api, signal) };
+  const handlers: Handlers<'GET /problems' | 'POST /cluster/failing-loops'> = {
+    'GET /problems': (_, signal) => problemsForNodes(explain, api, signal),
+    'POST /cluster/failing-loops': (report, signal) => storeFailingLoops(encryption.store, report, signal),
+  };
   return { problems: new ProblemFinder(state, detectors), handlers };
+}
+
+interface ReporterNeeds extends PartContext {
+  failingLoops: FailingLoops;
+  agent: { failures?: readonly RecentFailure[] | undefined };
+  quorum: QuorumMonitor;
+}
+
+export function loopReportPart(
+  node: ReporterNeeds & Pick<Needs, 'encryption'> & { controllerFailures: () => readonly RecentFailure[] },
+): void {
+  reportLoops(node, (report, signal) => storeFailingLoops(node.encryption.store, report, signal), node.controllerFailures);
+}
+
+export function workerLoopReportPart(node: ReporterNeeds & { remote: () => RpcClient }): void {
+  reportLoops(node, (report, signal) => node.remote().call('POST /cluster/failing-loops', report, signal));
+}
+
+function reportLoops(
+  { identity, failingLoops, agent, quorum, host, logger, run }: ReporterNeeds,
+  send: (report: LoopFailureReport, signal: AbortSignal) => Promise<unknown>,
+  controllerFailures = (): readonly RecentFailure[] => [],
+): void {
+  const { nodeName, incarnation } = identity;
+  run(
+    loopReporter({
+      failures: () => [...(agent.failures ?? []), ...lastingFailures(failingLoops), ...controllerFailures()],
+      hasQuorum: () => !quorum.loss,
+      send: (failures, signal) => send({ nodeName, incarnation, failures }, signal),
+      clock: host.alignedClock,
+      logger,
+    }),
+  );
 }
 
 /** Workers may ask too, so this has no more than an alert: no evidence. */

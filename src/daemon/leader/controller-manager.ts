@@ -5,6 +5,7 @@ import type { StreamEvents } from '../../api/clients/thread-protocol.ts';
 import { HealthTable } from '../../cluster/membership/health-table.ts';
 import { type ControllerOptions, startControllers } from '../../controllers/index.ts';
 import { KeyQuarantine, type QuarantinedKey } from '../../controllers/key-quarantine.ts';
+import { FailingLoops } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { ThreadRpc } from '../../lib/process/thread-rpc.ts';
 import type { Random } from '../../lib/random.ts';
@@ -12,19 +13,22 @@ import type { Clock } from '../../lib/time/clock.ts';
 import { decisionRecorder } from '../../machinery/client/decision-recorder.ts';
 import { LoopProgress } from '../../machinery/client/loop-progress.ts';
 import { SharedInformerCaches } from '../../machinery/client/shared-informer-caches.ts';
+import { lastingFailures } from '../../machinery/diagnosis/failing-loops.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import type { NodeHealthView } from '../../machinery/nodes/node-health.ts';
 import { loopName as schedulerLoop, startScheduler } from '../../scheduler/index.ts';
 import { SchedulerMetrics } from '../../scheduler/metrics.ts';
-import type { ControllerManagerOptions, LeaderCalls } from './controller-protocol.ts';
+import type { ControllerManagerOptions, ControllerProgress, LeaderCalls } from './controller-protocol.ts';
 import { repeatUntilDone } from './repeat-until-done.ts';
 
 /** It loads, and then waits for the notice `begin`. */
 export function startControllerManager(
   port: MessagePort,
   given: ControllerManagerOptions,
-  { clock, random, logger, signal }: { clock: Clock; random: Random; logger: Logger; signal: AbortSignal },
+  { clock, random, logger: output, signal }: { clock: Clock; random: Random; logger: Logger; signal: AbortSignal },
 ): void {
+  const failingLoops = new FailingLoops(clock);
+  const logger = failingLoops.attach(output);
   // The main thread's table already accounts for announced restarts.
   const nodeHealth = new HealthTable(() => undefined);
   nodeHealth.update(given.health);
@@ -36,7 +40,7 @@ export function startControllerManager(
 
   const handlers = {
     begin,
-    progress: () => progress.report(),
+    progress: (): ControllerProgress => ({ reports: progress.report(), failures: lastingFailures(failingLoops) }),
     metrics: () => metrics.text(),
     flushEvents: () => Promise.all(eventFlushers.values().map((flush) => flush())),
     streamEvents: (batch: StreamEvents) => client.streamEvents(batch),

@@ -6,7 +6,9 @@ import type { LogLevel } from '../../lib/logging/logger.ts';
 import type { ThreadStack } from '../../lib/process/thread-stack.ts';
 import type { Activity } from '../../lib/process/watchdog.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
+import type { LoopReport } from '../../machinery/client/loop-progress.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
+import type { RecentFailure } from '../../machinery/diagnosis/failing-loops.ts';
 import type { NodeHealthView } from '../../machinery/nodes/node-health.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';
 import type { BuiltIn } from '../../machinery/settings/built-ins.ts';
@@ -44,6 +46,12 @@ export interface ControllerManagerOptions {
   pendingDefaults?: PendingDefaults;
   nodeName: string;
   logLevel: LogLevel;
+}
+
+/** The response to the call `progress`. */
+export interface ControllerProgress {
+  reports: readonly LoopReport[];
+  failures: readonly RecentFailure[];
 }
 
 /** See ControllerOptions and CertificateSigner. */

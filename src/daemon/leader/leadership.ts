@@ -43,6 +43,7 @@ export function leadershipPart(node: Needs) {
   node.defer(node.state.onRole((status) => leadership.update(status)));
   return {
     controllerProgress: () => leadership.controllers?.progress() ?? [],
+    controllerFailures: () => leadership.controllers?.failures() ?? [],
     schedulerMetrics: (signal: AbortSignal) => leadership.controllers?.schedulerMetrics(signal),
     flushControllerEvents: () => leadership.flushEvents(),
   };

@@ -11,19 +11,20 @@ import { NodeError } from '../../lib/node-error.ts';
 import { silenceMsMax, Watchdog, type WatchedPart } from '../../lib/process/watchdog.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
-import type { LoopReport, Work } from '../../machinery/client/loop-progress.ts';
+import type { Work } from '../../machinery/client/loop-progress.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { KindDefinition } from '../../machinery/resources/kind.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';
 import type { BuiltIn } from '../../machinery/settings/built-ins.ts';
 import type { SchedulerSettings } from '../../scheduler/index.ts';
-import type { ControllerManagerOptions, ControllerRunner, LeaderCalls } from './controller-protocol.ts';
+import type { ControllerManagerOptions, ControllerProgress, ControllerRunner, LeaderCalls } from './controller-protocol.ts';
 import { driverCalls } from './driver-calls.ts';
 
 /** It works until the thread ends. */
 export interface RunningControllers {
   /** The thread's progress, and each controller's. */
   progress(): WatchedPart[];
+  failures(): ControllerProgress['failures'];
   schedulerMetrics(signal: AbortSignal): Promise<string>;
   /** Resolves when the queued Events are written. */
   flushEvents(signal: AbortSignal): Promise<unknown>;
@@ -124,12 +125,12 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
   ];
   const onAbort = () => ended.resolve();
   signal.addEventListener('abort', onAbort, { once: true });
-  let reports: readonly LoopReport[] = [];
+  let last: ControllerProgress = { reports: [], failures: [] };
   const watch = new Watchdog({
     clock,
     ask: async () => {
-      reports = await rpc.call<LoopReport[]>('progress', null);
-      const stuck = reports.find(({ ageMs }) => ageMs > reconcileTimeoutMs);
+      last = await rpc.call<ControllerProgress>('progress', null);
+      const stuck = last.reports.find(({ ageMs }) => ageMs > reconcileTimeoutMs);
       if (stuck) ended.reject(stallError(`a reconcile has been blocked for ${Math.round(stuck.ageMs / 1000)} s`, stuck.work, []));
     },
     activity: manager.activity,
@@ -144,13 +145,14 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
   watch.start();
   const parts = () => [
     { name: 'control-loops', ageMs: watch.silentMs, ageMsMax: silenceMsMax },
-    ...reports.map(({ loop, ageMs, work }) => {
+    ...last.reports.map(({ loop, ageMs, work }) => {
       const part = { name: `control-loops/${loop}`, ageMs: ageMs + watch.silentMs, ageMsMax: reconcileTimeoutMs };
       return work ? { ...part, at: work.key } : part;
     }),
   ];
   options.onStarted?.({
     progress: parts,
+    failures: () => last.failures,
     schedulerMetrics: (timeout) => rpc.call('metrics', null, timeout),
     flushEvents: (timeout) => rpc.call('flushEvents', null, timeout),
   });

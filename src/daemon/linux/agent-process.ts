@@ -118,6 +118,10 @@ export class AgentProcess implements AgentHandle {
     return this.#lastAnswer.executorSilentMs;
   }
 
+  get failures(): AgentAnswer['failures'] {
+    return this.#lastAnswer.failures;
+  }
+
   prepare(): void {
     this.#loop ??= this.#keepRunning();
   }

@@ -2,7 +2,6 @@
 
 import { hash } from 'node:crypto';
 import { promisify } from 'node:util';
-import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -32,7 +31,7 @@ export async function isHostShuttingDown(systemctl = 'systemctl'): Promise<boole
 export function keepStopOrder(logger: Logger): RepeatingTask {
   let runs = 0;
   const task = new RepeatingTask({
-    health: new LoopHealth('the shutdown order', logger),
+    health: undefined,
     clock: systemClock,
     intervalMs: () => backoffMs(runs++, reorderMs.first, reorderMs.max),
     run: setStopOrder,

@@ -57,10 +57,14 @@ export class LoopHealth {
   readonly #loop: string;
   readonly #registry: FailingLoops | undefined;
 
-  /** `loop` completes "the sync of … keeps failing". It is part of an alert's ID. */
+  /** `loop` is shown to users, and is part of an alert's ID. */
   constructor(loop: string, logger: Logger) {
     this.#loop = loop;
     this.#registry = registries.get(logger);
+  }
+
+  get isFailing(): boolean {
+    return this.#registry?.streaks.has(this) ?? false;
   }
 
   failed(error: unknown, details: FailureDetails = {}): void {

@@ -5,6 +5,7 @@
  */
 
 import { type Deferred, deferred } from '../../lib/async/deferred.ts';
+import { type FailureDetails, LoopHealth } from '../../lib/async/loop-health.ts';
 import { LargeMap } from '../../lib/collections/large-map.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -69,6 +70,12 @@ export function keyOf({ metadata: { namespace, name } }: { metadata: { namespace
   return namespace ? `${namespace}/${name}` : name;
 }
 
+/** Code has thrown on this object, and runs again only when the object changes. */
+export function failureOn(resource: Resource, object: KubeObject): FailureDetails {
+  const { namespace, name } = object.metadata;
+  return { key: keyOf(object), subject: { resource, namespace, name }, isFinal: true };
+}
+
 export class InformerCache<T extends KubeObject> {
   readonly #options: InformerCacheOptions<T>;
   /** Keyed by namespace, '' without one, then by name. */
@@ -78,6 +85,8 @@ export class InformerCache<T extends KubeObject> {
   readonly #indexes = new Map<string, Index<T>>();
   readonly #readers = new Set<Reader<T>>();
   readonly #synced = deferred<void>();
+  /** The empty key is for lists and watches, the others for objects that an index has left out. */
+  readonly #health: LoopHealth;
   #isSynced = false;
   #version: string | undefined;
   #failures = 0;
@@ -87,6 +96,7 @@ export class InformerCache<T extends KubeObject> {
 
   constructor(options: InformerCacheOptions<T>) {
     this.#options = options;
+    this.#health = new LoopHealth(`the cache of ${options.resource.resource}`, options.logger);
   }
 
   /** Resolves after the signal was aborted; never rejects. */
@@ -102,7 +112,7 @@ export class InformerCache<T extends KubeObject> {
         watchedSinceMs = clock.monotonicMs();
         await this.#watchChanges(round);
       } catch (error) {
-        if (signal.aborted) return;
+        if (signal.aborted) break;
         if (round.aborted) {
           this.#version = undefined;
           continue;
@@ -112,12 +122,16 @@ export class InformerCache<T extends KubeObject> {
         const lost = (isReason(error, 'ServiceUnavailable') || isReason(error, 'TooManyRequests')) && this.#version !== undefined;
         if (!lost) this.#version = undefined;
         const isExpected = (error instanceof StatusError && error.code === 410) || this.#lacksCrd(error);
+        // A watch that resumes gives no sign of its success.
+        if (isExpected) this.#health.succeeded();
+        else if (!lost) this.#health.failed(error);
         logger[isExpected ? 'debug' : 'warn']({ resource: resource.resource, error }, lost ? 'watch lost' : 'listing again');
       }
       // An overloaded server queues a request for seconds before it refuses it.
       if (clock.monotonicMs() - watchedSinceMs >= healthyWatchMs && !isReason(failure, 'TooManyRequests')) this.#failures = 0;
       await this.#pause(failure, round);
     }
+    this.#health.stopped();
   }
 
   /** Resolves when the cache holds the initial list. */
@@ -161,7 +175,21 @@ export class InformerCache<T extends KubeObject> {
 
   /** Keeps an existing index of that name, which must be the same one. */
   addIndex(name: string, values: IndexValues<T>): void {
-    if (!this.#indexValues.has(name)) this.#indexValues.set(name, values);
+    if (!this.#indexValues.has(name)) this.#indexValues.set(name, (object) => this.#valuesOf(object, values));
+  }
+
+  /** An object on which an index function throws is left out of that index. */
+  #valuesOf(object: T, values: IndexValues<T>): readonly string[] {
+    try {
+      return values(object);
+    } catch (error) {
+      const { resource, logger } = this.#options;
+      // An earlier version is only being removed from the index.
+      if (this.get(object.metadata.namespace, object.metadata.name) !== object) return [];
+      logger.error({ resource: resource.resource, key: keyOf(object), error }, 'failed to index an object');
+      this.#health.failed(error, failureOn(resource, object));
+      return [];
+    }
   }
 
   byIndex(name: string, value: string): Iterable<T> {
@@ -195,6 +223,7 @@ export class InformerCache<T extends KubeObject> {
       for (const object of former) if (!listed.get(keyOf(object))) this.#remove(object);
     }
     this.#version = resourceVersion;
+    this.#health.succeeded();
     this.#renewal?.resolve();
     this.#renewal = undefined;
     if (this.#isSynced) {
@@ -244,6 +273,7 @@ export class InformerCache<T extends KubeObject> {
       return;
     }
     putIn(this.#objects, namespace, name, object);
+    if (this.#health.isFailing) this.#health.succeeded(keyOf(object));
     for (const index of this.#indexes.values()) {
       if (previous) withdraw(index, previous);
       insert(index, object);
@@ -260,6 +290,7 @@ export class InformerCache<T extends KubeObject> {
       return;
     }
     removeFrom(this.#objects, namespace, name);
+    if (this.#health.isFailing) this.#health.succeeded(keyOf(last));
     for (const index of this.#indexes.values()) withdraw(index, previous);
     this.#notify({ type: 'deleted', object: last, previous });
   }

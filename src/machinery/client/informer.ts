@@ -3,8 +3,9 @@
  * (`copies`). Modelled on client-go's shared informer.
  */
 import { abortable } from '../../lib/async/deferred.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { KubeObject } from '../kinds/types.ts';
-import { type Change, type IndexValues, InformerCache, type InformerCacheOptions } from './informer-cache.ts';
+import { type Change, failureOn, type IndexValues, InformerCache, type InformerCacheOptions, keyOf } from './informer-cache.ts';
 import type { SharedInformerCaches } from './shared-informer-caches.ts';
 
 export { type Change, type IndexValues, keyOf } from './informer-cache.ts';
@@ -25,10 +26,12 @@ export class Informer<T extends KubeObject> {
   readonly #copy: InformerCache<T>;
   readonly #listeners: ((change: Change<T>) => void)[] = [];
   readonly #missedListeners: (() => void)[] = [];
+  readonly #health: LoopHealth;
 
   constructor(options: InformerOptions<T>) {
     this.#options = options;
     this.#copy = options.caches?.of(options) ?? new InformerCache(options);
+    this.#health = new LoopHealth(`changes of ${options.resource.resource}`, options.logger);
   }
 
   /** Resolves after the signal is aborted; never rejects. The caller need not wait. */
@@ -41,6 +44,7 @@ export class Informer<T extends KubeObject> {
     });
     await this.#copy.run(signal);
     leave();
+    this.#health.stopped();
   }
 
   /** Resolves when the cache holds the initial list. */
@@ -95,12 +99,16 @@ export class Informer<T extends KubeObject> {
   }
 
   #notify(change: Change<T>): void {
+    const { resource, logger } = this.#options;
+    if (this.#health.isFailing) this.#health.succeeded(keyOf(change.object));
+
     for (const listener of this.#listeners) {
       try {
         listener(change);
       } catch (error) {
         // An error in one listener must not affect the others.
-        this.#options.logger.error({ resource: this.#options.resource.resource, error }, 'informer event handler failed');
+        logger.error({ resource: resource.resource, key: keyOf(change.object), error }, 'informer event handler failed');
+        if (change.type !== 'deleted') this.#health.failed(error, failureOn(resource, change.object));
       }
     }
   }

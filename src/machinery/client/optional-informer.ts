@@ -1,5 +1,6 @@
 /** An informer for a custom resource whose CRD may not exist yet, or any more. It then retries with backoff. */
 
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import { Backoff } from '../../lib/time/backoff.ts';
@@ -45,9 +46,11 @@ export class OptionalInformer<T extends KubeObject> {
   async start(signal: AbortSignal): Promise<void> {
     const { client, clock, logger, resource, onChange } = this.#options;
     const backoff = new Backoff(pauseMsMin, missingRetryMsMax);
+    const health = new LoopHealth(`the cache of ${resource.resource}`, logger);
     while (!signal.aborted) {
       try {
         await client.list(resource, { resourceVersion: '0', signal });
+        health.succeeded();
         const informer = new Informer({ ...this.#options, isOptional: true });
         informer.onChange(onChange);
         const ended = informer.start(signal);
@@ -59,10 +62,14 @@ export class OptionalInformer<T extends KubeObject> {
       } catch (error) {
         if (signal.aborted) break;
         if (!isReason(error, 'NotFound')) {
+          health.failed(error);
           logger.warn({ resource: resource.resource, error }, 'failed to list custom resources, retrying');
-        } else if (!this.isKnown) {
-          this.isKnown = true;
-          onChange();
+        } else {
+          health.succeeded();
+          if (!this.isKnown) {
+            this.isKnown = true;
+            onChange();
+          }
         }
         await delayUnlessAborted(clock, backoff.nextMs(), signal);
       }
@@ -70,5 +77,6 @@ export class OptionalInformer<T extends KubeObject> {
     }
     this.#informer = undefined;
     this.isKnown = false;
+    health.stopped();
   }
 }

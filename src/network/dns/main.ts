@@ -4,15 +4,19 @@
  */
 import { writeSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
+import { FailingLoops } from '../../lib/async/loop-health.ts';
+import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { createLogger, type LogLevel } from '../../lib/logging/logger.ts';
 import { systemRandom as random } from '../../lib/random.ts';
 import { systemClock as clock } from '../../lib/time/clock.ts';
 import { createHttpClient } from '../../machinery/client/http-client.ts';
 import { Informer } from '../../machinery/client/informer.ts';
+import { lastingFailures } from '../../machinery/diagnosis/failing-loops.ts';
 import { nodes, serviceCidrs } from '../../machinery/resources/resources.ts';
 import type { DnsListener } from '../pod/types.ts';
 import { AnswerCache } from './cache.ts';
+import { failureFileIntervalMs, writeDnsFailures } from './failure-file.ts';
 import { Forwarder } from './forwarder.ts';
 import { hostResolver, searchesIn, serversIn } from './host-resolver.ts';
 import { DnsMetrics } from './metrics.ts';
@@ -41,7 +45,8 @@ const serversKeptMs = 5_000;
 
 async function main(options: DnsOptions): Promise<void> {
   const { addresses, domain } = options;
-  const logger = createLogger('dns', options.logLevel);
+  const failingLoops = new FailingLoops(clock);
+  const logger = failingLoops.attach(createLogger('dns', options.logLevel));
   const client = createHttpClient({ socketPath: options.apiSocket, userAgent: 'kontiki-dns' });
   const zone = new Zone(domain, options);
   const stopping = new AbortController();
@@ -52,6 +57,13 @@ async function main(options: DnsOptions): Promise<void> {
   syncNames(zone, services, slices);
   syncRanges(zone, hosts, cidrs);
   for (const informer of [services, slices, hosts, cidrs]) void informer.start(stopping.signal);
+  new RepeatingTask({
+    health: undefined,
+    clock,
+    intervalMs: failureFileIntervalMs,
+    run: () => writeDnsFailures(options.apiSocket, lastingFailures(failingLoops), clock.wallMs()),
+    onError: (error) => logger.warn({ error }, 'failed to report the failing loops; retrying'),
+  }).start();
 
   const metrics = new DnsMetrics();
   const outside = new Upstreams(options);

@@ -228,7 +228,8 @@ export class IngressServer {
           .catch((error) => this.#keepWithoutRejected(error))
           .finally(() => this.#offerAddresses());
         this.#warned = undefined;
-        this.#health.succeeded();
+        // A reload that has to wait, as after a failed one, is no success yet.
+        if (this.#listening) this.#health.succeeded();
       } catch (error) {
         this.#health.failed(error);
         this.#changed = 'routes';

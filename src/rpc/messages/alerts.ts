@@ -1,5 +1,6 @@
 /** Messages about alerts. */
 
+import type { LoopFailure } from '../../machinery/diagnosis/failing-loops.ts';
 import type { Problem } from '../../machinery/diagnosis/problems.ts';
 import type { QuorumLoss } from '../../machinery/diagnosis/quorum-loss.ts';
 
@@ -37,4 +38,11 @@ export interface AlertRecord {
 /** The record as one node has it, with that node's QuorumLost alert. */
 export interface AlertReport extends AlertRecord {
   noQuorum?: QuorumLoss;
+}
+
+/** All loops of a node that keep failing. */
+export interface LoopFailureReport {
+  nodeName: string;
+  incarnation: number;
+  failures: LoopFailure[];
 }

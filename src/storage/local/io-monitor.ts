@@ -2,6 +2,7 @@
 
 import type { IoProgress, LoopDevice } from '../../host/linux/file-systems/loop-devices.ts';
 import { abortable, type Deferred, deferred } from '../../lib/async/deferred.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -54,12 +55,15 @@ export class IoMonitor {
   /** Resolves after the signal was aborted. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
+    const health = new LoopHealth('volume I/O checks', logger);
     while (!signal.aborted) {
       try {
         await this.#sleepIfUnused(signal);
         await delay(clock, pollIntervalMs, signal);
         await this.#poll(signal);
+        health.succeeded();
       } catch (error) {
+        health.failed(error);
         if (!signal.aborted) logger.warn({ error }, 'failed to check volumes for I/O faults; retrying');
       }
     }

@@ -3,6 +3,7 @@
  * The next agent repeats unfinished work.
  */
 
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { succeeds } from '../../lib/async/promises.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -97,7 +98,7 @@ export class LocalVolumes {
     const { client, clock, random, logger } = options;
     this.#options = options;
     this.volumes = new Informer({ client, resource: persistentVolumes, clock, random, logger });
-    this.#queue = new WorkQueue({ clock, logger });
+    this.#queue = new WorkQueue({ name: 'local volumes', clock, logger });
     const annotate = (volume: PersistentVolume, annotations: object) => this.#report(volume, { metadata: { annotations } });
     // An observation is valid whatever else has changed, even if the informer cache is stale.
     const record = (volume: PersistentVolume, annotations: object) =>
@@ -196,13 +197,16 @@ export class LocalVolumes {
 
   async #pollUsage(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
+    const health = new LoopHealth('volume usage', logger);
     while (!signal.aborted) {
       try {
         await delay(clock, usageEveryMs, signal);
         // A file may be lost while its PersistentVolume does not change.
         for (const volume of this.volumes.list()) if (this.#isOurs(volume)) this.#queue.add(volume.metadata.name);
         await this.#usage.report();
+        health.succeeded();
       } catch (error) {
+        health.failed(error);
         if (!signal.aborted) logger.warn({ error }, 'failed to report volume usage; retrying');
       }
     }

@@ -11,6 +11,7 @@ import { loneMounts } from '../../host/linux/file-systems/mounts.ts';
 import { perlProgram } from '../../host/linux/perl/programs.ts';
 import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
@@ -158,6 +159,7 @@ export class ThinProvisioner {
   /** Periodically rebalances space, and retries failed releases. Resolves after the signal was aborted. */
   async share(clock: Clock, logger: Logger, signal: AbortSignal): Promise<void> {
     const guarded = this.#guard.run(clock, signal);
+    const health = new LoopHealth('volume space', logger);
     let releasedMs = clock.monotonicMs();
     while (!signal.aborted) {
       if (this.#another.signal.aborted) this.#another = new AbortController();
@@ -174,7 +176,9 @@ export class ThinProvisioner {
         const volumes = this.list();
         if (volumes.length > 0) await this.#shareAmong(volumes, clock, logger, signal);
         nextMs = volumes.length > 0 ? nextPollMs(volumes) : releaseEveryMs;
+        health.succeeded();
       } catch (error) {
+        health.failed(error);
         logger.warn({ error }, 'failed to allocate free space to volumes; retrying');
       }
       await delayUnlessAborted(clock, nextMs, AbortSignal.any([signal, this.#another.signal]));

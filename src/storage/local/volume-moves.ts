@@ -58,7 +58,7 @@ export class VolumeMoves {
   constructor(options: VolumeMovesOptions) {
     const { clock, logger, volumes } = options;
     this.#options = options;
-    this.#queue = new WorkQueue({ clock, logger });
+    this.#queue = new WorkQueue({ name: 'volume moves', clock, logger });
     volumes.onChange(({ type, object }) => {
       const local = localVolumeOf(object);
       if (!local) return;

@@ -11,6 +11,7 @@ import { writeAtomic } from '../../host/linux/durable-file.ts';
 import { perlProgram } from '../../host/linux/perl/programs.ts';
 import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
 import { mutex } from '../../lib/async/keyed-mutex.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { sync } from '../../lib/files/sync.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -189,6 +190,7 @@ export class VolumeTrash {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     const onError = (error: unknown) => logger.warn({ error }, 'volume trash maintenance failed; retrying');
+    const health = new LoopHealth('the volume trash', logger);
     let savedMs = clock.monotonicMs();
     while (!signal.aborted) {
       if (this.#filled.signal.aborted) this.#filled = new AbortController();
@@ -201,7 +203,9 @@ export class VolumeTrash {
           savedMs = clock.monotonicMs();
           await this.#saveClock();
         }
+        health.succeeded();
       } catch (error) {
+        health.failed(error);
         onError(error);
       }
       await delayUnlessAborted(clock, waitMs, AbortSignal.any([signal, this.#filled.signal]));

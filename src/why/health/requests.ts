@@ -1,5 +1,6 @@
 /** What the Ingress proxies of all nodes have counted for some backends. */
 import type { BackendCounters, RequestFailure } from '../../machinery/diagnosis/counters.ts';
+import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import { amountText, counted } from '../../machinery/values/words.ts';
 import type { Routing } from '../../routing/model.ts';
 import { lately } from '../diagnosis/limits.ts';
@@ -26,7 +27,11 @@ export interface Traffic {
 }
 
 export async function readTraffic(sources: Sources, isWanted: (backend: BackendCounters) => boolean): Promise<Traffic> {
-  const answers = await Promise.all(sources.readyNodes().map((node) => sources.nodeEvidence.backendCounters(node)));
+  // A proxy with outdated routes sends requests to pods that are gone. Its failures say nothing about the current pods.
+  const outdated = new Set(sources.failuresOf(trafficLoops.routes).map(({ node }) => node));
+  const nodes = sources.readyNodes().filter((node) => !outdated.has(node));
+
+  const answers = await Promise.all(nodes.map((node) => sources.nodeEvidence.backendCounters(node)));
   const known = answers.filter((answer) => typeof answer !== 'string');
   const byName = Map.groupBy(known.flat().filter(isWanted), ({ name }) => name);
   return { backends: [...byName.values()].map((same) => same.reduce(sumOf)), silentNodes: answers.length - known.length };

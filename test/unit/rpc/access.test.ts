@@ -54,6 +54,7 @@ POST /cluster/away              yes  -       -    yes  own  yes  -
 POST /cluster/backup-settings   yes  -       -    yes  own  yes  -
 POST /cluster/backups           yes  -       -    yes  own  yes  -
 POST /cluster/certificate       -    -       -    yes  yes  yes  -
+POST /cluster/failing-loops     yes  -       -    yes  own  yes  -
 POST /cluster/log               yes  -       -    yes  own  yes  -
 POST /cluster/program           yes  -       -    yes  -    yes  own
 POST /cluster/record            yes  -       -    yes  own  yes  -

@@ -1,12 +1,15 @@
 /** The running scheduler against an in-memory cluster: binding, unschedulable pods, requeuing, and failures in between. */
 
 import * as assert from 'uvu/assert';
+import { FailingLoops } from '../../../src/lib/async/loop-health.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
+import { delayUnlessAborted } from '../../../src/lib/time/clock.ts';
 import type { Decision, RecordDecision } from '../../../src/machinery/diagnosis/decisions.ts';
+import { lastingFailures } from '../../../src/machinery/diagnosis/failing-loops.ts';
 import type { Node, Pod } from '../../../src/machinery/kinds/types.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
-import { serviceUnavailable } from '../../../src/machinery/values/status.ts';
+import { internalError, serviceUnavailable } from '../../../src/machinery/values/status.ts';
 import { startScheduler } from '../../../src/scheduler/index.ts';
 import { ManualClock, settle } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
@@ -20,6 +23,7 @@ const slowClaim = { storageClassName: 'slow', accessModes: ['ReadWriteOnce'], re
 interface World {
   clock: ManualClock;
   client: TestClient;
+  loops: FailingLoops;
   /** The decisions on a pod, in order. */
   decisionsOn(name: string): Decision[];
   /** How many decisions there were. */
@@ -34,14 +38,19 @@ async function withScheduler(run: (world: World) => Promise<void>): Promise<void
   const random = seededRandom(5);
   const client = await testClient();
   const decisions: { name: string; decision: Decision }[] = [];
-  const record: RecordDecision = (_, { metadata: { name } }, decision) => void decisions.push({ name, decision });
+  const record: RecordDecision = (_, { metadata: { name } }, decision) => {
+    if (name === 'throws') throw new TypeError('a bug');
+    decisions.push({ name, decision });
+  };
+  const loops = new FailingLoops(clock);
   const abort = new AbortController();
-  const ended = startScheduler({ client, clock, random, logger: silentLogger, record }, abort.signal);
+  const ended = startScheduler({ client, clock, random, logger: loops.attach(silentLogger), record }, abort.signal);
   const pod = (name: string) => client.find(r.pods, name, 'default');
   try {
     await run({
       clock,
       client,
+      loops,
       decided: () => decisions.length,
       decisionsOn: (name) => decisions.flatMap((each) => (each.name === name ? [each.decision] : [])),
       async addPod(name, cpu = '100m', change = () => {}) {
@@ -314,6 +323,53 @@ test('thousands of pods that fit nowhere do not starve timers and messages', () 
     let rounds = 0;
     for (; decided() < 3_000; rounds++) await new Promise((resolve) => setImmediate(resolve));
     assert.ok(rounds >= 3, `${rounds}`);
+  }));
+
+test('a pod on which the scheduler throws costs only itself, and is reported until it is deleted', () =>
+  withScheduler(async ({ clock, client, loops, addPod, nodeOf }) => {
+    await client.create(r.nodes, nodeNamed('a'));
+    await addPod('throws');
+    await addPod('other');
+    await clock.advance(60_000);
+    assert.is(nodeOf('other'), 'a');
+    assert.equal(
+      lastingFailures(loops).map(({ object, error }) => [object?.name, error]),
+      [['throws', 'a bug']],
+    );
+
+    await client.delete(r.pods, 'throws', inDefault);
+    await settle();
+    assert.equal(loops.list(), []);
+  }));
+
+test("bindings that hang in one namespace delay another's by less than a second", () =>
+  withScheduler(async ({ clock, client, addPod, nodeOf }) => {
+    const create = client.create.bind(client);
+    const over = new AbortController();
+    const hung = { now: 0, most: 0 };
+    client.create = async (resource, object, options) => {
+      if (options?.subresource !== 'binding' || options.namespace !== 'kube-system') return create(resource, object, options);
+      hung.most = Math.max(hung.most, ++hung.now);
+      await delayUnlessAborted(clock, 10_000, over.signal);
+      hung.now--;
+      throw internalError('failed calling webhook');
+    };
+    for (const name of ['a', 'b', 'c']) await client.create(r.nodes, nodeNamed(name));
+    const spec = { containers: [{ name: 'c', image: 'c:1' }] };
+    for (let index = 0; index < 270; index++)
+      await client.create(r.pods, { metadata: { name: `hung-${index}` }, spec }, { namespace: 'kube-system' });
+
+    try {
+      for (const name of ['first', 'later']) {
+        await addPod(name);
+        await clock.advance(999);
+        assert.ok(nodeOf(name), name);
+        await clock.advance(9_100);
+      }
+      assert.is(hung.most, 128);
+    } finally {
+      over.abort();
+    }
   }));
 
 test.run();

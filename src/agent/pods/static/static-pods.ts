@@ -59,6 +59,7 @@ export class StaticPods {
   #again = false;
   #retry: Timer | undefined;
   readonly #backoff = new Backoff(retryMsMin, retryMsMax);
+  readonly #health: LoopHealth;
   readonly #started = Promise.withResolvers<void>();
   /** Resolves when the directory was read, and its pods have workers. */
   readonly started = this.#started.promise;
@@ -66,6 +67,7 @@ export class StaticPods {
   constructor(parts: StaticPodParts, host: StaticPodsHost) {
     this.#parts = parts;
     this.#host = host;
+    this.#health = new LoopHealth('mirror pods', parts.logger);
     this.#refusedMirrors = new NodeProblemReporter(parts, 'FailedMirrorPod');
     const { options, clock } = parts;
     const { staticPodPath: path } = options;
@@ -126,8 +128,10 @@ export class StaticPods {
       this.#syncWorkers();
       await this.#mirror();
       this.#backoff.reset();
+      this.#health.succeeded();
     } catch (error) {
       if (this.#stop.signal.aborted) return;
+      this.#health.failed(error);
       logger.warn({ error }, 'failed to update mirror pods; retrying');
       this.#retry = clock.setTimer(this.#backoff.nextMs(), () => this.kick());
     }

@@ -4,6 +4,7 @@
  */
 
 import { abortable, type Deferred, deferred } from '../../../lib/async/deferred.ts';
+import { LoopHealth } from '../../../lib/async/loop-health.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Random } from '../../../lib/random.ts';
 import { Backoff } from '../../../lib/time/backoff.ts';
@@ -161,6 +162,7 @@ export class StatusWriter {
     const { client, clock, logger, pod, signal } = this.#options;
     const { name, namespace, uid } = pod.metadata;
     const backoff = new Backoff(retryMsMin, retryMsMax);
+    const health = new LoopHealth('pod statuses', logger);
     // A transient status that arrived meanwhile waits for its timer.
     while (!signal.aborted && !this.#timer && !this.#settled()) {
       const status = this.#wanted!;
@@ -174,19 +176,22 @@ export class StatusWriter {
           this.#stored = { ...stored.status, ...status, conditions: stored.status?.conditions ?? status.conditions };
         }
         backoff.reset();
+        health.succeeded();
       } catch (error) {
-        if (signal.aborted) return;
+        if (signal.aborted) break;
         // A conflict only means a concurrent write to the pod.
         if (isReason(error, 'NotFound') || isOtherPod(error)) {
           this.#gone = true;
-          return;
+          break;
         }
+        health.failed(error, { subject: { resource: pods, namespace, name } });
         const refused = error instanceof StatusError && error.code < 500 && error.code !== 429;
         logger[refused ? 'warn' : 'debug']({ pod: `${namespace}/${name}`, error }, 'failed to update pod status; retrying');
         const waitMs = Math.max(retryDelayMs(backoff.nextMs(), error, this.#options.random), refused ? retryMsMax / 5 : 0);
         await delayUnlessAborted(clock, waitMs, signal);
       }
     }
+    health.stopped();
   }
 }
 

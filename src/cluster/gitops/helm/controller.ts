@@ -66,16 +66,19 @@ export class HelmController extends Reconciler {
     const running = new Set(this.#runs.keys());
     const { items } = await client.list(helmCharts, { signal });
     for (const uid of this.#failures.keys()) if (!items.some(({ metadata }) => metadata.uid === uid)) this.#failures.delete(uid);
+    const errors: unknown[] = [];
     for (const chart of items.filter(({ metadata }) => !running.has(metadata.uid ?? ''))) {
       try {
         await this.#sync(chart, items, signal);
       } catch (error) {
         signal.throwIfAborted();
         // A change of the chart starts another round.
-        if (!isReason(error, 'Conflict') && !isReason(error, 'NotFound'))
-          logger.warn({ error, chart: chart.metadata.name }, 'failed to sync a HelmChart; retrying');
+        if (isReason(error, 'Conflict') || isReason(error, 'NotFound')) continue;
+        logger.warn({ error, chart: chart.metadata.name }, 'failed to sync a HelmChart; retrying');
+        errors.push(new Error(`HelmChart ${chart.metadata.namespace}/${chart.metadata.name}`, { cause: error }));
       }
     }
+    if (errors.length > 0) throw errors[0];
   }
 
   async #sync(chart: HelmChart, all: readonly HelmChart[], signal: AbortSignal): Promise<void> {

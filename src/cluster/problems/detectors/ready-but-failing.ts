@@ -20,7 +20,7 @@ export const podLimitDetector: Detector = {
     reportSilence(scope, podLimitDetector, answers.length - known.length);
 
     const problems = new Map<string, Problem>();
-    for (const { namespace, name } of known.flat().filter((one) => covers(scope, one) && hasHitLimit(one))) {
+    for (const { namespace, name } of known.flat().filter((one) => scope.covers(one) && hasHitLimit(one))) {
       const [pod] = (await sources.list(r.pods, { namespace, fieldSelector: `metadata.name=${name}` })) ?? [];
       if (!pod || !isReady(pod) || pod.metadata.deletionTimestamp) continue;
       const { causes = [] } = await limitFindings(pod, sources);
@@ -46,7 +46,7 @@ export const requestDetector: Detector = {
   name: 'failed requests',
   async search(scope, sources) {
     if (!(await scope.mayList(r.services))) return [];
-    const { backends, silentNodes } = await readTraffic(sources, (one) => covers(scope, one));
+    const { backends, silentNodes } = await readTraffic(sources, (one) => scope.covers(one));
     reportSilence(scope, requestDetector, silentNodes);
 
     const byService = Map.groupBy(backends.filter(isFailing), ({ namespace, service }) => `${namespace}/${service}`);
@@ -58,8 +58,6 @@ export const requestDetector: Detector = {
     });
   },
 };
-
-const covers = (scope: SearchScope, { namespace }: { namespace: string }) => !scope.namespace || scope.namespace === namespace;
 
 function reportSilence(scope: SearchScope, { name }: Detector, nodes: number): void {
   if (nodes > 0) scope.unknown.push({ check: name, reason: `${counted(nodes, 'node')} reported no counters` });

@@ -29,7 +29,7 @@ export const routeDetector: Detector = {
       mistakesOf: (route: T) => Promise<string[]> | string[],
     ) => {
       const routes = await settled(resource, scope, sources);
-      return (await Promise.all(routes.map(async (route) => routeProblem(resource, route, await mistakesOf(route))))).flat();
+      return scope.each(resource, routes, async (route) => routeProblem(resource, route, await mistakesOf(route)));
     };
 
     const found = await Promise.all([
@@ -46,19 +46,17 @@ export const serviceDetector: Detector = {
   name: 'Services',
   async search(scope, sources) {
     const services = await settled(r.services, scope, sources);
-    const verdicts = await Promise.all(services.map((service) => missesItsPods(service, sources)));
+    const broken = await scope.each(r.services, services, async (one) => ((await missesItsPods(one, sources)) ? [one] : []));
 
-    return services
-      .filter((_, index) => verdicts[index])
-      .map(({ metadata }) => {
-        const subject = explainedObject('routes', r.services, metadata);
-        return {
-          ...subject,
-          name: 'ServiceBroken',
-          severity: 'critical',
-          cause: `the selector or ports of ${subject.about} do not fit its pods`,
-        };
-      });
+    return broken.map(({ metadata }) => {
+      const subject = explainedObject('routes', r.services, metadata);
+      return {
+        ...subject,
+        name: 'ServiceBroken',
+        severity: 'critical',
+        cause: `the selector or ports of ${subject.about} do not fit its pods`,
+      };
+    });
   },
 };
 

@@ -2,6 +2,8 @@
 
 import type { NodeState } from '../../../../src/cluster/problems/facts.ts';
 import type { BackendCounters, PodCounters } from '../../../../src/machinery/diagnosis/counters.ts';
+import type { NodeLoopFailure } from '../../../../src/machinery/diagnosis/failing-loops.ts';
+import { problemObject } from '../../../../src/machinery/diagnosis/problems.ts';
 import { helmCharts } from '../../../../src/machinery/helm/helm-charts.ts';
 import { podPathsAnnotation } from '../../../../src/machinery/network/pod-paths.ts';
 import type { NodeHealthView } from '../../../../src/machinery/nodes/node-health.ts';
@@ -70,6 +72,13 @@ const manifests = (status: Partial<ManifestStatus>) => () => ({
     { name: 'a.yaml', kind: 'file', isDone: true, objects: 1, problems: [], changed: [], ...status },
   ],
 });
+
+export const failing =
+  (...failures: Partial<NodeLoopFailure>[]) =>
+  () => ({
+    failingLoops: () => failures.map((one) => ({ node: 'a', loop: 'replicaset', count: 1, error: 'private-error', ...one })),
+  });
+export const webReplicaSet = problemObject(r.replicaSets, 'shop/web');
 
 const scrub = JSON.stringify({ writer: 'a', line: 1, offset: 0, at: ago(60), differing: { b: 1 } });
 
@@ -350,6 +359,16 @@ export const cases: Case[] = [
     detector: 'controllers',
     problem: 'ObjectSkipped',
     state: () => ({ quarantinedKeys: () => [{ loop: 'job-controller', key: 'shop/web', untilMs: nowMs + 60_000 }] }),
+  },
+  { detector: 'sync loops', problem: 'SyncFailing', state: failing({ loop: 'routes' }) },
+  { detector: 'sync loops', problem: 'SyncFailing', state: failing({ object: problemObject(r.nodes, 'b') }) },
+  { detector: 'sync loops', problem: 'SyncFailing', inShop: true, state: failing({ object: webReplicaSet }) },
+  {
+    detector: 'sync loops',
+    problem: 'SyncFailing',
+    inShop: true,
+    noAlert: true,
+    state: failing({ object: webReplicaSet, type: 'refusal' }),
   },
   { detector: 'upgrade', problem: 'UpgradeFailed', state: rolledBack('unready', nowMs) },
   { detector: 'upgrade', problem: 'UpgradeFailed', state: rolledBack('stuck', nowMs - 2 * day) },

@@ -1,8 +1,10 @@
 import * as assert from 'uvu/assert';
+import { FailingLoops } from '../../../../src/lib/async/loop-health.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { Informer, type InformerOptions } from '../../../../src/machinery/client/informer.ts';
 import { SharedInformerCaches } from '../../../../src/machinery/client/shared-informer-caches.ts';
+import { lastingFailures } from '../../../../src/machinery/diagnosis/failing-loops.ts';
 import type { ConfigMap } from '../../../../src/machinery/kinds/types.ts';
 import { configMaps } from '../../../../src/machinery/resources/resources.ts';
 import { failure, serviceUnavailable } from '../../../../src/machinery/values/status.ts';
@@ -15,7 +17,8 @@ async function setUp(options: Pick<InformerOptions<ConfigMap>, 'ownershipOnly' |
   const random = seededRandom(1);
   const client = await bareTestClient({ namespaces: ['n'] });
   const abort = new AbortController();
-  const informer = new Informer({ ...options, client, resource: configMaps, clock, random, logger: silentLogger });
+  const loops = new FailingLoops(clock);
+  const informer = new Informer({ ...options, client, resource: configMaps, clock, random, logger: loops.attach(silentLogger) });
   const changes: string[] = [];
   informer.onChange(({ type, object }) => changes.push(`${type} ${object.metadata.name}`));
   const create = (name: string, data: Record<string, string> = {}) =>
@@ -28,7 +31,7 @@ async function setUp(options: Pick<InformerOptions<ConfigMap>, 'ownershipOnly' |
   const start = () => {
     ended = informer.start(abort.signal);
   };
-  return { clock, client, informer, changes, create, start, stop };
+  return { loops, clock, client, informer, changes, create, start, stop };
 }
 
 test('it shows what was there and every change after it', async () => {
@@ -239,6 +242,36 @@ test('after a 429 it waits for Retry-After, backs off, and resumes its watch wit
   const pauses = watchedMs.slice(1).map((atMs, index) => atMs - watchedMs[index]! - queuedMs);
   assert.ok(Math.min(...pauses) >= 1_000 && pauses.at(-1)! >= 2_500, String(pauses));
   assert.is(new Set(pauses).size, pauses.length, 'with jitter');
+  await stop();
+});
+
+test('an object on which an index or a listener throws costs only itself, and is reported until it changes', async () => {
+  const { loops, clock, client, informer, changes, create, start, stop } = await setUp();
+  const owners = ({ data }: ConfigMap): string[] => JSON.parse(data?.owners ?? '[]');
+  informer.addIndex('owner', owners);
+  informer.onChange(({ object }) => owners(object));
+  start();
+  await informer.synced();
+  assert.is(informer.countIn('owner', 'x'), 0);
+
+  const bad = await create('bad', { owners: '{' });
+  await create('gone', { owners: '{' });
+  await create('good', { owners: '["x"]' });
+  await client.delete(configMaps, 'gone', { namespace: 'n' });
+  await clock.advance(60_000);
+  assert.equal(changes, ['added bad', 'added gone', 'added good', 'deleted gone']);
+  assert.is(informer.countIn('owner', 'x'), 1);
+  assert.equal(
+    lastingFailures(loops).map(({ object, count }) => [object?.name, count]),
+    [
+      ['bad', 1],
+      ['bad', 1],
+    ],
+  );
+
+  await client.update(configMaps, { ...bad, data: { owners: '["x"]' } });
+  await settle();
+  assert.equal([informer.countIn('owner', 'x'), loops.list()], [2, []]);
   await stop();
 });
 

@@ -1,14 +1,17 @@
 import * as assert from 'uvu/assert';
+import { objectRefOf } from '../../../../src/controllers/queue-controller.ts';
 import { deferred } from '../../../../src/lib/async/deferred.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import { delayUnlessAborted } from '../../../../src/lib/time/clock.ts';
 import { WorkQueue } from '../../../../src/machinery/client/work-queue.ts';
+import { pods } from '../../../../src/machinery/resources/resources.ts';
 import { failure, notFound } from '../../../../src/machinery/values/status.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 
 function setUp() {
   const clock = new ManualClock();
-  return { clock, queue: new WorkQueue({ clock, logger: silentLogger }), abort: new AbortController() };
+  return { clock, queue: new WorkQueue({ name: 'test', clock, logger: silentLogger }), abort: new AbortController() };
 }
 
 test('a key added many times before it is handled is handled once', async () => {
@@ -57,7 +60,7 @@ test('a refusal because the namespace is being deleted is the end of the work, w
   const { clock, abort } = setUp();
   const warnings: unknown[] = [];
   const logger = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) };
-  const queue = new WorkQueue({ clock, logger });
+  const queue = new WorkQueue({ name: 'test', clock, logger });
   const causes = [{ reason: 'NamespaceTerminating', message: 'namespace a is being terminated', field: 'metadata.namespace' }];
   const refusals: Record<string, Error> = {
     leaving: failure(403, 'Forbidden', 'services "a" is forbidden', { causes }),
@@ -231,6 +234,88 @@ test('keys that come after the start take turns with those from before, and one 
   assert.ok(queue.idle);
   abort.abort();
   await ended;
+});
+
+/** Keys are NAMESPACE/NAME. Those named `hung…` wait for a webhook's timeout of 10 s, and fail. Others take 10 ms. */
+function withHungWebhook(concurrency: number) {
+  const clock = new ManualClock();
+  const abort = new AbortController();
+  const queue = new WorkQueue({ name: 'test', objectOf: (key) => objectRefOf(pods, key), clock, logger: silentLogger });
+  const running = new Set<string>();
+  const done = new Set<string>();
+  const most = { all: 0, hung: 0 };
+  const isHung = (key: string) => key.includes('/hung');
+
+  async function handler(key: string): Promise<void> {
+    running.add(key);
+    most.all = Math.max(most.all, running.size);
+    most.hung = Math.max(most.hung, [...running].filter(isHung).length);
+    await delayUnlessAborted(clock, isHung(key) ? 10_000 : 10, abort.signal);
+    running.delete(key);
+    if (isHung(key)) throw new Error('context deadline exceeded');
+    done.add(key);
+  }
+  const ended = queue.run(concurrency, handler, abort.signal);
+
+  return {
+    clock,
+    most,
+    addMany(count: number, keyOf: (index: number) => string) {
+      for (let index = 0; index < count; index++) queue.add(keyOf(index));
+    },
+    /** The simulated time until these keys are done. */
+    async msFor(...keys: string[]) {
+      const startMs = clock.monotonicMs();
+      for (const key of keys) queue.add(key);
+      await clock.until(() => keys.every((key) => done.has(key)), 'the keys are done', 600_000);
+      return clock.monotonicMs() - startMs;
+    },
+    async [Symbol.asyncDispose]() {
+      abort.abort();
+      await ended;
+    },
+  };
+}
+
+test('keys that hang in one namespace take half of the workers, from their first attempt', async () => {
+  await using world = withHungWebhook(4);
+  world.addMany(50, (index) => `a/hung-${index}`);
+  for (let round = 0; round < 20; round++) {
+    await world.clock.advance(7_777);
+    assert.is(await world.msFor(`b/${round}`), 10);
+  }
+  assert.is(world.most.hung, 4);
+});
+
+test('keys that have hung before leave workers for their own namespace, however many namespaces they are in', async () => {
+  await using world = withHungWebhook(4);
+  world.addMany(40, (index) => `${index % 10}/hung-${index}`);
+  await world.clock.advance(90_000);
+  for (let round = 0; round < 10; round++) {
+    await world.clock.advance(7_777);
+    assert.is(await world.msFor(`${round}/web`), 10);
+  }
+});
+
+test('a single worker stays single, and a key waits for at most one that hangs', async () => {
+  await using world = withHungWebhook(1);
+  world.addMany(5, (index) => `a/hung-${index}`);
+  await world.clock.advance(1);
+  assert.ok((await world.msFor('b/first')) <= 20_010, 'its namespace gets the next turn');
+
+  await world.clock.advance(60_000);
+  const waits: number[] = [];
+  for (let round = 0; round < 20; round++) {
+    await world.clock.advance(7_777);
+    waits.push(await world.msFor(`b/${round}`));
+  }
+  assert.ok(Math.max(...waits) <= 10_010 && waits.filter((ms) => ms === 10).length >= 10, waits.join());
+  assert.is(world.most.all, 1);
+});
+
+test('one busy namespace gets its whole concurrency', async () => {
+  await using world = withHungWebhook(4);
+  assert.is(await world.msFor(...Array.from({ length: 40 }, (_, index) => `a/${index}`)), 100);
 });
 
 test.run();

@@ -2,13 +2,14 @@
 
 import { spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { Objects } from '../../../../src/agent/pod-facts/objects.ts';
 import type { Executor } from '../../../../src/host/executor.ts';
+import { FailingLoops } from '../../../../src/lib/async/loop-health.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { type Clock, systemClock } from '../../../../src/lib/time/clock.ts';
@@ -190,7 +191,8 @@ async function withEdge(use: (node: Awaited<ReturnType<typeof edgeIn>>) => Promi
 
 async function edgeIn(dir: string) {
   const { commands, executor, close } = await standIn(dir);
-  const common = { clock: systemClock, random: seededRandom(1), logger: silentLogger };
+  const loops = new FailingLoops(systemClock);
+  const common = { clock: systemClock, random: seededRandom(1), logger: loops.attach(silentLogger) };
   const client = await testClient();
   const annotations = { 'ingressclass.kubernetes.io/is-default-class': 'true', [nodesAnnotation]: 'edge' };
   await client.put(r.ingressClasses, {
@@ -236,7 +238,7 @@ async function edgeIn(dir: string) {
   const settled = () => settle().then(() => server.settled(systemClock, stopping.signal));
   await settled();
   return {
-    ...{ client, commands, synced, nextPorts, settled, server },
+    ...{ client, commands, synced, nextPorts, settled, server, loops, dir },
     /** Timers still expire. */
     freezeClock(atMs: number) {
       frozenMs = atMs;
@@ -315,6 +317,30 @@ test('a burst of changes waits for a pause that grows with the backends, and is 
     freezeClock(nowMs + 20);
     await settled();
     assert.equal(synced, ['pods', 'ports']);
+  }));
+
+test('a failed reload counts as a failing sync, also during the pause before the next', () =>
+  withEdge(async ({ client, loops, dir, becomeEdge, settled, freezeClock, timerOf }) => {
+    const nowMs = Math.ceil(systemClock.monotonicMs());
+    freezeClock(nowMs);
+    becomeEdge();
+    await settled();
+    const config = join(dir, 'ingress', 'haproxy.cfg');
+    rmSync(config);
+    mkdirSync(config);
+
+    freezeClock(nowMs + 5_000);
+    const metadata = { name: 'slow', annotations: { 'nginx.ingress.kubernetes.io/proxy-read-timeout': '7' } };
+    const paths = [{ path: '/slow', pathType: 'Prefix', backend: { service: { name: 'slow', port: { number: 80 } } } }];
+    await client.create(r.ingresses, { metadata, spec: { rules: [{ http: { paths } }] } }, inDefault);
+    await settled();
+    freezeClock(nowMs + 5_900);
+    await timerOf(100);
+    await settled();
+    assert.equal(
+      loops.list().map(({ loop }) => loop),
+      ['routes'],
+    );
   }));
 
 test.run();
