@@ -1,12 +1,12 @@
 /** Parses and validates annotation values, which end up in the proxy configuration. Pure. */
 import { parseGoBool } from '../machinery/values/go-format.ts';
+import { asLine, asText, type Cidr, isCidr } from './checked.ts';
 import { addressIn, pageIn, templateIn } from './external-auth.ts';
 import type { BackendProtocol, HeaderChange } from './model.ts';
-import { isRange } from './ranges.ts';
-import { admit, changeHeaders, type Draft, refuse } from './route-options.ts';
+import { admit, changeHeaders, type Draft, headerChange, refuse } from './route-options.ts';
 import type { UsersForm } from './users.ts';
 
-/** Applies a value to the draft, or returns false. */
+/** Applies a value to the draft, or returns false. It may also throw RoutingError. */
 export type Reader = (value: string, draft: Draft) => boolean;
 
 type Part = 'treatment' | 'cors' | 'login' | 'canary' | 'question';
@@ -33,10 +33,13 @@ export const flag =
     return isOn !== undefined;
   };
 
-export const matching = (form: RegExp) => (value: string) => (form.test(value) ? value : undefined);
+export const matching =
+  <T>(form: RegExp, as: (text: string) => T) =>
+  (value: string): T | undefined =>
+    form.test(value) ? as(value) : undefined;
 export const count = (value: string) => (/^\d{1,9}$/.test(value) ? Number(value) : undefined);
 export const seconds = (value: string) => (/^\d{1,6}s?$/.test(value) ? Number.parseInt(value, 10) : undefined);
-export const oneLine = matching(/^\P{Cc}+$/u);
+export const oneLine = matching(/^\P{Cc}+$/u, asText);
 
 export function listOf(value: string, isGood: (item: string) => boolean): string[] | undefined {
   const items = value.split(',').map((item) => item.trim());
@@ -58,14 +61,17 @@ export const timeout: Reader = (value, { treatment }) => {
 };
 
 const ranges =
-  (use: (draft: Draft, found: string[]) => void): Reader =>
+  (use: (draft: Draft, found: Cidr[]) => void): Reader =>
   (value, draft) => {
-    const found = listOf(value, isRange);
-    if (found) use(draft, found);
-    return found !== undefined;
+    const found = value.split(',').map((item) => item.trim());
+    if (!found.every(isCidr)) return false;
+    use(draft, found);
+    return true;
   };
 export const allowList = ranges(admit);
 export const denyList = ranges(refuse);
+
+const secretReference = /^([\w.-]+\/)?[\w.-]{1,253}$/;
 
 /** `demanded`: the value that enables this form of password authentication. */
 export const authType =
@@ -77,12 +83,12 @@ export const authType =
   };
 export const authSecret: Reader = (value, { login }) => {
   // Two different Secrets conflict.
-  if (!/^([\w.-]+\/)?[\w.-]+$/.test(value) || (login.secret && login.secret !== value)) return false;
+  if (!secretReference.test(value) || (login.secret && login.secret !== value)) return false;
   login.secret = value;
   return true;
 };
 export const clientCas: Reader = (value, draft) => {
-  if (!/^([\w.-]+\/)?[\w.-]+$/.test(value)) return false;
+  if (!secretReference.test(value)) return false;
   draft.caCertificates = { wanted: `${draft.prefix}auth-tls-secret`, secret: value };
   return true;
 };
@@ -96,7 +102,7 @@ export const usersSecret: Reader = (value, draft) => {
   Object.assign(draft.login, { wanted: `${draft.prefix}auth-secret`, form: 'any' });
   return authSecret(value, draft);
 };
-export const authRealm = set('login', 'realm', matching(/^[^\p{Cc}"\\]{1,200}$/u));
+export const authRealm = set('login', 'realm', matching(/^[^\p{Cc}"\\]{1,200}$/u, asLine));
 
 /** The URL of an external auth server. */
 export const authUrl: Reader = (value, { question: words }) => {
@@ -135,7 +141,7 @@ export const redirect =
   (value, { treatment }) => {
     const location = value.replace(/\$request_uri$/, '');
     if (!/^(https?:\/\/|\/)[^\s$"'\\\p{Cc}]{0,2000}$/u.test(location)) return false;
-    treatment.answer = { status, location, ...(location === value ? {} : { keepsPath: true }) };
+    treatment.answer = { status, location: asText(location), ...(location === value ? {} : { keepsPath: true }) };
     return true;
   };
 
@@ -145,9 +151,9 @@ export const headers =
   (value, draft) => {
     const lines = value.split('\n').filter((line) => line.trim());
     const changes = lines.flatMap((line): HeaderChange[] => {
-      const [, name, quoted, text] = /^\s*([\w-]+)(?::|\s)\s*(?:"(.*)"|(.*?))\s*$/.exec(line) ?? [];
+      const [, name, quoted, text] = /^([\w-]+)(?::|\s)\s*(?:"(.*)"|(\S.*))$/.exec(line.trim()) ?? [];
       const found = quoted ?? text;
-      return name && found && oneLine(found) && !found.includes('%[') ? [{ verb, name, value: found }] : [];
+      return name && found && oneLine(found) && !found.includes('%[') ? [headerChange(verb, name, found)] : [];
     });
     if (changes.length < lines.length) return false;
     changeHeaders(draft, of, changes);

@@ -4,12 +4,13 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { errorMessage } from '../lib/errors.ts';
 import type { Secret } from '../machinery/kinds/types.ts';
+import { asId, asPem, type Id, type Pem } from './checked.ts';
 import type { RoutingProblem } from './problems.ts';
 
 const block = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** Private key and certificate chain as PEM, or the reason why the Secret is not usable. */
-type Certificate = { pem: string } | { why: string };
+type Certificate = { pem: Pem } | { why: string };
 
 /** Each change of a route looks at all certificates, and parsing one takes over a millisecond. */
 const parsed = new WeakMap<Secret, Certificate>();
@@ -37,11 +38,13 @@ function parse({ data = {} }: Secret): Certificate {
     const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
     // Throws for keys that servers refuse as too weak.
     createSecureContext({ cert, key });
-    return { pem: key + cert };
+    return { pem: asPem(key + cert) };
   } catch (error) {
     return { why: `its certificate or key cannot be parsed (${errorMessage(error)})` };
   }
 }
+
+export const certificateName = (namespace: string, secret: string): Id => asId(`${namespace}_${secret}`);
 
 /** `why`: from `certificateIn`. */
 export function certificateProblem(namespace: string, secret: string, why: string): RoutingProblem {

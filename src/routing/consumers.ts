@@ -4,19 +4,20 @@
  */
 import { createHash } from 'node:crypto';
 import type { Secret } from '../machinery/kinds/types.ts';
-import type { FindSecret } from './finders.ts';
+import { asLine, type Id, isLine, type Line } from './checked.ts';
+import { type FindSecret, referenceKey } from './finders.ts';
 import type { UserList } from './model.ts';
 import { isUserName } from './users.ts';
 
 export interface Consumer {
-  name: string;
+  name: Line;
   namespace: string;
   secrets: readonly string[];
 }
 
 export interface ConsumersSpec {
   /** The list's name. */
-  list: string;
+  list: Id;
   all: readonly Consumer[];
   /** Allowed groups. */
   groups?: readonly string[];
@@ -26,11 +27,11 @@ export interface ConsumersSpec {
 
 /** The Secrets, as `NAMESPACE/NAME`. */
 export const secretsOfConsumers = ({ all }: ConsumersSpec) =>
-  all.flatMap(({ namespace, secrets }) => secrets.map((name) => `${namespace}/${name}`));
+  all.flatMap(({ namespace, secrets }) => secrets.flatMap((name) => referenceKey(namespace, name)));
 
 export function listOfConsumers({ list: name, all, groups, denied = [] }: ConsumersSpec, findSecret: FindSecret): UserList {
-  const [users, owners, keys] = [new Map<string, string>(), new Map<string, string>(), new Map<string, string>()];
-  const [takenUsers, takenKeys] = [new Set<string>(), new Set<string>()];
+  const [users, owners, keys] = [new Map<Line, Line>(), new Map<Line, Line>(), new Map<Line, Line>()];
+  const [takenUsers, takenKeys] = [new Set<Line>(), new Set<Line>()];
   for (const { name: owner, namespace, secrets } of all) {
     const found = secrets.flatMap((secret) => findSecret(namespace, secret) ?? []);
     const of = (kind: string) => found.filter((secret) => kindOf(secret) === kind);
@@ -41,11 +42,11 @@ export function listOfConsumers({ list: name, all, groups, denied = [] }: Consum
       if (!isUserName(user) || !password) continue;
       if (owners.has(user)) takenUsers.add(user);
       owners.set(user, owner);
-      users.set(user, `{SHA}${createHash('sha1').update(password).digest('base64')}`);
+      users.set(user, asLine(`{SHA}${createHash('sha1').update(password).digest('base64')}`));
     }
     for (const secret of of('key-auth')) {
       const key = textOf(secret, 'key');
-      if (!/^[^\s\p{Cc}#][^\s\p{Cc}]*$/u.test(key)) continue;
+      if (!isLine(key) || !/^[^\s#]\S*$/.test(key)) continue;
       if (keys.has(key)) takenKeys.add(key);
       keys.set(key, owner);
     }

@@ -2,11 +2,13 @@
  * Which IngressClasses and Gateways have an address of their own (ADR 99). The request alone takes their routes off the nodes'
  * addresses, whether or not it can be met. Pure.
  */
+
 import { createHash } from 'node:crypto';
 import { canonical } from '../lib/net/addresses.ts';
 import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { KubeObject, Node, Service } from '../machinery/kinds/types.ts';
 import { addressAnnotation, isAddressService, requestIn } from '../machinery/network/address-requests.ts';
+import { asId, type Id } from './checked.ts';
 import type { FindService } from './finders.ts';
 
 /** An IngressClass or a Gateway. */
@@ -39,8 +41,8 @@ export function gatewayRequest(
 }
 
 /** Identifies the owner's routes in the proxy. It is short, since it is part of socket paths. */
-export const scopeOf = ({ metadata: { namespace = '', name } }: AddressOwner): string =>
-  createHash('sha256').update(`${namespace}/${name}`).digest('hex').slice(0, 16);
+export const scopeOf = ({ metadata: { namespace = '', name } }: AddressOwner): Id =>
+  asId(createHash('sha256').update(`${namespace}/${name}`).digest('hex').slice(0, 16));
 
 export function addressServiceName(owner: AddressOwner): { namespace: string; name: string } {
   const { namespace, name } = owner.metadata;

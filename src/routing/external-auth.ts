@@ -1,13 +1,15 @@
 /** Parses external auth settings: the auth server and the request sent to it. Pure. */
+
 import { isIP } from 'node:net';
 import { unreachable } from '../lib/net/unreachable-addresses.ts';
+import { type Authority, asAuthority, asId, asName, asText, type HeaderName, type Id, type Text } from './checked.ts';
 import type { FindService } from './finders.ts';
 import type { AuthServer, RequestPart, SignIn, Template } from './model.ts';
 
 export interface AuthAddress {
   scheme: 'http' | 'https';
   /** Default: the request's host. */
-  name?: string;
+  name?: Id;
   port: number;
   /** The path with the query. */
   path: string;
@@ -26,8 +28,8 @@ const usualPorts = { http: 80, https: 443 };
 /** Bounded by the proxy's buffer. */
 const lengthMax = 2_000;
 
-export const authorityOf = ({ scheme, name = '', port }: AuthAddress): string =>
-  (isIP(name) === 6 ? `[${name}]` : name) + (port === usualPorts[scheme] ? '' : `:${port}`);
+export const authorityOf = ({ scheme, name = '', port }: Pick<AuthAddress, 'scheme' | 'port'> & { name?: string }): Authority =>
+  asAuthority((isIP(name) === 6 ? `[${name}]` : name) + (port === usualPorts[scheme] ? '' : `:${port}`));
 
 /** Undefined if the text is no server URL. `own`: placeholders for the request's host. */
 export function addressIn(text: string, own: readonly string[] = []): AuthAddress | undefined {
@@ -37,8 +39,9 @@ export function addressIn(text: string, own: readonly string[] = []): AuthAddres
   if (own.includes(authority)) return { scheme, port: usualPorts[scheme], path };
   const [, bare, sixth, given] = /^(?:([\w.-]{1,253})|\[([\da-f:.]+)\])(?::(\d{1,5}))?$/i.exec(authority) ?? [];
   const port = Number(given ?? usualPorts[scheme]);
-  const isGood = (bare || isIP(sixth ?? '') === 6) && port >= 1 && port <= 65_535;
-  return isGood ? { scheme, name: (bare ?? sixth ?? '').replace(/\.$/, '').toLowerCase(), port, path } : undefined;
+  const name = (bare ?? sixth ?? '').replace(/\.$/, '').toLowerCase();
+  const isGood = (bare ? name.split('.').every(Boolean) : isIP(name) === 6) && port >= 1 && port <= 65_535;
+  return isGood ? { scheme, name: asId(name), port, path } : undefined;
 }
 
 /** nginx's request variables. */
@@ -61,7 +64,7 @@ export function templateIn(text: string, mayBeEmpty = false): Template | undefin
     const name = braced ?? bare ?? '';
     const part = Object.hasOwn(variables, name) ? variables[name] : undefined;
     if (part) found.push({ part });
-    else if (plain && plain !== '$') found.push(plain);
+    else if (plain && plain !== '$') found.push(asText(plain));
     else if (!mayBeEmpty) return undefined;
   }
   return found;
@@ -97,7 +100,7 @@ function resolveServer(
   const [service = '', of = namespace, ...more] = short.split('.');
   const found = more.length === 0 ? findService(of, service) : undefined;
   if (!found && short === name && name.includes('.')) return { at: { name, port } };
-  const at = { namespace: of, service, port };
+  const at = { namespace: asName(of), service: asName(service), port };
   if (!found) return { at, problem: `Service ${of}/${service} does not exist` };
   const { type, externalName = '', ports = [] } = found.spec ?? {};
   if (type === 'ExternalName') {
@@ -112,8 +115,8 @@ function resolveServer(
 export interface AuthAnnotations {
   address?: AuthAddress;
   path?: Template;
-  method?: string;
-  responseHeaders?: string[];
+  method?: Text;
+  responseHeaders?: HeaderName[];
   page?: string;
   /** The query parameter that passes the original URL to the sign-in page. */
   parameter?: string;

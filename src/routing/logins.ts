@@ -1,11 +1,12 @@
 /** Builds user lists for basic auth. Pure. */
+import { asId } from './checked.ts';
 import type { FindSecret } from './finders.ts';
 import type { Login, UserList } from './model.ts';
 import type { RoutingProblem } from './problems.ts';
 import type { LoginSpec } from './route-options.ts';
 import { usersIn } from './users.ts';
 
-const listName = ({ namespace, secret, form }: LoginSpec) => [namespace, secret, form].join('_');
+const listName = ({ namespace, secret, form }: LoginSpec) => asId([namespace, secret, form].join('_'));
 
 export const loginOf = (spec: LoginSpec): Login => ({
   users: listName(spec),

@@ -1,7 +1,8 @@
 /**
- * The routing model for external traffic, shared by Ingresses and Gateways. It is all that a proxy needs. Every string in it has
- * been validated, since it ends up in the proxy configuration.
+ * The routing model for external traffic, shared by Ingresses and Gateways. It is all that a proxy needs. It ends up in the proxy's
+ * configuration, so no field is a plain string: checked.ts has the forms.
  */
+import type { Authority, Cidr, Expression, HeaderName, Host, Id, Line, Name, Path, Pem, Text } from './checked.ts';
 import type { Rewrite } from './paths.ts';
 
 /** A request condition besides host and path. */
@@ -11,30 +12,31 @@ export type Condition = Demand & {
 };
 
 type Demand =
-  | { what: 'method' | 'path-is' | 'path-start' | 'path-end'; value: string }
-  | { what: 'host'; value: string; regular?: true }
-  /** The client's IP address or CIDR. */
-  | { what: 'source'; value: string }
-  /** A regular expression for the whole path. */
-  | { what: 'path'; value: string }
-  /** With `regular`, the value is a regular expression that must match fully. */
-  | { what: 'header' | 'query' | 'cookie'; name: string; value: string; regular?: true }
+  | { what: 'method' | 'path-is' | 'path-start' | 'path-end'; value: Text }
+  | ({ what: 'host' } & Comparison)
+  /** The client's IP address. */
+  | { what: 'source'; value: Cidr }
+  /** It must match the whole path. */
+  | { what: 'path'; value: Expression }
+  | ({ what: 'header' | 'query' | 'cookie'; name: Name } & Comparison)
   /** Matches a random fraction of requests. */
   | { what: 'share'; part: number; of: number };
 
+/** A regular expression must match fully. */
+export type Comparison = { value: Text; regular?: undefined } | { value: Expression; regular: true };
+
 export interface Scoped {
   /** The dedicated address at which clients reach it (scopes.ts). Default: the nodes' addresses. */
-  scope?: string;
+  scope?: Id;
 }
 
 export interface Route extends Scoped {
   /** Default: 80 and 443. */
   port?: number;
-  /** A name; `*.NAME` for names with one more label; `**.NAME` with one or more; `*` for all. */
-  host: string;
+  host: Host;
   exact: boolean;
-  /** URL-encoded. A prefix has no trailing slash. */
-  path: string;
+  /** A prefix has no trailing slash. */
+  path: Path;
   /** All must hold. Among routes with the same host and path, the first match wins. */
   when?: Condition[];
   /** The matching route with the highest priority wins. Default: derived from host and path. */
@@ -43,8 +45,7 @@ export interface Route extends Scoped {
   toTls: boolean;
   /** The redirect's status. Default 308. */
   toTlsStatus?: number;
-  /** The name of a backend, or `nowhere`. */
-  backend: string;
+  backend: Id | typeof nowhere;
 }
 
 /** This backend ends the search: less specific hosts are not tried. */
@@ -52,13 +53,13 @@ export const nowhere = 'none';
 
 export interface Cors {
   /** `*`, or origins such as https://example.com. */
-  origins: string[];
+  origins: Text[];
   /** Regular expressions for more origins. */
-  originPatterns?: string[];
-  methods: string;
-  headers: string;
+  originPatterns?: Expression[];
+  methods: Text;
+  headers: Text;
   /** Response headers that scripts may read. */
-  exposed?: string;
+  exposed?: Text;
   credentials: boolean;
   maxAgeSeconds: number;
   /** Preflight requests are passed to the pods. */
@@ -75,15 +76,15 @@ export interface Treatment {
   /** Space required for response headers. */
   headerBytes?: number;
   /** Allowlist of IP addresses and CIDRs. */
-  sources?: string[];
+  sources?: Cidr[];
   /** Denylist of IP addresses and CIDRs. */
-  denied?: string[];
+  denied?: Cidr[];
   /** Requests with other methods do not match. */
-  methods?: string[];
+  methods?: Name[];
   connectSeconds?: number;
   answerSeconds?: number;
   /** The session affinity cookie's name. */
-  cookie?: string;
+  cookie?: Name;
   cors?: Cors;
   /** Default: cleartext HTTP/1.1. */
   protocol?: BackendProtocol;
@@ -98,9 +99,9 @@ export interface Treatment {
   requestHeaders?: HeaderChange[];
   responseHeaders?: HeaderChange[];
   /** Overrides the host sent to pods. */
-  host?: string;
+  host?: Authority;
   /** Requests for other hosts are refused. */
-  hosts?: string[];
+  hosts?: Name[];
   /** The first matching redirect wins. */
   redirects?: MovedAddress[];
   /** Compresses responses for clients that accept it. */
@@ -124,18 +125,18 @@ export interface Treatment {
 
 export interface Login {
   /** The user list's name. */
-  users: string;
-  realm: string;
+  users: Id;
+  realm: Line;
   /** The header that passes the user name to pods. */
-  header?: string;
+  header?: Name;
   /** Passes the consumer's identity to pods, as Kong does. */
   namesConsumer?: true;
 }
 
 export interface KeyDemand {
-  list: string;
+  list: Id;
   /** The headers or query parameters that may carry the key. */
-  names: string[];
+  names: Name[];
   locations: ('header' | 'query')[];
   /** Strips the key before forwarding. */
   hides?: true;
@@ -144,7 +145,7 @@ export interface KeyDemand {
 }
 
 /** Text with request variables. */
-export type Template = (string | { part: RequestPart })[];
+export type Template = (Text | { part: RequestPart })[];
 
 /** `host` is without the port, `authority` as clients send it; `uri` is path and query. */
 export type RequestPart = 'host' | 'authority' | 'scheme' | 'method' | 'uri' | 'encoded-uri' | 'client';
@@ -157,21 +158,21 @@ export interface SignIn {
   /** The auth request's method. Default GET. */
   method?: Template;
   /** Client headers to include in the auth request. Default: all. */
-  shown?: string[];
+  shown?: HeaderName[];
   /** The return URL passed to the auth server. */
   returnsTo?: Template;
   /** Auth response headers passed to pods. They never come from clients. */
-  responseHeaders: string[];
+  responseHeaders: HeaderName[];
   /** A regular expression for more such header names. */
-  responseHeadersPattern?: string;
+  responseHeadersPattern?: Expression;
   /** Auth response cookies passed to clients: these, all, or all unless the pod returns an error. */
-  cookies?: string[] | 'all' | 'unless-error';
+  cookies?: Text[] | 'all' | 'unless-error';
   /** The redirect target for unauthenticated clients. */
   page?: Template;
   /** Passes the auth server's denials to clients unchanged. Otherwise they get only the status. */
   speaks?: {
     /** Prefix for redirects without a host. */
-    base?: string;
+    base?: Text;
   };
 }
 
@@ -187,44 +188,44 @@ export interface ErrorPage {
   /** Status code replacements. */
   rewrites: (StatusRange & { to: number })[];
   /** The page's path and query, with `{status}`, `{originalStatus}` and `{url}`. */
-  path: string;
+  path: Text;
   /** Also replaces the auth server's denials. */
   coversAuth?: true;
 }
 
-interface ServicePort {
-  namespace: string;
-  service: string;
+export interface ServicePort {
+  namespace: Name;
+  service: Name;
   /** The port's name or number. */
-  port: string | number;
+  port: Name | number;
 }
 
 export interface AuthServer {
-  /** `here`: the request's own host on this port. */
-  at: ServicePort | { name: string; port: number } | ({ here: 80 | 443 } & Scoped);
+  /** `name`: a host name or an IP address. `here`: the request's own host on this port. */
+  at: ServicePort | { name: Id; port: number } | ({ here: 80 | 443 } & Scoped);
   /** The host sent to the auth server. Default: the request's host. */
-  host?: string;
+  host?: Authority;
   /** Whether its certificate is verified. Omitted: no TLS. */
   tls?: 'checked' | 'unchecked';
 }
 
 /** A regular expression and its replacement, in which `\1` and so on stand for groups. */
 export interface PathChange {
-  match: string;
-  to: string;
+  match: Expression;
+  to: Text;
   /** Passes the removed part to pods in X-Forwarded-Prefix. */
   forwardsPrefix?: true;
 }
 
 /** Like PathChange, for the whole request URL. */
 export interface MovedAddress {
-  match: string;
-  to: string;
+  match: Expression;
+  to: Text;
   status: number;
 }
 
 export interface Mirror {
-  backend: string;
+  backend: Id;
   /** The share of the requests: `part` of `of`. */
   part: number;
   of: number;
@@ -232,10 +233,10 @@ export interface Mirror {
 
 export interface HeaderChange {
   verb: 'set' | 'add' | 'del';
-  name: string;
-  value: string;
+  name: HeaderName;
+  value: Text;
   /** Copies the value from this header; a no-op if it is absent. */
-  from?: string;
+  from?: Name;
   /** Applies only if the header is present, or missing. */
   when?: 'present' | 'missing';
 }
@@ -244,11 +245,11 @@ export interface Redirect {
   status: number;
   /** Default: the request's. */
   scheme?: 'http' | 'https';
-  host?: string;
+  host?: Name;
   /** Default: the scheme's. */
   port?: number;
   /** The full target URL, instead of its parts. */
-  location?: string;
+  location?: Text;
   /** Appends the request's path and query to `location`. */
   keepsPath?: true;
 }
@@ -256,56 +257,57 @@ export interface Redirect {
 /** An ACME http-01 response: the last path segment and this account thumbprint. */
 export interface Proof {
   status: number;
-  thumbprint: string;
+  thumbprint: Name;
 }
 
 export interface Trust {
   /** The name that certificates must have. */
-  host: string;
+  host: Id;
   /** CAs (PEM). Default: the host's trust store. */
-  caCertificates?: string;
+  caCertificates?: Pem;
   /** The name of the client certificate presented to pods. */
-  identity?: string;
+  identity?: Id;
 }
 
 export interface RoutedBackend {
-  name: string;
-  namespace: string;
-  service: string;
+  name: Id;
+  /** Both may be empty if the treatment has an answer. */
+  namespace: Name | '';
+  service: Name | '';
   /** The port's name or number. */
-  port: string | number;
+  port: Name | number;
   treatment: Treatment;
   rewrite?: Rewrite;
 }
 
 export interface RoutedCertificate extends Scoped {
   /** `NAMESPACE_SECRET`. */
-  name: string;
+  name: Id;
   /** Private key and certificate chain. */
-  pem: string;
+  pem: Pem;
   /** The hosts that use this certificate; `*` is for all that have no other. */
-  hosts: string[];
+  hosts: Host[];
   /** Default 443. */
   port?: number;
   /** The CAs (PEM) for these hosts' client certificates. Omitted: none is required. */
-  clients?: string;
+  clients?: Pem;
 }
 
 /** The connections on a port that match an SNI name. */
 export interface Stream extends Scoped {
   port: number;
   /** The host, as in a route. `*` for all, also without TLS. */
-  host: string;
+  host: Host;
   /** Terminates TLS at the proxy. */
   terminates: boolean;
   /** Weighted backends; one without a name closes the connection. */
-  backends: { name?: string; weight: number }[];
+  backends: { name?: Id; weight: number }[];
 }
 
 /** A UDP route. */
 export interface Datagrams extends Scoped {
   port: number;
-  backends: { namespace: string; service: string; port: number; weight: number }[];
+  backends: { namespace: Name; service: Name; port: number; weight: number }[];
 }
 
 /** `web`: the port serves HTTP. `tls`: all traffic is TLS. With neither it accepts any connection. */
@@ -314,17 +316,17 @@ export interface ListeningPort extends Scoped {
   web: boolean;
   tls: boolean;
   /** The client CAs, if they are the same for all hosts. */
-  clients?: string;
+  clients?: Pem;
 }
 
 /** Users with the hashes of their passwords, as `htpasswd` writes them. */
 export interface UserList {
-  name: string;
-  users: ReadonlyMap<string, string>;
+  name: Id;
+  users: ReadonlyMap<Line, Line>;
   /** Owner names, by user. */
-  owners?: ReadonlyMap<string, string>;
+  owners?: ReadonlyMap<Line, Line>;
   /** Owner names, by key. */
-  keys?: ReadonlyMap<string, string>;
+  keys?: ReadonlyMap<Line, Line>;
 }
 
 export interface Routing {

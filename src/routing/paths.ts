@@ -1,16 +1,18 @@
 /** Parses and rewrites Ingress paths, including ingress-nginx capture groups. Pure. */
+
 import { trimTrailingSlashes } from '../lib/text/slashes.ts';
+import { asPath, asText, type Path, type Text } from './checked.ts';
 
 export interface Rewrite {
   /** The part of the path to replace; undefined for all of it. */
-  from?: string;
-  to: string;
+  from?: Path;
+  to: Text;
   /** Replaces whole segments: `/x` by `/y` turns `/x/z` into `/y/z`. Otherwise `to` directly precedes the rest. */
   segments?: true;
 }
 
 export interface RoutedPath {
-  path: string;
+  path: Path;
   rewrite?: Rewrite;
 }
 
@@ -27,7 +29,7 @@ export interface PathOptions {
   strips?: true;
 }
 
-/** The result is URL-encoded; a prefix has no trailing slash. Only a few regular expressions are supported. */
+/** The result is URL-encoded; a prefix has no trailing slash. Only a few regular expressions are supported. Throws RoutingError. */
 export function pathOf(
   written: string,
   exact: boolean,
@@ -40,25 +42,26 @@ export function pathOf(
         problem: `Path ${written} is not supported: the only regular expressions allowed are a trailing (/|$)(.*), /(.*) or /.*`,
       };
     }
-    const path = exact ? encoded(written) : prefixOf(written);
-    if (target === undefined) return strips && path ? { path, rewrite: { from: path, to: '', segments: true } } : { path };
-    return target.includes('$') ? withoutGroup(written, target) : { path, rewrite: { to: target } };
+    const path = exact ? asPath(encoded(written)) : prefixOf(written);
+    if (target === undefined)
+      return strips && path ? { path, rewrite: { from: path, to: asText(''), segments: true } } : { path };
+    return target.includes('$') ? withoutGroup(written, target) : { path, rewrite: { to: asText(target) } };
   }
   const path = prefixOf(prefix);
   if (target === undefined) return { path };
-  if (!target.includes('$')) return { path, rewrite: { to: target } };
+  if (!target.includes('$')) return { path, rewrite: { to: asText(target) } };
   if (last === '.*') return withoutGroup(written, target);
   const rest = separator ? '$2' : '$1';
   const to = target.slice(0, -rest.length);
   if (!target.endsWith(rest) || to.includes('$') || !plain.test(path)) {
     return { problem: `Path ${written} cannot be rewritten to ${target}: the target must end with ${rest}` };
   }
-  return { path, rewrite: { from: path, to } };
+  return { path, rewrite: { from: path, to: asText(to) } };
 }
 
 const withoutGroup = (written: string, target: string) => ({ problem: `Path ${written} has no capture group for ${target}` });
 
-const prefixOf = (path: string) => trimTrailingSlashes(encoded(path));
+const prefixOf = (path: string) => asPath(trimTrailingSlashes(encoded(path)));
 
 /** Encoded characters stay as they are. */
 const encoded = (path: string) => encodeURI(path.toWellFormed()).replace(/%25(?=[\da-f]{2})/gi, '%');

@@ -1,3 +1,5 @@
+import type { RoutingError } from './errors.ts';
+
 /** A problem with an Ingress or route: a message, and a machine-readable cause. */
 export interface RoutingProblem {
   /** The Event reason, such as `BackendMissing`. */
@@ -19,3 +21,12 @@ export type Cause =
 
 /** Describes a refusal's effect for a middleware or plugin that may still be unused. */
 export const deniedText = (refusal: string): string => `${refusal}. Routes that use it deny all requests`;
+
+/** The Event reason of an object that is left out of the routing, whole or in part. */
+export const invalidRoute = 'InvalidRoute';
+
+/** For an object that is left out of the routing. */
+export const notServedProblem = ({ message }: RoutingError): RoutingProblem => ({
+  reason: invalidRoute,
+  message: `It is not served: ${message}`,
+});

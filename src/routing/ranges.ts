@@ -1,22 +1,25 @@
-/** Lists of IP addresses and CIDRs in annotations. Pure. */
-import { isIP } from 'node:net';
+/** Lists of IP addresses and CIDRs. Pure. */
 import ipaddr from 'ipaddr.js';
+import type { Cidr } from './checked.ts';
 
-/** The library also accepts 10.1, 010.0.0.1 and fe80::1%eth0, which the proxy rejects or misreads. */
-export const isRange = (text: string) =>
-  isIP(text.replace(/\/\d+$/, '')) > 0 && !text.includes('%') && (ipaddr.isValid(text) || ipaddr.isValidCIDR(text));
-
-const parsed = (range: string) => {
-  const [address, length] = range.includes('/') ? ipaddr.parseCIDR(range) : [ipaddr.parse(range), 128];
-  return { address, length: Math.min(length, address.kind() === 'ipv4' ? 32 : 128) };
-};
-
-/** The intersection of two CIDR lists. */
-export function commonRanges(some: readonly string[], others: readonly string[]): string[] {
-  const within = (inner: string, outer: string) => {
-    const [a, b] = [parsed(inner), parsed(outer)];
-    return a.address.kind() === b.address.kind() && a.length >= b.length && a.address.match(b.address as never, b.length);
-  };
-  const inBoth = some.flatMap((one) => others.flatMap((other) => (within(one, other) ? one : within(other, one) ? other : [])));
-  return [...new Set(inBoth)];
+/** The family and the significant bits. A range contains those whose text starts with its own. */
+function bitsOf(range: Cidr): string {
+  const [address, length] = range.includes('/') ? ipaddr.parseCIDR(range) : [ipaddr.parse(range), undefined];
+  const bits = address.toByteArray().map((byte) => byte.toString(2).padStart(8, '0'));
+  return (address.kind() === 'ipv4' ? '4' : '6') + bits.join('').slice(0, length);
 }
+
+function coveredBy(outer: readonly Cidr[]): (range: Cidr) => boolean {
+  const prefixes = new Set(outer.map(bitsOf));
+  const lengths = [...new Set([...prefixes].map(({ length }) => length))];
+
+  return (range) => {
+    const bits = bitsOf(range);
+    return lengths.some((length) => prefixes.has(bits.slice(0, length)));
+  };
+}
+
+/** The intersection of two lists. */
+export const commonRanges = (some: readonly Cidr[], others: readonly Cidr[]): Cidr[] => [
+  ...new Set([...some.filter(coveredBy(others)), ...others.filter(coveredBy(some))]),
+];

@@ -1,4 +1,5 @@
 /** Regular expressions and replacements in the proxy's syntax. Pure. */
+import { asExpression, asText } from './checked.ts';
 import { problemIn as problemOfAll } from './expressions.ts';
 import type { MovedAddress, PathChange } from './model.ts';
 import type { Draft } from './route-options.ts';
@@ -20,19 +21,24 @@ export function replacementOf(regex = '', replacement = ''): PathChange | string
   if (odd) return `has a replacement that references ${odd}, which is not a capture group number`;
   if (replacement.length > lengthMax || !/^[\x20-\x7e]*$/.test(replacement) || /['\\]/.test(replacement))
     return 'has a replacement that is not a URL';
-  return { match: regex, to: replacement.replace(/\$(?:\{(\d)\}|(\d))/g, '\\$1$2') };
+  return { match: asExpression(regex), to: asText(replacement.replace(/\$(?:\{(\d)\}|(\d))/g, '\\$1$2')) };
 }
 
 /** Bounded by the proxy's buffer. */
 const lengthMax = 2_000;
 
 /** Returns the reason if unsupported. */
-export function changePath({ treatment }: Draft, change: PathChange): string | undefined {
+export function changePath(
+  { treatment }: Draft,
+  change: { match: string; to: string; forwardsPrefix?: true },
+): string | undefined {
   if (change.match.length + change.to.length > lengthMax) return `is longer than ${lengthMax} characters`;
-  treatment.paths = [...(treatment.paths ?? []), change];
+  treatment.paths ??= [];
+  treatment.paths.push({ ...change, match: asExpression(change.match), to: asText(change.to) });
   return undefined;
 }
 
 export function redirect({ treatment }: Draft, to: MovedAddress): void {
-  treatment.redirects = [...(treatment.redirects ?? []), to];
+  treatment.redirects ??= [];
+  treatment.redirects.push(to);
 }

@@ -1,4 +1,6 @@
 /** An Ingress's options beyond hosts and paths, independent of the annotation dialect. Pure. */
+import { Budget } from './budget.ts';
+import { asHeaderName, asLine, asText, type Cidr, type Line, type Name, type Text } from './checked.ts';
 import type { ConsumersSpec } from './consumers.ts';
 import { type AuthAnnotations, type ExternalAuthSpec, externalAuthOf } from './external-auth.ts';
 import type { Cors, HeaderChange, Treatment } from './model.ts';
@@ -11,17 +13,17 @@ export interface LoginSpec {
   namespace: string;
   secret: string;
   form: UsersForm;
-  realm: string;
+  realm: Line;
   /** The header that passes the user name to pods. */
-  header?: string;
+  header?: Name;
 }
 
 /** Selects the requests that go to this Ingress instead of the path's owner. */
 export interface CanarySpec {
-  header?: string;
+  header?: Name;
   /** Default: `always` and `never`. */
-  headerValue?: string;
-  cookie?: string;
+  headerValue?: Text;
+  cookie?: Name;
   weight: number;
   total: number;
 }
@@ -54,9 +56,9 @@ export interface RouteOptions extends PathOptions {
 }
 
 const corsDefaults: Cors = {
-  origins: ['*'],
-  methods: 'GET, PUT, POST, DELETE, PATCH, OPTIONS',
-  headers: 'DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization',
+  origins: [asText('*')],
+  methods: asText('GET, PUT, POST, DELETE, PATCH, OPTIONS'),
+  headers: asText('DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization'),
   credentials: true,
   maxAgeSeconds: 1_728_000,
 };
@@ -65,6 +67,8 @@ const corsDefaults: Cors = {
 export interface Draft extends RouteOptions {
   /** The configuring object's namespace. */
   readonly namespace: string;
+  /** Shared by all drafts of that object. */
+  readonly budget: Budget;
   /** The prefix of the annotations being read. */
   prefix: string;
   cors: Cors;
@@ -78,7 +82,7 @@ export interface Draft extends RouteOptions {
   caCertificates?: { wanted: string; secret: string };
   anyClient?: true;
   /** A cookie name, which alone enables nothing. */
-  cookie?: string;
+  cookie?: Name;
   /** Traefik objects referenced by annotations, as `NAMESPACE-NAME`. */
   middlewares: string[];
   options?: string;
@@ -88,8 +92,9 @@ export interface Draft extends RouteOptions {
   foreignSource?: string;
 }
 
-export const draftFor = (namespace: string): Draft => ({
+export const draftFor = (namespace: string, budget = new Budget()): Draft => ({
   namespace,
+  budget,
   prefix: '',
   treatment: {},
   ignored: [],
@@ -100,7 +105,7 @@ export const draftFor = (namespace: string): Draft => ({
   middlewares: [],
   plugins: [],
   question: {},
-  login: { namespace, secret: '', form: 'auth-file', realm: 'Authentication Required' },
+  login: { namespace, secret: '', form: 'auth-file', realm: asLine('Authentication Required') },
   canary: { weight: 0, total: 100 },
 });
 
@@ -145,14 +150,24 @@ export function finishDraft(draft: Draft): RouteOptions {
 }
 
 /** Intersects the source allowlist with these ranges. */
-export function admit({ treatment }: Draft, ranges: readonly string[]): void {
+export function admit({ treatment, budget }: Draft, ranges: readonly Cidr[]): void {
+  if (treatment.sources) budget.spend(treatment.sources);
   treatment.sources = treatment.sources ? commonRanges(treatment.sources, ranges) : [...ranges];
 }
 
-export function refuse({ treatment }: Draft, ranges: readonly string[]): void {
+export function refuse({ treatment }: Draft, ranges: readonly Cidr[]): void {
   treatment.denied = [...(treatment.denied ?? []), ...ranges];
 }
 
+/** Throws RoutingError. */
+export const headerChange = (verb: HeaderChange['verb'], name: string, value = ''): HeaderChange => ({
+  verb,
+  name: asHeaderName(name),
+  value: asText(value),
+});
+
 export function changeHeaders({ treatment }: Draft, of: 'request' | 'response', changes: readonly HeaderChange[]): void {
-  if (changes.length > 0) treatment[`${of}Headers`] = [...(treatment[`${of}Headers`] ?? []), ...changes];
+  const all = treatment[`${of}Headers`] ?? [];
+  for (const change of changes) all.push(change);
+  if (all.length > 0) treatment[`${of}Headers`] = all;
 }

@@ -1,10 +1,11 @@
 /** Keeps the routes of dedicated addresses apart within one routing table. Backends and user lists are common. Pure. */
+import { asId, type Id } from './checked.ts';
 import type { RoutedBackend, Routing, Scoped } from './model.ts';
 
 /** Assigns a whole table to the scope. */
-export function withScope(routing: Routing, scope: string): Routing {
+export function withScope(routing: Routing, scope: Id): Routing {
   const tagged = <T extends Scoped>(all: readonly T[]) => all.map((one) => ({ ...one, scope }));
-  const backends = new Map(routing.backends.map((one) => [one.name, backendIn(scope, one)]));
+  const backends = new Map<string, RoutedBackend>(routing.backends.map((one) => [one.name, backendIn(scope, one)]));
   return {
     ports: tagged(routing.ports),
     routes: routing.routes.map((one) => ({ ...one, scope, backend: backends.get(one.backend)?.name ?? one.backend })),
@@ -17,13 +18,13 @@ export function withScope(routing: Routing, scope: string): Routing {
 }
 
 /** An auth server at the request's own host must be looked up in the request's scope. */
-function backendIn(scope: string, backend: RoutedBackend): RoutedBackend {
+function backendIn(scope: Id, backend: RoutedBackend): RoutedBackend {
   const { name, treatment } = backend;
   const { signIn } = treatment;
   if (!signIn || !('here' in signIn.server.at)) return backend;
 
   const server = { ...signIn.server, at: { ...signIn.server.at, scope } };
-  return { ...backend, name: `${name}_${scope}`, treatment: { ...treatment, signIn: { ...signIn, server } } };
+  return { ...backend, name: asId(`${name}_${scope}`), treatment: { ...treatment, signIn: { ...signIn, server } } };
 }
 
 /** What clients reach in one scope. */

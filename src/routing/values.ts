@@ -1,9 +1,12 @@
 /** Parses free-form values in other controllers' objects. Pure. */
+import { asLine, type Line } from './checked.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-export const fieldsIn = (value: unknown): Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : {};
+export const isMapping = (value: unknown): value is Fields =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+export const fieldsIn = (value: unknown): Fields => (isMapping(value) ? value : {});
 
 export const textIn = (value: unknown): string | undefined =>
   typeof value === 'string' ? value : typeof value === 'number' ? String(value) : undefined;
@@ -15,6 +18,9 @@ export const areOrigins = (origins: readonly string[]): boolean =>
   origins.length <= originsMax && origins.every(({ length }) => length <= originLengthMax);
 
 export const textsIn = (value: unknown): string[] => (Array.isArray(value) ? value.flatMap((one) => textIn(one) ?? []) : []);
+
+/** 0 for what is no number. */
+export const numberIn = (value: unknown): number => Number(textIn(value)) || 0;
 
 /** Undefined for 0 and less. */
 export function wholeIn(value: unknown): number | undefined {
@@ -36,4 +42,5 @@ export function secondsIn(value: unknown): number | undefined {
 /** Parses a comma-separated list. */
 export const namesIn = (text = '') => text.split(',').flatMap((one) => one.trim() || []);
 
-export const realmIn = (realm: unknown, usual: string) => /^[^\p{Cc}"\\]{1,200}$/u.exec(textIn(realm) ?? '')?.[0] ?? usual;
+export const realmIn = (realm: unknown, usual: string): Line =>
+  asLine(/^[^\p{Cc}"\\]{1,200}$/u.exec(textIn(realm) ?? '')?.[0] ?? usual);

@@ -4,6 +4,8 @@ import { helmCharts } from '../machinery/helm/helm-charts.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
 import * as r from '../machinery/resources/resources.ts';
 import { badRequest } from '../machinery/values/status.ts';
+import { RoutingError } from '../routing/errors.ts';
+import { readObject } from '../routing/readable.ts';
 import { ingressRoutes } from '../routing/traefik/types.ts';
 import { type Diagnosis, type Explanation, withFindings } from './explanation.ts';
 import { ingressHealth, ingressRouteHealth, serviceHealth } from './health/routes.ts';
@@ -13,6 +15,7 @@ import { withRouteSync, withServiceSync } from './network/failing-sync.ts';
 import { explainIngress } from './network/ingress.ts';
 import { explainIngressRoute } from './network/ingress-route.ts';
 import { withLocalNames } from './network/local-names.ts';
+import { explainUnreadable } from './network/routing-problems.ts';
 import { explainService } from './network/service.ts';
 import { explainNode } from './node.ts';
 import { explainPod } from './pods/pod.ts';
@@ -42,7 +45,11 @@ function kind<T extends KubeObject>(
   explain: (object: T, sources: Sources) => Promise<Explanation>,
 ): Explained {
   const names = [resource.kind.toLowerCase(), resource.resource, short];
-  return { resource, names, explain: explain as unknown as Explained['explain'] };
+  const explainReadable: Explained['explain'] = async (stored, sources) => {
+    const object = readObject(resource, stored as T);
+    return object instanceof RoutingError ? explainUnreadable(resource, stored, object) : explain(object, sources);
+  };
+  return { resource, names, explain: explainReadable };
 }
 
 /** Looks further if the object itself shows no cause. */

@@ -5,6 +5,7 @@ import * as r from '../../machinery/resources/resources.ts';
 import * as g from '../../routing/gateway/resources.ts';
 import type { RouteKindName } from '../../routing/gateway/view.ts';
 import { type HostUse, hostUses } from '../../routing/hosts/host-uses.ts';
+import { readable } from '../../routing/readable.ts';
 import { ingressRoutes } from '../../routing/traefik/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { storedList, storedObject } from './lookups.ts';
@@ -18,11 +19,11 @@ export interface PendingWrite {
 export function storedHostUses(store: StoreReader, write?: PendingWrite): HostUse[] {
   function list<T extends KubeObject>(resource: r.Resource<T>): T[] {
     const stored = storedList<T>(store, `${resource.group || 'core'}/${resource.resource}`);
-    if (write?.resource !== resource) return stored;
+    if (write?.resource !== resource) return readable(resource, stored);
 
     const { namespace, name } = write.object.metadata;
     const others = stored.filter(({ metadata }) => metadata.name !== name || metadata.namespace !== namespace);
-    return [...others, write.object as T];
+    return readable(resource, [...others, write.object as T]);
   }
 
   return hostUses({

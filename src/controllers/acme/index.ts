@@ -2,6 +2,7 @@
  * Orders and renews the certificates that routes request. Only the leader orders (orders.ts). Every node answers HTTP-01
  * challenges (src/routing/ingress/acme.ts), and lego solves DNS-01 (lego-job.ts).
  */
+
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
@@ -13,6 +14,7 @@ import {
   type WantedCertificate,
   wantedCertificates,
 } from '../../routing/ingress/acme.ts';
+import { readable } from '../../routing/readable.ts';
 import { ingressRoutes } from '../../routing/traefik/types.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController } from '../queue-controller.ts';
@@ -82,7 +84,7 @@ export function acmeController(context: ControllerContext): Controller {
 
   /** Empty if the CRD is not installed. */
   async function list<T extends KubeObject>(resource: r.Resource<T>, signal: AbortSignal): Promise<T[]> {
-    return (await ifFound(client.list(resource, { resourceVersion: '0', signal })))?.items ?? [];
+    return readable(resource, (await ifFound(client.list(resource, { resourceVersion: '0', signal })))?.items ?? []);
   }
 
   return controller;

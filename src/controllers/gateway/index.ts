@@ -90,10 +90,13 @@ export function gatewayController(context: ControllerContext): Controller {
     );
     for (const { resource, object, status } of updates) {
       if (sameStatus(status, object.status)) continue;
-      await client.update(resource, { ...object, status } as KubeObject, { subresource: 'status', signal });
+      // One status that a webhook or a CRD refuses must not hold up the others.
+      const update = client.update(resource, { ...object, status } as KubeObject, { subresource: 'status', signal });
+      await update.catch((error) => errors.push(error));
+      signal.throwIfAborted();
     }
     if (secrets.size + configMaps.size > 0) queue.addAfter(onlyKey, pollIntervalMs);
-    throwIfFailed(errors, 'failed to sync the address Services of Gateways', {});
+    throwIfFailed(errors, 'failed to sync Gateways and their routes', {});
   }
 
   async function syncAddress(view: GatewayView, owner: Gateway, signal: AbortSignal): Promise<void> {

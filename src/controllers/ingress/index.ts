@@ -23,7 +23,7 @@ import {
 import { ownClassOfRoute } from '../../routing/ingress/traefik-classes.ts';
 import { KongObjects } from '../../routing/kong/objects.ts';
 import { localNameOf } from '../../routing/local-name.ts';
-import type { RoutingProblem } from '../../routing/problems.ts';
+import { notServedProblem, type RoutingProblem } from '../../routing/problems.ts';
 import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
 import { namesObjects } from '../../routing/traefik/view.ts';
@@ -40,7 +40,7 @@ const nodesKey = 'machines';
 /** Special key: sync the address Services of the classes. */
 const addressesKey = 'addresses';
 const webPorts = [80, 443].map((port) => ({ port, protocol: 'TCP' }));
-/** Special key for all IngressRoutes, which are reported together. */
+/** Special key for all IngressRoutes and all unreadable objects, which are reported together. */
 const routesKey = 'routes';
 /** Special key: report the hosts that several namespaces use. */
 const hostsKey = 'hosts';
@@ -55,6 +55,9 @@ const writtenIndex = 'written';
 /** Secrets are polled, since a watch would make the leader cache all of them. */
 const secretPollIntervalMs = 60_000;
 
+/** An object's further problems get their Events once these are solved. */
+const problemsMax = 25;
+
 const disabledProblem: RoutingProblem = {
   reason: 'ClassNotServed',
   message: `No node serves this class: ${disabledText('ingress')}`,
@@ -68,11 +71,17 @@ export function ingressController(context: ControllerContext): Controller {
   const recorder = context.recorder('ingress-controller');
   /** Problems already reported in events, by Ingress or IngressRoute uid. */
   const reported = new Map<string, readonly string[]>();
-  let uidsOfRoutes: string[] = [];
+  let uidsOfRoutes: ReadonlySet<string> = new Set();
   const traefik = new TraefikObjects({ ...context, onChange: () => addAll() });
   const kong = new KongObjects({ ...context, onChange: () => addAll() });
   const checkHosts = () => queue.addAfter(hostsKey, hostsDelayMs);
-  const gateways = new GatewayObjects({ ...context, onChange: checkHosts });
+  const gateways: GatewayObjects = new GatewayObjects({
+    ...context,
+    onChange: () => {
+      checkHosts();
+      if (gateways.unreadable.length > 0) queue.add(routesKey);
+    },
+  });
   const isDisabled = context.isDisabled('ingress');
   const sharedHosts = new SharedHostEvents(recorder);
   const serviceIn = (namespace: string, name: string) => services.get(namespace, name);
@@ -199,10 +208,12 @@ export function ingressController(context: ControllerContext): Controller {
   function reportNew(object: KubeObject, problems: readonly RoutingProblem[]): void {
     const uid = object.metadata.uid ?? '';
     const before = reported.get(uid) ?? [];
-    for (const { reason, message } of problems)
-      if (!before.includes(message)) recorder.record(object, 'Warning', reason, message);
-    const messages = problems.map(({ message }) => message);
-    reported.set(uid, messages);
+    const shown = [...new Map(problems.map((one) => [one.message, one])).values()].slice(0, problemsMax);
+    for (const { reason, message } of shown) if (!before.includes(message)) recorder.record(object, 'Warning', reason, message);
+    reported.set(
+      uid,
+      shown.map(({ message }) => message),
+    );
   }
 
   function reportHosts(): void {
@@ -221,15 +232,20 @@ export function ingressController(context: ControllerContext): Controller {
     const routes = found.routes.filter((one) => ownClassOfRoute(one, classes.list()));
     const view = { ...found, routes };
     const secrets = new Map<string, Secret | undefined>();
-    for (const name of secretsOfRoutes(view)) secrets.set(name, await secretOf(name, signal));
+    for (const name of new Set(secretsOfRoutes(view))) secrets.set(name, await secretOf(name, signal));
     const { problems } = traefikRouting(view, (namespace, name) => secrets.get(`${namespace}/${name}`), serviceIn);
-    const gone = uidsOfRoutes.filter((uid) => !routes.some(({ metadata }) => metadata.uid === uid));
-    for (const uid of gone) reported.delete(uid);
-    uidsOfRoutes = routes.map(({ metadata }) => metadata.uid ?? '');
-    for (const route of routes) {
-      const own = problems.filter((one) => one.route === route);
-      reportNew(route, isDisabled ? [disabledProblem] : own);
-    }
+    const byRoute = Map.groupBy(problems, ({ route }) => route);
+    const all = new Map<KubeObject, readonly RoutingProblem[]>([
+      ...routes.map((route) => [route, isDisabled ? [disabledProblem] : (byRoute.get(route) ?? [])] as const),
+      ...[traefik, kong, gateways]
+        .flatMap(({ unreadable }) => unreadable)
+        .map(({ object, error }) => [object, [notServedProblem(error)]] as const),
+    ]);
+
+    const uids = new Set([...all.keys()].map(({ metadata }) => metadata.uid ?? ''));
+    for (const uid of uidsOfRoutes) if (!uids.has(uid)) reported.delete(uid);
+    uidsOfRoutes = uids;
+    for (const [object, own] of all) reportNew(object, own);
     if (secrets.size > 0) queue.addAfter(routesKey, secretPollIntervalMs);
   }
 

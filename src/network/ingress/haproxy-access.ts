@@ -1,11 +1,13 @@
 /** Generates the rules for basic auth and API keys, and the headers that identify the consumer to pods. Pure. */
+import type { Id } from '../../routing/checked.ts';
 import type { KeyDemand, Login } from '../../routing/model.ts';
 import { replaced } from './haproxy-requests.ts';
+import { fileFor } from './haproxy-settings.ts';
 import { word } from './haproxy-text.ts';
 
 /** Map files from users and keys to their owners. */
-export const ownersFile = (list: string) => `owners-${list}.map`;
-export const keysFile = (list: string) => `keys-${list}.map`;
+export const ownersFile = (list: Id): string => fileFor('owners', list, 'map');
+export const keysFile = (list: Id): string => fileFor('keys', list, 'map');
 
 /** Pods trust these headers, so clients must not send them. */
 const clearLines = ['x-consumer-', 'x-credential-', 'x-anonymous-consumer'].map(

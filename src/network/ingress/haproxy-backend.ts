@@ -8,7 +8,7 @@ import { bodyLines, compressionLines, limitLines, pathLines, redirectLines } fro
 import { caFileOf, certificateFile, type HaproxySettings, nameRule, systemCaFile } from './haproxy-settings.ts';
 import { signInLines } from './haproxy-sign-in.ts';
 import { root } from './haproxy-streams.ts';
-import { format, inChunks, pattern, word } from './haproxy-text.ts';
+import { emptyFormat, format, inChunks, pattern, word } from './haproxy-text.ts';
 
 /** The options appended to each server line. */
 export function optionsOf({ treatment: { protocol, trust } }: RoutedBackend, dir: string): string {
@@ -68,7 +68,7 @@ function requestLines({ name, treatment, rewrite }: RoutedBackend, settings: Pic
     ...(sources ? sourceLines(sources) : []),
     ...(denied ? [...sourceTests('denied', denied), 'http-request deny deny_status 403 if denied'] : []),
     ...(methods ? [`http-request return status 404 unless { method ${methods.join(' ')} }`] : []),
-    ...(hosts ? [`http-request deny deny_status 403 unless { req.hdr(host),host_only,lower -m str ${hosts.join(' ')} }`] : []),
+    ...(hosts ? [`http-request deny deny_status 403 unless { req.hdr(host),host_only,lower -m str -- ${hosts.join(' ')} }`] : []),
     ...limitLines(treatment),
     ...redirectLines(treatment.redirects ?? []),
     // CORS comes before auth, since preflight requests carry no credentials.
@@ -142,7 +142,7 @@ function changeLine({ verb, name, value, from, when }: HeaderChange, of: 'req' |
   if (verb === 'del') return start;
   if (from) return `${start} %[${of}.fhdr(${from})] if { ${of}.fhdr(${from}) -m found }`;
   // A line break in a value would start another header.
-  const text = format(value.replace(/\p{Cc}+/gu, ' '));
+  const text = value ? format(value.replace(/\p{Cc}+/gu, ' ')) : emptyFormat;
   const test = when && ` ${when === 'present' ? 'if' : 'unless'} { ${of}.fhdr(${name}) -m found }`;
   return `${start} ${text}${test ?? ''}`;
 }

@@ -11,6 +11,7 @@ import { keysFile, ownersFile } from './haproxy-access.ts';
 import { backendText, mirrorFrontend, optionsOf, plainLines } from './haproxy-backend.ts';
 import { errorPagesFile, errorPagesText } from './haproxy-error-pages.ts';
 import { frontendsText, metricsFrontend } from './haproxy-frontends.ts';
+import { luaText } from './haproxy-lua.ts';
 import { tooLargeFile, tooLargeText } from './haproxy-requests.ts';
 import { caFileOf, certificateFile, type HaproxySettings, listFile, listText, scoped, systemCaFile } from './haproxy-settings.ts';
 import {
@@ -66,7 +67,7 @@ export function haproxyState(
   const trusted = [...checked, ...backends.flatMap(({ treatment: { trust } }) => trust?.caCertificates ?? [])];
   const hasMirrors = backends.some(({ treatment: { mirrors } }) => mirrors);
   const hasLimits = backends.some(({ treatment: { bodyBytesMax } }) => bodyBytesMax);
-  const headerBytes = Math.max(...backends.map(({ treatment }) => treatment.headerBytes ?? 0), headerBytesMin);
+  const headerBytes = backends.reduce((most, { treatment }) => Math.max(most, treatment.headerBytes ?? 0), headerBytesMin);
   const files = new Map([
     [hashesFile, hashesText(userLists)],
     ...(signIns ? [[signInsFile, signIns] as const] : []),
@@ -159,11 +160,12 @@ const usersText = ({ name, users }: UserList) =>
     .map(([user, hash]) => `  user ${word(user)} password ${word(hash)}\n`)
     .join('')}`;
 
-const hashesText = (lists: readonly UserList[]) =>
-  `hashes = {\n${lists
-    .flatMap(({ name, users }) => [...users].filter(([, hash]) => isApacheHash(hash)).map(([user, hash]) => [name, user, hash]))
-    .map(([name, user, hash]) => `  ["${name}:${user}"] = "${hash}",\n`)
-    .join('')}}\n`;
+function hashesText(lists: readonly UserList[]): string {
+  const entries = lists.flatMap(({ name, users }) =>
+    [...users].flatMap(([user, hash]) => (isApacheHash(hash) ? [[`${name}:${user}`, hash] as const] : [])),
+  );
+  return `hashes = ${luaText(Object.fromEntries(entries))}\n`;
+}
 
 /** A TLS session resumed for another host would keep the client certificate presented to the first. */
 const noSessions = '  tune.ssl.cachesize 0\n';

@@ -5,7 +5,7 @@ import { bounded, format, inChunks, word } from './haproxy-text.ts';
 /** Answers preflight requests directly, and adds the allowed origin to each response. */
 export function corsLines(cors: Cors): string[] {
   const { origins, originPatterns, methods, headers, exposed, credentials, maxAgeSeconds, asksPods } = cors;
-  const any = origins.includes('*');
+  const any = origins.some((origin) => origin === '*');
   const known = any ? '' : ' { var(txn.origin) -m found }';
   const given = (name: string, text: string) => (text ? [[name, text]] : []);
   const shared = [

@@ -1,6 +1,8 @@
 /** haproxy's settings besides routing, and its certificate files. Pure. */
+
 import { createHash } from 'node:crypto';
 import { familyOf, hostPort } from '../../lib/net/addresses.ts';
+import { anyHost, type Id, type Pem } from '../../routing/checked.ts';
 import type { RoutedCertificate } from '../../routing/model.ts';
 import { inChunks } from './haproxy-text.ts';
 
@@ -33,7 +35,10 @@ export interface HaproxySettings {
 export const defaultCertificateFile = 'default.pem';
 /** The CAs that the host trusts. haproxy's own `@system-ca` is the directory of the distribution that built it, which others lack. */
 export const systemCaFile = 'system-authorities.pem';
-export const certificateFile = (name: string) => `${name}.pem`;
+/** A file for what users have named or written. Its name has nothing of their text. */
+export const fileFor = (kind: string, content: string, extension: string): string =>
+  `${kind}-${createHash('sha256').update(content).digest('hex').slice(0, 32)}.${extension}`;
+export const certificateFile = (name: Id): string => fileFor('certificate', name, 'pem');
 /** The name of a scope's own section, file or socket. */
 export const scoped = (name: string, scope: string | undefined) => (scope ? `${name}-${scope}` : name);
 export const listFile = (port: number, scope?: string) => `${scoped(`certificates-${port}`, scope)}.txt`;
@@ -48,22 +53,21 @@ export const listText = (certificates: readonly RoutedCertificate[], at: number,
     .filter(({ port = 443 }) => port === at)
     .flatMap(({ name, hosts, clients }) => {
       const check = clients ? `[${checkText(clients, dir)}] ` : '';
-      const parts = hosts.includes('*') ? [[]] : inChunks(hosts, hostsPerLine);
+      const parts = hosts.includes(anyHost) ? [[]] : inChunks(hosts, hostsPerLine);
       return parts.map((part) => `${dir}/${certificateFile(name)} ${check}${part.join(' ')}`.trimEnd());
     })
     .map((line) => `${line}\n`)
     .join('');
 
 /** The file with CAs that sign pod or client certificates. */
-export const caFileOf = (caCertificates: string) =>
-  `authorities-${createHash('sha256').update(caCertificates).digest('hex').slice(0, 12)}.pem`;
+export const caFileOf = (caCertificates: Pem): string => fileFor('authorities', caCertificates, 'pem');
 
 /** Requires client certificates. */
-export const checkText = (clients: string, dir: string) => `ca-file ${dir}/${caFileOf(clients)} verify required`;
+export const checkText = (clients: Pem, dir: string) => `ca-file ${dir}/${caFileOf(clients)} verify required`;
 
 /** The TLS bind options of a port. The first certificate is the default for hosts without their own. */
 export function tlsOptions(certificates: readonly RoutedCertificate[], at: number, dir: string, scope?: string): string {
-  const forAll = certificates.find(({ port = 443, hosts }) => port === at && hosts.includes('*'));
+  const forAll = certificates.find(({ port = 443, hosts }) => port === at && hosts.includes(anyHost));
   const first = forAll ? certificateFile(forAll.name) : defaultCertificateFile;
   return `ssl crt ${dir}/${first} crt-list ${dir}/${listFile(at, scope)}`;
 }

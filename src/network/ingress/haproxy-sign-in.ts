@@ -1,12 +1,14 @@
 /** Generates forward auth: a backend's rules, and the sections that reach the auth servers. Pure. */
+
 import { isIP } from 'node:net';
 import { unreachableRanges } from '../../lib/net/unreachable-addresses.ts';
 import { backendName } from '../../routing/backend-name.ts';
+import { asId, type Id } from '../../routing/checked.ts';
 import type { AuthServer, RequestPart, RoutedBackend, SignIn, Template } from '../../routing/model.ts';
 import { luaText } from './haproxy-lua.ts';
 import { type HaproxySettings, scoped, systemCaFile } from './haproxy-settings.ts';
 import { root } from './haproxy-streams.ts';
-import { bounded, format, word } from './haproxy-text.ts';
+import { bounded, emptyFormat, format, word } from './haproxy-text.ts';
 
 /** The forward auth settings for sign-in.lua. */
 export const signInsFile = 'sign-ins.lua';
@@ -25,7 +27,8 @@ const parts: Record<RequestPart, string> = {
   'encoded-uri': 'pathq,url_enc',
   client: 'src',
 };
-const written = (text: Template) => text.map((one) => (typeof one === 'string' ? format(one) : `%[${parts[one.part]}]`)).join('');
+const written = (text: Template) =>
+  text.map((one) => (typeof one === 'string' ? format(one) : `%[${parts[one.part]}]`)).join('') || emptyFormat;
 
 type Sockets = Pick<HaproxySettings, 'inner'>;
 export const subrequestSocketPath = ({ inner }: Sockets) => `${inner}-asked`;
@@ -63,7 +66,7 @@ export const subrequestServices = (backends: readonly RoutedBackend[]): RoutedBa
   serversOf(backends).flatMap((server) => {
     const { at, host, tls } = server;
     if (!('service' in at)) return [];
-    const trust = tls === 'checked' && host ? { trust: { host: host.replace(/:\d+$/, '') } } : {};
+    const trust = tls === 'checked' && host ? { trust: { host: asId(host.replace(/:\d+$/, '')) } } : {};
     const treatment = {
       answerSeconds: timeoutSeconds,
       ...(host ? { host } : {}),
@@ -91,7 +94,7 @@ export function externalSubrequestBackends(
 }
 
 /** Names are resolved per subrequest, and must not resolve to addresses that only this node can reach. */
-function linesOf({ host = '', tls }: AuthServer, { name, port }: { name: string; port: number }, dir: string): string[] {
+function linesOf({ host, tls }: AuthServer, { name, port }: { name: Id; port: number }, dir: string): string[] {
   const sni = isIP(name) > 0 ? '' : ` sni str(${name})`;
   const check = {
     checked: `ssl verify required ca-file ${dir}/${systemCaFile}${sni} verifyhost ${name}`,
@@ -103,7 +106,7 @@ function linesOf({ host = '', tls }: AuthServer, { name, port }: { name: string;
       : `http-request do-resolve(txn.at,${resolvers},ipv4) str(${name})`,
     `http-request deny deny_status 502 if !{ var(txn.at) -m found } || { var(txn.at) -m ip ${unreachableRanges.join(' ')} }`,
     'http-request set-dst var(txn.at)',
-    `http-request set-header Host ${word(host)}`,
+    `http-request set-header Host ${word(host ?? name)}`,
     `server ${name.replaceAll(':', '-')} 0.0.0.0:${port} ${tls ? check[tls] : ''}`.trimEnd(),
   ];
 }

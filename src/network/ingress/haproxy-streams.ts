@@ -83,7 +83,7 @@ backend ${name}
 
 function named({ host }: Stream, name: string): string {
   if (host === '*') return '';
-  return host.startsWith('**') ? `{ ${name} -i -m end ${host.slice(2)} }` : `{ ${name} -i -m str ${host} }`;
+  return host.startsWith('**') ? `{ ${name} -i -m end -- ${host.slice(2)} }` : `{ ${name} -i -m str -- ${host} }`;
 }
 
 const setLine = (stage: string, to: string, condition: string) =>

@@ -9,6 +9,9 @@ export function word(text: string): string {
 /** One word in a log-format context, where haproxy expands `%`. */
 export const format = (text: string) => word(text.replaceAll('%', '%%'));
 
+/** An empty value in a log-format context. An empty word would end the line. */
+export const emptyFormat = '%[str()]';
+
 /** A regular expression that matches this text literally. */
 export const pattern = (text: string) => word(text.replace(/[^\w/%~-]/g, (character) => `[${character}]`));
 

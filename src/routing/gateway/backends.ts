@@ -1,4 +1,5 @@
 /** Resolves a rule's Services and their backend protocols. Pure. */
+import { asName, type Name } from '../checked.ts';
 import type { Treatment } from '../model.ts';
 import { type PolicyUse, trustFor } from './policies.ts';
 import type { BackendReference } from './types.ts';
@@ -6,8 +7,8 @@ import type { Verdict } from './view.ts';
 import { type GatewayView, isPermitted } from './view.ts';
 
 export interface FoundService {
-  namespace: string;
-  service: string;
+  namespace: Name;
+  service: Name;
   port: number;
   treatment: Treatment;
 }
@@ -39,5 +40,10 @@ export function serviceOf(
   if (trust && 'reason' in trust) return trust;
   const h2 = served.appProtocol === 'kubernetes.io/h2c' || from.kind === 'GRPCRoute';
   const protocol = trust ? (h2 ? 'h2' : 'https') : h2 ? 'h2c' : undefined;
-  return { namespace, service: name, port, treatment: { ...(protocol ? { protocol } : {}), ...(trust ? { trust } : {}) } };
+  return {
+    namespace: asName(namespace),
+    service: asName(name),
+    port,
+    treatment: { ...(protocol ? { protocol } : {}), ...(trust ? { trust } : {}) },
+  };
 }

@@ -1,13 +1,19 @@
 /** Reads CA certificates from ConfigMaps. Pure. */
+
 import { X509Certificate } from 'node:crypto';
 import type { ConfigMap } from '../../machinery/kinds/types.ts';
+import { asPem, type Pem } from '../checked.ts';
 
 const certificate = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** PEM; empty if there are none. */
-export const caCertificatesIn = (configMap: ConfigMap | undefined): string => certificatesIn(configMap?.data?.['ca.crt'] ?? '');
+/** Undefined if there are none. */
+export const caCertificatesIn = (configMap: ConfigMap | undefined): Pem | undefined =>
+  certificatesIn(configMap?.data?.['ca.crt'] ?? '');
 
-export const certificatesIn = (text: string): string => (text.match(certificate) ?? []).flatMap(readable).join('');
+export function certificatesIn(text: string): Pem | undefined {
+  const found = (text.match(certificate) ?? []).flatMap(readable);
+  return found.length > 0 ? asPem(found.join('')) : undefined;
+}
 
 function readable(pem: string): string[] {
   try {

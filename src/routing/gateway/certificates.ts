@@ -1,14 +1,15 @@
 /** Reads the certificates that Gateways present to clients and backends. Pure. */
 
-import { certificateIn } from '../certificate.ts';
+import { certificateIn, certificateName } from '../certificate.ts';
+import type { Id, Pem } from '../checked.ts';
 import type { Gateway, ObjectReference } from './types.ts';
 import type { Verdict } from './view.ts';
 import { type GatewayView, isPermitted, targetOf } from './view.ts';
 
 /** `pem`: private key and chain. */
 interface Certificate {
-  name: string;
-  pem: string;
+  name: Id;
+  pem: Pem;
 }
 
 /** The certificate in a Secret that an object refers to, or why there is none. */
@@ -30,7 +31,7 @@ export function certificateFor(
     return { reason: 'RefNotPermitted', message };
   }
   const found = certificateIn(view.secret(namespace, name));
-  return 'why' in found ? invalid(found.why) : { name: `${namespace}_${name}`, pem: found.pem };
+  return 'why' in found ? invalid(found.why) : { name: certificateName(namespace, name), pem: found.pem };
 }
 
 /** The client certificate that a Gateway presents to BackendTLSPolicy backends, or why it has none; undefined if none is configured. */

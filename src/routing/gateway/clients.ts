@@ -1,5 +1,6 @@
 /** Reads a Gateway's client certificate validation. Pure. Source: Gateway API specification, "FrontendTLSConfig". */
 
+import { asPem, type Pem } from '../checked.ts';
 import { caCertificatesIn } from './ca-certificates.ts';
 import type { ClientCheck, Gateway } from './types.ts';
 import type { Verdict } from './view.ts';
@@ -15,7 +16,7 @@ export function clientCheckAt({ spec }: Pick<Gateway, 'spec'>, port: number): Cl
 export const isInsecure = (check: ClientCheck | undefined) => check?.mode === 'AllowInsecureFallback';
 
 /** The client CAs (PEM), or why some are unusable, in which case all clients are denied. */
-export function clientCas(view: GatewayView, gateway: Gateway, check: ClientCheck): string | Verdict {
+export function clientCas(view: GatewayView, gateway: Gateway, check: ClientCheck): Pem | Verdict {
   const own = gateway.metadata.namespace ?? '';
   const found: string[] = [];
   for (const reference of check.caCertificateRefs) {
@@ -40,5 +41,6 @@ export function clientCas(view: GatewayView, gateway: Gateway, check: ClientChec
     }
     found.push(caCertificates);
   }
-  return found.join('');
+  if (found.length === 0) return { reason: 'InvalidCACertificateRef', message: 'The validation has no caCertificateRefs' };
+  return asPem(found.join(''));
 }

@@ -1,5 +1,6 @@
 /** Reads external auth filters. Pure. Source: Traefik's documentation, "HTTPRoute", `extensionRef`. */
 
+import { refusalOf } from '../errors.ts';
 import { signInOf } from '../external-auth.ts';
 import type { SignIn } from '../model.ts';
 import { draftFor } from '../route-options.ts';
@@ -27,7 +28,7 @@ export function signInBy(view: GatewayView, namespace: string, filters: readonly
   const { forwardAuth: fields, ...more } = found.spec ?? {};
   if (!fields || Object.keys(more).length > 0) return invalid(`${of} cannot be used as a filter: only forwardAuth is supported`);
   const draft = draftFor(namespace);
-  const problem = forwardAuth(fieldsIn(fields), draft, namespace);
+  const problem = refusalOf(() => forwardAuth(fieldsIn(fields), draft, namespace));
   if (problem || !draft.signIn) return invalid(`${of} ${problem}`);
   const asked = signInOf(draft.signIn, (where, service) => view.service(where, service));
   return asked.problem ? { reason: 'BackendNotFound', message: asked.problem } : asked.signIn;

@@ -1,7 +1,11 @@
 /** Reads the filters and timeouts of a rule. Pure. Source: Gateway API specification, "HTTPRouteFilter" and "HTTPRouteTimeouts". */
+
 import { trimTrailingSlashes } from '../../lib/text/slashes.ts';
+import { asAuthority, asName, asText, type Path } from '../checked.ts';
 import type { Cors, HeaderChange, Redirect, Treatment } from '../model.ts';
 import type { Rewrite } from '../paths.ts';
+import { headerChange } from '../route-options.ts';
+import { secondsIn } from '../values.ts';
 import { isGuard } from './external-auth.ts';
 import type { Filter, HeaderChanges, ReplacedPath, RouteRule } from './types.ts';
 
@@ -10,8 +14,8 @@ export interface Filtered {
   rewrite?: Rewrite;
 }
 
-/** Returns the result, or what is unsupported. `prefix`: the rule's path, without a trailing slash. `port`: the listener's. */
-export function filtered(filters: readonly Filter[], prefix: string, port: number): Filtered | { problem: string } {
+/** Returns the result, or what is unsupported. Throws RoutingError. `prefix`: the rule's path, without a trailing slash. `port`: the listener's. */
+export function filtered(filters: readonly Filter[], prefix: Path, port: number): Filtered | { problem: string } {
   const result: Filtered = { treatment: {} };
   const { treatment } = result;
   for (const filter of filters) {
@@ -20,7 +24,7 @@ export function filtered(filters: readonly Filter[], prefix: string, port: numbe
     if (path) result.rewrite = rewriteOf(path, prefix);
     if (filter.requestHeaderModifier) treatment.requestHeaders = changesOf(filter.requestHeaderModifier);
     else if (filter.responseHeaderModifier) treatment.responseHeaders = changesOf(filter.responseHeaderModifier);
-    else if (urlRewrite?.hostname) treatment.host = urlRewrite.hostname;
+    else if (urlRewrite?.hostname) treatment.host = asAuthority(urlRewrite.hostname);
     else if (filter.cors) treatment.cors = corsOf(filter.cors);
     else if (redirect) treatment.answer = redirectOf(redirect, port);
     // Mirrors and external auth are added where the backends are known.
@@ -30,23 +34,17 @@ export function filtered(filters: readonly Filter[], prefix: string, port: numbe
   return result;
 }
 
-const named = (verb: HeaderChange['verb']) => (header: { name: string; value: string }) => ({
-  verb,
-  name: header.name,
-  value: header.value,
-});
-
 const changesOf = ({ set = [], add = [], remove = [] }: HeaderChanges): HeaderChange[] => [
-  ...set.map(named('set')),
-  ...add.map(named('add')),
+  ...set.map(({ name, value }) => headerChange('set', name, value)),
+  ...add.map(({ name, value }) => headerChange('add', name, value)),
   // An empty name stands for no header.
-  ...remove.filter(Boolean).map((name): HeaderChange => ({ verb: 'del', name, value: '' })),
+  ...remove.filter(Boolean).map((name) => headerChange('del', name)),
 ];
 
-const rewriteOf = ({ replaceFullPath, replacePrefixMatch = '' }: ReplacedPath, from: string): Rewrite =>
+const rewriteOf = ({ replaceFullPath, replacePrefixMatch = '' }: ReplacedPath, from: Path): Rewrite =>
   replaceFullPath === undefined
-    ? { from, to: trimTrailingSlashes(replacePrefixMatch), segments: true }
-    : { to: replaceFullPath || '/' };
+    ? { from, to: asText(trimTrailingSlashes(replacePrefixMatch)), segments: true }
+    : { to: asText(replaceFullPath || '/') };
 
 const usualPorts = { http: 80, https: 443 };
 
@@ -57,29 +55,23 @@ function redirectOf({ scheme, hostname, port, statusCode = 302 }: NonNullable<Fi
   return {
     status: statusCode,
     ...(scheme ? { scheme } : {}),
-    ...(hostname ? { host: hostname } : {}),
+    ...(hostname ? { host: asName(hostname) } : {}),
     ...(usual ? {} : { port: wanted }),
   };
 }
 
 const corsOf = ({ allowOrigins = [], allowMethods = [], allowHeaders = [], ...more }: NonNullable<Filter['cors']>): Cors => ({
-  origins: allowOrigins,
-  methods: allowMethods.join(', '),
-  headers: allowHeaders.join(', '),
-  ...(more.exposeHeaders?.length ? { exposed: more.exposeHeaders.join(', ') } : {}),
+  origins: allowOrigins.map(asText),
+  methods: asText(allowMethods.join(', ')),
+  headers: asText(allowHeaders.join(', ')),
+  ...(more.exposeHeaders?.length ? { exposed: asText(more.exposeHeaders.join(', ')) } : {}),
   credentials: more.allowCredentials ?? false,
   maxAgeSeconds: more.maxAge ?? 5,
 });
 
-const unitSeconds = { h: 3600, m: 60, s: 1, ms: 0.001 };
-
-/** Parses a duration such as `1m30s`. */
-const secondsIn = (duration: string) =>
-  [...duration.matchAll(/(\d+)(ms|h|m|s)/g)].reduce((sum, [, count, unit]) => sum + Number(count) * unitSeconds[unit as 's'], 0);
-
 /** A rule's response timeout. A duration of 0 disables it. */
 export function timeoutOf({ timeouts = {} }: RouteRule): Pick<Treatment, 'answerSeconds'> {
-  const given = [timeouts.request, timeouts.backendRequest].flatMap((one) => (one === undefined ? [] : secondsIn(one)));
+  const given = [timeouts.request, timeouts.backendRequest].flatMap((one) => (one === undefined ? [] : (secondsIn(one) ?? 0)));
   if (given.length === 0) return {};
   const limits = given.filter((seconds) => seconds > 0);
   return { answerSeconds: limits.length > 0 ? Math.min(...limits) : 86_400 };

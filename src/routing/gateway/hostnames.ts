@@ -16,4 +16,4 @@ export function nearestHostname(hostname: string, among: readonly string[]): str
 }
 
 /** A hostname in the routing model's notation. */
-export const modelHost = (hostname: string) => (hostname === '' ? '*' : hostname.replace(/^\*/, '**'));
+export const modelHost = (hostname: string): string => (hostname === '' ? '*' : hostname.replace(/^\*/, '**'));

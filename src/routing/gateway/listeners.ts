@@ -1,6 +1,8 @@
 /** Validates the listeners of all Gateways together, since they share the host ports. Pure. */
 
 import { ownProperty } from '../../lib/collections/own-property.ts';
+import { asHost, type Id, type Pem } from '../checked.ts';
+import { attempt, RoutingError } from '../errors.ts';
 import type { RoutedCertificate } from '../model.ts';
 import { certificateFor, identityOf } from './certificates.ts';
 import { clientCas, clientCheckAt, isInsecure } from './clients.ts';
@@ -25,9 +27,9 @@ export interface HeldListener {
   unresolved?: Verdict;
   certificates: RoutedCertificate[];
   /** The CAs for client certificates. */
-  clients?: string;
+  clients?: Pem;
   /** The client certificate that its Gateway presents to backends. */
-  identity?: string;
+  identity?: Id;
 }
 
 export const works = ({ refused, conflict, unresolved }: HeldListener) => !refused && !conflict && !unresolved;
@@ -83,6 +85,10 @@ function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet
     const message = `Protocol ${spec.protocol} is not supported: use HTTP, HTTPS, TLS, TCP or UDP`;
     return { ...base, kinds: [], certificates: [], refused: { reason: 'UnsupportedProtocol', message } };
   }
+  const invalid = attempt(() => asHost(spec.hostname || '*'));
+  if (invalid instanceof RoutingError)
+    return { ...base, kinds: [], certificates: [], refused: { reason: 'Invalid', message: invalid.message } };
+
   const requested = spec.allowedRoutes?.kinds ?? [];
   const kinds =
     requested.length === 0 ? possible : possible.filter((kind) => requested.some((one) => one.kind === kind && isOurs(one)));
@@ -129,7 +135,7 @@ function certificatesOf(
   const wrong = found.find((one) => 'reason' in one);
   if (wrong) return wrong;
   if (found.length === 0) return { reason: 'InvalidCertificateRef', message: 'The listener has no certificateRefs' };
-  return { certificates: found.flatMap((one) => ('reason' in one ? [] : { ...one, hosts: [hostname ?? '*'], port })) };
+  return { certificates: found.flatMap((one) => ('reason' in one ? [] : { ...one, hosts: [asHost(hostname || '*')], port })) };
 }
 
 /** Port and hostname ownership; the first claimant wins. */

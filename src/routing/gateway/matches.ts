@@ -1,5 +1,7 @@
 /** Reads the matches of HTTPRoutes and GRPCRoutes. Pure. Source: Gateway API specification, "HTTPRouteMatch" and "GRPCRouteMatch". */
+
 import { trimTrailingSlashes } from '../../lib/text/slashes.ts';
+import { asExpression, asName, asPath, asText, isName, type Path } from '../checked.ts';
 import { literalPrefixOf, problemIn } from '../expressions.ts';
 import type { Condition } from '../model.ts';
 import type { NamedValue, RouteMatch } from './types.ts';
@@ -7,11 +9,11 @@ import type { NamedValue, RouteMatch } from './types.ts';
 export interface Match {
   exact: boolean;
   /** A prefix has no trailing slash. */
-  path: string;
+  path: Path;
   when: Condition[];
 }
 
-/** The match of a route, or what of it is not supported. */
+/** The match of a route, or what of it is not supported. Throws RoutingError. */
 export function matchOf({ path = {}, headers = [], queryParams = [], method }: RouteMatch): Match | { problem: string } {
   const calls = typeof method === 'object' ? method : undefined;
   const conditions = [...headers.map(condition('header')), ...queryParams.map(condition('query'))];
@@ -21,37 +23,41 @@ export function matchOf({ path = {}, headers = [], queryParams = [], method }: R
     .map((one) => problemIn(one ?? ''))
     .find((one) => one !== undefined);
   if (wrong) return { problem: wrong };
-  const odd = [...headers, ...queryParams].find(({ name }) => !/^[\w.-]+$/.test(name));
+  const odd = [...headers, ...queryParams].find(({ name }) => !isName(name));
   if (odd) return { problem: `cannot match on the name ${odd.name}` };
   const called = calls
     ? calledPath(calls)
     : isRegular(path)
       ? fitting(path.value ?? '')
-      : { exact: path.type === 'Exact', path: path.value ?? '/', when: [] };
+      : { exact: path.type === 'Exact', path: asPath(path.value ?? '/'), when: [] };
   const when: Condition[] = [
     ...called.when,
-    ...(typeof method === 'string' ? [{ what: 'method', value: method } as const] : []),
+    ...(typeof method === 'string' ? [{ what: 'method', value: asText(method) } as const] : []),
     ...conditions,
   ];
-  return { exact: called.exact, path: called.exact ? called.path : trimTrailingSlashes(called.path), when };
+  return { exact: called.exact, path: called.exact ? called.path : asPath(trimTrailingSlashes(called.path)), when };
 }
 
 const condition =
   (what: 'header' | 'query') =>
   ({ name, value, type }: NamedValue): Condition => ({
     what,
-    name,
-    value,
-    ...(type === 'RegularExpression' ? { regular: true } : {}),
+    name: asName(name),
+    ...(type === 'RegularExpression' ? { value: asExpression(value), regular: true } : { value: asText(value) }),
   });
 
 /** Such a match is as specific as its expression's literal prefix. */
-const fitting = (value: string): Match => ({ exact: false, path: literalPrefixOf(value), when: [{ what: 'path', value }] });
+const fitting = (value: string): Match => ({
+  exact: false,
+  path: asPath(literalPrefixOf(value).replace(/^[^/].*/, '')),
+  when: [{ what: 'path', value: asExpression(value) }],
+});
 
 function calledPath({ type, service, method }: { type?: string; service?: string; method?: string }): Match {
   if (type === 'RegularExpression') return fitting(`/(?:${service || '[^/]+'})/(?:${method || '[^/]+'})`);
-  if (!service) return { exact: false, path: '/', when: method ? [{ what: 'path-end', value: `/${method}` }] : [] };
-  return { exact: method !== undefined, path: `/${service}${method ? `/${method}` : ''}`, when: [] };
+  if (!service)
+    return { exact: false, path: asPath('/'), when: method ? [{ what: 'path-end', value: asText(`/${method}`) }] : [] };
+  return { exact: method !== undefined, path: asPath(`/${service}${method ? `/${method}` : ''}`), when: [] };
 }
 
 /** Orders matches with the same host and path, most specific first: by path condition, method, headers, then query parameters. */

@@ -1,8 +1,9 @@
 /** Watches Gateway API objects. Routes and related kinds are watched only while a Gateway exists; missing CRDs are polled. */
+
 import type { OptionalInformerOptions } from '../../machinery/client/optional-informer.ts';
-import { OptionalInformer } from '../../machinery/client/optional-informer.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { namespaces, type Resource } from '../../machinery/resources/resources.ts';
+import { RouteInformer, type Unreadable } from '../route-informer.ts';
 import { type Middleware, middlewares as traefikMiddlewares } from '../traefik/types.ts';
 import * as g from './resources.ts';
 import type { BackendTlsPolicy, Gateway, GatewayClass, GatewayRoute } from './types.ts';
@@ -18,7 +19,7 @@ const withGateways = [namespaces, middlewares, ...routing] as Resource[];
 export class GatewayObjects {
   readonly #options: GatewayObjectsOptions;
   /** Keyed by resource. */
-  readonly #informers = new Map<string, OptionalInformer<KubeObject>>();
+  readonly #informers = new Map<string, RouteInformer<KubeObject>>();
   #routes: AbortController | undefined;
   #signal: AbortSignal | undefined;
   readonly #ended: Promise<void>[] = [];
@@ -42,6 +43,10 @@ export class GatewayObjects {
 
   get hasGateways(): boolean {
     return ownGateways({ classes: this.#list(g.gatewayClasses), gateways: this.#list(g.gateways) }).length > 0;
+  }
+
+  get unreadable(): Unreadable[] {
+    return [...this.#informers.values()].flatMap((one) => one.unreadable());
   }
 
   /** The view, without objects from outside the Gateway API. */
@@ -77,7 +82,7 @@ export class GatewayObjects {
       this.#watchRoutes();
       this.#options.onChange();
     };
-    const informer = new OptionalInformer({ ...this.#options, resource, onChange });
+    const informer = new RouteInformer({ ...this.#options, resource, onChange });
     this.#informers.set(resource.resource, informer);
     return informer.start(signal);
   }

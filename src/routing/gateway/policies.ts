@@ -1,4 +1,5 @@
 /** Reads BackendTLSPolicies: which backends use TLS, and which certificates are trusted. Pure. */
+import { asId, asPem, isName } from '../checked.ts';
 import type { Trust } from '../model.ts';
 import { caCertificatesIn } from './ca-certificates.ts';
 import type { BackendTlsPolicy } from './types.ts';
@@ -30,8 +31,11 @@ export function policiesOf(view: GatewayView): PolicyUse[] {
 
 function trustIn(view: GatewayView, { metadata, spec: { validation } }: BackendTlsPolicy): Omit<PolicyUse, 'policy'> {
   const refused = (message: string) => ({ refused: { reason: 'Invalid', message } });
-  const { hostname: host, caCertificateRefs = [], wellKnownCACertificates, subjectAltNames = [] } = validation;
+  const { hostname, caCertificateRefs = [], wellKnownCACertificates, subjectAltNames = [] } = validation;
   if (subjectAltNames.length > 0) return refused('subjectAltNames are not supported');
+  if (!isName(hostname)) return refused('validation.hostname is not a valid host');
+
+  const host = asId(hostname);
   if (wellKnownCACertificates) {
     return wellKnownCACertificates === 'System'
       ? { trust: { host } }
@@ -43,7 +47,7 @@ function trustIn(view: GatewayView, { metadata, spec: { validation } }: BackendT
     return { refused: none, unresolved: { reason: 'InvalidKind', message: 'CA certificates must be in ConfigMaps' } };
   }
   const found = caCertificateRefs.map(({ name }) => caCertificatesIn(view.configMap(metadata.namespace ?? '', name)));
-  if (found.length > 0 && found.every((one) => one)) return { trust: { host, caCertificates: found.join('') } };
+  if (found.length > 0 && found.every((one) => one)) return { trust: { host, caCertificates: asPem(found.join('')) } };
   const message = 'A ConfigMap that the policy references has no certificate in ca.crt';
   return { refused: none, unresolved: { reason: 'InvalidCACertificateRef', message } };
 }

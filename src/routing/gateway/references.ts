@@ -1,5 +1,6 @@
 /** Names the Secrets and ConfigMaps that a server of all Gateways needs, as `NAMESPACE/NAME`. Pure. */
 
+import { referenceKey } from '../finders.ts';
 import { clientCheckAt } from './clients.ts';
 import { type GatewayView, isPermitted, ownGateways, targetOf } from './view.ts';
 
@@ -32,7 +33,7 @@ export function gatewayReferences(seen: Seen): GatewayReferences {
       ? []
       : view.policies.flatMap(({ metadata, spec }) =>
           (spec.validation.caCertificateRefs ?? []).flatMap(({ kind, name }) =>
-            kind === 'ConfigMap' ? `${metadata.namespace}/${name}` : [],
+            kind === 'ConfigMap' ? referenceKey(metadata.namespace ?? '', name) : [],
           ),
         );
   const caCertificates = gateways.flatMap(({ metadata, spec }) => {
@@ -42,9 +43,9 @@ export function gatewayReferences(seen: Seen): GatewayReferences {
       .map((one) => targetOf(one, 'ConfigMap', namespace));
     return targets.filter((to) => to.kind === 'ConfigMap' && isPermitted(view, { kind: 'Gateway', namespace }, to));
   });
-  const ofGateways = caCertificates.map(({ namespace, name }) => `${namespace}/${name}`);
+  const ofGateways = caCertificates.flatMap(({ namespace, name }) => referenceKey(namespace, name));
   return {
-    secrets: new Set(secrets.map(({ namespace, name }) => `${namespace}/${name}`)),
+    secrets: new Set(secrets.flatMap(({ namespace, name }) => referenceKey(namespace, name))),
     configMaps: new Set([...configMaps, ...ofGateways]),
   };
 }

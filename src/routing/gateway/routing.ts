@@ -2,7 +2,11 @@
  * Computes the routing and the reported problems of all Gateways. Pure. Source: Gateway API specification 1.6. Proxies use
  * `routing`, the controller the rest.
  */
+import { Budget } from '../budget.ts';
+import { asHost, asPath, type Host, type Id } from '../checked.ts';
+import { attempt, RoutingError } from '../errors.ts';
 import { nowhere, type Route, type Routing } from '../model.ts';
+import type { Share } from '../shares.ts';
 import { type Attachment, attachmentsOf, type RouteOutcome } from './attachment.ts';
 import { guardProblem } from './external-auth.ts';
 import { modelHost, nearestHostname } from './hostnames.ts';
@@ -59,11 +63,11 @@ const guardProblemIn = (view: GatewayView, { metadata, spec }: GatewayRoute) =>
 
 interface VirtualHost {
   port: number;
-  host: string;
+  host: Host;
   /** Requires a client certificate. */
   isChecked: boolean;
   /** The client certificate presented to backends. */
-  identity?: string;
+  identity?: Id;
 }
 
 interface Candidate {
@@ -72,31 +76,42 @@ interface Candidate {
 }
 
 function requestRoutes(routes: readonly RouteOutcome[], backends: Backends, working: readonly HeldListener[]): Route[] {
-  const found: Candidate[] = [];
+  const found: Candidate[][] = [];
   for (const { kind, route, attachments, dropped } of routes) {
     if (kind !== 'HTTPRoute' && kind !== 'GRPCRoute') continue;
     const from = { kind, namespace: route.metadata.namespace ?? '' };
-    const virtualHosts = virtualHostsOf(attachments, working);
+    const virtualHosts = attempt(() => virtualHostsOf(attachments, working));
+    const budget = new Budget();
+
     for (const [index, rule] of (route.spec.rules ?? []).entries()) {
-      const candidates = candidatesOf(from, rule, virtualHosts, backends);
-      if ('problem' in candidates) dropped.set(index, candidates.problem);
-      else found.push(...candidates);
+      const candidates =
+        virtualHosts instanceof RoutingError
+          ? virtualHosts
+          : attempt(() => candidatesOf(from, rule, virtualHosts, backends, budget));
+      if (candidates instanceof RoutingError) dropped.set(index, candidates.message);
+      else if ('problem' in candidates) dropped.set(index, candidates.problem);
+      else found.push(candidates);
     }
   }
-  return found.sort((a, b) => bySpecificity(a.match, b.match)).map(({ route }) => route);
+  return found
+    .flat()
+    .sort((a, b) => bySpecificity(a.match, b.match))
+    .map(({ route }) => route);
 }
 
-/** The routes of a rule, or what of it is not supported. */
+/** The routes of a rule, or what of it is not supported. Throws RoutingError. */
 function candidatesOf(
   from: { kind: string; namespace: string },
   rule: RouteRule,
   virtualHosts: readonly VirtualHost[],
   backends: Backends,
+  budget: Budget,
 ): Candidate[] | { problem: string } {
-  // A proxy configuration cannot contain NUL.
-  if (JSON.stringify(rule).includes('\\u0000')) return { problem: 'its strings must not contain NUL characters' };
+  const { matches, ...settings } = rule;
+  /** Hosts that are alike have the same backends. */
+  const known = new Map<string, Share[]>();
   const found: Candidate[] = [];
-  for (const written of rule.matches?.length ? rule.matches : [{}]) {
+  for (const written of matches?.length ? matches : [{}]) {
     const match = matchOf(written);
     if ('problem' in match) return match;
     if (match.when.some(({ what }) => what === 'path') && replacesPrefix(rule)) {
@@ -105,12 +120,14 @@ function candidatesOf(
     const { exact, path } = match;
     for (const { host, ...virtualHost } of virtualHosts) {
       const { port } = virtualHost;
-      const shares = backends.sharesOf(from, rule, { prefix: path, ...virtualHost });
+      const key = JSON.stringify([path, virtualHost]);
+      const shares = known.get(key) ?? backends.sharesOf(from, budget.spend(settings), { prefix: path, ...virtualHost });
       if ('problem' in shares) return shares;
+      known.set(key, shares);
       for (const { when, backend } of shares) {
         const all = [...match.when, ...(when ? [when] : [])];
         const route = { port, host, exact, path, toTls: false, backend };
-        found.push({ match, route: all.length > 0 ? { ...route, when: all } : route });
+        found.push({ match, route: budget.spend(all.length > 0 ? { ...route, when: all } : route) });
       }
     }
   }
@@ -132,7 +149,7 @@ function virtualHostsOf(attachments: readonly Attachment[], working: readonly He
         const own = hostnames.filter((hostname) => nearestHostname(hostname, beside) === (held.spec.hostname ?? ''));
         const { identity } = held;
         const common = { port: held.spec.port, isChecked: held.clients !== undefined, ...(identity ? { identity } : {}) };
-        return own.map((hostname) => ({ ...common, host: modelHost(hostname) }));
+        return own.map((hostname) => ({ ...common, host: asHost(modelHost(hostname)) }));
       }),
   );
   return [...new Map(virtualHosts.map((virtualHost) => [`${virtualHost.port} ${virtualHost.host}`, virtualHost])).values()];
@@ -149,7 +166,7 @@ function ends(working: readonly HeldListener[]): Route[] {
     return ['HTTP', 'HTTPS'].includes(protocol) && hostname && nearestHostname(hostname, others) !== undefined;
   });
   return inner.map(({ spec: { port, hostname = '' } }) => {
-    return { port, host: modelHost(hostname), exact: false, path: '', toTls: false, backend: nowhere };
+    return { port, host: asHost(modelHost(hostname)), exact: false, path: asPath(''), toTls: false, backend: nowhere };
   });
 }
 

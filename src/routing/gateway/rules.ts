@@ -1,5 +1,7 @@
 /** Builds backends and their shares of a rule's requests. Pure. */
+
 import { backendName } from '../backend-name.ts';
+import { asName, type Id, type Path } from '../checked.ts';
 import type { Mirror, RoutedBackend, Treatment } from '../model.ts';
 import type { Rewrite } from '../paths.ts';
 import { type Share, sharesBy } from '../shares.ts';
@@ -22,20 +24,20 @@ export class Backends {
   }
 
   /** `identity`: the client certificate presented to backends whose certificate is verified. */
-  find(from: { kind: string; namespace: string }, reference: BackendReference, identity?: string): FoundService | Verdict {
+  find(from: { kind: string; namespace: string }, reference: BackendReference, identity?: Id): FoundService | Verdict {
     const found = serviceOf(this.#view, from, reference, this.#policies);
     if ('reason' in found || !found.treatment.trust || !identity) return found;
     return { ...found, treatment: { ...found.treatment, trust: { ...found.treatment.trust, identity } } };
   }
 
-  add({ namespace, service, port, treatment }: FoundService, rewrite?: Rewrite): string {
+  add({ namespace, service, port, treatment }: Omit<RoutedBackend, 'name'>, rewrite?: Rewrite): Id {
     const name = backendName([namespace, service || 'answer', port], { ...treatment, ...rewrite });
     this.all.set(name, { name, namespace, service, port, treatment, ...(rewrite ? { rewrite } : {}) });
     return name;
   }
 
   /** None for an unusable Service, which the route's status reports. */
-  #mirrorOf(from: { kind: string; namespace: string }, { requestMirror: mirror }: Filter, identity?: string): Mirror[] {
+  #mirrorOf(from: { kind: string; namespace: string }, { requestMirror: mirror }: Filter, identity?: Id): Mirror[] {
     const found = mirror && this.find(from, mirror.backendRef, identity);
     if (!found || 'reason' in found) return [];
     const { numerator: part, denominator: of = 100 } = mirror.fraction ?? { numerator: mirror.percent ?? 100 };
@@ -43,25 +45,25 @@ export class Backends {
   }
 
   /**
-   * The backends for a rule's requests on `port` and path `prefix`, or what is unsupported. `isChecked`: a client certificate is
+   * The backends for a rule's requests on `port` and path `prefix`, or what is unsupported. Throws RoutingError. `isChecked`: a client certificate is
    * required. `identity`: see `find`.
    */
   sharesOf(
     from: { kind: string; namespace: string },
     rule: RouteRule,
-    { prefix, port, isChecked, identity }: { prefix: string; port: number; isChecked: boolean; identity?: string },
+    { prefix, port, isChecked, identity }: { prefix: Path; port: number; isChecked: boolean; identity?: Id },
   ): Share[] | { problem: string } {
     const common = filtered(rule.filters ?? [], prefix, port);
     if ('problem' in common) return common;
     const checked = isChecked ? { isChecked } : {};
     const answer = (treatment: Treatment, rewrite?: Rewrite) =>
-      this.add({ namespace: from.namespace, service: '', port: 0, treatment }, rewrite);
+      this.add({ namespace: asName(from.namespace), service: '', port: 0, treatment }, rewrite);
     const failure = () => answer({ ...checked, answer: { status: 500 } });
     const guard = signInBy(this.#view, from.namespace, rule.filters ?? []);
     if (guard && 'reason' in guard) return [{ backend: failure() }];
     Object.assign(common.treatment, checked, guard && { signIn: guard });
     if (common.treatment.answer) return [{ backend: answer(common.treatment, common.rewrite) }];
-    const weighted: { weight: number; backend: string }[] = [];
+    const weighted: { weight: number; backend: Id }[] = [];
     for (const reference of rule.backendRefs ?? []) {
       const own = filtered(reference.filters ?? [], prefix, port);
       if ('problem' in own) return own;

@@ -1,4 +1,6 @@
 /** Routes connections and datagrams by TLSRoutes, TCPRoutes and UDPRoutes. In a conflict the oldest route wins. Pure. */
+import { asHost } from '../checked.ts';
+import { attempt, RoutingError } from '../errors.ts';
 import type { Datagrams, Stream } from '../model.ts';
 import type { RouteOutcome } from './attachment.ts';
 import { modelHost } from './hostnames.ts';
@@ -8,11 +10,17 @@ import type { Backends } from './rules.ts';
 export function streamsOf(routes: readonly RouteOutcome[], backends: Backends): { streams: Stream[]; datagrams: Datagrams[] } {
   const streams = new Map<string, Stream>();
   const datagrams = new Map<number, Datagrams>();
-  for (const { kind, route, attachments } of routes) {
+  for (const { kind, route, attachments, dropped } of routes) {
     if (kind === 'HTTPRoute' || kind === 'GRPCRoute') continue;
     const from = { kind, namespace: route.metadata.namespace ?? '' };
     for (const { held, hostnames } of attachments.flatMap(({ listeners }) => listeners)) {
       if (!works(held)) continue;
+      const hosts = attempt(() => hostnames.map(modelHost).map(asHost));
+      if (hosts instanceof RoutingError) {
+        dropped.set(0, hosts.message);
+        continue;
+      }
+
       const services = (route.spec.rules?.[0]?.backendRefs ?? []).map((one) => ({
         weight: one.weight ?? 1,
         found: backends.find(from, one, held.identity),
@@ -31,7 +39,7 @@ export function streamsOf(routes: readonly RouteOutcome[], backends: Backends): 
         const treatment = { protocol: 'tcp' as const, ...(trust && (terminates || protocol !== 'TLS') ? { trust } : {}) };
         return { weight, name: backends.add({ ...found, treatment }) };
       });
-      for (const host of hostnames.map(modelHost)) {
+      for (const host of hosts) {
         const key = `${port} ${host}`;
         if (!streams.has(key)) streams.set(key, { port, host, terminates, backends: weighted });
       }

@@ -62,15 +62,15 @@ function isAcmeSolver({ spec }: Ingress): boolean {
   return paths.length > 0 && paths.every(({ path = '' }) => challengePath.test(path));
 }
 
+/** One use for each host, with its highest priority. */
 function ofIngressRoute(route: IngressRoute): HostUse[] {
-  return (route.spec?.routes ?? []).flatMap(({ match = '', priority }) =>
-    (alternativesOf(match) ?? []).map(({ host = '*' }) => ({
-      host,
-      kind: 'IngressRoute',
-      object: route,
-      priority: Number(priority) || match.length,
-    })),
-  );
+  const priorities = new Map<string, number>();
+  for (const { match = '', priority: given } of route.spec?.routes ?? []) {
+    const priority = given || match.length;
+    const served = (alternativesOf(match) ?? []).filter(({ host, unknown }) => host || unknown.length === 0);
+    for (const { host = '*' } of served) priorities.set(host, Math.max(priority, priorities.get(host) ?? priority));
+  }
+  return [...priorities].map(([host, priority]) => ({ host, kind: 'IngressRoute', object: route, priority }));
 }
 
 function ofService(service: Service): HostUse[] {

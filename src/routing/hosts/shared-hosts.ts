@@ -3,7 +3,7 @@
  * is whoever has the host when another namespace adds it. Pure.
  */
 import type { KubeObject } from '../../machinery/kinds/types.ts';
-import { isWithin } from '../ingress/clients.ts';
+import { isWithin, wildcardFor } from '../ingress/clients.ts';
 import type { HostUse } from './host-uses.ts';
 
 export interface SharedHost {
@@ -33,7 +33,17 @@ function competes(a: HostUse, b: HostUse): boolean {
 
 /** Pairs each of `uses` with those of `all` that compete with it. */
 function sharedHosts(uses: readonly HostUse[], all: readonly HostUse[]): SharedHost[] {
-  return uses.flatMap((own) => all.filter((other) => competes(own, other)).map((other) => ({ own, other })));
+  const { wildcards = [], names = [] } = Object.groupBy(all, (use) => (isWildcard(use) ? 'wildcards' : 'names'));
+  const byName = Map.groupBy(names, ({ host }) => host);
+  const byWildcard = Map.groupBy(names, ({ host }) => wildcardFor(host));
+  const candidatesOf = (own: HostUse) => {
+    if (!isWildcard(own)) return byName.get(own.host) ?? [];
+    return own.host.startsWith('*.') ? (byWildcard.get(own.host) ?? []) : names;
+  };
+
+  return uses.flatMap((own) =>
+    [...candidatesOf(own), ...wildcards].filter((other) => competes(own, other)).map((other) => ({ own, other })),
+  );
 }
 
 /** All wildcards share one key. */
@@ -54,22 +64,23 @@ export class HostIndex {
 
   /** Replaces the uses of one object. */
   update({ metadata: { uid } }: KubeObject, uses: readonly HostUse[]): void {
-    for (const use of this.#byUid.get(uid) ?? []) {
-      const others = this.#usesOf(keyOf(use)).filter((other) => other !== use);
-      if (others.length > 0) this.#byHost.set(keyOf(use), others);
-      else this.#byHost.delete(keyOf(use));
+    const before = new Set(this.#byUid.get(uid));
+    const added = Map.groupBy(uses, keyOf);
+    for (const key of new Set([...[...before].map(keyOf), ...added.keys()])) {
+      const now = [...this.#usesOf(key).filter((use) => !before.has(use)), ...(added.get(key) ?? [])];
+      if (now.length > 0) this.#byHost.set(key, now);
+      else this.#byHost.delete(key);
     }
 
-    for (const use of uses) this.#byHost.set(keyOf(use), [...this.#usesOf(keyOf(use)), use]);
     if (uses.length > 0) this.#byUid.set(uid, uses);
     else this.#byUid.delete(uid);
   }
 
   sharedBy({ metadata }: KubeObject): SharedHost[] {
-    return (this.#byUid.get(metadata.uid) ?? []).flatMap((own) => {
-      const candidates = isWildcard(own) ? [...this.#byHost.values()] : [this.#usesOf(own.host), this.#usesOf('*')];
-      return sharedHosts([own], candidates.flat());
-    });
+    const uses = this.#byUid.get(metadata.uid) ?? [];
+    const keys = uses.some(isWildcard) ? [...this.#byHost.keys()] : [...new Set(uses.map(keyOf)), '*'];
+    const foreign = keys.flatMap((key) => this.#usesOf(key)).filter((use) => namespaceOf(use) !== metadata.namespace);
+    return sharedHosts(uses, foreign);
   }
 
   #usesOf(key: string): readonly HostUse[] {

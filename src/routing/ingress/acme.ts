@@ -2,9 +2,11 @@
  * Built-in ACME: which objects request certificates, and how every node answers http-01 challenges. Pure. Source: RFC 8555,
  * section 8.3. The response depends only on the account key, so nodes need not know individual orders.
  */
+
 import type { Ingress, IngressClass } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { backendName } from '../backend-name.ts';
+import { asHost, asName, asPath, isName } from '../checked.ts';
 import type { Gateway, GatewayClass } from '../gateway/types.ts';
 import type { Routing } from '../model.ts';
 import { alternativesOf } from '../traefik/rules.ts';
@@ -26,7 +28,7 @@ export const thumbprintAnnotation = 'kontiki.io/acme-thumbprint';
 /** Class annotation with lego's name of a DNS provider. The class then uses only DNS-01. */
 export const providerAnnotation = 'kontiki.io/acme-dns-provider';
 
-const challengePath = '/.well-known/acme-challenge';
+const challengePath = asPath('/.well-known/acme-challenge');
 
 export interface WantedCertificate {
   namespace: string;
@@ -51,7 +53,7 @@ function orderedNames(ownerClass: KubeObject, hosts: (string | undefined)[]): st
   return [...names].filter(isOrdered).sort();
 }
 
-/** As in Traefik: `tls.domains`, or else the hosts of the rules. The CRD does not check the types of these fields. */
+/** As in Traefik: `tls.domains`, or else the hosts of the rules. `domains` and `sans` may be single items. */
 function namesOfRoute({ spec }: IngressRoute): string[] {
   const domains = [spec?.tls?.domains].flat().flatMap((domain) => [domain?.main, domain?.sans].flat());
   const named = domains.filter((name) => typeof name === 'string');
@@ -115,13 +117,20 @@ export function challengeRouting(wanted: readonly WantedCertificate[]): Routing 
   const nameOf = (thumbprint: string) => backendName(['acme'], { thumbprint });
   const backends = [...new Set(known.map(({ thumbprint }) => thumbprint))].map((thumbprint) => ({
     name: nameOf(thumbprint),
-    namespace: '',
-    service: '',
+    namespace: '' as const,
+    service: '' as const,
     port: 0,
-    treatment: { answer: { status: 200, thumbprint } },
+    treatment: { answer: { status: 200, thumbprint: asName(thumbprint) } },
   }));
   const routes = known.flatMap(({ hosts, thumbprint }) =>
-    hosts.map((host) => ({ port: 80, host, exact: false, path: challengePath, toTls: false, backend: nameOf(thumbprint) })),
+    hosts.filter(isName).map((host) => ({
+      port: 80,
+      host: asHost(host),
+      exact: false,
+      path: challengePath,
+      toTls: false,
+      backend: nameOf(thumbprint),
+    })),
   );
   const ports = routes.length > 0 ? [{ port: 80, web: true, tls: false }] : [];
   return { ports, routes, backends, certificates: [], userLists: [], streams: [], datagrams: [] };

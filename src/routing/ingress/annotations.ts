@@ -2,9 +2,12 @@
  * Reads the supported annotations of other ingress controllers. An unsupported access control annotation makes the Ingress fail
  * closed. Pure.
  */
+
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/kinds/types.ts';
+import type { Budget } from '../budget.ts';
 import { classAnnotation, classNameOf } from '../class-name.ts';
+import { attempt } from '../errors.ts';
 import { applyPlugins, type KongView, noKong } from '../kong/view.ts';
 import { type Draft, draftFor, finishDraft, type RouteOptions } from '../route-options.ts';
 import { applyMiddlewares, applyOptions, noTraefik, referenceOf, type TraefikView } from '../traefik/view.ts';
@@ -59,7 +62,8 @@ function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: r
     const value = text.trim();
     draft.prefix = name.slice(0, name.length - short.length);
     const reader = Object.hasOwn(dialect.readers, short) ? dialect.readers[short] : undefined;
-    if (!reader?.(value, draft)) (mayGuard(dialect, short, value) ? draft.closing : draft.ignored).push(name);
+    if (attempt(() => reader?.(value, draft)) !== true)
+      (mayGuard(dialect, short, value) ? draft.closing : draft.ignored).push(name);
   }
 }
 
@@ -69,13 +73,14 @@ export interface Referred {
   kong?: KongView;
 }
 
-/** `service`: a backend of the Ingress, since some controllers read the annotations of both. */
+/** `service`: a backend of the Ingress, since some controllers read the annotations of both. What cannot be read denies all requests. */
 export function routeOptionsOf(
   ingress: Ingress,
   { traefik = noTraefik, kong = noKong }: Referred = {},
   service?: Service,
+  budget?: Budget,
 ): RouteOptions {
-  const draft = draftFor(ingress.metadata.namespace ?? '');
+  const draft = draftFor(ingress.metadata.namespace ?? '', budget);
   read(ingress, draft, dialects);
   applyTraefikRefs(draft, traefik);
   if (service) {

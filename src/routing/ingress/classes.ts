@@ -2,11 +2,12 @@
 import type { Ingress, IngressClass } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { parseLabelSelector } from '../../machinery/objects/selectors.ts';
+import { Budget } from '../budget.ts';
 import { classNameOf } from '../class-name.ts';
 import { secretsOfConsumers } from '../consumers.ts';
 import { annotatedRequest } from '../dedicated-addresses.ts';
-import type { FindService } from '../finders.ts';
-import { type Referred, routeOptionsOf } from './annotations.ts';
+import { type FindService, referenceKey } from '../finders.ts';
+import { hasDialectAnnotations, type Referred, routeOptionsOf } from './annotations.ts';
 
 /** The controller name of built-in IngressClasses. */
 export const ingressController = 'kontiki.io/ingress';
@@ -51,14 +52,15 @@ export function servicesOf({ metadata, spec }: Ingress): string[] {
 /** The Secrets that a server of the Ingress needs, as `NAMESPACE/NAME`. */
 export function secretsOf(ingress: Ingress, referred: Referred = {}, findService: FindService = () => undefined): string[] {
   const { namespace = '' } = ingress.metadata;
-  const shown = (ingress.spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? `${namespace}/${secretName}` : []));
+  const shown = (ingress.spec?.tls ?? []).flatMap(({ secretName }) => referenceKey(namespace, secretName));
   const own = routeOptionsOf(ingress, referred);
   const { login, clients } = own;
-  const users = login?.secret ? [`${login.namespace}/${login.secret}`] : [];
+  const users = login ? referenceKey(login.namespace, login.secret) : [];
   const services = servicesOf(ingress).flatMap((key) => findService(namespace, key.slice(namespace.length + 1)) ?? []);
-  const annotated = services.filter(({ metadata }) => metadata.annotations);
-  const options = [own, ...annotated.map((service) => routeOptionsOf(ingress, referred, service))];
+  const annotated = services.filter(hasDialectAnnotations);
+  const budget = new Budget();
+  const options = [own, ...annotated.map((service) => routeOptionsOf(ingress, referred, service, budget))];
   const consumers = options.flatMap((one) => one.consumers ?? []);
-  const all = [...shown, ...users, ...(clients ? [`${namespace}/${clients}`] : []), ...consumers.flatMap(secretsOfConsumers)];
+  const all = [...shown, ...users, ...referenceKey(namespace, clients), ...consumers.flatMap(secretsOfConsumers)];
   return [...new Set(all)];
 }

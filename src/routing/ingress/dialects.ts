@@ -6,6 +6,7 @@
 import { parseGoBool } from '../../machinery/values/go-format.ts';
 import * as v from '../annotation-values.ts';
 import { matching, type Reader, set } from '../annotation-values.ts';
+import { asAuthority, asExpression, asHeaderName, asName, asText } from '../checked.ts';
 import { templateIn } from '../external-auth.ts';
 import type { Draft } from '../route-options.ts';
 import { portsFor } from '../traefik/entry-points.ts';
@@ -22,7 +23,9 @@ export interface Dialect {
   ofServices?: true;
 }
 
-const names = matching(/^[\w-]+( *, *[\w-]+)*$/);
+const names = matching(/^[\w-]+( *, *[\w-]+)*$/, asText);
+const name = matching(/^[\w-]+$/, asName);
+const authority = matching(/^[\w.-]+(:\d+)?$/, asAuthority);
 const forms: UsersForm[] = ['auth-file', 'auth-map'];
 const enableCors = v.flag((isOn, { treatment, cors }) => {
   if (isOn) treatment.cors = cors;
@@ -37,11 +40,11 @@ const cors: Dialect['readers'] = {
   'cors-allow-origin': set('cors', 'origins', (value) => {
     // Origins may be those of apps, such as capacitor://localhost.
     const found = v.listOf(value, (origin) => /^(\*|[a-z][a-z\d+.-]*:\/\/(\*\.)?[\w.-]+(:\d+)?)$/i.test(origin));
-    return found && areOrigins(found) ? found : undefined;
+    return found && areOrigins(found) ? found.map(asText) : undefined;
   }),
   'cors-allow-methods': set('cors', 'methods', names),
   'cors-allow-headers': set('cors', 'headers', names),
-  'cors-expose-headers': set('cors', 'exposed', matching(/^[\w*-]+( *, *[\w*-]+)*$/)),
+  'cors-expose-headers': set('cors', 'exposed', matching(/^[\w*-]+( *, *[\w*-]+)*$/, asText)),
   'cors-allow-credentials': set('cors', 'credentials', parseGoBool),
   'cors-max-age': set('cors', 'maxAgeSeconds', v.seconds),
 };
@@ -64,11 +67,11 @@ const shared: Dialect['readers'] = {
   'allowlist-source-range': v.allowList,
   'denylist-source-range': v.denyList,
   affinity: (value, { treatment }) => {
-    if (value === 'cookie') treatment.cookie ??= 'INGRESSCOOKIE';
+    if (value === 'cookie') treatment.cookie ??= asName('INGRESSCOOKIE');
     return value === 'cookie';
   },
   'session-cookie-name': (value, draft) => {
-    if (/^[\w-]+$/.test(value)) draft.cookie = value;
+    draft.cookie = name(value) ?? draft.cookie;
     return draft.cookie === value;
   },
   'backend-protocol': v.protocol,
@@ -97,22 +100,22 @@ const nginx: Dialect = {
     'auth-secret': v.authSecret,
     'auth-secret-type': set('login', 'form', (value) => forms.find((form) => form === value)),
     'auth-url': v.authUrl,
-    'auth-method': set('question', 'method', matching(/^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/)),
+    'auth-method': set('question', 'method', matching(/^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/, asText)),
     'auth-signin': v.signInPage,
-    'auth-signin-redirect-param': set('question', 'parameter', matching(/^[\w.-]+$/)),
+    'auth-signin-redirect-param': set('question', 'parameter', matching(/^[\w.-]+$/, asName)),
     'auth-response-headers': set('question', 'responseHeaders', (value) =>
-      v.listOf(value.replace(/,\s*$/, ''), (name) => /^[\w-]+$/.test(name)),
+      v.listOf(value.replace(/,\s*$/, ''), (one) => /^[\w-]+$/.test(one))?.map(asHeaderName),
     ),
     'auth-request-redirect': set('question', 'returnsTo', templateIn),
     'auth-always-set-cookie': set('question', 'always', parseGoBool),
     'auth-snippet': (value) => value.split('\n').every((line) => needless.test(line.trim())),
     'permanent-redirect': v.redirect(301),
     'temporal-redirect': v.redirect(302),
-    'upstream-vhost': set('treatment', 'host', matching(/^[\w.-]+(:\d+)?$/)),
+    'upstream-vhost': set('treatment', 'host', authority),
     canary: set('canary', 'wanted', parseGoBool),
-    'canary-by-header': set('canary', 'header', matching(/^[\w-]+$/)),
+    'canary-by-header': set('canary', 'header', name),
     'canary-by-header-value': set('canary', 'headerValue', v.oneLine),
-    'canary-by-cookie': set('canary', 'cookie', matching(/^[\w-]+$/)),
+    'canary-by-cookie': set('canary', 'cookie', name),
     'canary-weight': set('canary', 'weight', v.count),
     'canary-weight-total': set('canary', 'total', (value) => v.count(value) || undefined),
   },
@@ -174,14 +177,14 @@ const haproxy: Dialect = {
     'response-set-header': v.headers('response'),
     'request-redirect': (value, { treatment }) => {
       const [, host, port] = /^([\w.-]+)(?::(\d{1,5}))?$/.exec(value) ?? [];
-      if (host) treatment.answer = { status: 302, host, ...(port ? { port: Number(port) } : {}) };
+      if (host) treatment.answer = { status: 302, host: asName(host), ...(port ? { port: Number(port) } : {}) };
       return host !== undefined;
     },
     'path-rewrite': (value, { treatment }) => {
-      if (/^\/[\w./~-]{0,1000}$/.test(value)) treatment.paths = [{ match: '^.*$', to: value }];
+      if (/^\/[\w./~-]{0,1000}$/.test(value)) treatment.paths = [{ match: asExpression('^.*$'), to: asText(value) }];
       return treatment.paths !== undefined;
     },
-    'set-host': set('treatment', 'host', matching(/^[\w.-]+(:\d+)?$/)),
+    'set-host': set('treatment', 'host', authority),
     'src-ip-header': (_, draft) => {
       draft.foreignSource = `${draft.prefix}src-ip-header`;
       return true;
@@ -189,7 +192,7 @@ const haproxy: Dialect = {
     'server-ssl': secureBackends,
     'timeout-connect': set('treatment', 'connectSeconds', v.seconds),
     'timeout-server': v.timeout,
-    'cookie-persistence': set('treatment', 'cookie', matching(/^[\w-]+$/)),
+    'cookie-persistence': set('treatment', 'cookie', name),
   },
   harmless: /^(auth-realm|rate-limit-.*|server-c(a|rt)|clean-certs|request-capture.*|ssl-.*)$/,
   ofServices: true,
@@ -224,7 +227,7 @@ const kong: Dialect = {
     },
     protocol: (value, draft) => ['tcp', 'tls'].includes(value) || v.protocol(value, draft),
     methods: set('treatment', 'methods', (value) =>
-      /^[A-Z]{1,20}( *, *[A-Z]{1,20}){0,20}$/.test(value) ? value.split(/ *, */) : undefined,
+      /^[A-Z]{1,20}( *, *[A-Z]{1,20}){0,20}$/.test(value) ? value.split(/ *, */).map(asName) : undefined,
     ),
     'strip-path': v.flag((isOn, options) => {
       if (isOn) options.strips = true;

@@ -1,9 +1,13 @@
 /** Apply-time warnings for a routing object. Referenced objects may be created later, so only the object itself is checked. Pure. */
+
 import type { Ingress, IngressClass } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/kinds/types.ts';
+import { RoutingError } from '../errors.ts';
 import { ignoredKongFields } from '../kong/ignored.ts';
 import { kongGroup } from '../kong/types.ts';
 import { pluginRefusals } from '../kong/view.ts';
+import { notServedProblem } from '../problems.ts';
+import { readObject } from '../readable.ts';
 import { ignoredTraefikFields } from '../traefik/ignored.ts';
 import { middlewareProblems } from '../traefik/middlewares.ts';
 import { traefikGroups } from '../traefik/types.ts';
@@ -23,7 +27,10 @@ export interface RoutingLookups {
 }
 
 /** Empty if the original controller runs in the cluster and reads the object. */
-export function ignoredRoutingOptions(kind: string, object: KubeObject, lookups: RoutingLookups): string[] {
+export function ignoredRoutingOptions(kind: string, written: KubeObject, lookups: RoutingLookups): string[] {
+  const object = readObject({ kind }, written);
+  if (object instanceof RoutingError) return [notServedProblem(object).message];
+
   const runs = (controller: string) => lookups.classes().some(({ spec }) => spec?.controller === controller);
   switch (kind) {
     case 'Ingress':

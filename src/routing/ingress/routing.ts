@@ -5,20 +5,23 @@
 
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import { backendName } from '../backend-name.ts';
-import { certificateIn, certificateProblem } from '../certificate.ts';
+import { Budget } from '../budget.ts';
+import { certificateIn, certificateName, certificateProblem } from '../certificate.ts';
+import { asHost, asName, asPath, type Id } from '../checked.ts';
 import { type ConsumersSpec, listOfConsumers, secretsOfConsumers } from '../consumers.ts';
+import { attempt, RoutingError } from '../errors.ts';
 import { signInOf } from '../external-auth.ts';
 import type { FindSecret, FindService } from '../finders.ts';
 import { oldestFirst } from '../gateway/view.ts';
 import { loginOf, usersFor } from '../logins.ts';
 import type { ListeningPort, Route, RoutedBackend, RoutedCertificate, Routing, Treatment, UserList } from '../model.ts';
 import { pathOf, type Rewrite } from '../paths.ts';
-import type { RoutingProblem } from '../problems.ts';
+import { invalidRoute, type RoutingProblem } from '../problems.ts';
 import type { LoginSpec, RouteOptions } from '../route-options.ts';
 import { errorPageProblems } from '../traefik/error-pages.ts';
-import { closingText, ignoredText, type Referred, routeOptionsOf } from './annotations.ts';
+import { closingText, hasDialectAnnotations, ignoredText, type Referred, routeOptionsOf } from './annotations.ts';
 import { canaryRoutes } from './canary.ts';
-import { HostClients, isWithin } from './clients.ts';
+import { HostClients, isAmong } from './clients.ts';
 
 type Spec = NonNullable<Ingress['spec']>;
 type Backend = NonNullable<Spec['defaultBackend']>;
@@ -41,13 +44,37 @@ export function routingOf(
   const table = new Table(findSecret, findService, referred);
   const all = ingresses.toSorted(oldestFirst);
   const { canaries = [], others = [] } = Object.groupBy(all, (one) => (table.isCanary(one) ? 'canaries' : 'others'));
-  for (const ingress of others) table.addRules(ingress);
+  table.addEach(others, (ingress) => table.addRules(ingress));
   // Rules of all Ingresses take precedence over default backends.
-  for (const ingress of others) table.addDefault(ingress);
-  for (const ingress of all) table.addCertificates(ingress);
-  for (const ingress of canaries) table.addCanary(ingress);
+  table.addEach(others, (ingress) => table.addDefault(ingress));
+  table.addEach(all, (ingress) => table.addCertificates(ingress));
+  table.addEach(canaries, (ingress) => table.addCanary(ingress));
   return table;
 }
+
+/** What the table keeps about one Ingress, so that the work for its paths does not multiply. */
+interface IngressState {
+  options: RouteOptions;
+  budget: Budget;
+  tlsHosts: ReadonlySet<string>;
+  /** By Service. */
+  served: Map<string, ServedOptions>;
+  /** By Service, port and rewrite. */
+  backends: Map<string, Id>;
+  messages: Set<string>;
+}
+
+/** The options for an Ingress's paths to one Service. */
+interface ServedOptions {
+  options: RouteOptions;
+  /** Set once a path uses them. */
+  treatment?: Treatment;
+}
+
+/** Stands for the hosts of a certificate that names none. */
+const everyHost = '';
+
+const keyOf = ({ host, exact, path }: Pick<Route, 'host' | 'exact' | 'path'>) => `${host} ${exact} ${path}`;
 
 class Table implements IngressRouting {
   readonly ports: ListeningPort[] = [
@@ -62,7 +89,7 @@ class Table implements IngressRouting {
   readonly userLists: UserList[] = [];
   readonly problems: Problem[] = [];
   readonly #owners = new Map<string, Ingress>();
-  readonly #names = new Set<string>();
+  readonly #backendsByName = new Map<string, RoutedBackend>();
   readonly #certificatesByName = new Map<string, RoutedCertificate[]>();
   readonly #certified = new Set<string>();
   readonly #clients = new HostClients();
@@ -71,7 +98,9 @@ class Table implements IngressRouting {
   readonly #findSecret: FindSecret;
   readonly #findService: FindService;
   readonly #referred: Referred;
-  readonly #routeOptions = new Map<Ingress, RouteOptions>();
+  readonly #states = new Map<Ingress, IngressState>();
+  /** By `keyOf`, for canaries. */
+  #routesByKey: Map<string, Route[]> | undefined;
 
   constructor(findSecret: FindSecret, findService: FindService, referred: Referred) {
     this.#findSecret = findSecret;
@@ -79,10 +108,29 @@ class Table implements IngressRouting {
     this.#referred = referred;
   }
 
+  /** A failure ends the Ingress's step. Its paths so far stay: each has all the access control of the Ingress. */
+  addEach(ingresses: readonly Ingress[], add: (ingress: Ingress) => void): void {
+    for (const ingress of ingresses) {
+      const error = attempt(() => add(ingress));
+      if (error instanceof RoutingError)
+        this.#report({ ingress, reason: invalidRoute, message: `It is not fully served: ${error.message}` });
+    }
+  }
+
+  #stateOf(ingress: Ingress): IngressState {
+    const known = this.#states.get(ingress);
+    if (known) return known;
+
+    const budget = new Budget();
+    const options = routeOptionsOf(ingress, this.#referred, undefined, budget);
+    const tlsHosts = new Set((ingress.spec?.tls ?? []).flatMap(({ hosts }) => (hosts?.length ? hosts : everyHost)));
+    const state = { options, budget, tlsHosts, served: new Map(), backends: new Map(), messages: new Set<string>() };
+    this.#states.set(ingress, state);
+    return state;
+  }
+
   #routeOptionsOf(ingress: Ingress): RouteOptions {
-    const known = this.#routeOptions.get(ingress) ?? routeOptionsOf(ingress, this.#referred);
-    this.#routeOptions.set(ingress, known);
-    return known;
+    return this.#stateOf(ingress).options;
   }
 
   isCanary(ingress: Ingress): boolean {
@@ -96,22 +144,23 @@ class Table implements IngressRouting {
     const refusal = options.clients && this.#clients.add(ingress, options.clients, this.#findSecret);
     if (refusal) {
       this.#shut.add(ingress);
-      this.problems.push({ ingress, ...refusal });
+      this.#report({ ingress, ...refusal });
     }
     for (const { host, http } of ingress.spec?.rules ?? []) {
-      for (const { path, pathType, backend } of http?.paths ?? []) {
+      for (const { path, pathType, backend = {} } of http?.paths ?? []) {
         const exact = pathType === 'Exact' || (pathType === 'ImplementationSpecific' && options.exact === true);
-        const found = pathOf(path || '/', exact, options);
-        if ('problem' in found) {
-          this.problems.push({ ingress, reason: 'PathNotSupported', message: found.problem });
+        const found = attempt(() => pathOf(path || '/', exact, options));
+        if (found instanceof RoutingError || 'problem' in found) {
+          if ('problem' in found) this.#report({ ingress, reason: 'PathNotSupported', message: found.problem });
+          else this.#report({ ingress, reason: invalidRoute, message: `A path is not served: ${found.message}` });
           continue;
         }
-        const route = { host: host || '*', exact, path: found.path };
+        const route = { host: asHost(host || '*'), exact, path: found.path };
         const owner = this.#add(ingress, route, backend, found.rewrite);
         if (!owner || owner === ingress) continue;
         const { namespace, name } = owner.metadata;
         const message = `Path ${path || '/'} of ${host || 'all hosts'} is served by the older Ingress ${namespace}/${name}`;
-        this.problems.push({ ingress, reason: 'PathTaken', message });
+        this.#report({ ingress, reason: 'PathTaken', message });
       }
     }
   }
@@ -121,31 +170,33 @@ class Table implements IngressRouting {
     const { defaultBackend, rules = [] } = ingress.spec ?? {};
     if (!defaultBackend) return;
     const hosts = rules.length > 0 ? new Set(rules.map(({ host }) => host || '*')) : ['*'];
-    for (const host of hosts) this.#add(ingress, { host, exact: false, path: '' }, defaultBackend);
+    for (const host of hosts) this.#add(ingress, { host: asHost(host), exact: false, path: asPath('') }, defaultBackend);
   }
 
   /** Sends some of the requests for paths of other Ingresses to the services of this one. */
   addCanary(ingress: Ingress): void {
     const { canary } = this.#routeOptionsOf(ingress);
     if (!canary) return;
+    this.#routesByKey ??= Map.groupBy(this.routes, keyOf);
     this.#reportAnnotations(ingress);
     for (const { host = '*', http } of ingress.spec?.rules ?? []) {
-      for (const { path = '/', pathType, backend } of http?.paths ?? []) {
+      for (const { path = '/', pathType, backend = {} } of http?.paths ?? []) {
         const found = pathOf(path, pathType === 'Exact');
-        const sameKey = (one: Route) =>
-          one.host === host && one.exact === (pathType === 'Exact') && 'path' in found && one.path === found.path;
-        const routes = this.routes.filter(sameKey);
-        const main = this.backends.find(({ name }) => name === routes.at(-1)?.backend);
+        const key = 'path' in found ? keyOf({ host: asHost(host), exact: pathType === 'Exact', path: found.path }) : '';
+        const routes = this.#routesByKey.get(key) ?? [];
+        const main = this.#backendsByName.get(routes.at(-1)?.backend ?? '');
         if (!main || !backend.service || routes.length > 1) {
           const why = main ? 'it already has another canary' : 'no primary Ingress serves it';
           const message = `This canary Ingress gets no requests for path ${path} of ${host === '*' ? 'all hosts' : host}: ${why}`;
-          this.problems.push({ ingress, reason: 'CanaryWithoutRequests', message });
+          this.#report({ ingress, reason: 'CanaryWithoutRequests', message });
           continue;
         }
         const { name, port } = backend.service;
         // Canary requests use the main Ingress's settings.
         const own = this.#backend(ingress, name, port?.name || port?.number || 0, main.treatment, main.rewrite);
-        this.routes.unshift(...canaryRoutes(routes[0]!, own, canary));
+        const added = this.#stateOf(ingress).budget.spend(canaryRoutes(routes[0]!, own, canary));
+        this.routes.unshift(...added);
+        routes.unshift(...added);
       }
     }
   }
@@ -153,19 +204,20 @@ class Table implements IngressRouting {
   addCertificates(ingress: Ingress): void {
     const { metadata, spec } = ingress;
     const namespace = metadata.namespace ?? '';
+    const { budget } = this.#stateOf(ingress);
     for (const { secretName, hosts = [] } of spec?.tls ?? []) {
       if (!secretName) continue;
       const found = certificateIn(this.#findSecret(namespace, secretName));
       if ('why' in found) {
-        this.problems.push({ ingress, ...certificateProblem(namespace, secretName, found.why) });
+        this.#report({ ingress, ...certificateProblem(namespace, secretName, found.why) });
         continue;
       }
       const named = hosts.length > 0 ? hosts : (spec?.rules ?? []).flatMap(({ host }) => host || []);
       // Without hosts, the certificate serves the names it contains, possibly several.
-      const all = named.flatMap((host) => [host, ...this.#clients.within(host)]);
+      const all = named.flatMap((host) => budget.spend([host, ...this.#clients.within(host)]));
       const free = [...new Set(all.length > 0 ? all : ['*'])].filter((host) => host === '*' || !this.#certified.has(host));
-      const name = `${namespace}_${secretName}`;
-      for (const host of free) {
+      const name = certificateName(namespace, secretName);
+      for (const host of free.map(asHost)) {
         this.#certified.add(host);
         const checked = this.#clients.of(host);
         const ofSecret = this.#certificatesByName.get(name) ?? [];
@@ -189,65 +241,95 @@ class Table implements IngressRouting {
   ): Ingress | undefined {
     if (!service) {
       const message = 'Only Service backends are supported, not resource backends';
-      this.problems.push({ ingress, reason: 'BackendNotSupported', message });
+      this.#report({ ingress, reason: 'BackendNotSupported', message });
       return undefined;
     }
-    const found = this.#findService(ingress.metadata.namespace ?? '', service.name);
-    const alone = this.#routeOptionsOf(ingress);
-    const options = found?.metadata.annotations ? routeOptionsOf(ingress, this.#referred, found) : alone;
-    const keyAt = (port: number) => `${port} ${route.host} ${route.exact} ${route.path}`;
+
+    const served = this.#servedOptions(ingress, service.name);
+    const { options } = served;
+    const keyAt = (port: number) => `${port} ${keyOf(route)}`;
     const free = portsOf(options).filter((port) => !this.#owners.has(keyAt(port)));
     const [first] = free;
     if (first === undefined) return this.#owners.get(keyAt(portsOf(options)[0]!));
-    for (const port of free) this.#owners.set(keyAt(port), ingress);
-    const ofService = options.closing.slice(alone.closing.length);
-    const refusals = options.refusals.filter((one) => !alone.refusals.includes(one));
-    if (ofService.length > 0) refusals.push(`these Service annotations are not supported: ${ofService.join(', ')}`);
-    if (refusals.length > 0) {
-      const message = `All requests to Service ${service.name} are refused: ${refusals.join('; ')}`;
-      this.problems.push({ ingress, reason: 'AccessClosed', message });
-    }
-    const ignored = options.ignored.slice(alone.ignored.length);
-    if (ignored.length > 0)
-      this.#reportOnce({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored, service.name) });
-    for (const message of options.ignoredFields) this.#reportOnce({ ingress, reason: 'FieldIgnored', message });
-    for (const problem of errorPageProblems(options.treatment, this.#findService)) this.#reportOnce({ ingress, ...problem });
-    const { login } = options;
-    const asked = options.signIn && signInOf(options.signIn, this.#findService);
-    if (asked?.problem) this.#reportOnce({ ingress, reason: 'SignInMissing', message: asked.problem });
-    if (options.consumers) this.#addConsumers(ingress, options.consumers, options.treatment);
-    const treatment = this.#shut.has(ingress) ? { ...options.treatment, sources: [] } : options.treatment;
-    const users = { ...(login && { login: loginOf(login) }), ...(asked && { signIn: asked.signIn }) };
+
+    const { backends, budget, tlsHosts } = this.#stateOf(ingress);
     const port = service.port?.name || service.port?.number || 0;
-    const backend = this.#backend(ingress, service.name, port, { ...treatment, ...users }, rewrite);
+    const key = JSON.stringify([service.name, port, rewrite]);
+    served.treatment ??= this.#treatmentOf(ingress, service.name, options);
+    const backend = backends.get(key) ?? this.#backend(ingress, service.name, port, served.treatment, rewrite);
+    backends.set(key, backend);
+
     const at = free.length === 1 ? { port: first } : {};
-    this.routes.push({ ...at, ...route, toTls: sendsToTls(ingress, options, route.host), ...statusOf(options), backend });
+    this.routes.push(
+      budget.spend({ ...at, ...route, toTls: sendsToTls(tlsHosts, options, route.host), ...statusOf(options), backend }),
+    );
+    for (const port of free) this.#owners.set(keyAt(port), ingress);
     return ingress;
   }
 
-  /** A Service has one backend per distinct set of settings. */
-  #backend(
-    { metadata: { namespace = '' } }: Ingress,
-    service: string,
-    port: string | number,
-    treatment: Treatment,
-    rewrite?: Rewrite,
-  ): string {
-    const name = backendName([namespace, service, port], { ...treatment, ...rewrite });
-    if (!this.#names.has(name)) {
-      this.backends.push({ name, namespace, service, port, treatment, ...(rewrite ? { rewrite } : {}) });
+  #servedOptions(ingress: Ingress, service: string): ServedOptions {
+    const { served, options, budget } = this.#stateOf(ingress);
+    const found = this.#findService(ingress.metadata.namespace ?? '', service);
+    const isAnnotated = found !== undefined && hasDialectAnnotations(found);
+    const known = served.get(service) ?? {
+      options: isAnnotated ? routeOptionsOf(ingress, this.#referred, found, budget) : options,
+    };
+    served.set(service, known);
+    return known;
+  }
+
+  /** Also reports the problems that the Service's annotations and the referenced objects add. */
+  #treatmentOf(ingress: Ingress, service: string, options: RouteOptions): Treatment {
+    const alone = this.#routeOptionsOf(ingress);
+    const ofService = options.closing.slice(alone.closing.length);
+    const known = new Set(alone.refusals);
+    const refusals = options.refusals.filter((one) => !known.has(one));
+    if (ofService.length > 0) refusals.push(`these Service annotations are not supported: ${ofService.join(', ')}`);
+    if (refusals.length > 0) {
+      const message = `All requests to Service ${service} are refused: ${refusals.join('; ')}`;
+      this.#report({ ingress, reason: 'AccessClosed', message });
     }
-    this.#names.add(name);
+
+    const ignored = options.ignored.slice(alone.ignored.length);
+    if (ignored.length > 0) this.#report({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored, service) });
+    for (const message of options.ignoredFields) this.#report({ ingress, reason: 'FieldIgnored', message });
+    for (const problem of errorPageProblems(options.treatment, this.#findService)) this.#report({ ingress, ...problem });
+
+    const { login } = options;
+    const asked = options.signIn && signInOf(options.signIn, this.#findService);
+    if (asked?.problem) this.#report({ ingress, reason: 'SignInMissing', message: asked.problem });
+    if (options.consumers) this.#addConsumers(ingress, options.consumers, options.treatment);
+
+    const treatment = this.#shut.has(ingress) ? { ...options.treatment, sources: [] } : options.treatment;
+    return { ...treatment, ...(login && { login: loginOf(login) }), ...(asked && { signIn: asked.signIn }) };
+  }
+
+  /** A Service has one backend per distinct set of settings. */
+  #backend(ingress: Ingress, service: string, port: string | number, treatment: Treatment, rewrite?: Rewrite): Id {
+    const at = {
+      namespace: asName(ingress.metadata.namespace ?? ''),
+      service: asName(service),
+      port: typeof port === 'number' ? port : asName(port),
+    };
+    const name = backendName(
+      [at.namespace, at.service, at.port],
+      this.#stateOf(ingress).budget.spend({ ...treatment, ...rewrite }),
+    );
+    if (this.#backendsByName.has(name)) return name;
+
+    const backend = { name, ...at, treatment, ...(rewrite ? { rewrite } : {}) };
+    this.#backendsByName.set(name, backend);
+    this.backends.push(backend);
     return name;
   }
 
   #reportAnnotations(ingress: Ingress): void {
     const { ignored, closing, refusals } = this.#routeOptionsOf(ingress);
-    if (ignored.length > 0) this.problems.push({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored) });
-    if (closing.length > 0) this.problems.push({ ingress, reason: 'AccessClosed', message: closingText(closing) });
+    if (ignored.length > 0) this.#report({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored) });
+    if (closing.length > 0) this.#report({ ingress, reason: 'AccessClosed', message: closingText(closing) });
     if (refusals.length > 0) {
       const message = `All requests are refused: ${refusals.join('; ')}`;
-      this.problems.push({ ingress, reason: 'AccessClosed', message });
+      this.#report({ ingress, reason: 'AccessClosed', message });
     }
   }
 
@@ -260,18 +342,19 @@ class Table implements IngressRouting {
     const secrets = secretsOfConsumers(spec);
     for (const kind of missing) {
       const message = `No client can authenticate: no KongConsumer ${spec.groups ? 'in these groups ' : ''}has a valid Secret with the label konghq.com/credential: ${kind}`;
-      this.#reportOnce({ ingress, reason: 'UsersMissing', message, cause: { type: 'visitors', secrets } });
+      this.#report({ ingress, reason: 'UsersMissing', message, cause: { type: 'visitors', secrets } });
     }
   }
 
-  #reportOnce(problem: Problem): void {
-    const { ingress, message } = problem;
-    if (!this.problems.some((one) => one.ingress === ingress && one.message === message)) this.problems.push(problem);
+  #report(problem: Problem): void {
+    const { messages } = this.#stateOf(problem.ingress);
+    if (!messages.has(problem.message)) this.problems.push(problem);
+    messages.add(problem.message);
   }
 
   #addUsers(ingress: Ingress, login: LoginSpec): void {
     const { list, problem } = usersFor(login, this.#findSecret);
-    if (problem) this.problems.push({ ingress, ...problem });
+    if (problem) this.#report({ ingress, ...problem });
     if (!this.userLists.some((one) => one.name === list.name)) this.userLists.push(list);
   }
 }
@@ -281,8 +364,7 @@ const statusOf = ({ toTlsStatus }: RouteOptions) => (toTlsStatus ? { toTlsStatus
 const portsOf = ({ only }: RouteOptions) => (only === undefined ? [80, 443] : [only === 'http' ? 80 : 443]);
 
 /** True if the host has a certificate, unless the Ingress overrides it. */
-function sendsToTls(ingress: Ingress, { toTls, only }: RouteOptions, host: string): boolean {
+function sendsToTls(tlsHosts: ReadonlySet<string>, { toTls, only }: RouteOptions, host: string): boolean {
   if (only) return toTls ?? only === 'https';
-  const covers = (names: readonly string[] = []) => names.length === 0 || names.some((name) => isWithin(host, name));
-  return toTls ?? (ingress.spec?.tls ?? []).some(({ hosts }) => covers(hosts));
+  return toTls ?? (tlsHosts.has(everyHost) || isAmong(host, tlsHosts));
 }

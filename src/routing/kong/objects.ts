@@ -1,6 +1,8 @@
 /** Watches Kong's objects, if their CRDs exist. */
-import { OptionalInformer, type OptionalInformerOptions } from '../../machinery/client/optional-informer.ts';
+
+import type { OptionalInformerOptions } from '../../machinery/client/optional-informer.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
+import { RouteInformer, type Unreadable } from '../route-informer.ts';
 import { kongClusterPlugins, kongConsumers, kongPlugins } from './types.ts';
 import type { KongView } from './view.ts';
 
@@ -10,9 +12,9 @@ export class KongObjects {
   readonly #consumers;
 
   constructor(options: Omit<OptionalInformerOptions<KubeObject>, 'resource'>) {
-    this.#plugins = new OptionalInformer({ ...options, resource: kongPlugins });
-    this.#clusterPlugins = new OptionalInformer({ ...options, resource: kongClusterPlugins });
-    this.#consumers = new OptionalInformer({ ...options, resource: kongConsumers });
+    this.#plugins = new RouteInformer({ ...options, resource: kongPlugins });
+    this.#clusterPlugins = new RouteInformer({ ...options, resource: kongClusterPlugins });
+    this.#consumers = new RouteInformer({ ...options, resource: kongConsumers });
   }
 
   get #all() {
@@ -27,6 +29,10 @@ export class KongObjects {
   /** Whether every kind has synced or is known to be missing. */
   get isKnown(): boolean {
     return this.#all.every((one) => one.isKnown);
+  }
+
+  get unreadable(): Unreadable[] {
+    return this.#all.flatMap((one) => one.unreadable());
   }
 
   viewWith(classes: readonly KubeObject[]): KongView {

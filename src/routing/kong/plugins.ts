@@ -1,13 +1,13 @@
 /** The implementation of each Kong plugin, by name. Pure. Source: Kong's documentation, "Plugins". */
 
 import { ownProperty } from '../../lib/collections/own-property.ts';
-import { isRange } from '../ranges.ts';
-import { admit, changeHeaders, type Draft, refuse } from '../route-options.ts';
+import { asId, asName, asText, isCidr } from '../checked.ts';
+import { admit, changeHeaders, type Draft, headerChange, refuse } from '../route-options.ts';
 import { type Fields, realmIn, textIn, textsIn, wholeIn } from '../values.ts';
 import { corsOf } from './cors.ts';
 import { transform } from './transformations.ts';
 
-/** Returns the reason if unsupported. */
+/** Returns the reason if unsupported, or throws RoutingError. */
 type Setting = (config: Fields, draft: Draft) => string | undefined;
 
 const harmless: Setting = () => undefined;
@@ -17,11 +17,13 @@ const groupsIn = (value: unknown) => (Array.isArray(value) ? { groups: textsIn(v
 export const ratePeriods = { second: 1, minute: 60, hour: 3_600, day: 86_400 };
 const units: Record<string, number | undefined> = { bytes: 1, kilobytes: 2 ** 10, megabytes: 2 ** 20 };
 
-/** User lists are named after all plugins have been read. */
+/** User lists get their names after all plugins have been read. */
+export const unnamedList = asId('unnamed');
+
 export const settings: Record<string, Setting | undefined> = {
   'ip-restriction': ({ allow, deny, whitelist, blacklist }, draft) => {
     const [known, others] = [textsIn(allow ?? whitelist), textsIn(deny ?? blacklist)];
-    if (known.length + others.length === 0 || ![...known, ...others].every(isRange))
+    if (known.length + others.length === 0 || !known.every(isCidr) || !others.every(isCidr))
       return 'requires allow or deny to be a list of IP addresses or CIDRs';
     if (known.length > 0) admit(draft, known);
     if (others.length > 0) refuse(draft, others);
@@ -30,12 +32,12 @@ export const settings: Record<string, Setting | undefined> = {
   'basic-auth': ({ anonymous, hide_credentials, realm }, draft) => {
     if (anonymous) return anonymously;
     draft.treatment.login = {
-      users: '',
+      users: unnamedList,
       realm: realmIn(realm, 'service'),
-      header: 'X-Credential-Identifier',
+      header: asName('X-Credential-Identifier'),
       namesConsumer: true,
     };
-    if (hide_credentials === true) changeHeaders(draft, 'request', [{ verb: 'del', name: 'Authorization', value: '' }]);
+    if (hide_credentials === true) changeHeaders(draft, 'request', [headerChange('del', 'Authorization')]);
     return undefined;
   },
   'key-auth': ({ anonymous, key_names, key_in_header, key_in_query, key_in_body, hide_credentials, run_on_preflight }, draft) => {
@@ -45,8 +47,8 @@ export const settings: Record<string, Setting | undefined> = {
     if (names.length === 0 || names.length > 10 || !names.every((one) => /^[\w-]+$/.test(one)))
       return 'has key_names that are not valid header names';
     draft.treatment.key = {
-      list: '',
-      names,
+      list: unnamedList,
+      names: names.map(asName),
       locations: [...(key_in_header === false ? [] : ['header' as const]), ...(key_in_query === false ? [] : ['query' as const])],
       ...(hide_credentials === true ? { hides: true } : {}),
       ...(run_on_preflight === false ? { exceptOptions: true } : {}),
@@ -68,7 +70,7 @@ export const settings: Record<string, Setting | undefined> = {
   'request-size-limiting': ({ allowed_payload_size, size_unit }, { treatment }) => {
     const unit = ownProperty(units, textIn(size_unit) ?? 'megabytes');
     if (!unit) return 'has an unknown size_unit';
-    const most = (wholeIn(allowed_payload_size) ?? 128) * unit;
+    const most = Math.min((wholeIn(allowed_payload_size) ?? 128) * unit, Number.MAX_SAFE_INTEGER);
     treatment.bodyBytesMax = Math.min(most, treatment.bodyBytesMax ?? most);
     return undefined;
   },
@@ -80,7 +82,8 @@ export const settings: Record<string, Setting | undefined> = {
     if (![301, 302, 303, 307, 308].includes(status)) return 'has a status_code other than 301, 302, 303, 307 or 308';
     const [, start] = /^(https?:\/\/[\w.:[\]-]+)(\/[^\s$"'\\\p{Cc}]{0,2000})?$/u.exec(to) ?? [];
     if (!start) return 'has a location that is not a URL';
-    treatment.answer = keep_incoming_path === true ? { status, location: start, keepsPath: true } : { status, location: to };
+    treatment.answer =
+      keep_incoming_path === true ? { status, location: asText(start), keepsPath: true } : { status, location: asText(to) };
     return undefined;
   },
   /** Each node counts separately, per client IP address, and only for the shortest period. */

@@ -1,9 +1,8 @@
 /** Reads Kong's request and response header plugins. Pure. */
+import { asAuthority, asName, isName } from '../checked.ts';
 import type { HeaderChange } from '../model.ts';
-import { changeHeaders, type Draft } from '../route-options.ts';
+import { changeHeaders, type Draft, headerChange } from '../route-options.ts';
 import { type Fields, fieldsIn, textIn, textsIn } from '../values.ts';
-
-const isName = (name: string) => /^[\w.-]+$/.test(name);
 
 /** `NAME:VALUE` */
 function parted(line: string): [name: string, value: string] {
@@ -11,7 +10,7 @@ function parted(line: string): [name: string, value: string] {
   return [name.trim(), value.trim()];
 }
 
-/** Returns the reason if unsupported. Source: Kong's documentation, "Request Transformer", order of execution. */
+/** Returns the reason if unsupported, or throws RoutingError. Source: Kong's documentation, "Request Transformer", order of execution. */
 export function transform(config: Fields, draft: Draft, of: 'request' | 'response'): string | undefined {
   const steps = ['remove', 'rename', 'replace', 'add', 'append'];
   const others = steps.flatMap((step) => Object.entries(fieldsIn(config[step])).filter(([part]) => part !== 'headers'));
@@ -21,23 +20,20 @@ export function transform(config: Fields, draft: Draft, of: 'request' | 'respons
   const changes: HeaderChange[] = [];
   const linesOf = (step: string) => textsIn(fieldsIn(config[step]).headers).map(parted);
   const set = (name: string, value: string, when: HeaderChange['when'] & string) =>
-    changes.push({ verb: 'set', name, value, when });
-  const remove = (name: string) => changes.push({ verb: 'del', name, value: '' });
+    changes.push({ ...headerChange('set', name, value), when });
+  const remove = (name: string) => changes.push(headerChange('del', name));
   for (const [name] of linesOf('remove')) remove(name);
   for (const [name, next] of linesOf('rename')) {
-    changes.push({ verb: 'set', name: next, value: '', from: name });
+    changes.push({ ...headerChange('set', next), from: asName(name) });
     remove(name);
   }
   for (const [name, value] of linesOf('replace')) {
     if (of === 'response' || name.toLowerCase() !== 'host') set(name, value, 'present');
-    else if (/^[\w.-]+(:\d+)?$/.test(value)) draft.treatment.host = value;
-    else return 'has an invalid host';
+    else draft.treatment.host = asAuthority(value);
   }
   for (const [name, value] of linesOf('add')) set(name, value, 'missing');
-  for (const [name, value] of linesOf('append')) changes.push({ verb: 'add', name, value });
-  const odd = changes.find(
-    ({ name, from, value }) => !isName(name) || (from !== undefined && !isName(from)) || /\$\(|\0/.test(value),
-  );
+  for (const [name, value] of linesOf('append')) changes.push(headerChange('add', name, value));
+  const odd = changes.find(({ name, value }) => !isName(name) || value.includes('$('));
   if (odd) return `has an invalid name or value for header ${odd.name}`;
   changeHeaders(draft, of, changes);
   return undefined;

@@ -5,13 +5,15 @@
 
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { backendName } from '../backend-name.ts';
+import { asLine, lineLengthMax } from '../checked.ts';
 import { classAnnotation } from '../class-name.ts';
 import type { ConsumersSpec } from '../consumers.ts';
+import { refusalOf } from '../errors.ts';
 import { deniedText } from '../problems.ts';
 import { type Draft, draftFor } from '../route-options.ts';
 import { fieldsIn, namesIn } from '../values.ts';
 import { ignoredKongFields, nameOfPlugin } from './ignored.ts';
-import { isMild, settings } from './plugins.ts';
+import { isMild, settings, unnamedList } from './plugins.ts';
 import type { KongConsumer, KongPlugin } from './types.ts';
 
 /** Kong's objects, as a server or controller sees them now. */
@@ -44,11 +46,11 @@ export function applyPlugins(draft: Draft, className: string | undefined, view: 
     // Per-consumer restrictions are not enforced, so consumers that have any are excluded.
     .filter((one) => pluginsOf(one).every((name) => isMild(found(name, one.metadata.namespace, view)?.plugin ?? '')))
     .map(({ metadata, username, credentials = [] }) => ({
-      name: (username || metadata.name).replace(/\p{Cc}+/gu, ' '),
+      name: asLine((username || metadata.name).replace(/\p{Cc}+/gu, ' ').slice(0, lineLengthMax)),
       namespace: metadata.namespace ?? '',
       secrets: credentials,
     }));
-  draft.consumers = { list: '', all: consumers };
+  draft.consumers = { list: unnamedList, all: consumers };
   const known = new Set<string>();
   for (const level of [...draft.plugins.map((names) => names.flatMap((name) => needed(name, draft, view))), ofAll]) {
     const own = level.filter(({ plugin = '', disabled }) => !disabled && !known.has(plugin));
@@ -89,7 +91,7 @@ const found = (name: string, namespace: string | undefined, { plugins, clusterPl
 
 /** Why routes that use this plugin would deny all requests; at most one sentence. */
 export function pluginRefusals(plugin: KongPlugin): string[] {
-  const problem = !plugin.disabled && problemOf(plugin, { ...draftFor(''), consumers: { list: '', all: [] } });
+  const problem = !plugin.disabled && problemOf(plugin, { ...draftFor(''), consumers: { list: unnamedList, all: [] } });
   return problem ? [deniedText(`${nameOfPlugin(plugin)} cannot be applied: ${plugin.plugin} ${problem}`)] : [];
 }
 
@@ -97,5 +99,5 @@ function problemOf({ plugin = '', config, configFrom, configPatches }: KongPlugi
   const setting = Object.hasOwn(settings, plugin) ? settings[plugin] : undefined;
   if (!setting) return 'is not supported';
   if (configFrom || configPatches?.length) return 'reads its configuration from a Secret, which is not supported';
-  return setting(fieldsIn(config), draft);
+  return refusalOf(() => setting(draft.budget.spend(fieldsIn(config)), draft));
 }

@@ -4,6 +4,6 @@
  */
 export function portsFor(names: readonly string[]): number[] {
   if (names.length === 0) return [80, 443];
-  const has = (form: RegExp) => names.some((one) => form.test(one));
-  return [...(has(/^(web|http)$/) ? [80] : []), ...(has(/^(websecure|https)$/) ? [443] : [])];
+  const has = (...known: string[]) => known.some((name) => names.includes(name));
+  return [...(has('web', 'http') ? [80] : []), ...(has('websecure', 'https') ? [443] : [])];
 }

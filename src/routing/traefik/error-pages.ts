@@ -1,4 +1,5 @@
 /** Reads Traefik's middleware that replaces error responses by the pages of a Service. Pure. Source: Traefik's documentation, "Errors". */
+import { asName, asText } from '../checked.ts';
 import type { FindService } from '../finders.ts';
 import type { ErrorPage, StatusRange, Treatment } from '../model.ts';
 import type { RoutingProblem } from '../problems.ts';
@@ -37,11 +38,12 @@ export function errorPages(fields: Fields, draft: Draft, namespace: string): str
   const path = `/${(textIn(fields.query) ?? '').replace(/^\//, '')}`;
   if (!/^[\x21-\x7e]{1,2000}$/.test(path)) return 'has a query that is not a URL path';
   const server = {
-    at: { namespace, service, port },
+    at: { namespace: asName(namespace), service: asName(service), port: typeof port === 'number' ? port : asName(port) },
     ...((scheme ?? (port === 443 && 'https')) === 'https' && { tls: 'unchecked' as const }),
   };
-  const page: ErrorPage = { server, statuses, rewrites, path, ...(!draft.signIn && { coversAuth: true }) };
-  draft.treatment.errorPages = [...(draft.treatment.errorPages ?? []), page];
+  const page: ErrorPage = { server, statuses, rewrites, path: asText(path), ...(!draft.signIn && { coversAuth: true }) };
+  draft.treatment.errorPages ??= [];
+  draft.treatment.errorPages.push(page);
   return undefined;
 }
 

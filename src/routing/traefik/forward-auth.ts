@@ -1,13 +1,13 @@
 /** Reads Traefik's ForwardAuth middleware. Pure. Source: Traefik's documentation, "ForwardAuth". */
 
+import { asExpression, asText, isHeaderName } from '../checked.ts';
 import { problemIn } from '../expressions.ts';
 import { addressIn, authorityOf } from '../external-auth.ts';
 import type { Draft } from '../route-options.ts';
 import { type Fields, fieldsIn, textIn, textsIn } from '../values.ts';
-import { isHeaderName } from './headers.ts';
 
 /**
- * Returns the reason if unsupported. `trustForwardHeader` has no effect: the proxy always sets the forwarding headers itself.
+ * Returns the reason if unsupported, or throws RoutingError. `trustForwardHeader` has no effect: the proxy always sets the forwarding headers itself.
  * Responses are limited by its buffer, not by `maxResponseBodySize`.
  */
 export function forwardAuth(fields: Fields, draft: Draft, namespace: string): string | undefined {
@@ -18,25 +18,25 @@ export function forwardAuth(fields: Fields, draft: Draft, namespace: string): st
   if (fields.forwardBody === true) return 'sets forwardBody, which is not supported';
   if (textIn(caSecret) || textIn(certSecret)) return 'sets caSecret or certSecret, which is not supported';
   const [responseHeaders, shown] = [textsIn(fields.authResponseHeaders), textsIn(fields.authRequestHeaders)];
-  if (![...responseHeaders, ...shown].every(isHeaderName)) return 'lists invalid header names';
+  if (!responseHeaders.every(isHeaderName) || !shown.every(isHeaderName)) return 'lists invalid header names';
   const responseHeadersPattern = textIn(fields.authResponseHeadersRegex);
   const problem = responseHeadersPattern && problemIn(responseHeadersPattern);
   if (problem) return `has an invalid authResponseHeadersRegex: ${problem}`;
   const page = textIn(fields.authSigninURL);
   if (page && !/^(https?:\/\/|\/)[^\s\p{Cc}]{0,2000}$/u.test(page)) return 'has an authSigninURL that is not a URL';
-  const cookies = textsIn(fields.addAuthCookiesToResponse);
+  const cookies = textsIn(fields.addAuthCookiesToResponse).map(asText);
   draft.signIn = {
     namespace,
     address,
-    path: [address.path],
+    path: [asText(address.path)],
     responseHeaders,
-    speaks: fields.preserveLocationHeader === true ? {} : { base: `${address.scheme}://${authorityOf(address)}` },
+    speaks: fields.preserveLocationHeader === true ? {} : { base: asText(`${address.scheme}://${authorityOf(address)}`) },
     ...(insecureSkipVerify === true ? { trustsAny: true } : {}),
     ...(fields.preserveRequestMethod === true ? { method: [{ part: 'method' }] } : {}),
     ...(shown.length > 0 ? { shown } : {}),
-    ...(responseHeadersPattern ? { responseHeadersPattern } : {}),
+    ...(responseHeadersPattern ? { responseHeadersPattern: asExpression(responseHeadersPattern) } : {}),
     ...(cookies.length > 0 ? { cookies } : {}),
-    ...(page ? { page: [page] } : {}),
+    ...(page ? { page: [asText(page)] } : {}),
   };
   return undefined;
 }

@@ -1,22 +1,21 @@
 /** Reads Traefik's middleware for headers. Pure. */
+import { type Authority, asAuthority, asExpression, asText } from '../checked.ts';
 import type { Cors, HeaderChange } from '../model.ts';
+import { headerChange } from '../route-options.ts';
 import { type Fields, fieldsIn, textIn, textsIn, wholeIn } from '../values.ts';
 
 export interface ReadHeaders {
   request: HeaderChange[];
   response: HeaderChange[];
   /** Overrides the host sent to pods. */
-  host?: string;
-  problem?: string;
+  host?: Authority;
 }
-
-export const isHeaderName = (name: string) => /^[\w!#$%&'*+.^`|~-]+$/.test(name);
 
 /** An empty value removes the header. */
 function changes(value: unknown): HeaderChange[] {
   return Object.entries(fieldsIn(value)).map(([name, text]) => {
-    const to = textIn(text) ?? String(text ?? '');
-    return { verb: to === '' ? 'del' : 'set', name, value: to };
+    const to = typeof text === 'string' ? text : text === null ? '' : JSON.stringify(text);
+    return headerChange(to === '' ? 'del' : 'set', name, to);
   });
 }
 
@@ -26,6 +25,7 @@ function transportSecurity({ stsSeconds, stsIncludeSubdomains, stsPreload }: Fie
   return seconds === undefined ? undefined : `max-age=${seconds}${more.join('')}`;
 }
 
+/** Throws RoutingError. */
 export function headersOf(fields: Fields): ReadHeaders {
   const all = changes(fields.customRequestHeaders);
   const secure: Record<string, string | undefined> = {
@@ -40,31 +40,27 @@ export function headersOf(fields: Fields): ReadHeaders {
     'Feature-Policy': textIn(fields.featurePolicy),
   };
   const response = [
-    ...Object.entries(secure).flatMap(([name, value]): HeaderChange[] => (value ? [{ verb: 'set', name, value }] : [])),
+    ...Object.entries(secure).flatMap(([name, value]): HeaderChange[] => (value ? [headerChange('set', name, value)] : [])),
     ...changes(fields.customResponseHeaders),
   ];
   const request = all.filter(({ name }) => name.toLowerCase() !== 'host');
   const host = all.find(({ name }) => name.toLowerCase() === 'host')?.value;
-  const odd = [...request, ...response].find(({ name, value }) => !isHeaderName(name) || value.includes('\0'));
-  const wrong = odd
-    ? `the name or value of header ${odd.name}`
-    : host && !/^[\w.-]+(:\d+)?$/.test(host)
-      ? 'the Host header'
-      : undefined;
-  return { request, response, ...(host ? { host } : {}), ...(wrong ? { problem: `cannot set ${wrong}` } : {}) };
+  return { request, response, ...(host ? { host: asAuthority(host) } : {}) };
 }
 
-/** Undefined without CORS settings. */
+/** Undefined without CORS settings. Throws RoutingError. */
 export function corsOf(fields: Fields): Cors | undefined {
   const origins = textsIn(fields.accessControlAllowOriginList).filter((one) => /^[\x21-\x7e]+$/.test(one));
   const originPatterns = textsIn(fields.accessControlAllowOriginListRegex);
   if (origins.length + originPatterns.length === 0) return undefined;
-  const exposed = textsIn(fields.accessControlExposeHeaders).join(', ');
+
+  const joined = (list: unknown) => asText(textsIn(list).join(', '));
+  const exposed = joined(fields.accessControlExposeHeaders);
   return {
-    origins,
-    ...(originPatterns.length > 0 ? { originPatterns } : {}),
-    methods: textsIn(fields.accessControlAllowMethods).join(', '),
-    headers: textsIn(fields.accessControlAllowHeaders).join(', '),
+    origins: origins.map(asText),
+    ...(originPatterns.length > 0 ? { originPatterns: originPatterns.map(asExpression) } : {}),
+    methods: joined(fields.accessControlAllowMethods),
+    headers: joined(fields.accessControlAllowHeaders),
     ...(exposed ? { exposed } : {}),
     credentials: fields.accessControlAllowCredentials === true,
     maxAgeSeconds: wholeIn(fields.accessControlMaxAge) ?? 0,

@@ -3,10 +3,11 @@
  * documentation, "HTTP middlewares".
  */
 
+import { asExpression, asName, asText, isCidr, isName } from '../checked.ts';
+import { attempt, RoutingError, refusalOf } from '../errors.ts';
 import { deniedText } from '../problems.ts';
-import { isRange } from '../ranges.ts';
 import * as e from '../replacements.ts';
-import { admit, changeHeaders, type Draft, draftFor } from '../route-options.ts';
+import { admit, changeHeaders, type Draft, draftFor, headerChange } from '../route-options.ts';
 import { areOrigins, type Fields, fieldsIn, realmIn, secondsIn, textIn, textsIn, wholeIn } from '../values.ts';
 import { errorPages } from './error-pages.ts';
 import { forwardAuth } from './forward-auth.ts';
@@ -19,7 +20,7 @@ export type FindMiddleware = (namespace: string, name: string) => Middleware | u
 /** Chains may nest. */
 const depthMax = 10;
 
-/** Returns the reason if unsupported. */
+/** Returns the reason if unsupported, or throws RoutingError. */
 type Setting = (fields: Fields, draft: Draft, of: Middleware) => string | undefined;
 
 const cannot: Setting = () => 'is not supported';
@@ -31,7 +32,7 @@ const allowList: Setting = ({ sourceRange, ipStrategy }, draft) => {
   if (wholeIn(depth) || textsIn(excludedIPs).length > 0)
     return 'reads the client IP address from headers (ipStrategy), which is not supported';
   const ranges = textsIn(sourceRange).map((one) => one.trim());
-  if (ranges.length === 0 || !ranges.every(isRange)) return 'has a sourceRange that is not a list of IP addresses or CIDRs';
+  if (ranges.length === 0 || !ranges.every(isCidr)) return 'has a sourceRange that is not a list of IP addresses or CIDRs';
   admit(draft, ranges);
   return undefined;
 };
@@ -41,14 +42,14 @@ const settings: Record<string, Setting | undefined> = {
     const name = textIn(secret);
     const { namespace = '' } = metadata;
     const { login } = draft;
-    if (!name || !/^[\w.-]+$/.test(name)) return 'references no Secret';
+    if (!name || !isName(name)) return 'references no Secret';
     if (login.wanted && (login.secret !== name || login.namespace !== namespace))
       return 'adds a second basic auth Secret, but only one is supported';
     const header = textIn(headerField);
     if (header && !/^[\w-]+$/.test(header)) return 'has a headerField that is not a valid header name';
     Object.assign(login, { namespace, secret: name, form: 'any', wanted: 'basicAuth', realm: realmIn(realm, 'traefik') });
-    if (header) login.header = header;
-    if (removeHeader === true) changeHeaders(draft, 'request', [{ verb: 'del', name: 'Authorization', value: '' }]);
+    if (header) login.header = asName(header);
+    if (removeHeader === true) changeHeaders(draft, 'request', [headerChange('del', 'Authorization')]);
     return undefined;
   },
   ipAllowList: allowList,
@@ -69,7 +70,7 @@ const settings: Record<string, Setting | undefined> = {
     else {
       const [match, start] = [`^${to === 'https' ? 'http' : 'https'}://([^/:]+)(?::[0-9]+)?(.*)$`, `${to}://\\1`];
       const status = permanent === true ? 301 : 302;
-      e.redirect(draft, { match, to: `${start}${at ? `:${at}` : ''}\\2`, status });
+      e.redirect(draft, { match: asExpression(match), to: asText(`${start}${at ? `:${at}` : ''}\\2`), status });
     }
     return undefined;
   },
@@ -80,20 +81,20 @@ const settings: Record<string, Setting | undefined> = {
     return undefined;
   },
   headers: (fields, draft) => {
-    const { request, response, host, problem } = headersOf(fields);
-    if (problem) return problem;
+    const { request, response, host } = headersOf(fields);
     changeHeaders(draft, 'request', request);
     changeHeaders(draft, 'response', response);
     if (host) draft.treatment.host = host;
     const hosts = textsIn(fields.allowedHosts);
     if (hosts.length > 50 || !hosts.every((one) => /^[\w.-]+$/.test(one))) return 'has invalid or too many allowedHosts';
-    if (hosts.length > 0) draft.treatment.hosts = hosts.map((one) => one.toLowerCase());
+    if (hosts.length > 0) draft.treatment.hosts = hosts.map((one) => asName(one.toLowerCase()));
     if (fields.sslRedirect === true) draft.toTls = true;
     const cors = corsOf(fields);
     if (cors && !areOrigins([...cors.origins, ...(cors.originPatterns ?? [])]))
       return 'has too many origins, or one that is too long';
-    if (cors) draft.treatment.cors = cors;
-    return cors?.originPatterns?.map(e.problemIn).find(Boolean);
+    const problem = cors?.originPatterns?.map(e.problemIn).find(Boolean);
+    if (cors && !problem) draft.treatment.cors = cors;
+    return problem;
   },
   stripPrefix: ({ prefixes }, draft) => {
     const match = textsIn(prefixes).map(e.literal).join('|');
@@ -124,7 +125,7 @@ const settings: Record<string, Setting | undefined> = {
   },
   rateLimit: ({ average, period, burst }, { treatment }) => {
     const most = wholeIn(average);
-    const seconds = Math.min(Math.max(secondsIn(period) ?? 1, 1), 86_400);
+    const seconds = Math.min(Math.max(Math.ceil(secondsIn(period) ?? 1), 1), 86_400);
     // In any period a token bucket admits its refill plus its burst.
     if (most) treatment.rate = { most: most + (wholeIn(burst) ?? 1), seconds };
     return undefined;
@@ -137,7 +138,7 @@ const settings: Record<string, Setting | undefined> = {
   // Only the proxy may set these headers.
   passTLSClientCert: (_, draft) => {
     const names = ['X-Forwarded-Tls-Client-Cert', 'X-Forwarded-Tls-Client-Cert-Info'];
-    for (const name of names) changeHeaders(draft, 'request', [{ verb: 'del', name, value: '' }]);
+    for (const name of names) changeHeaders(draft, 'request', [headerChange('del', name)]);
     return undefined;
   },
   circuitBreaker: harmless,
@@ -148,27 +149,43 @@ const settings: Record<string, Setting | undefined> = {
 };
 
 /** Applies the middleware, or records why all requests are denied. */
-export function apply(reference: Required<Reference>, find: FindMiddleware, draft: Draft, depth = 0): void {
+export function apply(reference: Required<Reference>, find: FindMiddleware, draft: Draft): void {
+  const error = attempt(() => applyNested(reference, find, draft, 0));
+  if (error) draft.refusals.push(`Middleware ${reference.namespace}/${reference.name} cannot be applied: ${error.message}`);
+}
+
+/** Throws RoutingError to end the whole chain: one that names itself several times would otherwise grow exponentially. */
+function applyNested(reference: Required<Reference>, find: FindMiddleware, draft: Draft, depth: number): undefined {
   const { namespace, name } = reference;
-  const refuse = (why: string) => draft.refusals.push(`Middleware ${namespace}/${name} ${why}`);
+  const refuse = (why: string) => void draft.refusals.push(`Middleware ${namespace}/${name} ${why}`);
   const found = find(namespace, name);
-  const entries = Object.entries(found?.spec ?? {});
-  if (!found || entries.length === 0) return void refuse(found ? 'is empty' : 'does not exist');
-  if (depth > depthMax) return void refuse('is a chain that loops or is nested too deeply');
+  const entries = Object.entries(draft.budget.spend(found?.spec ?? {}));
+  if (!found || entries.length === 0) return refuse(found ? 'is empty' : 'does not exist');
+  if (depth > depthMax) throw new RoutingError('TooLarge', 'it is a chain that loops or is nested too deeply');
+
   draft.ignoredFields.push(...ignoredTraefikFields('Middleware', found));
   for (const [key, value] of entries) {
-    if (key === 'chain') {
-      const links = fieldsIn(value).middlewares;
-      for (const link of Array.isArray(links) ? links : []) {
-        const { name: next, namespace: of } = fieldsIn(link);
-        apply({ name: textIn(next) ?? '', namespace: textIn(of) || namespace }, find, draft, depth + 1);
-      }
-      continue;
-    }
-    const setting = Object.hasOwn(settings, key) ? settings[key] : undefined;
-    const problem = setting ? setting(fieldsIn(value), draft, found) : 'is not a known middleware type';
+    const problem =
+      key === 'chain'
+        ? applyChain(value, namespace, (link) => applyNested(link, find, draft, depth + 1))
+        : applyType(key, value, draft, found);
     if (problem) refuse(`cannot be applied: ${key} ${problem}`);
   }
+}
+
+function applyChain(value: unknown, own: string, applyLink: (link: Required<Reference>) => void): string | undefined {
+  const links = fieldsIn(value).middlewares ?? [];
+  // Skipping them would drop their access control.
+  if (!Array.isArray(links)) return 'has middlewares that are not a list';
+
+  for (const { name, namespace } of links.map(fieldsIn))
+    applyLink({ name: textIn(name) ?? '', namespace: textIn(namespace) || own });
+  return undefined;
+}
+
+function applyType(type: string, value: unknown, draft: Draft, middleware: Middleware): string | undefined {
+  const setting = Object.hasOwn(settings, type) ? settings[type] : undefined;
+  return setting ? refusalOf(() => setting(fieldsIn(value), draft, middleware)) : 'is not a known middleware type';
 }
 
 /** This middleware's ignored fields, and why routes that use it would deny all requests. Does not descend into chains. */

@@ -1,8 +1,9 @@
 /** Watches Traefik's objects. Referenced kinds are watched only while routes or annotations reference them. */
+
 import type { OptionalInformerOptions } from '../../machinery/client/optional-informer.ts';
-import { OptionalInformer } from '../../machinery/client/optional-informer.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';
+import { RouteInformer, type Unreadable } from '../route-informer.ts';
 import { ingressRoutes, middlewares, tlsOptions } from './types.ts';
 import type { TraefikView } from './view.ts';
 
@@ -24,8 +25,8 @@ export class TraefikObjects {
     this.#tlsOptions = this.#of(tlsOptions);
   }
 
-  #of<T extends KubeObject>(resources: readonly Resource<T>[]): OptionalInformer<T>[] {
-    return resources.map((resource) => new OptionalInformer({ ...this.#options, resource }));
+  #of<T extends KubeObject>(resources: readonly Resource<T>[]): RouteInformer<T>[] {
+    return resources.map((resource) => new RouteInformer({ ...this.#options, resource }));
   }
 
   /** Resolves after the signal was aborted. */
@@ -49,6 +50,10 @@ export class TraefikObjects {
       this.#referenceWatch = undefined;
     }
     return !needed || others.every((one) => one.isKnown);
+  }
+
+  get unreadable(): Unreadable[] {
+    return [...this.#routes, ...this.#middlewares, ...this.#tlsOptions].flatMap((one) => one.unreadable());
   }
 
   /** Objects of the current API group come first. */

@@ -2,18 +2,23 @@
 
 import { protocolOf } from '../annotation-values.ts';
 import { backendName } from '../backend-name.ts';
-import { certificateIn, certificateProblem } from '../certificate.ts';
+import { Budget } from '../budget.ts';
+import { certificateIn, certificateName, certificateProblem } from '../certificate.ts';
+import { anyHost, asName, asPath, type Host, type Id, type Name } from '../checked.ts';
+import { attempt, RoutingError } from '../errors.ts';
 import { signInOf } from '../external-auth.ts';
-import type { FindSecret, FindService } from '../finders.ts';
+import { type FindSecret, type FindService, referenceKey } from '../finders.ts';
 import { loginOf, usersFor } from '../logins.ts';
-import type { Route, RoutedBackend, RoutedCertificate, Routing, Treatment, UserList } from '../model.ts';
-import type { Cause, RoutingProblem } from '../problems.ts';
+import { merged } from '../merged.ts';
+import type { ListeningPort, Route, RoutedBackend, RoutedCertificate, Routing, Treatment, UserList } from '../model.ts';
+import { type Cause, notServedProblem, type RoutingProblem } from '../problems.ts';
 import { type Draft, draftFor, finishDraft, type RouteOptions } from '../route-options.ts';
 import { type Share, sharesBy } from '../shares.ts';
+import { numberIn } from '../values.ts';
 import { portsFor } from './entry-points.ts';
 import { errorPageProblems } from './error-pages.ts';
 import { ignoredTraefikFields } from './ignored.ts';
-import { alternativesOf } from './rules.ts';
+import { type Alternative, alternativesOf } from './rules.ts';
 import type { IngressRoute, Reference, RoutedService, RouteRule } from './types.ts';
 import { applyMiddlewares, applyOptions, type TraefikView } from './view.ts';
 
@@ -25,26 +30,32 @@ export interface TraefikRouting extends Routing {
   problems: RouteProblem[];
 }
 
-/** `view.routes`: those that the cluster itself serves. */
+/** `view.routes`: those that the cluster itself serves. One that cannot be served is left out whole, with a problem. */
 export function traefikRouting(view: TraefikView, findSecret: FindSecret, findService: FindService): TraefikRouting {
-  const table = new Table(view, findSecret, findService);
-  for (const route of view.routes) table.add(route);
-  return table;
+  const tables: Table[] = [];
+  const problems: RouteProblem[] = [];
+  for (const route of view.routes) {
+    const table = attempt(() => new Table(route, view, findSecret, findService));
+    if (table instanceof RoutingError) problems.push({ route, ...notServedProblem(table) });
+    else tables.push(table);
+  }
+
+  return { ...merged(...tables), problems: [...problems, ...tables.flatMap((table) => table.problems)] };
 }
 
 /** The Secrets that servers of these routes need, as `NAMESPACE/NAME`. */
 export function secretsOfRoutes(view: TraefikView): string[] {
   return view.routes.flatMap((route) => {
-    const { namespace = '' } = route.metadata;
-    const { secretName } = route.spec?.tls ?? {};
-    const logins = (route.spec?.routes ?? []).flatMap((rule) => routeOptionsOf(route, rule, view).login ?? []);
-    return [...(secretName ? [`${namespace}/${secretName}`] : []), ...logins.map((one) => `${one.namespace}/${one.secret}`)];
+    const budget = new Budget();
+    const logins = (route.spec?.routes ?? []).flatMap((rule) => routeOptionsOf(route, rule, view, budget).login ?? []);
+    const certificate = referenceKey(route.metadata.namespace ?? '', route.spec?.tls?.secretName);
+    return [...certificate, ...logins.flatMap(({ namespace, secret }) => referenceKey(namespace, secret))];
   });
 }
 
-function routeOptionsOf({ metadata, spec }: IngressRoute, rule: RouteRule, view: TraefikView): RouteOptions {
+function routeOptionsOf({ metadata, spec }: IngressRoute, rule: RouteRule, view: TraefikView, budget: Budget): RouteOptions {
   const { namespace = '' } = metadata;
-  const draft = draftFor(namespace);
+  const draft = draftFor(namespace, budget);
   const wanted = [...(rule.middlewares ?? []), ...(rule.services ?? []).flatMap((one) => one.middlewares ?? [])];
   applyMiddlewares(ownOnly(wanted, 'Middleware', draft), view, draft);
   const { options } = spec?.tls ?? {};
@@ -65,8 +76,12 @@ function ownOnly(references: readonly Reference[], kind: string, draft: Draft): 
   });
 }
 
+/** The routing of one IngressRoute. The constructor throws RoutingError. */
 class Table implements TraefikRouting {
-  readonly ports: Routing['ports'] = [];
+  readonly ports: ListeningPort[] = [
+    { port: 80, web: true, tls: false },
+    { port: 443, web: true, tls: true },
+  ];
   readonly streams = [];
   readonly datagrams = [];
   readonly routes: Route[] = [];
@@ -74,112 +89,127 @@ class Table implements TraefikRouting {
   readonly certificates: RoutedCertificate[] = [];
   readonly userLists: UserList[] = [];
   readonly problems: RouteProblem[] = [];
+  readonly #route: IngressRoute;
   readonly #view: TraefikView;
   readonly #findSecret: FindSecret;
   readonly #findService: FindService;
+  readonly #budget = new Budget();
+  /** Those that its rules name. */
+  readonly #hosts: readonly Host[];
 
-  constructor(view: TraefikView, findSecret: FindSecret, findService: FindService) {
+  constructor(route: IngressRoute, view: TraefikView, findSecret: FindSecret, findService: FindService) {
+    this.#route = route;
     this.#view = view;
     this.#findSecret = findSecret;
     this.#findService = findService;
-    if (view.routes.length > 0) this.ports.push({ port: 80, web: true, tls: false }, { port: 443, web: true, tls: true });
+
+    for (const message of ignoredTraefikFields('IngressRoute', route)) this.#report('FieldIgnored', message);
+    const rules = (route.spec?.routes ?? []).map((rule) => ({ rule, alternatives: alternativesOf(rule.match ?? '') }));
+    this.#hosts = [...new Set(rules.flatMap(({ alternatives = [] }) => alternatives.flatMap(({ host }) => host ?? [])))];
+    const served = rules.flatMap(({ rule, alternatives }) => this.#addRule(rule, alternatives));
+    this.#addCertificate([...new Set(served)]);
   }
 
-  add(route: IngressRoute): void {
-    for (const message of ignoredTraefikFields('IngressRoute', route))
-      this.problems.push({ route, reason: 'FieldIgnored', message });
-    const hosts = (route.spec?.routes ?? []).flatMap((rule) => this.#addRule(route, rule));
-    this.#addCertificate(route, [...new Set(hosts)]);
+  get #namespace(): string {
+    return this.#route.metadata.namespace ?? '';
+  }
+
+  #report(reason: string, message: string, cause?: Cause): void {
+    this.problems.push({ route: this.#route, reason, message: this.#budget.spend(message), ...(cause && { cause }) });
   }
 
   /** Returns the rule's hosts. */
-  #addRule(route: IngressRoute, rule: RouteRule): string[] {
-    const report = (reason: string, message: string, cause?: Cause) =>
-      this.problems.push({ route, reason, message, ...(cause && { cause }) });
+  #addRule(rule: RouteRule, alternatives: readonly Alternative[] | undefined): Host[] {
     const { match = '', priority } = rule;
-    const alternatives = alternativesOf(match);
     if (!alternatives) {
-      report('RuleNotSupported', `Rule ${match} is not supported and is not served`);
+      this.#report('RuleNotSupported', `Rule ${match} is not supported and is not served`);
       return [];
     }
-    const { entryPoints = [], tls } = route.spec ?? {};
+
+    const { entryPoints = [], tls } = this.#route.spec ?? {};
     const ports = tls ? portsFor(entryPoints).filter((port) => port === 443) : portsFor(entryPoints);
     if (ports.length === 0) {
       const why = 'the only entry points are web and websecure, and only websecure has TLS';
-      report('EntryPointMissing', `Rule ${match} is not served: ${why}`);
+      this.#report('EntryPointMissing', `Rule ${match} is not served: ${why}`);
       return [];
     }
-    const options = routeOptionsOf(route, rule, this.#view);
-    const unknown = [...new Set(alternatives.flatMap((one) => one.unknown))];
-    if (unknown.length > 0) {
-      options.refusals.push(`rule ${match} has an unsupported part: ${unknown.join(', ')}`);
-      options.treatment.sources = [];
-    }
-    if (options.refusals.length > 0) report('AccessClosed', `All requests are refused: ${options.refusals.join('; ')}`);
-    for (const message of options.ignoredFields) report('FieldIgnored', message);
-    for (const { reason, message } of errorPageProblems(options.treatment, this.#findService)) report(reason, message);
-    if (options.login?.secret) {
-      const { list, problem } = usersFor(options.login, this.#findSecret);
-      if (problem) this.problems.push({ route, ...problem });
-      if (!this.userLists.some(({ name }) => name === list.name)) this.userLists.push(list);
-    }
-    const shares = this.#sharesOf(route, rule, options, report);
+
+    const options = this.#optionsOf(rule, alternatives);
+    const shares = this.#sharesOf(rule, options);
     const at = ports.length === 1 ? { port: ports[0]! } : {};
-    const toTls = options.toTls ?? at.port === 443;
-    for (const { host = '*', when } of alternatives) {
+    // Longer rules come first unless a priority is set.
+    const common = {
+      ...at,
+      exact: false,
+      path: asPath(''),
+      toTls: options.toTls ?? at.port === 443,
+      priority: priority || match.length,
+    };
+    for (const alternative of alternatives) {
       for (const share of shares) {
-        const all = [...when, ...(share.when ? [share.when] : [])];
-        this.routes.push({
-          ...at,
-          host,
-          exact: false,
-          path: '',
-          toTls,
-          backend: share.backend,
-          ...(all.length > 0 ? { when: all } : {}),
-          // Longer rules come first unless a priority is set.
-          priority: Number(priority) || match.length,
-        });
+        const when = [...alternative.when, ...(share.when ? [share.when] : [])];
+        for (const host of this.#hostsOf(alternative))
+          this.routes.push(this.#budget.spend({ ...common, host, backend: share.backend, ...(when.length > 0 && { when }) }));
       }
     }
     return alternatives.flatMap(({ host }) => host ?? []);
   }
 
-  #sharesOf(
-    route: IngressRoute,
-    { services = [] }: RouteRule,
-    options: RouteOptions,
-    report: (reason: string, message: string, cause?: Cause) => void,
-  ): Share[] {
+  /** The unsupported part of a rule may be its host. It denies its requests, which must not be those of other objects' hosts. */
+  #hostsOf({ host, unknown }: Alternative): readonly Host[] {
+    if (host) return [host];
+    return unknown.length > 0 ? this.#hosts : [anyHost];
+  }
+
+  /** Also reports the problems of the options, and adds their users. */
+  #optionsOf(rule: RouteRule, alternatives: readonly Alternative[]): RouteOptions {
+    const options = routeOptionsOf(this.#route, rule, this.#view, this.#budget);
+    const unknown = [...new Set(alternatives.flatMap((one) => one.unknown))];
+    if (unknown.length > 0) {
+      options.refusals.push(`rule ${rule.match} has an unsupported part: ${unknown.join(', ')}`);
+      options.treatment.sources = [];
+    }
+
+    if (options.refusals.length > 0) this.#report('AccessClosed', `All requests are refused: ${options.refusals.join('; ')}`);
+    for (const message of options.ignoredFields) this.#report('FieldIgnored', message);
+    for (const { reason, message } of errorPageProblems(options.treatment, this.#findService)) this.#report(reason, message);
+
+    const { login } = options;
+    if (login?.secret && !this.userLists.some(({ name }) => name === loginOf(login).users)) {
+      const { list, problem } = usersFor(login, this.#findSecret);
+      if (problem) this.#report(problem.reason, problem.message, problem.cause);
+      this.userLists.push(list);
+    }
+    return options;
+  }
+
+  #sharesOf({ services = [] }: RouteRule, options: RouteOptions): Share[] {
     const asked = options.signIn && signInOf(options.signIn, this.#findService);
-    if (asked?.problem) report('SignInMissing', asked.problem);
+    if (asked?.problem) this.#report('SignInMissing', asked.problem);
     const treatment = {
       ...options.treatment,
       ...(options.login && { login: loginOf(options.login) }),
       ...(asked && { signIn: asked.signIn }),
     };
-    const unavailableBackend = () => this.#backend(route, '', 0, { ...treatment, answer: treatment.answer ?? { status: 503 } });
+    const unavailableBackend = () => this.#backend('', 0, { ...treatment, answer: treatment.answer ?? { status: 503 } });
     const weighted = services.map((service) => {
-      const { weight = 1 } = service;
-      const found = this.#find(route, service);
+      const weight = service.weight === undefined ? 1 : numberIn(service.weight);
+      const found = this.#find(service);
       if ('why' in found) {
-        report('BackendMissing', `${found.why}. Requests to it get status 503`, found.cause);
+        this.#report('BackendMissing', `${found.why}. Requests to it get status 503`, found.cause);
         return { weight, backend: unavailableBackend() };
       }
-      return { weight, backend: this.#backend(route, service.name, found.port, { ...treatment, ...found.treatment }) };
+      return { weight, backend: this.#backend(asName(service.name), found.port, { ...treatment, ...found.treatment }) };
     });
     const shares = sharesBy(weighted);
     return shares.length > 0 ? shares : [{ backend: unavailableBackend() }];
   }
 
-  #find(
-    { metadata }: IngressRoute,
-    service: RoutedService,
-  ): { port: number; treatment: Treatment } | { why: string; cause?: Cause } {
-    const { name, namespace = metadata.namespace, kind = 'Service', port, scheme, sticky } = service;
+  #find(service: RoutedService): { port: number; treatment: Treatment } | { why: string; cause?: Cause } {
+    const { name, namespace = this.#namespace, kind = 'Service', port, scheme, sticky } = service;
     if (kind !== 'Service') return { why: `${kind} ${name} is not supported` };
-    if (namespace !== metadata.namespace) return { why: `Service ${namespace}/${name} is in another namespace` };
-    const found = this.#findService(namespace ?? '', name);
+    if (namespace !== this.#namespace) return { why: `Service ${namespace}/${name} is in another namespace` };
+    const found = this.#findService(namespace, name);
     if (!found) return { why: `Service ${name} does not exist`, cause: { type: 'service', name } };
     if (found.spec?.type === 'ExternalName') return { why: `Service ${name} is of type ExternalName, which routes cannot use` };
     const ports = found.spec?.ports ?? [];
@@ -193,23 +223,28 @@ class Table implements TraefikRouting {
     const spoken = scheme ?? (routed.port === 443 || routed.name?.startsWith('https') ? 'https' : 'http');
     const protocol = protocolOf(spoken);
     if (!protocol) return { why: `Scheme ${spoken} of Service ${name} is not supported` };
-    const cookie = sticky?.cookie && (/^[\w-]+$/.exec(sticky.cookie.name ?? '')?.[0] ?? 'INGRESSCOOKIE');
+    const cookie = sticky?.cookie && asName(/^[\w-]{1,253}$/.exec(sticky.cookie.name ?? '')?.[0] ?? 'INGRESSCOOKIE');
     return { port: routed.port, treatment: { ...(protocol === 'http' ? {} : { protocol }), ...(cookie ? { cookie } : {}) } };
   }
 
-  #backend({ metadata: { namespace = '' } }: IngressRoute, service: string, port: number, treatment: Treatment): string {
-    const name = backendName([namespace, service || 'answer', port], treatment);
-    if (!this.backends.some((one) => one.name === name)) this.backends.push({ name, namespace, service, port, treatment });
+  #backend(service: Name | '', port: number, treatment: Treatment): Id {
+    const namespace = asName(this.#namespace);
+    const name = backendName([namespace, service || 'answer', port], this.#budget.spend(treatment));
+    this.backends.push({ name, namespace, service, port, treatment });
     return name;
   }
 
-  #addCertificate(route: IngressRoute, hosts: string[]): void {
-    const { namespace = '' } = route.metadata;
-    const { secretName } = route.spec?.tls ?? {};
+  #addCertificate(hosts: Host[]): void {
+    const { secretName } = this.#route.spec?.tls ?? {};
     if (!secretName) return;
-    const found = certificateIn(this.#findSecret(namespace, secretName));
-    if ('pem' in found)
-      this.certificates.push({ name: `${namespace}_${secretName}`, pem: found.pem, hosts: hosts.length > 0 ? hosts : ['*'] });
-    else this.problems.push({ route, ...certificateProblem(namespace, secretName, found.why) });
+
+    const found = certificateIn(this.#findSecret(this.#namespace, secretName));
+    if ('why' in found) this.problems.push({ route: this.#route, ...certificateProblem(this.#namespace, secretName, found.why) });
+    else
+      this.certificates.push({
+        name: certificateName(this.#namespace, secretName),
+        pem: found.pem,
+        hosts: hosts.length > 0 ? hosts : [anyHost],
+      });
   }
 }

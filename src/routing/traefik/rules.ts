@@ -2,14 +2,15 @@
  * Parses IngressRoute rules, such as Host(`a.test`) && !PathPrefix(`/x`), in Traefik 2 and 3 syntax. Pure. Source: Traefik's
  * documentation, "HTTP rules".
  */
+
+import { asExpression, asHost, asText, type Expression, type Host, isCidr, isName } from '../checked.ts';
 import type { Condition } from '../model.ts';
-import { isRange } from '../ranges.ts';
 import { literal, problemIn } from '../replacements.ts';
 
 /** A conjunction of conditions. */
 export interface Alternative {
   /** Default: all hosts. */
-  host?: string;
+  host?: Host;
   when: Condition[];
   /** Unsupported parts of the rule. */
   unknown: string[];
@@ -20,6 +21,8 @@ type Node = { all: Node[] } | { any: Node[] } | { not: Node } | { name: string; 
 const token = /\s*(&&|\|\||[!(),]|[A-Za-z]+|`[^`]*`|"(?:\\.|[^"\\])*")/y;
 /** A short rule can expand to very many alternatives. */
 const alternativesMax = 64;
+/** The matchers in all alternatives of a rule. */
+const demandsMax = 2_000;
 
 class WrongRule extends Error {}
 
@@ -37,6 +40,7 @@ function parsed(rule: string): Node {
   const tokens: string[] = [];
   token.lastIndex = 0;
   const text = rule.trim();
+  if (text.includes('\0')) throw new WrongRule();
   while (token.lastIndex < text.length) {
     const found = token.exec(text)?.[1];
     if (found === undefined || tokens.length > 1_000) throw new WrongRule();
@@ -83,7 +87,7 @@ function parsed(rule: string): Node {
   return whole;
 }
 
-type Demand = { host: string } | { condition: Condition } | { unknown: string };
+type Demand = { host: Host } | { condition: Condition } | { unknown: string };
 
 /** Converts to disjunctive normal form. */
 function spread(node: Node, negated: boolean): Demand[][] {
@@ -98,7 +102,8 @@ function spread(node: Node, negated: boolean): Demand[][] {
 }
 
 function bounded(expansions: Demand[][]): Demand[][] {
-  if (expansions.length > alternativesMax) throw new WrongRule();
+  const demands = expansions.reduce((sum, { length }) => sum + length, 0);
+  if (expansions.length > alternativesMax || demands > demandsMax) throw new WrongRule();
   return expansions;
 }
 
@@ -116,11 +121,11 @@ function joined(demands: readonly Demand[]): Alternative | undefined {
 
 type Reader = (value: string, second: string | undefined) => Demand;
 
-const regular = (value: string, make: (value: string) => Condition): Demand => {
+const regular = (value: string, make: (value: Expression) => Condition): Demand => {
   // These expressions are unanchored.
   const expression = `.*(?:${value}).*`;
   const problem = problemIn(expression);
-  return problem ? { unknown: problem } : { condition: make(expression) };
+  return problem ? { unknown: problem } : { condition: make(asExpression(expression)) };
 };
 
 /** Traefik 2 allows `{name}` and `{name:EXPRESSION}` in strings. */
@@ -138,7 +143,6 @@ function expressionFor(value: string, part: string): string {
 const hostExpression = (value: string) => regular(value, (text) => ({ what: 'host', value: text, regular: true }));
 const pathExpression = (value: string) => regular(value, (text) => ({ what: 'path', value: text }));
 
-const isName = (name: string) => /^[\w.-]+$/.test(name);
 const named =
   (what: 'header' | 'query', isRegular: boolean): Reader =>
   (name, value) => {
@@ -146,15 +150,15 @@ const named =
     const [key = '', text = value] =
       what === 'query' && value === undefined && name.includes('=') ? name.split(/=(.*)/s) : [name];
     if (!isName(key)) return { unknown: `the name ${key}` };
-    if (text === undefined) return { condition: { what, name: key, value: '.*', regular: true } };
+    if (text === undefined) return { condition: { what, name: key, value: asExpression('.*'), regular: true } };
     return isRegular
       ? regular(text, (expression) => ({ what, name: key, value: expression, regular: true }))
-      : { condition: { what, name: key, value: text } };
+      : { condition: { what, name: key, value: asText(text) } };
   };
 
 const host: Reader = (value) => {
   const name = value.toLowerCase().replace(/\.$/, '');
-  return /^[\w.-]+$/.test(name) ? { host: name } : { unknown: `the host ${value}` };
+  return isName(name) ? { host: asHost(name) } : { unknown: `the host ${value}` };
 };
 
 const readers: Record<string, Reader | undefined> = {
@@ -162,12 +166,16 @@ const readers: Record<string, Reader | undefined> = {
   hostheader: host,
   hostregexp: (value) => hostExpression(isTemplate(value) ? `^${expressionFor(value, '[^.]+')}$` : value),
   path: (value) =>
-    isTemplate(value) ? pathExpression(`^${expressionFor(value, '[^/]+')}$`) : { condition: { what: 'path-is', value } },
+    isTemplate(value)
+      ? pathExpression(`^${expressionFor(value, '[^/]+')}$`)
+      : { condition: { what: 'path-is', value: asText(value) } },
   pathprefix: (value) =>
-    isTemplate(value) ? pathExpression(`^${expressionFor(value, '[^/]+')}`) : { condition: { what: 'path-start', value } },
+    isTemplate(value)
+      ? pathExpression(`^${expressionFor(value, '[^/]+')}`)
+      : { condition: { what: 'path-start', value: asText(value) } },
   pathregexp: pathExpression,
-  method: (value) => ({ condition: { what: 'method', value: value.toUpperCase() } }),
-  clientip: (value) => (isRange(value) ? { condition: { what: 'source', value } } : { unknown: `the IP address ${value}` }),
+  method: (value) => ({ condition: { what: 'method', value: asText(value.toUpperCase()) } }),
+  clientip: (value) => (isCidr(value) ? { condition: { what: 'source', value } } : { unknown: `the IP address ${value}` }),
   header: named('header', false),
   headers: named('header', false),
   headerregexp: named('header', true),
@@ -185,7 +193,8 @@ function demandsOf({ name, args }: { name: string; args: string[] }, negated: bo
   const found = isPair ? [reader(args[0]!, args[1])] : args.map((one) => reader(one, undefined));
   const negative = (one: Demand): Demand => {
     if ('unknown' in one) return one;
-    return { condition: { ...('host' in one ? { what: 'host', value: one.host } : one.condition), not: true } as Condition };
+    const condition: Condition = 'host' in one ? { what: 'host', value: asText(one.host) } : one.condition;
+    return { condition: { ...condition, not: true } };
   };
   return negated ? [found.map(negative)] : found.map((one) => [one]);
 }

@@ -19,7 +19,8 @@ export interface Middleware extends KubeObject {
 export interface RoutedService extends Reference {
   kind?: string;
   port?: number | string;
-  weight?: number;
+  /** Default 1. Null counts as 0. */
+  weight?: unknown;
   scheme?: string;
   sticky?: { cookie?: { name?: string } };
   middlewares?: Reference[];

@@ -14,10 +14,19 @@ export interface TraefikView {
 
 export const noTraefik: TraefikView = { routes: [], middlewares: [], options: [] };
 
+const indexes = new WeakMap<readonly KubeObject[], Map<string, KubeObject[]>>();
+
+/** The objects with this `NAMESPACE-NAME`. A chain or an annotation can name thousands. */
+function withId<T extends KubeObject>(all: readonly T[], id: string): T[] {
+  const index = indexes.get(all) ?? Map.groupBy(all, ({ metadata }) => `${metadata.namespace}-${metadata.name}`);
+  indexes.set(all, index);
+  return (index.get(id) ?? []) as T[];
+}
+
 const findIn =
   <T extends Middleware | TlsOption>(all: readonly T[]) =>
   (namespace: string, name: string): T | undefined =>
-    all.find(({ metadata }) => metadata.name === name && metadata.namespace === namespace);
+    withId(all, `${namespace}-${name}`).find(({ metadata }) => metadata.namespace === namespace);
 
 const annotation = /^traefik\.ingress\.kubernetes\.io\/router\.(middlewares|tls\.options)$/;
 /** Whether the object's annotations may reference Traefik objects. */
@@ -47,7 +56,7 @@ export function applyOptions({ namespace, name }: Required<Reference>, { options
  * exactly one matches.
  */
 export function referenceOf(id: string, all: readonly (Middleware | TlsOption)[]): Required<Reference> | undefined {
-  const fitting = new Set(all.filter(({ metadata }) => `${metadata.namespace}-${metadata.name}` === id).map((one) => keyOf(one)));
+  const fitting = new Set(withId(all, id).map(keyOf));
   const [only, ...others] = fitting;
   if (!only || others.length > 0) return undefined;
   const [namespace = '', name = ''] = only.split('/');

@@ -6,8 +6,10 @@ import { hasServicePort, type ServicePort } from '../../machinery/network/endpoi
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { withoutPeriod } from '../../machinery/values/words.ts';
+import { RoutingError } from '../../routing/errors.ts';
 import { gateways as gatewayResource, routeResources } from '../../routing/gateway/resources.ts';
 import type { Gateway, GatewayCondition, GatewayRoute, Listener } from '../../routing/gateway/types.ts';
+import { readable, readObject } from '../../routing/readable.ts';
 import { addressesOf } from '../../routing/traefik/addresses.ts';
 import { type IngressRoute, ingressRoutes } from '../../routing/traefik/types.ts';
 import { SearchScope } from '../search-scope.ts';
@@ -59,19 +61,26 @@ export async function entryPoints(
   ]);
   if (await sources.isForbidden(gatewayResource)) scope.unread.add(gatewayResource.resource);
 
-  const routesOf = async <T extends KubeObject>(resources: readonly r.Resource<T>[]) => {
-    const lists = resources.map(async (resource) => (await list(resource)).map((route) => ({ resource, route })));
+  const inspectionsOf = async <T extends KubeObject>(
+    resources: readonly r.Resource<T>[],
+    inspect: (one: { resource: r.Resource<T>; route: T }) => Promise<EntryPoint>,
+  ) => {
+    const inspection = (resource: r.Resource<T>, stored: T) => async () => {
+      const route = readObject(resource, stored);
+      if (route instanceof RoutingError) return { ...named(stored, resource), ways: [], problems: [route.message] };
+      return inspect({ resource, route });
+    };
+    const lists = resources.map(async (resource) => (await list(resource)).map((stored) => inspection(resource, stored)));
     return (await Promise.all(lists)).flat();
   };
-  const routes = gateways ? await routesOf(routeResources) : [];
-  const traefikRoutes = await routesOf(ingressRoutes);
 
   const behind = new ServiceBackends(services, slices);
+  const parents = readable(gatewayResource, gateways ?? []);
   const open = services.filter(({ spec }) => spec?.type === 'LoadBalancer' || spec?.type === 'NodePort');
   const all = [
     ...ingresses.map((ingress) => () => ofIngress(ingress, behind, sources)),
-    ...traefikRoutes.map((one) => () => ofIngressRoute(one, behind, sources)),
-    ...routes.map((one) => () => ofRoute(one, gateways ?? [], behind, sources)),
+    ...(await inspectionsOf(ingressRoutes, (one) => ofIngressRoute(one, behind, sources))),
+    ...(await inspectionsOf(gateways ? routeResources : [], (one) => ofRoute(one, parents, behind, sources))),
     ...open.map((service) => () => ofService(service, behind, sources)),
   ];
   const found: EntryPoint[] = [];

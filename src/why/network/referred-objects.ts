@@ -5,6 +5,7 @@ import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type * as r from '../../machinery/resources/resources.ts';
 import { kongClusterPlugins, kongConsumers, kongPlugins } from '../../routing/kong/types.ts';
 import type { KongView } from '../../routing/kong/view.ts';
+import { readable } from '../../routing/readable.ts';
 import { middlewares, tlsOptions } from '../../routing/traefik/types.ts';
 import type { TraefikView } from '../../routing/traefik/view.ts';
 import type { Sources } from '../sources.ts';
@@ -15,7 +16,7 @@ export async function traefikOf(sources: Sources, own?: string): Promise<Traefik
     const found = await Promise.all(
       resources.map(async (one) => sources.list(one, own && (await sources.isForbidden(one)) ? { namespace: own } : {})),
     );
-    return found.some((one) => one) ? found.flatMap((one) => one ?? []) : undefined;
+    return found.some((one) => one) ? found.flatMap((one, index) => readable(resources[index]!, one ?? [])) : undefined;
   };
   const [found, options] = [await list(middlewares), await list(tlsOptions)];
   return found && options && { routes: [], middlewares: found, options };
@@ -27,10 +28,11 @@ export async function kongOf(sources: Sources, classes: readonly IngressClass[])
     if (await sources.isForbidden(resource)) return undefined;
   }
 
+  const list = async <T extends KubeObject>(resource: r.Resource<T>) => readable(resource, (await sources.list(resource)) ?? []);
   return {
-    plugins: (await sources.list(kongPlugins)) ?? [],
-    clusterPlugins: (await sources.list(kongClusterPlugins)) ?? [],
-    consumers: (await sources.list(kongConsumers)) ?? [],
+    plugins: await list(kongPlugins),
+    clusterPlugins: await list(kongClusterPlugins),
+    consumers: await list(kongConsumers),
     classes: classes.map(({ metadata }) => metadata.name),
   };
 }

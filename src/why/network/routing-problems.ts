@@ -1,9 +1,10 @@
 /** The problems of an Ingress or route that the caller may see. */
 
-import type { Secret } from '../../machinery/kinds/types.ts';
+import type { KubeObject, Secret } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import { listed } from '../../machinery/values/words.ts';
+import type { RoutingError } from '../../routing/errors.ts';
 import type { FindSecret } from '../../routing/finders.ts';
 import type { Cause, RoutingProblem } from '../../routing/problems.ts';
 import type { Explanation } from '../explanation.ts';
@@ -77,9 +78,9 @@ function serviceOf(cause: Cause | undefined): string | undefined {
 }
 
 export function groupedByService(reasons: readonly { service: string | undefined; why: string }[]): OfServices {
-  const found: OfServices = {};
-  for (const { service, why } of reasons) if (service !== undefined) found[service] = [...(found[service] ?? []), why];
-  return found;
+  const named = reasons.filter(({ service }) => service !== undefined);
+  const groups = [...Map.groupBy(named, ({ service }) => service)];
+  return Object.fromEntries(groups.map(([service, own]) => [service, own.map(({ why }) => why)]));
 }
 
 function secretsOf(cause: Cause | undefined): readonly string[] {
@@ -94,4 +95,14 @@ function fixOf(cause: Cause | undefined): string[] {
   if (names.length === 0) return [];
   if (cause?.type === 'visitors') return [`add valid credentials to the Secret ${listed(names, 'or')}`];
   return [`put a certificate and its key into the Secret ${names[0]} (kubectl create secret tls)`];
+}
+
+/** For a route with a field of the wrong type. */
+export function explainUnreadable(
+  { group, resource }: r.Resource,
+  { metadata }: KubeObject,
+  { message }: RoutingError,
+): Explanation {
+  const fix = `correct it: kubectl edit ${resource}.${group}/${metadata.name} -n ${metadata.namespace}`;
+  return { state: 'not served', why: [message], fixes: [fix] };
 }

@@ -9,7 +9,7 @@ import { haproxyState, mapText, wholeText } from '../../../src/network/ingress/h
 import { gatewayRouting } from '../../../src/routing/gateway/routing.ts';
 import type { GatewayView } from '../../../src/routing/gateway/view.ts';
 import { challengeRouting, wantedCertificates } from '../../../src/routing/ingress/acme.ts';
-import { merged } from '../../../src/routing/ingress/merged.ts';
+import { merged } from '../../../src/routing/merged.ts';
 import type { Routing } from '../../../src/routing/model.ts';
 import type { testCa } from '../../unit/api/certificates.ts';
 

@@ -1,9 +1,11 @@
 /** Requests through a real haproxy, named after the Gateway API conformance tests. */
+
 import { appendFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { boundLog } from '../../../src/network/ingress/access-log.ts';
 import { datagramFrontends } from '../../../src/network/ingress/datagrams.ts';
+import { asName } from '../../../src/routing/checked.ts';
 import { test } from '../../support/uvu.ts';
 import { testCa } from '../../unit/api/certificates.ts';
 import { gateway, policy, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
@@ -529,7 +531,12 @@ test('a full access log is rotated, and the earlier content is kept', async () =
 
 test('what comes by UDP is shared among pods by weight, in each family', () => {
   const pods: Record<string, string[]> = { a: ['10.0.0.1', 'fd00::1'], b: ['10.0.0.2', '10.0.0.3'], none: [] };
-  const backend = (service: string, weight: number) => ({ namespace: 'default', service, port: 53, weight });
+  const backend = (service: string, weight: number) => ({
+    namespace: asName('default'),
+    service: asName(service),
+    port: 53,
+    weight,
+  });
   const outcomeWith = (...backends: ReturnType<typeof backend>[]) =>
     datagramFrontends([{ port: 53, backends }], ({ service }) => (pods[service] ?? []).map((ip) => ({ ip, port: 53 }))).map(
       ({ family, port, backends: locations }) =>

@@ -254,9 +254,9 @@ test('the parts that haproxy rejects are found, and deny their requests while al
   const routing = routingOf(ingresses as never, () => undefined);
   // These stand for whatever the checks of src/routing overlook.
   const broken = routing.backends.find(({ service }) => service === 'web-7')!;
-  broken.treatment = { methods: ['}'], host: 'a b c' };
-  routing.certificates.push({ name: 'default_damaged', pem: 'no certificate', hosts: ['3.test'] });
-  routing.routes.unshift({ ...routing.routes[0]!, when: [{ what: 'path', value: '(' }] });
+  broken.treatment = { methods: ['}'], host: 'a b c' } as never;
+  routing.certificates.push({ name: 'default_damaged', pem: 'no certificate', hosts: ['3.test'] } as never);
+  routing.routes.unshift({ ...routing.routes[0]!, when: [{ what: 'path', value: '(' as never }] });
   assert.ok(await problem(routing));
   const parts = (await findRejectedParts(routing, problem)) ?? [];
   assert.equal(
@@ -265,11 +265,26 @@ test('the parts that haproxy rejects are found, and deny their requests while al
   );
   const served = withoutParts(routing, new Set(parts.map(({ id }) => id)));
   assert.is(await problem(served), undefined);
-  const denying = served.backends.filter(({ treatment }) => treatment.answer).map(({ name }) => name);
+  const denying: string[] = served.backends.filter(({ treatment }) => treatment.answer).map(({ name }) => name);
   assert.equal(
     served.routes.filter(({ backend }) => denying.includes(backend)).map(({ host }) => host),
     ['0.test', '7.test'],
   );
+});
+
+test('a namespace with any number of rejected parts costs the others nothing', async () => {
+  const ingresses = Array.from({ length: 300 }, (_, index) => {
+    const backend = { service: { name: `web-${index}`, port: { number: 80 } } };
+    const rules = [{ host: `${index}.test`, http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }];
+    return { metadata: { name: `web-${index}`, namespace: index % 2 === 0 ? 'calm' : 'odd' }, spec: { rules } };
+  });
+  const rejectsOdd = async ({ backends }: Routing) => (backends.some(({ namespace }) => namespace === 'odd') ? 'no' : undefined);
+
+  const parts = await findRejectedParts(
+    routingOf(ingresses as never, () => undefined),
+    rejectsOdd,
+  );
+  assert.equal([parts?.length, parts?.every(({ name }) => name.includes('odd/'))], [150, true]);
 });
 
 test('no part is blamed when haproxy rejects everything', async () => {

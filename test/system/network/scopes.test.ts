@@ -1,8 +1,10 @@
 /** A real haproxy keeps the routes and certificates of dedicated addresses apart. */
+
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../src/machinery/kinds/kind-types.ts';
-import { merged } from '../../../src/routing/ingress/merged.ts';
+import { asHost, asId, asName, type Pem } from '../../../src/routing/checked.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
+import { merged } from '../../../src/routing/merged.ts';
 import type { Routing } from '../../../src/routing/model.ts';
 import { withScope } from '../../../src/routing/scopes.ts';
 import { test } from '../../support/uvu.ts';
@@ -28,14 +30,18 @@ test('Host header, SNI, TLS passthrough and auth subrequests stay within the add
       ...routing,
       backends: [
         ...routing.backends,
-        { name: 'raw', namespace: 'default', service: 'tls', port: 1, treatment: { protocol: 'tcp' } },
+        { name: asId('raw'), namespace: asName('default'), service: asName('tls'), port: 1, treatment: { protocol: 'tcp' } },
       ],
-      certificates: [{ name, pem: key + cert, hosts: [host] }],
-      streams: [{ port: 443, host: `raw.${host}`, terminates: false, backends: [{ name: 'raw', weight: 1 }] }],
+      certificates: [{ name: asId(name), pem: (key + cert) as Pem, hosts: [asHost(host)] }],
+      streams: [{ port: 443, host: asHost(`raw.${host}`), terminates: false, backends: [{ name: asId('raw'), weight: 1 }] }],
     };
   }
 
-  const routing = merged(await site('nodes'), withScope(await site('asked'), 'asked'), withScope(await site('other'), 'other'));
+  const routing = merged(
+    await site('nodes'),
+    withScope(await site('asked'), asId('asked')),
+    withScope(await site('other'), asId('other')),
+  );
   const requests = ['asked.test', 'other.test', 'nodes.test'].flatMap((host) => {
     const request = { host, headers: { cookie: 'user=ann' } };
     return [request, { ...request, port: 443, tls: host }, { port: 443, tls: `raw.${host}` }];

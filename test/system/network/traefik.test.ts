@@ -3,8 +3,8 @@
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../src/machinery/kinds/kind-types.ts';
 import type { Secret, Service } from '../../../src/machinery/kinds/types.ts';
-import { merged } from '../../../src/routing/ingress/merged.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
+import { merged } from '../../../src/routing/merged.ts';
 import { traefikRouting } from '../../../src/routing/traefik/routing.ts';
 import type { TraefikView } from '../../../src/routing/traefik/view.ts';
 import { test } from '../../support/uvu.ts';
@@ -80,6 +80,7 @@ const routes = [
     { match: 'Host(`odd.test`) && Lua(`x`)', ...to('web') },
     { match: 'Host(`other.test`)', ...to('elsewhere') },
   ]),
+  route('general', [{ match: 'Path(`/api/general`) && Header(`X-C`, `}`)', priority: 1_000, ...to('other') }]),
   route('mixed', [{ match: 'Host(`mixed.test`) && PathPrefix(`/api/admin`)', middlewares: [{ name: 'auth' }], ...to('other') }]),
   route('http', [{ match: 'Host(`moved.test`)', middlewares: [{ name: 'https' }], ...to('web') }], { entryPoints: ['web'] }),
   route('https', [{ match: 'Host(`moved.test`)', ...to('web') }], { entryPoints: ['websecure'], tls: {} }),
@@ -149,6 +150,8 @@ const cases: [Request, string][] = [
   [{ host: 'mixed.test', path: '/api/x' }, '200 web /api/x'],
   [{ host: 'mixed.test', path: '/api/admin/x' }, '401'],
   [{ host: 'mixed.test', path: '/x' }, '200 web /x'],
+  [{ host: 'mixed.test', path: '/api/general' }, '200 web /api/general'],
+  [{ host: 'mixed.test', path: '/api/general', headers: { 'x-c': '}' } }, '200 other /api/general'],
   [{ host: 'moved.test', path: '/x?y' }, '308 https://moved.test/x?y'],
   [{ host: 'moved.test', path: '/x?y', port: 443, tls: 'moved.test' }, '200 web /x?y'],
   [{ host: 'only.test' }, '308 https://only.test/'],

@@ -14,6 +14,7 @@ import { CelBudget, CelEnvironment, celTypes } from '../../../src/cel/index.ts';
 import { rolesOf } from '../../../src/controllers/csi/side-cars.ts';
 import { trimTrailingSlashes } from '../../../src/lib/text/slashes.ts';
 import { readYaml } from '../../../src/machinery/bodies/yaml-text.ts';
+import { attempt } from '../../../src/routing/errors.ts';
 import { pathOf } from '../../../src/routing/paths.ts';
 import { test } from '../../support/uvu.ts';
 
@@ -51,7 +52,7 @@ const checks: Record<string, () => void> = {
   'spaces in the filters of columns': () => assert.is(parseJsonPath(`.a[?(@.b${long(' ')}c)]`), undefined),
   'spaces in the comparisons of columns': () =>
     assert.equal(parseJsonPath(`.a[?(@.b ${long(' ')}== 1 )]`)?.({ a: [{ b: 1 }] }), [{ b: 1 }]),
-  'brackets in the paths of Ingresses': () => assert.ok(pathOf(`/${long('(')}`, false)),
+  'brackets in the paths of Ingresses': () => assert.ok(attempt(() => pathOf(`/${long('(')}`, false))),
 };
 
 for (const [what, check] of Object.entries(checks)) test(what, check);

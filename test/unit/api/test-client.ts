@@ -39,26 +39,26 @@ export class TestClient implements Client {
   intercept: ((call: Call) => void | Promise<void>) | undefined;
   /** The result of each status patch, in order. */
   readonly statusWrites: KubeObject[] = [];
-  readonly #store: MemoryCluster;
+  readonly store: MemoryCluster;
   readonly #client: Client;
   readonly #held = new Map<string, PromiseWithResolvers<void>>();
   #compactedRevision = 0;
 
   constructor(client: Client, store: MemoryCluster) {
     this.#client = client;
-    this.#store = store;
+    this.store = store;
   }
 
   /** Stores an object as it is. `create` would validate it, and reset its status and age. */
   async put<T extends KubeObject>(resource: Resource<T>, object: object): Promise<T> {
     const given = (object as T).metadata;
-    const { revision } = this.#store;
+    const { revision } = this.store;
     const name = given.name ?? `${given.generateName}${revision}`;
     const namespace = resource.namespaced ? (given.namespace ?? 'default') : undefined;
     const metadata = { uid: `uid-${revision}`, generation: 1, ...given, name, namespace };
 
     const value = encodeObject({ ...object, apiVersion: apiVersionOf(resource), kind: resource.kind, metadata });
-    await this.#store.write({ conditions: [], operations: [{ type: 'put', key: prefixOf(resource, namespace) + name, value }] });
+    await this.store.write({ conditions: [], operations: [{ type: 'put', key: prefixOf(resource, namespace) + name, value }] });
     return structuredClone(this.find(resource, name, namespace) as T);
   }
 
@@ -71,17 +71,17 @@ export class TestClient implements Client {
 
   /** Removes an object from the store, whatever protects it. */
   async erase(resource: Resource, name: string, namespace?: string): Promise<void> {
-    await this.#store.write({ conditions: [], operations: [{ type: 'delete', key: prefixOf(resource, namespace) + name }] });
+    await this.store.write({ conditions: [], operations: [{ type: 'delete', key: prefixOf(resource, namespace) + name }] });
   }
 
   find<T extends KubeObject>(resource: Resource<T>, name: string, namespace?: string): T | undefined {
-    const record = this.#store.get(prefixOf(resource, namespace) + name);
+    const record = this.store.get(prefixOf(resource, namespace) + name);
     return record && (objectOf(record) as T);
   }
 
   /** The stored objects in order of creation. */
   all<T extends KubeObject>(resource: Resource<T>, namespace?: string): T[] {
-    const { records } = this.#store.list(prefixOf(resource, namespace));
+    const { records } = this.store.list(prefixOf(resource, namespace));
     return records.toSorted((a, b) => a.createRevision - b.createRevision).map((record) => objectOf(record) as T);
   }
 
@@ -97,7 +97,7 @@ export class TestClient implements Client {
 
   /** A watch that has yet to deliver an earlier change ends with 410, as if the store had dropped its history. */
   compact(): void {
-    this.#compactedRevision = this.#store.revision;
+    this.#compactedRevision = this.store.revision;
   }
 
   get: Client['get'] = async (resource, name, options) => {

@@ -4,7 +4,6 @@ import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../src/machinery/kinds/kind-types.ts';
 import type { Service } from '../../../src/machinery/kinds/types.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
-import type { SignIn } from '../../../src/routing/model.ts';
 import { test } from '../../support/uvu.ts';
 
 /** The services, by `NAMESPACE/NAME`. */
@@ -36,7 +35,7 @@ function found(annotations: Record<string, string>) {
 }
 
 const wantedPage = ['://', { part: 'authority' }, { part: 'encoded-uri' }];
-const documented: [string, Record<string, string>, Partial<SignIn>][] = [
+const documented: [string, Record<string, string>, object][] = [
   [
     'Authelia',
     {
@@ -49,7 +48,7 @@ const documented: [string, Record<string, string>, Partial<SignIn>][] = [
       server: { at: { namespace: 'default', service: 'authelia', port: 80 }, host: 'authelia.default.svc.cluster.local' },
       path: ['/api/authz/auth-request'],
       method: ['GET'],
-      page: ['https://auth.example.com?rm=', { part: 'method' }, '&rd=', { part: 'scheme' }, ...wantedPage] as SignIn['page'],
+      page: ['https://auth.example.com?rm=', { part: 'method' }, '&rd=', { part: 'scheme' }, ...wantedPage],
       responseHeaders: ['Remote-User', 'Remote-Name', 'Remote-Groups', 'Remote-Email'],
     },
   ],
@@ -67,7 +66,7 @@ const documented: [string, Record<string, string>, Partial<SignIn>][] = [
       page: [
         'https://app.example.com/outpost.goauthentik.io/start?rd=',
         ...[{ part: 'scheme' }, ...wantedPage],
-      ] as SignIn['page'],
+      ],
       responseHeaders: ['Set-Cookie', 'X-authentik-username', 'X-authentik-groups'],
     },
   ],
@@ -105,11 +104,11 @@ for (const [program, annotations, expected] of documented) {
     const { signIn, sources, responseHeaders } = found(annotations);
     assert.equal([sources, responseHeaders], [undefined, []]);
     const common = { returnsTo: [{ part: 'uri' }], cookies: 'unless-error' };
-    assert.equal(signIn, { ...common, ...expected } as SignIn);
+    assert.equal(signIn, { ...common, ...expected });
   });
 }
 
-const serverCases: [string, SignIn['server']['at'], string?][] = [
+const serverCases: [string, object, string?][] = [
   ['https://auth.example.com', { name: 'auth.example.com', port: 443 }],
   ['http://outpost.auth:9000', { namespace: 'auth', service: 'outpost', port: 9000 }],
   ['http://authelia', { namespace: 'default', service: 'authelia', port: 80 }],

@@ -38,7 +38,7 @@ function trafficCodes(requests: number, failure: string, times: number) {
     servers: new Map([['spare_1', ['pod']]]),
   };
   const backends = backendCounters(
-    [{ name: 'team_web_80', namespace: 'team', service: 'web', port: 80, treatment: {} }],
+    [{ name: 'team_web_80', namespace: 'team', service: 'web', port: 80, treatment: {} } as never],
     report,
     1_000_000,
   );

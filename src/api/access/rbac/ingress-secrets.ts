@@ -4,12 +4,12 @@ import type { Ingress, IngressClass } from '../../../machinery/kinds/kind-types.
 import type { KubeObject, Service } from '../../../machinery/kinds/types.ts';
 import type { Resource } from '../../../machinery/resources/resources.ts';
 import { gatewayReferences } from '../../../routing/gateway/references.ts';
-import { gatewayGroup } from '../../../routing/gateway/resources.ts';
-import type { Gateway } from '../../../routing/gateway/types.ts';
+import * as g from '../../../routing/gateway/resources.ts';
 import { isServed, secretsOf } from '../../../routing/ingress/classes.ts';
 import { ownClassOfRoute } from '../../../routing/ingress/traefik-classes.ts';
 import { kongClusterPlugins, kongConsumers, kongGroup, kongPlugins } from '../../../routing/kong/types.ts';
 import type { KongView } from '../../../routing/kong/view.ts';
+import { readable } from '../../../routing/readable.ts';
 import { secretsOfRoutes } from '../../../routing/traefik/routing.ts';
 import { ingressRoutes, middlewares, tlsOptions, traefikGroups } from '../../../routing/traefik/types.ts';
 import { namesObjects, type TraefikView } from '../../../routing/traefik/view.ts';
@@ -18,7 +18,7 @@ import { storedList, storedObject } from '../../objects/lookups.ts';
 
 const group = 'networking.k8s.io';
 /** The key prefixes that the results depend on. */
-const sources = [`${group}/ingress`, 'core/services/', ...[gatewayGroup, kongGroup, ...traefikGroups].map((one) => `${one}/`)];
+const sources = [`${group}/ingress`, 'core/services/', ...[g.gatewayGroup, kongGroup, ...traefikGroups].map((one) => `${one}/`)];
 
 /** Every node requests the same objects, and a check may scan all Ingresses. So positive results are cached until a source changes. */
 export class RouteReferences {
@@ -76,14 +76,16 @@ function isNamedByIngress(store: StoreReader, namespace: string, secret: string)
   return secretsOfRoutes({ ...traefik, routes }).includes(`${namespace}/${secret}`);
 }
 
+const storedRoutes = <T extends KubeObject>(store: StoreReader, resource: Resource<T>): T[] =>
+  readable(resource, storedList<T>(store, `${resource.group}/${resource.resource}`));
+
 function storedTraefik(store: StoreReader): TraefikView {
-  const list = <T extends KubeObject>(resources: readonly Resource<T>[]) =>
-    resources.flatMap((one) => storedList<T>(store, `${one.group}/${one.resource}`));
+  const list = <T extends KubeObject>(resources: readonly Resource<T>[]) => resources.flatMap((one) => storedRoutes(store, one));
   return { routes: list(ingressRoutes), middlewares: list(middlewares), options: list(tlsOptions) };
 }
 
 function storedKong(store: StoreReader, classes: readonly IngressClass[]): KongView {
-  const list = <T extends KubeObject>({ group, resource }: Resource<T>) => storedList<T>(store, `${group}/${resource}`);
+  const list = <T extends KubeObject>(resource: Resource<T>) => storedRoutes(store, resource);
   return {
     plugins: list(kongPlugins),
     clusterPlugins: list(kongClusterPlugins),
@@ -95,15 +97,14 @@ function storedKong(store: StoreReader, classes: readonly IngressClass[]): KongV
 /** Whether a Gateway that the cluster serves needs the Secret or ConfigMap. */
 function isNamedByGateway(store: StoreReader, resource: string, namespace: string, name: string): boolean {
   if (resource !== 'secrets' && resource !== 'configmaps') return false;
-  const list = <T extends KubeObject>(plural: string) => storedList<T>(store, `${gatewayGroup}/${plural}`);
-  const gateways = list<Gateway>('gateways');
+  const gateways = storedRoutes(store, g.gateways);
   if (gateways.length === 0) return false;
   const { secrets, configMaps } = gatewayReferences({
     gateways,
-    classes: list('gatewayclasses'),
-    listenerSets: list('listenersets'),
-    grants: list('referencegrants'),
-    policies: list('backendtlspolicies'),
+    classes: storedRoutes(store, g.gatewayClasses),
+    listenerSets: storedRoutes(store, g.listenerSets),
+    grants: storedRoutes(store, g.referenceGrants),
+    policies: storedRoutes(store, g.backendTlsPolicies),
   });
   return (resource === 'secrets' ? secrets : configMaps).has(`${namespace}/${name}`);
 }

@@ -5,7 +5,9 @@ import { explainedObject, type Problem } from '../../../machinery/diagnosis/prob
 import type { KubeObject, Service } from '../../../machinery/kinds/types.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import { isDnsService } from '../../../network/index.ts';
+import { RoutingError } from '../../../routing/errors.ts';
 import { gateways, routeResources } from '../../../routing/gateway/resources.ts';
+import { readObject } from '../../../routing/readable.ts';
 import { ingressRoutes } from '../../../routing/traefik/types.ts';
 import { gatewayRefusals, routeRefusals } from '../../../why/network/access-paths.ts';
 import { backendMistake, slicesOf } from '../../../why/network/backends.ts';
@@ -29,7 +31,10 @@ export const routeDetector: Detector = {
       mistakesOf: (route: T) => Promise<string[]> | string[],
     ) => {
       const routes = await settled(resource, scope, sources);
-      return scope.each(resource, routes, async (route) => routeProblem(resource, route, await mistakesOf(route)));
+      return scope.each(resource, routes, async (stored) => {
+        const route = readObject(resource, stored);
+        return routeProblem(resource, stored, route instanceof RoutingError ? [route.message] : await mistakesOf(route));
+      });
     };
 
     const found = await Promise.all([

@@ -3,7 +3,9 @@
 import * as assert from 'uvu/assert';
 import { changesBetween, reachableState } from '../../../../src/network/ingress/haproxy-changes.ts';
 import { type HaproxyState, haproxyState } from '../../../../src/network/ingress/haproxy-config.ts';
+import { certificateFile } from '../../../../src/network/ingress/haproxy-settings.ts';
 import { withBackendNames } from '../../../../src/network/ingress/haproxy-spares.ts';
+import { asId } from '../../../../src/routing/checked.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
 import { test } from '../../../support/uvu.ts';
 
@@ -96,15 +98,16 @@ test('a new certificate needs no reload, and neither does the path that comes wi
   const stateWith = (certificates: ReturnType<typeof shown>[], clients?: string) => {
     const routing = routingOf([ingress('a')], () => undefined);
     const all = certificates.map((one) => ({ ...one, ...(clients ? { clients } : {}) }));
-    return haproxyState({ ...routing, certificates: all }, () => [], settings);
+    return haproxyState({ ...routing, certificates: all as never }, () => [], settings);
   };
   const before = stateWith([shown('b')]);
+  const file = `/f/${certificateFile(asId('default_a'))}`;
   const after = stateWith([shown('a'), shown('b')]);
   assert.equal(commands(before, after, none, settings), [
-    'new ssl cert /f/default_a.pem',
-    'set ssl cert /f/default_a.pem <<\na\n',
-    'commit ssl cert /f/default_a.pem',
-    'add ssl crt-list /f/certificates-443.txt <<\n/f/default_a.pem a.test *.a.test\n',
+    `new ssl cert ${file}`,
+    `set ssl cert ${file} <<\na\n`,
+    `commit ssl cert ${file}`,
+    `add ssl crt-list /f/certificates-443.txt <<\n${file} a.test *.a.test\n`,
   ]);
   assert.is(reachableState(before, after, new Map()).state.files, after.files);
   for (const other of [stateWith([]), stateWith([shown('b', 'c.test')]), stateWith([shown('a'), shown('b')], 'authorities')])

@@ -2,11 +2,12 @@
 
 import * as assert from 'uvu/assert';
 import { corsLines } from '../../../../src/network/ingress/haproxy-cors.ts';
+import { asExpression, asText } from '../../../../src/routing/checked.ts';
 import { routeOptionsOf } from '../../../../src/routing/ingress/annotations.ts';
 import { corsOf } from '../../../../src/routing/kong/cors.ts';
 import { test } from '../../../support/uvu.ts';
 
-const cors = { methods: 'GET', headers: '', credentials: false, maxAgeSeconds: 5 };
+const cors = { methods: asText('GET'), headers: asText(''), credentials: false, maxAgeSeconds: 5 };
 /** The expressions in the lines, as haproxy reads them. */
 const expressionsIn = (lines: string[]) =>
   lines.flatMap((line) => {
@@ -16,15 +17,15 @@ const expressionsIn = (lines: string[]) =>
   });
 
 test('each origin is an expression of its own whose search has an end, however many asterisks it has', () => {
-  const origins = [`https://${'a*'.repeat(20)}b.test`, 'https://a.test'];
-  const found = expressionsIn(corsLines({ ...cors, origins, originPatterns: ['(a+)+$'] }));
+  const origins = [`https://${'a*'.repeat(20)}b.test`, 'https://a.test'].map(asText);
+  const found = expressionsIn(corsLines({ ...cors, origins, originPatterns: [asExpression('(a+)+$')] }));
   assert.is(found.length, 3);
   for (const expression of found) assert.ok(expression.startsWith('(*LIMIT_MATCH=100000)'), expression);
   assert.is(found[1], '(*LIMIT_MATCH=100000)^https\\:\\/\\/a\\.test$');
 });
 
 test('a line of haproxy has at most 64 words', () => {
-  const lines = corsLines({ ...cors, origins: Array.from({ length: 100 }, (_, index) => `https://${index}.test`) });
+  const lines = corsLines({ ...cors, origins: Array.from({ length: 100 }, (_, index) => asText(`https://${index}.test`)) });
   assert.is(expressionsIn(lines).length, 100);
   for (const line of lines) assert.ok(line.split(' ').length <= 64, line);
 });

@@ -71,7 +71,7 @@ const closed: [string, object | undefined][] = [
   ['is a chain that loops or is nested too deeply', { chain: { middlewares: [{ name: 'm' }] } }],
   ['(?i)x is not a valid regular expression', { redirectRegex: { regex: '(?i)x', replacement: 'y' } }],
   ['is longer than 2000 characters', { addPrefix: { prefix: '/x'.repeat(1_001) } }],
-  ['cannot set the name or value of header X A', { headers: { customRequestHeaders: { 'X A': 'b' } } }],
+  ['"X A" is not a valid header name', { headers: { customRequestHeaders: { 'X A': 'b' } } }],
 ];
 for (const [why, spec] of closed) {
   test(`nobody gets in by a middleware: ${JSON.stringify(spec)}`, () => {

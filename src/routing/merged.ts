@@ -1,4 +1,4 @@
-import type { Routing } from '../model.ts';
+import type { Routing } from './model.ts';
 
 /** Merges routing tables. In a conflict the first wins. */
 export function merged(...routings: readonly Routing[]): Routing {
