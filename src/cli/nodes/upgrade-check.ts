@@ -12,6 +12,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { type Impact, impactsOf } from '../../machinery/defaults/impact.ts';
 import { type Survey, surveyOf, versionsOf } from '../../machinery/defaults/survey.ts';
 import { changesSince } from '../../machinery/defaults/table.ts';
+import { refusedRoutes } from '../../routing/refused-routes.ts';
 import { type AccessOptions, selectsIdentity, sourceHere, sourceOfNode, sourceOfUser, withApi } from '../client/api-access.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { admitNode, recordConfirmation } from './upgrade-confirmation.ts';
@@ -33,7 +34,9 @@ const isControlPlane = (access: AccessOptions) => !selectsIdentity(access) && ex
 const kubeconfigOf = (config: string | undefined) => pathsOf(loadConfig(config).dataDir).kubeconfig;
 
 export function withSurvey<T>(access: AccessOptions, use: (survey: Survey) => Promise<T>): Promise<T> {
-  return withClient(access, (client) => use(surveyOf(client, isControlPlane(access) ? thisNode(access.config) : undefined)));
+  return withClient(access, (client) =>
+    use(surveyOf(client, refusedRoutes, isControlPlane(access) ? thisNode(access.config) : undefined)),
+  );
 }
 
 function thisNode(file: string | undefined): Survey['node'] {

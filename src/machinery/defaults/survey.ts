@@ -8,6 +8,8 @@ import { ifFound } from '../values/status.ts';
 export interface Survey {
   /** Empty if the cluster does not serve the kind. */
   list<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]>;
+  /** It needs src/routing, which this module cannot import. */
+  refusedRoutes: Finder;
   /** What the API does not show. It is known only for the node on which a command runs. */
   node?: { name: string; unmirroredRegistries(): readonly string[]; hasFirewall(): Promise<boolean> };
 }
@@ -16,7 +18,7 @@ export interface Survey {
 export type Finder = (survey: Survey) => Promise<string[]>;
 
 /** Each kind is listed once. */
-export function surveyOf(client: Client, node?: Survey['node']): Survey {
+export function surveyOf(client: Client, refusedRoutes: Finder, node?: Survey['node']): Survey {
   const lists = new Map<object, KubeObject[]>();
 
   async function list<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]> {
@@ -24,7 +26,7 @@ export function surveyOf(client: Client, node?: Survey['node']): Survey {
     return lists.get(resource) as T[];
   }
 
-  return { list, node };
+  return { list, refusedRoutes, node };
 }
 
 /** The Kontiki version of each node. */

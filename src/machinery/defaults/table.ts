@@ -211,6 +211,14 @@ export const changedDefaults = {
     affected: find.backedUpVolumes,
     isEnforced: true,
   },
+  'checked-routes': {
+    release: '1.2.0',
+    change:
+      'a route with a mistyped field, an invalid name or host, or too many rules is left out or closed, and affects no other',
+    fix: 'correct it; if a Secret name has a slash or a line break, first read the security advisory in the release notes',
+    affected: (survey) => survey.refusedRoutes(survey),
+    isEnforced: true,
+  },
   'external-ips': {
     release: '1.2.0',
     change: "a Service's externalIPs get no traffic for an address or port that another Service, a pod or a node holds",

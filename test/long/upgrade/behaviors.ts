@@ -29,7 +29,7 @@ const composeLabels = { 'kontiki.io/compose-project': 'shop', 'kontiki.io/compos
 let podCount = 0;
 
 /** The first two have their own files and clusters. The others have unit tests that start from stored objects. */
-type Elsewhere = 'kernel-settings' | 'pod-encryption' | 'external-ips' | 'one-address' | 'certificate-orders';
+type Elsewhere = 'kernel-settings' | 'pod-encryption' | 'checked-routes' | 'external-ips' | 'one-address' | 'certificate-orders';
 
 /** Each resolves with whether the new behavior applies. */
 const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise<boolean>> = {

@@ -63,10 +63,7 @@ const documented: [string, Record<string, string>, object][] = [
     {
       server: { at: { namespace: 'auth', service: 'outpost', port: 9000 }, host: 'outpost.default.svc:9000' },
       path: ['/outpost.goauthentik.io/auth/nginx'],
-      page: [
-        'https://app.example.com/outpost.goauthentik.io/start?rd=',
-        ...[{ part: 'scheme' }, ...wantedPage],
-      ],
+      page: ['https://app.example.com/outpost.goauthentik.io/start?rd=', ...[{ part: 'scheme' }, ...wantedPage]],
       responseHeaders: ['Set-Cookie', 'X-authentik-username', 'X-authentik-groups'],
     },
   ],

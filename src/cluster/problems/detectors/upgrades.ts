@@ -1,9 +1,11 @@
 /** What an upgrade or a rollback has left to do. */
+
 import { type Impact, impactsOf, needsConfirmation } from '../../../machinery/defaults/impact.ts';
 import { surveyOf } from '../../../machinery/defaults/survey.ts';
 import { isEnforced } from '../../../machinery/defaults/table.ts';
 import type { Problem } from '../../../machinery/diagnosis/problems.ts';
 import { upgradeProblemText } from '../../../machinery/nodes/upgrade-report.ts';
+import { refusedRoutes } from '../../../routing/refused-routes.ts';
 import type { Detector } from '../detector.ts';
 import type { Facts } from '../facts.ts';
 
@@ -53,7 +55,8 @@ export const settingsDetector: Detector = {
   detect: ({ node }) => ignoredSettings(node.shared.ignoredKeys),
 };
 
-const enforcedImpacts = ({ node }: Facts) => impactsOf(node.defaults.pending.filter(isEnforced), surveyOf(node.api.client()));
+const enforcedImpacts = ({ node }: Facts) =>
+  impactsOf(node.defaults.pending.filter(isEnforced), surveyOf(node.api.client(), refusedRoutes));
 
 /** The rest is counted. */
 const objectsMax = 10;

@@ -6,6 +6,7 @@ import { version } from '../../../../src/lib/version.ts';
 import type { Survey } from '../../../../src/machinery/defaults/survey.ts';
 import { changedDefaults, type DefaultName, defaultNames, defaultsOf } from '../../../../src/machinery/defaults/table.ts';
 import { backupWanted } from '../../../../src/machinery/volumes/backups.ts';
+import { refusedRoutes } from '../../../../src/routing/refused-routes.ts';
 import { suite } from '../../../support/uvu.ts';
 
 const test = suite('changed defaults');
@@ -35,6 +36,7 @@ const examples: Record<
   >,
   Example
 > = {
+  'checked-routes': { kind: 'Gateway', metadata, spec: { gatewayClassName: 'kontiki', listeners: 'http' } },
   'service-firewall': { kind: 'Service', metadata, spec: { type: 'NodePort' } },
   'address-requests': { kind: 'Gateway', metadata, spec: { addresses: [{ value: '192.0.2.1' }] } },
   'control-plane-label': cronJob(
@@ -101,7 +103,7 @@ const unaffected = [
 
 function affected(name: DefaultName, objects: Example[]): Promise<string[]> {
   const list: Survey['list'] = async ({ kind }) => objects.filter((one) => one.kind === kind) as never;
-  return changedDefaults[name].affected({ list });
+  return changedDefaults[name].affected({ list, refusedRoutes });
 }
 
 for (const [name, example] of Object.entries(examples)) {
