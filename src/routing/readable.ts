@@ -6,8 +6,8 @@ import type { KubeObject } from '../machinery/kinds/types.ts';
 import type { Resource } from '../machinery/resources/resources.ts';
 import { attempt, RoutingError } from './errors.ts';
 import { type FieldType, listOf, mapping, text } from './field-types.ts';
-import { gatewayFieldTypes } from './gateway/field-types.ts';
-import { traefikFieldTypes } from './traefik/field-types.ts';
+import { gatewayFieldTypes } from './gateway-field-types.ts';
+import { traefikFieldTypes } from './traefik-field-types.ts';
 
 const kongPlugin = mapping({ plugin: text });
 

@@ -7,9 +7,9 @@ import { parseGoBool } from '../../machinery/values/go-format.ts';
 import * as v from '../annotation-values.ts';
 import { matching, type Reader, set } from '../annotation-values.ts';
 import { asAuthority, asExpression, asHeaderName, asName, asText } from '../checked.ts';
+import { portsFor } from '../entry-points.ts';
 import { templateIn } from '../external-auth.ts';
 import type { Draft } from '../route-options.ts';
-import { portsFor } from '../traefik/entry-points.ts';
 import type { UsersForm } from '../users.ts';
 import { areOrigins, namesIn } from '../values.ts';
 

@@ -1,5 +1,5 @@
 /** The URLs at which a rule of an IngressRoute is reached. Pure. */
-import { portsFor } from './entry-points.ts';
+import { portsFor } from '../entry-points.ts';
 import { alternativesOf } from './rules.ts';
 import type { IngressRoute, RouteRule } from './types.ts';
 

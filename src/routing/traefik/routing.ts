@@ -5,6 +5,7 @@ import { backendName } from '../backend-name.ts';
 import { Budget } from '../budget.ts';
 import { certificateIn, certificateName, certificateProblem } from '../certificate.ts';
 import { anyHost, asName, asPath, type Host, type Id, type Name } from '../checked.ts';
+import { portsFor } from '../entry-points.ts';
 import { attempt, RoutingError } from '../errors.ts';
 import { signInOf } from '../external-auth.ts';
 import { type FindSecret, type FindService, referenceKey } from '../finders.ts';
@@ -15,7 +16,6 @@ import { type Cause, notServedProblem, type RoutingProblem } from '../problems.t
 import { type Draft, draftFor, finishDraft, type RouteOptions } from '../route-options.ts';
 import { type Share, sharesBy } from '../shares.ts';
 import { numberIn } from '../values.ts';
-import { portsFor } from './entry-points.ts';
 import { errorPageProblems } from './error-pages.ts';
 import { ignoredTraefikFields } from './ignored.ts';
 import { type Alternative, alternativesOf } from './rules.ts';

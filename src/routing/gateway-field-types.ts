@@ -1,5 +1,5 @@
-/** The types of the fields in types.ts. They have none of a CRD's limits, since a cluster may have those of any release. */
-import { type FieldType, flag, listOf, mapOf, mapping, oneOf, text, whole } from '../field-types.ts';
+/** The types of the fields in gateway/types.ts. They have none of a CRD's limits, since a cluster may have those of any release. */
+import { type FieldType, flag, listOf, mapOf, mapping, oneOf, text, whole } from './field-types.ts';
 
 const texts = listOf(text);
 const port = whole(1, 65_535);

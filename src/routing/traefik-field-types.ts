@@ -1,8 +1,8 @@
-/** The types of the fields in types.ts. Releases up to 1.1.0 checked none, so what they could serve is still read as they did. */
+/** The types of the fields in traefik/types.ts. Releases up to 1.1.0 checked none, so what they could serve is still read as they did. */
 
-import { anything, type FieldType, listOf, mapping, text } from '../field-types.ts';
-import { fieldsIn, isMapping, numberIn } from '../values.ts';
 import { portsFor } from './entry-points.ts';
+import { anything, type FieldType, listOf, mapping, text } from './field-types.ts';
+import { fieldsIn, isMapping, numberIn } from './values.ts';
 
 /** Another value counts as an empty mapping, as in `tls: true`. */
 function loose(fields: Record<string, FieldType>): FieldType {
