@@ -4,7 +4,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { errorMessage } from '../lib/errors.ts';
 import type { Secret } from '../machinery/kinds/types.ts';
-import { asId, asPem, type Id, type Pem } from './checked.ts';
+import { asHost, asId, asPem, type Host, type Id, isName, type Pem } from './checked.ts';
 import type { RoutingProblem } from './problems.ts';
 
 const block = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
@@ -42,6 +42,14 @@ function parse({ data = {} }: Secret): Certificate {
   } catch (error) {
     return { why: `its certificate or key cannot be parsed (${errorMessage(error)})` };
   }
+}
+
+/** The hosts that a certificate is for: its DNS names, and its common name. */
+export function namesIn(pem: Pem): Host[] {
+  const { subjectAltName = '', subject = '' } = new X509Certificate(pem);
+  const found = [...subjectAltName.matchAll(/(?:^|, )DNS:([^,]+)/g), ...subject.matchAll(/^CN=(.+)$/gm)];
+  const names = new Set(found.map(([, name = '']) => name.toLowerCase()));
+  return [...names].filter((name) => isName(name.replace(/^\*\./, ''))).map(asHost);
 }
 
 export const certificateName = (namespace: string, secret: string): Id => asId(`${namespace}_${secret}`);

@@ -16,7 +16,7 @@ frontend metrics
 
 /** The frontends of one scope. `lookups`: how backends are found. */
 export function frontendsText(
-  { ports, streams, certificates }: Pick<Routing, 'ports' | 'streams' | 'certificates'>,
+  { ports, streams }: Pick<Routing, 'ports' | 'streams'>,
   lookups: Pick<Lookups, 'quick' | 'rules'>,
   settings: HaproxySettings,
   scope: string | undefined,
@@ -25,7 +25,7 @@ export function frontendsText(
 ): string {
   const { dir, accessLog, balancers } = settings;
   const inner = scoped(settings.inner, scope);
-  const tlsOf = (port: number) => tlsOptions(certificates, port, dir, scope);
+  const tlsOf = (port: number) => tlsOptions(port, dir, scope);
   const proxies = balancers.length > 0 ? `  tcp-request connection expect-proxy layer4 if { src ${balancers.join(' ')} }\n` : '';
   const binds = ports.flatMap(({ port, web, tls, clients }) => {
     if (!web) return [];

@@ -2,7 +2,9 @@
 
 import { createHash } from 'node:crypto';
 import { familyOf, hostPort } from '../../lib/net/addresses.ts';
+import { namesIn } from '../../routing/certificate.ts';
 import { anyHost, type Id, type Pem } from '../../routing/checked.ts';
+import { isAmong } from '../../routing/ingress/clients.ts';
 import type { RoutedCertificate } from '../../routing/model.ts';
 import { inChunks } from './haproxy-text.ts';
 
@@ -47,17 +49,24 @@ export const isCertificateList = (file: string) => /^certificates-[\w-]+\.txt$/.
 /** Haproxy allows 64 KiB per line, and host names have up to 253 characters. */
 const hostsPerLine = 200;
 
-/** The certificate list of one port. Certificates for all hosts are matched by the names in them. */
-export const listText = (certificates: readonly RoutedCertificate[], at: number, dir: string) =>
-  certificates
-    .filter(({ port = 443 }) => port === at)
-    .flatMap(({ name, hosts, clients }) => {
-      const check = clients ? `[${checkText(clients, dir)}] ` : '';
-      const parts = hosts.includes(anyHost) ? [[]] : inChunks(hosts, hostsPerLine);
-      return parts.map((part) => `${dir}/${certificateFile(name)} ${check}${part.join(' ')}`.trimEnd());
-    })
-    .map((line) => `${line}\n`)
-    .join('');
+/**
+ * The certificate list of one port. Its first line is the default, which `!*` keeps from serving its own names. A certificate for all
+ * hosts gets those of its names that have no other: any namespace can make one with another's names.
+ */
+export function listText(certificates: readonly RoutedCertificate[], at: number, dir: string): string {
+  const ofPort = certificates.filter(({ port = 443 }) => port === at);
+  const isForAll = ({ hosts }: RoutedCertificate) => hosts.includes(anyHost);
+  const taken = new Set(ofPort.flatMap((one) => (isForAll(one) ? [] : one.hosts)));
+
+  const lines = ofPort.flatMap((one) => {
+    const check = one.clients ? `[${checkText(one.clients, dir)}] ` : '';
+    const hosts = isForAll(one) ? namesIn(one.pem).filter((name) => !isAmong(name, taken)) : one.hosts;
+    return inChunks(hosts, hostsPerLine).map((part) => `${dir}/${certificateFile(one.name)} ${check}${part.join(' ')}\n`);
+  });
+
+  const forAll = ofPort.find(isForAll);
+  return `${dir}/${forAll ? certificateFile(forAll.name) : defaultCertificateFile} !*\n${lines.join('')}`;
+}
 
 /** The file with CAs that sign pod or client certificates. */
 export const caFileOf = (caCertificates: Pem): string => fileFor('authorities', caCertificates, 'pem');
@@ -65,12 +74,7 @@ export const caFileOf = (caCertificates: Pem): string => fileFor('authorities', 
 /** Requires client certificates. */
 export const checkText = (clients: Pem, dir: string) => `ca-file ${dir}/${caFileOf(clients)} verify required`;
 
-/** The TLS bind options of a port. The first certificate is the default for hosts without their own. */
-export function tlsOptions(certificates: readonly RoutedCertificate[], at: number, dir: string, scope?: string): string {
-  const forAll = certificates.find(({ port = 443, hosts }) => port === at && hosts.includes(anyHost));
-  const first = forAll ? certificateFile(forAll.name) : defaultCertificateFile;
-  return `ssl crt ${dir}/${first} crt-list ${dir}/${listFile(at, scope)}`;
-}
+export const tlsOptions = (at: number, dir: string, scope?: string): string => `ssl crt-list ${dir}/${listFile(at, scope)}`;
 
 /** The bind lines for a port, on all addresses or on those of a scope. The IPv6 listener's id is offset by `ipv6Id`. */
 export function bindLines(port: number, options: string, { ipv6, addresses = [] }: HaproxySettings, scope?: string): string {

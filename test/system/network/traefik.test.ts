@@ -188,4 +188,31 @@ test('passwords, addresses, entry points, paths, limits and routes', async () =>
   assert.is(answerOf('paths.test').seen?.headers['x-forwarded-prefix'], '/api');
 });
 
+test("a certificate without hosts serves its names and is the default, but replaces no host's own", async () => {
+  const ca = await testCa();
+  const encoded = (text: string) => Buffer.from(text).toString('base64');
+  const secretOf = async (team: string, names: string[]) => {
+    const { cert, key } = await ca.issue(`CN=${team}`, names);
+    return [team, { metadata: {}, data: { 'tls.crt': encoded(cert), 'tls.key': encoded(key) } }] as const;
+  };
+  const secrets = new Map([
+    await secretOf('first', ['shop.test', 'a.blog.test']),
+    await secretOf('second', ['second.test']),
+    await secretOf('owner', ['shop.test', '*.blog.test']),
+  ]);
+  const defaultBackend = { service: { name: 'web', port: { number: 80 } } };
+  const all = [...secrets.keys()].map((namespace) => {
+    const tls = [{ secretName: 'cert', hosts: namespace === 'owner' ? ['shop.test', '*.blog.test'] : [] }];
+    return { metadata: { name: 'web', namespace }, spec: { tls, defaultBackend } };
+  });
+
+  const routing = routingOf(all as never, (namespace) => secrets.get(namespace) as never);
+  const requests = ['shop.test', 'a.blog.test', 'second.test', 'other.test'].map((host) => ({ host, port: 443, tls: host }));
+  const answers = await askBy(routing, requests, services, ca);
+  assert.equal(
+    answers.map(({ by }) => by),
+    ['owner', 'owner', 'second', 'first'],
+  );
+});
+
 test.run();
