@@ -8,10 +8,12 @@ import { fixText } from '../diagnosis/hints.ts';
 import type { EndpointSlice, Service } from '../kinds/types.ts';
 import { addressesOf } from '../network/ip-addresses.ts';
 
-/** Beyond this many entries in a namespace, its largest Services are left out. nft loads as many in about five seconds. */
-export const serviceEntriesMax = 250_000;
+/** Beyond this many entries in a namespace, its largest Services are left out. nft needs seconds for as many, and 2 KB for each. */
+export const serviceEntriesMax = 150_000;
 /** The kernel's time for a set of ranges grows with the square of its size. */
 const entriesPerSourceRange = 25;
+/** After each change of a Service, nodes check who holds each port of each external IP. */
+const entriesPerExternalIp = 10;
 /** A load balancer may list every node, and each node writes rules only for its own address. */
 const balancedAddressesPerEntry = 4;
 
@@ -32,6 +34,7 @@ export function entriesOfService(service: Service, slices: readonly EndpointSlic
     const ownBalanced = Math.min(1, countOf(balanced));
     const addresses = countOf(clusterIps) + countOf(externalIPs) + ownBalanced + nodePorts;
     entriesPerPort += addresses * (1 + endpoints * (sessionAffinity === 'ClientIP' ? 2 : 1));
+    entriesPerPort += countOf(externalIPs) * entriesPerExternalIp;
     entriesPerPort += ownBalanced * countOf(loadBalancerSourceRanges) * entriesPerSourceRange;
     entriesPerPort += Math.floor(countOf(balanced) / balancedAddressesPerEntry);
   }

@@ -187,7 +187,7 @@ async function withDamage(damaged: readonly Stored[], check: () => void = () => 
     await answersIn('team');
     for (const { name, addresses } of serviceNames(parts.services.list())) assert.ok(name.length <= 253 && addresses.every(isIP));
 
-    assert.is(failures.length, 0, failures.splice(0).join("\n"));
+    assert.is(failures.length, 0, failures.splice(0).join('\n'));
     assert.equal(await stateOfOther(), untouched);
     check();
   } finally {

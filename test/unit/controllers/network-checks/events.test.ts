@@ -25,7 +25,7 @@ test('each affected object gets one Event, and the upgrade check names it', () =
     await service('fine', { ports: ports(2) }, { [localNameAnnotation]: 'fine' });
     await service('label', { type: 'ExternalName', externalName: `${'x'.repeat(64)}.example` });
     await service('mdns', { ports: ports(1) }, { [localNameAnnotation]: 'two words' });
-    await service('wide', { ports: ports(300) });
+    await service('wide', { ports: ports(200) });
     await slice('wide', { endpoints: ips(900).map((ip) => ({ addresses: [ip] })) });
     await slice('port', { ports: [{ port: 70_000 }] });
 

@@ -35,10 +35,10 @@ const sliceOf = ({ metadata }: Service, addresses: string[], portCount = 0) =>
 test("a namespace's largest Service gives way, and returns when there is room", async () => {
   const client = await bareTestClient({ namespaces: ['team', 'other'] });
   const sizes = [
-    ['largest', 'team', 160],
-    ['large', 'team', 150],
+    ['largest', 'team', 90],
+    ['large', 'team', 80],
     ['small', 'team', 1],
-    ['largest', 'other', 200],
+    ['largest', 'other', 120],
   ] as const;
   for (const [index, [name, namespace, count]] of sizes.entries()) {
     const service = serviceOf(name, { clusterIP: `10.43.0.${index}`, ports: ports(count) }, namespace);
@@ -77,7 +77,7 @@ test('a Service that is too large without endpoints is left out, and one without
     const service = serviceOf('web', { clusterIP: '10.43.0.1', ports: ports(600), ...more });
     return checkService({ ...service, status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } } }).object.spec;
   };
-  assert.is(applied({ externalIPs: ips(600) }), undefined);
+  assert.is(applied({ externalIPs: ips(50) }), undefined);
   assert.is(applied({ loadBalancerSourceRanges: ips(20) }), undefined);
   assert.is(applied({ loadBalancerSourceRanges: ['office'] }), undefined);
   assert.equal(applied({ loadBalancerSourceRanges: ['office', ' 010.1.2.3/8'] })?.loadBalancerSourceRanges, ['10.0.0.0/8']);
