@@ -26,6 +26,8 @@ export interface ListChange extends KubeObject {
 export function listChange(before: KubeObject, now: KubeObject): ListChange | undefined {
   const [had, has] = [listOf(before), listOf(now)];
   if (had.length === 0 || has.length === 0) return undefined;
+  // A stored item of the wrong type would be read as a range.
+  if (has.some(isKept)) return undefined;
   const indexes = new Map(had.map((item, index) => [JSON.stringify(item), index]));
   const items: (object | Kept)[] = [];
   for (const item of has) {

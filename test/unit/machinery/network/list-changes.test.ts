@@ -40,6 +40,10 @@ test('an object without a long list is sent whole', () => {
   assert.is(listChange(version('Node', '1', {}), version('Node', '2', {})), undefined);
 });
 
+test('a list with an item of the wrong type is sent whole, since the item may look like a range', () => {
+  assert.is(listChange(slice('1', [1]), version('EndpointSlice', '2', { endpoints: [[0, 1]] })), undefined);
+});
+
 test('a change is refused for another version, and for the same one with more items', () => {
   const change = listChange(slice('2', [1]), slice('3', [1]))!;
   for (const before of [slice('1', [7]), slice('2', [7, 1]), undefined])
