@@ -56,7 +56,7 @@ export function frontendsOf(service: Service, slices: readonly EndpointSlice[], 
   const labels = metadata.labels ?? {};
   if (!spec || spec.type === 'ExternalName' || foreignLabels.some((label) => label in labels)) return [];
   if (!spec.clusterIP || spec.clusterIP === 'None') return [];
-  const clusterIps = [spec.clusterIP, ...(spec.clusterIPs ?? [])];
+  const clusterIps = [spec.clusterIP, ...(spec.clusterIPs ?? [])].filter((ip) => isIP(ip));
   if (metadata.annotations?.[virtualIpOfAnnotation])
     return [...new Set(clusterIps)].map((ip) => allPortsFrontend(ip, slices, topology));
 

@@ -216,11 +216,12 @@ test('the valid objects give rules and names', async () => {
   assert.match(JSON.stringify(answers), '10.43.1.77');
 });
 
-test('what the API accepts and nft refuses costs only itself', async () => {
+test('a value that nft would refuse or misread costs only itself', async () => {
   const dotted = '1:2:3:4:5:6:1.2.3.4';
   const damaged = [
     changed(r.services, 'web', 'spec.loadBalancerSourceRanges', [`${dotted}/128`]),
     changed(r.services, 'alias', 'spec.externalName', `${'x'.repeat(200)}.example`),
+    changed(r.services, 'vip', 'spec.clusterIPs', ['None']),
     changed(r.endpointSlices, 'web-0', 'ports.0.port', 70_000),
     changed(r.endpointSlices, 'web-1', 'endpoints.0.addresses', [dotted]),
     changed(r.endpointSlices, 'headless-0', 'endpoints.0.addresses', ['10.98.1.11\n']),
