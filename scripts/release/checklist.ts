@@ -59,6 +59,11 @@ export const checklist: readonly Step[] = [
     name: 'random-namespaces',
     command: 'RESTORE_SEED=$SEED RESTORE_SEEDS=30 npm run test -- test/unit/api/history/random-namespaces.test.ts',
   },
+  {
+    name: 'malformed-objects',
+    command:
+      'MALFORMED_SEED=$SEED MALFORMED_RUNS=1000 npm run test -- test/system/network/malformed-routes.test.ts test/system/network/malformed-services.test.ts test/unit/agent/malformed-objects.test.ts',
+  },
   { name: 'chaos-3', command: long('chaos --minutes 5 --seed $SEED --peers 3') },
   { name: 'chaos-5', command: long('chaos --minutes 5 --seed $SEED --peers 5') },
   { name: 'chaos-degraded', command: long('chaos --bad all --minutes 3') },
