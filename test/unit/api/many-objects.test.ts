@@ -471,6 +471,7 @@ test('writes that come, and are stored, in the same moment are read and answered
         query: new URLSearchParams(),
         header: (name: string) => (name === 'content-length' ? String(body.length) : ''),
         whenOver: () => undefined,
+        whenLate: () => undefined,
         send: async () => work('answered'),
       };
       await handler.handle({ exchange: exchange as unknown as Exchange, route, verb: 'create', user: systemUser, signal });

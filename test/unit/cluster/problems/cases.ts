@@ -119,7 +119,10 @@ export const ingressRoute = inShop(ingressRoutes[0]!, {
   },
 });
 const gateway = inShop(gateways, {
-  spec: { listeners: [{ name: 'tls', tls: { certificateRefs: [{ name: 'web' }] } }] },
+  spec: {
+    gatewayClassName: 'kontiki',
+    listeners: [{ name: 'tls', port: 443, protocol: 'HTTPS', tls: { certificateRefs: [{ name: 'web' }] } }],
+  },
   status: condition('Accepted', 'False'),
 });
 const httpRoute = inShop(httpRoutes, { spec: {}, status: { parents: [condition('ResolvedRefs', 'False')] } });
