@@ -19,6 +19,9 @@ const upkeepPercent = 150;
 /** What Events may take beside the other objects. With the upkeep, a namespace holds at most twice its quota. */
 const eventsPercent = 50;
 
+/** A Service whose pods are replaced can need a new one of these. */
+const endpointResources = ['/endpoints', 'discovery.k8s.io/endpointslices'];
+
 export interface SizeQuota {
   name: string;
   /** As written. */
@@ -64,7 +67,9 @@ export function sizeQuotaRefusal(
 function limitFor(write: SizedWrite, quota: SizeQuota): number {
   if (isEvent(write)) return quota.eventBytes;
 
-  const isUpkeep = write.previous !== undefined && (isByCluster(write) || write.growthBytes <= growthAllowedBytes);
+  const isUpkeep = write.previous
+    ? isByCluster(write) || write.growthBytes <= growthAllowedBytes
+    : isByCluster(write) && endpointResources.includes(resourceOf(write));
   return isUpkeep ? (quota.bytes * upkeepPercent) / 100 : quota.bytes;
 }
 

@@ -116,7 +116,7 @@ test('every namespaced kind is refused at the quota, in each of its groups, also
       const accepted = await untilRefused((count) => createLarge(resource, fields, count % 2 ? controller() : user()), name);
       assert.ok(accepted > 0, name);
       await untilRefused(() => createLarge(resource, fields, controller()), name);
-      assert.ok(storedBytes() <= (kind.kind === 'Event' ? 1.5 : 1) * quotaBytes, name);
+      assert.ok(storedBytes() <= (['Event', 'Endpoints', 'EndpointSlice'].includes(kind.kind) ? 1.5 : 1) * quotaBytes, name);
 
       const created = served.store.list('/registry/').records.filter(({ key }) => key.includes(`/${namespace}/a-`));
       await served.store.write({ conditions: [], operations: created.map(({ key }) => ({ type: 'delete', key })) });
@@ -138,6 +138,8 @@ test('at the quota, workloads get their upkeep up to the bound, and everything c
 
   await untilRefused(() => user().patch(r.pods, 'web', 'merge', { metadata: { annotations } }, inside));
   await user().patch(r.pods, 'web', 'merge', { metadata: { labels: { small: 'edit' } } }, inside);
+  const slice = await createLarge(r.endpointSlices, { addressType: 'IPv4' }, controller());
+  await controller().delete(r.endpointSlices, slice.metadata.name, inside);
 
   const ofStatus = { ...inside, subresource: 'status' };
   const setStatus = (bytes: number) =>
