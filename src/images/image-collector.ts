@@ -6,7 +6,7 @@
 import { statfs } from 'node:fs/promises';
 import { LoopHealth } from '../lib/async/loop-health.ts';
 import { RepeatingTask } from '../lib/async/repeating-task.ts';
-import { errorMessage } from '../lib/errors.ts';
+import { errorMessage, ignoring } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import { destroy, type RemovalReason } from '../lib/removal.ts';
 import type { Clock } from '../lib/time/clock.ts';
@@ -52,10 +52,10 @@ export class ImageCollector {
     this.#task.start();
   }
 
-  /** Saves the last-used times. */
+  /** Saves the last-used times, unless the disk is full: they only order the images. */
   async stop(): Promise<void> {
     await this.#task.stop();
-    await this.#options.images.saveUses();
+    await this.#options.images.saveUses().catch(ignoring('ENOSPC', 'EDQUOT'));
   }
 
   /** Runs one collection. ImageError 'ImageCollection' when not enough could be freed. */

@@ -24,6 +24,7 @@ function node(change: Partial<GarbagePolicy> = {}) {
     guarded: '',
     seen: [] as string[],
     saved: 0,
+    isFull: false,
     add(id: string, sizeBytes: number, more: Partial<ImageUse> = {}) {
       const nowMs = clock.wallMs();
       state.images.push({
@@ -50,6 +51,7 @@ function node(change: Partial<GarbagePolicy> = {}) {
         return { untagged: [], deleted: [id], freedBytes: gone.sizeBytes };
       },
       async saveUses() {
+        if (state.isFull) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
         state.saved++;
       },
     },
@@ -173,6 +175,13 @@ test('it runs every five minutes, emits ImageGCFailed from the second consecutiv
   assert.is(here.saved, 4);
   await here.collector.stop();
   assert.is(here.saved, 5);
+});
+
+test('a full disk does not fail the stop', async () => {
+  const here = node();
+  here.isFull = true;
+  await here.collector.stop();
+  assert.is(here.saved, 0);
 });
 
 test.run();
