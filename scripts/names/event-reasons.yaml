@@ -94,6 +94,7 @@ own:
     EntryPointMissing: [Warning, an IngressRoute has no entry point that is served]
     ExternalIPUnavailable: [Warning, "another holds the address or port of an [external IP](../user/services.md#external-ips)"]
     ErrorPagesMissing: [Warning, "the Service for [error pages](../user/ingress.md#error-pages) is unusable"]
+    FailedToUpdateEndpointSlices: [Warning, a quota or a policy refuses a Service's EndpointSlice]
     HostShared: [Warning, "[another namespace](../user/ingress.md#hosts-and-namespaces) uses the same host"]
     InvalidRoute: [Warning, "a route, or an object that routes use, is [left out](kubernetes.md#malformed-routes)"]
     NameAnnounced: [Normal, an mDNS name is announced]

@@ -6,6 +6,7 @@ import type { UnknownCheck } from '../machinery/diagnosis/problems.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
 import type * as r from '../machinery/resources/resources.ts';
 import { StatusError } from '../machinery/values/status.ts';
+import { traefikGroups } from '../routing/traefik/types.ts';
 import type { Sources } from './sources.ts';
 
 /** Further objects that could not be checked are not named. */
@@ -78,7 +79,9 @@ export class SearchScope {
 
   async list<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]> {
     const options = resource.namespaced && this.namespace ? { namespace: this.namespace } : {};
-    if (await this.#sources.isForbidden(resource, options)) this.unread.add(resource.resource);
+    // The role `edit` lacks Traefik's former group. Its resources have the names of the current ones.
+    const isFormer = resource.group === traefikGroups[1];
+    if (!isFormer && (await this.#sources.isForbidden(resource, options))) this.unread.add(resource.resource);
     return (await this.#sources.list(resource, options)) ?? [];
   }
 }

@@ -1,12 +1,13 @@
 /** Maintains the EndpointSlices of every Service with a selector. Names are generated, so a stale cache must not cause duplicates. */
 
+import { errorMessage } from '../../lib/errors.ts';
 import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { candidatesByLabels } from '../../machinery/client/label-index.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/kinds/types.ts';
 import { managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
-import { isReason, mayTakeEffect } from '../../machinery/values/status.ts';
+import { isNamespaceTerminating, isReason, mayTakeEffect } from '../../machinery/values/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { Expectations } from '../expectations.ts';
 import { controllerReference } from '../ownership.ts';
@@ -26,7 +27,12 @@ export function endpointSliceController(context: ControllerContext): Controller 
   /** Zone hint states already reported in events, by Service. */
   const reported = new Map<string, Record<string, string>>();
   slices.addIndex(byService, (slice) => [serviceKey(slice) ?? []].flat());
-  const controller = queueController(context, { name: 'endpointslice', keysOf: r.services, concurrency: 4, reconcile });
+  const controller = queueController(context, {
+    name: 'endpointslice',
+    keysOf: r.services,
+    concurrency: 4,
+    reconcile: reportingRefusals,
+  });
   const versionStateOf = watchServiceBackends(context, controller.queue);
   nodes.onChange(({ type, object, previous }) => {
     // The initial list enqueues all Services.
@@ -43,6 +49,19 @@ export function endpointSliceController(context: ControllerContext): Controller 
     if (type === 'deleted') expectations.deletionSeen(key, object.metadata.uid ?? '');
     controller.queue.add(key);
   });
+
+  /** A quota or a policy may refuse a slice, which leaves the Service without its pods. */
+  async function reportingRefusals(key: string, signal: AbortSignal): Promise<void> {
+    try {
+      await reconcile(key, signal);
+    } catch (error) {
+      const { namespace, name } = splitKey(key);
+      const service = services.get(namespace, name);
+      if (service && isReason(error, 'Forbidden') && !isNamespaceTerminating(error))
+        recorder.record(service, 'Warning', 'FailedToUpdateEndpointSlices', errorMessage(error));
+      throw error;
+    }
+  }
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     const { namespace = '', name } = splitKey(key);

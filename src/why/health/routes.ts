@@ -1,4 +1,5 @@
 /** A Service or route whose configuration is valid can still fail: by its traffic, its selector, or its pods. */
+
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { Pod, Service } from '../../machinery/kinds/types.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
@@ -8,6 +9,7 @@ import type { IngressRoute } from '../../routing/traefik/types.ts';
 import { externalNameCause } from '../diagnosis/dependencies.ts';
 import { cause, type Diagnosis, joinDiagnoses } from '../explanation.ts';
 import { routingOfIngress } from '../network/ingress.ts';
+import { backendsOfIngressRoute } from '../network/ingress-route.ts';
 import { workloadPods } from '../pods/missing-pods.ts';
 import { selectedPods } from '../selected-pods.ts';
 import type { Sources } from '../sources.ts';
@@ -63,9 +65,15 @@ export async function ingressHealth(ingress: Ingress, sources: Sources): Promise
   ]);
 }
 
-export async function ingressRouteHealth({ metadata: { namespace }, spec }: IngressRoute, sources: Sources): Promise<Diagnosis> {
+export async function ingressRouteHealth(route: IngressRoute, sources: Sources): Promise<Diagnosis> {
+  const {
+    metadata: { namespace },
+    spec,
+  } = route;
   const services = (spec?.routes ?? []).flatMap(({ services = [] }) => services.map(({ name }) => name));
-  const traffic = await readTraffic(sources, (one) => one.namespace === namespace && services.includes(one.service));
+  // Other routes to the same Services have backends of their own, if they have other settings.
+  const backends = await backendsOfIngressRoute(route, sources);
+  const traffic = await readTraffic(sources, ({ name }) => backends.some((one) => one.name === name));
   return joinDiagnoses([await backendFindings(namespace, services, sources), trafficFindings(traffic)]);
 }
 

@@ -67,6 +67,12 @@ export async function missingBackends(
   const nameless = dead.filter((port) => !pods.some((pod) => hasTarget(pod, port)));
   if (nameless.length > 0 && pods.some(isReady)) return deadPorts(nameless, ports, (port) => unknownTarget(port, pods));
   if (isHidden && pods.some(isReady)) return undefined;
+
+  const refusal =
+    pods.some(isReady) && (await sources.events(service)).find(({ reason }) => reason === 'FailedToUpdateEndpointSlices');
+  if (refusal)
+    return { state: 'no endpoints', why: [`its ready pods are not in its EndpointSlices: ${refusal.message}`], fixes: [] };
+
   const unready = await unreadyPods(pods, sources);
   return { ...unready, state, why: [`none of the ${counted(pods.length, 'pod')} that it selects is ready`, ...unready.why] };
 }

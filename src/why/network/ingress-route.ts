@@ -1,6 +1,8 @@
 /** Explains why a Traefik IngressRoute does not route traffic. */
+
 import * as r from '../../machinery/resources/resources.ts';
 import { ownClassOfRoute } from '../../routing/ingress/traefik-classes.ts';
+import type { RoutedBackend } from '../../routing/model.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
 import type { IngressRoute } from '../../routing/traefik/types.ts';
 import type { Explanation } from '../explanation.ts';
@@ -22,8 +24,8 @@ async function inspectRules(route: IngressRoute, sources: Sources) {
     return unexamined('not served here', 'it belongs to Traefik or another ingress class', fixes);
   }
 
-  const traefik = await traefikOf(sources, namespace);
-  if (!traefik) return unexamined('possibly not served', 'you have no permission to read Middlewares and TLSOptions');
+  const traefik = await traefikOf(sources, { own: namespace, namesOptions: Boolean(route.spec?.tls?.options?.name) });
+  if (!traefik) return unexamined('possibly not served', 'you have no permission to read its Middlewares or its TLSOption');
   const view = { ...traefik, routes: [route] };
   const services = await sources.list(r.services, { namespace });
   if (!services) return unexamined('possibly not served', 'you have no permission to read Services');
@@ -41,7 +43,19 @@ async function inspectRules(route: IngressRoute, sources: Sources) {
   problems.fixes.push(...fixesOf(invalid));
 
   const harmless = routing.problems.filter(({ reason }) => reason === 'FieldIgnored').map(({ message }) => message);
-  return { classes, serviceOf, problems, mistakes: problems.why.filter((message) => !harmless.includes(message)) };
+  return {
+    classes,
+    serviceOf,
+    backends: routing.backends,
+    problems,
+    mistakes: problems.why.filter((message) => !harmless.includes(message)),
+  };
+}
+
+/** Empty if the rules cannot be checked. */
+export async function backendsOfIngressRoute(route: IngressRoute, sources: Sources): Promise<RoutedBackend[]> {
+  const rules = await inspectRules(route, sources);
+  return 'mistakes' in rules ? rules.backends : [];
 }
 
 /** What is wrong with the route itself, apart from its Services' pods. */

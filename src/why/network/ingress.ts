@@ -21,7 +21,7 @@ import type { Sources } from '../sources.ts';
 import { missingBackends, slicesOf } from './backends.ts';
 import { certificateCauses } from './certificates.ts';
 import { ingressPortsMissing } from './host-ports.ts';
-import { kongOf, traefikOf } from './referred-objects.ts';
+import { kongOf, traefikNeedsOf, traefikOf } from './referred-objects.ts';
 import { groupedByService, type KnownProblems, knownProblems, type OfServices, readSecrets } from './routing-problems.ts';
 import { silentPorts } from './service.ts';
 
@@ -122,7 +122,7 @@ async function inspectRules(
   const serviceOf = (of: string, name: string) =>
     of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
 
-  const traefik = await traefikOf(sources);
+  const traefik = await traefikOf(sources, traefikNeedsOf(ingress));
   const kong = await kongOf(sources, classes);
   const unread =
     namesObjects(ingress) && !traefik ? 'Middlewares or TLSOptions' : pluginsOf(ingress).length > 0 && !kong ? 'KongPlugins' : '';

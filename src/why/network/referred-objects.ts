@@ -1,6 +1,6 @@
 /** Reads the other controllers' objects that Ingress annotations reference. */
 
-import type { IngressClass } from '../../machinery/kinds/kind-types.ts';
+import type { Ingress, IngressClass } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type * as r from '../../machinery/resources/resources.ts';
 import { kongClusterPlugins, kongConsumers, kongPlugins } from '../../routing/kong/types.ts';
@@ -8,18 +8,33 @@ import type { KongView } from '../../routing/kong/view.ts';
 import { readable } from '../../routing/readable.ts';
 import { middlewares, tlsOptions } from '../../routing/traefik/types.ts';
 import type { TraefikView } from '../../routing/traefik/view.ts';
+import { namesIn } from '../../routing/values.ts';
 import type { Sources } from '../sources.ts';
 
-/** Undefined if the caller may not read them, or their CRDs are missing. `own`: a namespace whose objects suffice. */
-export async function traefikOf(sources: Sources, own?: string): Promise<TraefikView | undefined> {
+interface TraefikNeeds {
+  /** A namespace whose objects suffice. */
+  own: string | undefined;
+  /** The role `edit` may not read TLSOptions. */
+  namesOptions: boolean;
+}
+
+/** Undefined if the caller may not read what is needed, or the CRDs are missing. */
+export async function traefikOf(sources: Sources, { own, namesOptions }: TraefikNeeds): Promise<TraefikView | undefined> {
   const list = async <T extends KubeObject>(resources: readonly r.Resource<T>[]) => {
     const found = await Promise.all(
       resources.map(async (one) => sources.list(one, own && (await sources.isForbidden(one)) ? { namespace: own } : {})),
     );
     return found.some((one) => one) ? found.flatMap((one, index) => readable(resources[index]!, one ?? [])) : undefined;
   };
-  const [found, options] = [await list(middlewares), await list(tlsOptions)];
+  const [found, options] = [await list(middlewares), (await list(tlsOptions)) ?? (namesOptions ? undefined : [])];
   return found && options && { routes: [], middlewares: found, options };
+}
+
+export function traefikNeedsOf({ metadata: { namespace, annotations = {} } }: Ingress): TraefikNeeds {
+  const prefix = 'traefik.ingress.kubernetes.io/router.';
+  const areOwn = namesIn(annotations[`${prefix}middlewares`]).every((id) => id.startsWith(`${namespace}-`));
+  const namesOptions = `${prefix}tls.options` in annotations;
+  return { own: areOwn && !namesOptions ? namespace : undefined, namesOptions };
 }
 
 /** Undefined if the caller may not read them. Empty if their CRDs are missing. */

@@ -6,6 +6,7 @@ import { DefinedKinds } from '../../../src/api/custom-resources/definitions.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { surveyOf } from '../../../src/machinery/defaults/survey.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
+import { failure } from '../../../src/machinery/values/status.ts';
 import { haproxyState, wholeText } from '../../../src/network/ingress/haproxy-config.ts';
 import { gateways, grpcRoutes } from '../../../src/routing/gateway/resources.ts';
 import { gatewayRouting } from '../../../src/routing/gateway/routing.ts';
@@ -153,9 +154,7 @@ test('an unreadable route gets an Event, and holds up no other', () =>
     }, 'both routes have their Events');
   }));
 
-test('why names the field of an unreadable route', async () => {
-  const client = await testClient();
-  await client.put(ingressRoutes[0]!, typo);
+async function why(client: TestClient, of: string): Promise<string> {
   const explain = explainer({
     decisions: async () => () => [],
     probePort: async () => undefined,
@@ -163,11 +162,30 @@ test('why names the field of an unreadable route', async () => {
     namespacedResources: () => [],
     clock: new ManualClock(),
   });
+  const query = new URLSearchParams({ of, namespace: 'default' });
+  return JSON.stringify(await explain({ query, client, signal: new AbortController().signal }));
+}
 
-  for (const asked of ['ingressroute/typo', 'ways']) {
-    const query = new URLSearchParams({ of: asked, namespace: 'default' });
-    assert.match(JSON.stringify(await explain({ query, client, signal: new AbortController().signal })), 'spec.entryPoints');
-  }
+test('why names the field of an unreadable route', async () => {
+  const client = await testClient();
+  await client.put(ingressRoutes[0]!, typo);
+  for (const asked of ['ingressroute/typo', 'ways']) assert.match(await why(client, asked), 'spec.entryPoints');
+});
+
+test('why judges the routes of a user who may not read TLSOptions', async () => {
+  const client = await testClient();
+  const missing = { service: { name: 'missing', port: { number: 80 } } };
+  const annotations = { 'traefik.ingress.kubernetes.io/router.middlewares': 'default-zip@kubernetescrd' };
+  await client.put(r.ingressClasses, ourClass);
+  await client.put(middlewares[0]!, named('zip', { compress: {} }));
+  await client.put(r.ingresses, { metadata: { name: 'site', annotations }, spec: { defaultBackend: missing } });
+  await client.put(ingressRoutes[0]!, named('site', { routes: [{ match: 'Host(`a.test`)', services: [{ name: 'missing' }] }] }));
+  client.intercept = ({ verb, resource, namespace }) => {
+    if (verb === 'list' && (resource === 'tlsoptions' || (resource === 'middlewares' && !namespace)))
+      throw failure(403, 'Forbidden', 'not in the role');
+  };
+
+  for (const asked of ['ingressroute/site', 'ingress/site']) assert.match(await why(client, asked), '"object-missing"');
 });
 
 test('the upgrade check names what is refused, and nothing else', async () => {

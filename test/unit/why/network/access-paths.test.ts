@@ -116,4 +116,16 @@ test('a route has the scheme, port and refusals of its listener; an open Service
   assert.equal(service?.problems, ['no ready pod: no pod in default has the labels app=nobody']);
 });
 
+test('ready pods whose EndpointSlice is refused are not called unready', async () => {
+  const status = { phase: 'Running', podIP: '10.42.0.5', conditions: [{ type: 'Ready', status: 'True' }] };
+  const spec = { type: 'NodePort', selector: { app: 'web' }, ports: [{ port: 80, targetPort: 80, nodePort: 30_080 }] };
+  const involvedObject = { kind: 'Service', ...home('web') };
+  const { text } = await accessPathsAmong(
+    [r.services, { metadata: home('web'), spec }],
+    [r.pods, { metadata: home('web', { labels: spec.selector }), spec: { containers: [{ name: 'web' }] }, status }],
+    [r.events, { metadata: home('web.1'), involvedObject, reason: 'FailedToUpdateEndpointSlices', message: 'over its quota' }],
+  );
+  assert.match(text, 'over its quota');
+});
+
 test.run();
