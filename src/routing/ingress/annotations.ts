@@ -98,4 +98,4 @@ export const ignoredText = (names: readonly string[], service?: string): string 
   `These annotations${service ? ` of Service ${service}` : ''} or their values are not supported and have no effect: ${names.join(', ')}`;
 
 export const closingText = (names: readonly string[]): string =>
-  `All requests are refused, because these annotations are not supported: ${names.join(', ')}`;
+  `All requests are refused, because these annotations or their values are not supported: ${names.join(', ')}`;

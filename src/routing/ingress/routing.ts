@@ -284,7 +284,8 @@ class Table implements IngressRouting {
     const ofService = options.closing.slice(alone.closing.length);
     const known = new Set(alone.refusals);
     const refusals = options.refusals.filter((one) => !known.has(one));
-    if (ofService.length > 0) refusals.push(`these Service annotations are not supported: ${ofService.join(', ')}`);
+    if (ofService.length > 0)
+      refusals.push(`these Service annotations or their values are not supported: ${ofService.join(', ')}`);
     if (refusals.length > 0) {
       const message = `All requests to Service ${service} are refused: ${refusals.join('; ')}`;
       this.#report({ ingress, reason: 'AccessClosed', message });

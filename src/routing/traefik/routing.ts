@@ -122,7 +122,10 @@ class Table implements TraefikRouting {
   #addRule(rule: RouteRule, alternatives: readonly Alternative[] | undefined): Host[] {
     const { match = '', priority } = rule;
     if (!alternatives) {
-      this.#report('RuleNotSupported', `Rule ${match} is not supported and is not served`);
+      this.#report(
+        'RuleNotSupported',
+        `Rule ${match} cannot be read and is not served. Write it like Host(\`a.test\`) && PathPrefix(\`/a\`), with backticks`,
+      );
       return [];
     }
 
