@@ -196,6 +196,7 @@ Annotations that Kontiki sets on other objects:
   imported-from: [imported object, "the ID of its [export](../user/migration.md)"]
   mirrored-class-made: ["Namespace `kube-system`", "the StorageClass `mirrored` was created once, and is not recreated"]
   provided: [built-in CRDs and other replaceable objects, identifies the built-in content]
+  provided-update: [built-in CRDs, identifies the content after an upgrade has changed it]
   storage-class-made: ["Namespace `kube-system`", "the StorageClass `local` was created once, and is not recreated"]
   untrusted-writer: [Helm release record, "its writer, if that user may not change the HelmChart"]
   was-default-class: [built-in class, it was the default before its built-in was disabled]

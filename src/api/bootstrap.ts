@@ -37,7 +37,7 @@ import { customResourceDefinitionKind } from './kinds/extension/custom-resource-
 import { networkAttachmentDefinition } from './network-attachment-definition.ts';
 import { snapshotDefinitions } from './snapshot-definitions.ts';
 import { traefikDefinitions } from './traefik/definitions.ts';
-import { isUnclaimed, providedAnnotation } from './writes/unclaimed-definitions.ts';
+import { isUnclaimed, providedAnnotation, updatedAnnotation } from './writes/unclaimed-definitions.ts';
 
 const systemNamespaces = ['default', 'kube-system', 'kube-public', 'kube-node-lease'];
 /** The target port of the `kubernetes` Service. Its endpoints have the peers' actual ports. */
@@ -189,13 +189,17 @@ async function provideKinds(
   if (!known.every((definition) => isUnclaimed(customResourceDefinitionKind, definition))) return;
   // All releases use the same field manager, so each can update the fields of the others.
   const options = { fieldManager: 'kubectl', force: true, signal };
-  const brought = new Map(known.map(({ metadata }) => [metadata.name, metadata.annotations?.[providedAnnotation]]));
+  const brought = new Map(known.map(({ metadata }) => [metadata.name, metadata.annotations]));
   const provide = async ({ metadata, spec }: Definition) => {
     const content = createHash('sha256')
       .update(JSON.stringify([metadata, spec]))
       .digest('hex');
-    if (brought.get(metadata.name) === content) return;
-    const annotations = { ...metadata.annotations, [providedAnnotation]: content };
+    const { [providedAnnotation]: first, [updatedAnnotation]: current = first } = brought.get(metadata.name) ?? {};
+    if (current === content) return;
+
+    // The release that created the CRD still finds its own content named, and so does not put its weaker schema back.
+    const marks = first ? { [providedAnnotation]: first, [updatedAnnotation]: content } : { [providedAnnotation]: content };
+    const annotations: Record<string, string | undefined> = { ...metadata.annotations, ...marks };
     const definition = { apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition' };
     const applied = { ...definition, metadata: { name: metadata.name, annotations }, spec };
     markSchemasValid(spec.versions);

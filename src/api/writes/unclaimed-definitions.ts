@@ -14,8 +14,10 @@ import type { KindDefinition } from '../../machinery/resources/kind.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { metricsReaderRole } from '../access/rbac/default-roles.ts';
 
-/** Its value identifies the built-in content. */
+/** Its value identifies the built-in content with which the object was created. */
 export const providedAnnotation = 'kontiki.io/provided';
+/** Identifies the content once a later release has changed it. */
+export const updatedAnnotation = 'kontiki.io/provided-update';
 
 type Kind = Pick<KindDefinition, 'group' | 'plural'>;
 
