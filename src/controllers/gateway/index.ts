@@ -13,6 +13,7 @@ import { gatewayReferences } from '../../routing/gateway/references.ts';
 import { gatewayClasses } from '../../routing/gateway/resources.ts';
 import type { Gateway } from '../../routing/gateway/types.ts';
 import { gatewayController as controllerName, type GatewayView, ownGateways } from '../../routing/gateway/view.ts';
+import { invalidRoute } from '../../routing/problems.ts';
 import { changesAddresses } from '../address-changes.ts';
 import { syncAddressService } from '../address-service.ts';
 import type { Controller, ControllerContext } from '../context.ts';
@@ -21,6 +22,7 @@ import { addressesFor, nodesFor } from '../ingress/plan.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
 import { gatewayStatuses } from './plan.ts';
+import { droppedRulesIn } from './route-status.ts';
 
 const className = 'kontiki';
 /** All statuses depend on each other. */
@@ -90,6 +92,9 @@ export function gatewayController(context: ControllerContext): Controller {
     );
     for (const { resource, object, status } of updates) {
       if (sameStatus(status, object.status)) continue;
+      for (const message of droppedRulesIn(status).difference(droppedRulesIn(object.status)))
+        recorder.record(object, 'Warning', invalidRoute, message);
+
       // One status that a webhook or a CRD refuses must not hold up the others.
       const update = client.update(resource, { ...object, status } as KubeObject, { subresource: 'status', signal });
       await update.catch((error) => errors.push(error));

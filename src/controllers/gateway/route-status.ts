@@ -48,6 +48,12 @@ function statusOf({ kind, route, attachments, unresolved, dropped }: RouteOutcom
   return update(kind, route, [...others, ...own]);
 }
 
+/** What a route's status says of its dropped rules. Empty for other kinds. */
+export function droppedRulesIn(status: { parents?: ParentStatus[] } = {}): Set<string> {
+  const conditions = (status.parents ?? []).filter(isOurs).flatMap(({ conditions = [] }) => conditions);
+  return new Set(conditions.flatMap(({ reason, message }) => (reason === 'UnsupportedValue' ? message : [])));
+}
+
 /** A policy's ancestors are the Gateways that route to its Services. */
 export function policyStatuses({ policies, routes }: GatewayRouting, nowMs: number): StatusUpdate[] {
   return policies.flatMap(({ policy, refused, unresolved }) => {

@@ -140,18 +140,21 @@ test("rules without a host do not multiply with other teams' hosts", () => {
   assert.ok(wholeText(state, '').split('\n').length < 2_000);
 });
 
-test('an unreadable route gets an Event, and holds up no other', () =>
+test('an unreadable route and a dropped rule get an Event, and hold up no other', () =>
   withControllers(async ({ client, check, store, registry }) => {
     const conversion = { convert: () => Promise.reject(new Error('no conversion webhook here')) };
     new DefinedKinds({ store, table: registry.context.table, logger: silentLogger, conversion });
+    const stored = new TestClient(client, store);
     for (const object of [typo, named('other', { routes: [rule('Host(`b.test`)')] })])
-      await new TestClient(client, store).put(ingressRoutes[0]!, object);
+      await stored.put(ingressRoutes[0]!, object);
+    await stored.put(gateways, gateway('gw', [{}]));
+    await stored.put(grpcRoutes, route('lines', 'gw', [{ matches: [{ method: { service: 'a\nb' } }] }]));
 
     await check(async () => {
-      const events = (await client.list(r.events)).items.filter(({ involvedObject }) => involvedObject.kind === 'IngressRoute');
+      const events = (await client.list(r.events)).items.filter(({ involvedObject }) => involvedObject.kind?.endsWith('Route'));
       const reasons = events.map(({ involvedObject, reason }) => `${involvedObject.name} ${reason}`);
-      return reasons.sort().join() === 'other BackendMissing,typo InvalidRoute';
-    }, 'both routes have their Events');
+      return reasons.sort().join() === 'lines InvalidRoute,other BackendMissing,typo InvalidRoute';
+    }, 'the routes have their Events');
   }));
 
 async function why(client: TestClient, of: string): Promise<string> {
