@@ -31,8 +31,8 @@ let podCount = 0;
 /** The first two have their own files and clusters. The others have unit tests that start from stored objects. */
 type Elsewhere = 'kernel-settings' | 'pod-encryption' | 'checked-routes' | 'external-ips' | 'one-address' | 'certificate-orders';
 
-/** Each resolves with whether the new behavior applies. */
-const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise<boolean>> = {
+/** Each resolves with whether the new behavior applies, or with undefined if it cannot be observed on the running release. */
+const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise<boolean | undefined>> = {
   'service-firewall': ({ lab }) => isClosed(lab, nodePorts.unlisted),
 
   'firewall-rules': ({ lab }) => isClosed(lab, nodePorts.denied),
@@ -174,7 +174,8 @@ export async function expectBehaviors(target: Target, applied: readonly DefaultN
   for (const [name, isNew] of Object.entries(cases)) {
     const wanted = applied.includes(name as DefaultName);
     const what = `the ${wanted ? 'new' : 'old'} behavior of ${name}`;
-    await target.lab.eventually(what, async () => (await isNew(target)) === wanted || undefined, 90_000);
+    const isAsWanted = async () => ((await isNew(target)) ?? wanted) === wanted || undefined;
+    await target.lab.eventually(what, isAsWanted, 90_000);
   }
 }
 

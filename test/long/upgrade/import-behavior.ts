@@ -10,10 +10,10 @@ import { execute } from '../../support/lab.ts';
 import { archiveOf, entry } from '../../unit/cli/migrate/fixtures.ts';
 import type { Target } from './behavior-setup.ts';
 
-export async function leavesOutLonghorn({ lab, nodeName }: Target): Promise<boolean> {
+export async function leavesOutLonghorn({ lab, nodeName }: Target): Promise<boolean | undefined> {
   // This release's command does not import into an earlier cluster.
   const running = await lab.ok(['get', 'node', nodeName, '-o=jsonpath={.status.nodeInfo.kubeletVersion}']);
-  if (!running.includes(`+kontiki${version}`)) return false;
+  if (!running.includes(`+kontiki${version}`)) return undefined;
 
   const dir = mkdtempSync(join(lab.dir, 'export-'));
   const { secret, recipient } = await newRecoveryKey();
