@@ -1,7 +1,8 @@
 /** Runs one suite in a process group of its own, and reads its result. */
 import { spawn } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
-import { resolve as pathOf } from 'node:path';
+import { existsSync, writeFileSync } from 'node:fs';
+import { dirname, resolve as pathOf } from 'node:path';
+import { installedConfig } from '../src/config/linux/config-file.ts';
 import type { Kind, Suite } from './suites.ts';
 
 /** Saves CPU time in the thousands of processes that the tests start. */
@@ -41,8 +42,17 @@ function lowerPriority(pid: number): void {
   }
 }
 
+/** Commands without `--config` read an installed node's configuration. A mount namespace hides it from the suites that run as root. */
+function isolated(kind: Kind, command: string[]): string[] {
+  if ((kind !== 'system' && kind !== 'smoke') || !existsSync(installedConfig)) return command;
+
+  const script = 'mount -t tmpfs -o mode=755 tmpfs "$0" && exec "$@"';
+  return ['unshare', '--mount', 'sh', '-c', script, dirname(installedConfig), ...command];
+}
+
 export function runSuite({ name, kind, command, silentMinutesMax, yields }: Suite, env: NodeJS.ProcessEnv): Promise<Outcome> {
-  const [program, ...args] = (yields ? ['nice', '-n', String(nice), ...command] : command) as [string, ...string[]];
+  const priority = yields ? ['nice', '-n', String(nice)] : [];
+  const [program, ...args] = [...priority, ...isolated(kind, command)] as [string, ...string[]];
   return new Promise((resolve) => {
     let output = '';
     let leftOpen: NodeJS.Timeout | undefined;
