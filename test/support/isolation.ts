@@ -1,7 +1,7 @@
 /**
  * Hides the developer's settings from a test process and the programs that it starts. Importing this file is enough; uvu.ts does.
  */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -10,8 +10,9 @@ const { env } = process;
 // Package managers still need their mirrors and caches.
 env.npm_config_userconfig ??= join(homedir(), '.npmrc');
 env.npm_config_cache ??= join(homedir(), '.npm');
-env.CONDARC ??= join(homedir(), '.condarc');
 env.MAMBA_ROOT_PREFIX ??= join(homedir(), '.local/share/mamba');
+// micromamba aborts if this variable names no file.
+if (existsSync(join(homedir(), '.condarc'))) env.CONDARC ??= join(homedir(), '.condarc');
 
 for (const name of ['KUBECONFIG', 'KONTIKI_CONFIG', 'KONTIKI_TOKEN', 'XDG_CACHE_HOME', 'XDG_CONFIG_HOME']) delete env[name];
 
