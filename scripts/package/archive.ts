@@ -13,9 +13,9 @@ const env = { PATH: process.env.PATH, LC_ALL: 'C', TZ: 'UTC' };
 /** Normalizes the file metadata in a tar archive. */
 const plainFiles = ['--format=gnu', '--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--hard-dereference'];
 
-/** Everything in `dir`, below `prefix`, with the same mtime in seconds. `level` is gzip's, from 1 to 9. */
-export function archive(dir: string, { time = 0, prefix = '.', level = 6 } = {}): Buffer {
-  return compress(plainArchive(dir, time, prefix), level);
+/** Everything in `dir`, below `prefix`, with the same mtime in seconds. */
+export function archive(dir: string, { time = 0, prefix = '.' } = {}): Buffer {
+  return compress(plainArchive(dir, time, prefix), 6);
 }
 
 export function plainArchive(dir: string, time: number, prefix = '.'): Buffer {

@@ -1,15 +1,18 @@
 /** The single binary: unpack.sh with the tree appended. */
 import { createHash } from 'node:crypto';
-import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { archive } from './archive.ts';
+import { compress, plainArchive } from './archive.ts';
 import { withHelmCompressed } from './gitops-programs.ts';
+import { busyboxPath } from './tools.ts';
 import type { Architecture } from './tree.ts';
 
 /** `level` is gzip's, from 1 to 9. */
-export function makeExecutable(file: string, tree: string, architecture: Architecture, version: string, level?: number): void {
+export function makeExecutable(file: string, tree: string, architecture: Architecture, version: string, level = 6): void {
   // All files have mtime 0, which unpack.sh checks.
-  const content = withHelmCompressed(tree, () => archive(tree, { level }));
+  const archive = withHelmCompressed(tree, () => plainArchive(tree, 0));
+  const content = compress(archive, level);
+  const busybox = existsSync(join(tree, busyboxPath)) ? readFileSync(join(tree, busyboxPath)) : Buffer.alloc(0);
   const digest = createHash('sha256').update(content).digest('hex');
   const entries = readdirSync(tree, { recursive: true, withFileTypes: true });
   const filesWithContent = entries.filter((entry) => entry.isFile() && statSync(join(entry.parentPath, entry.name)).size > 0);
@@ -22,6 +25,8 @@ export function makeExecutable(file: string, tree: string, architecture: Archite
     NAME: `${version}-${build.slice(0, 12)}`,
     FILES: String(filesWithContent.length),
     DIGEST: digest,
+    BUSYBOX_START: String(archive.indexOf(busybox) + 1),
+    BUSYBOX_BYTES: String(busybox.length),
     FIRST_LINE: String(script.split('\n').length),
   };
   const header = script.replace(/@([A-Z_]+)@/g, (_, name: string) => {

@@ -21,7 +21,8 @@ import { addDebianNotices } from './notices.ts';
 import { settleTools } from './tools.ts';
 import type { Architecture } from './tree.ts';
 
-export const imagePackages = ['busybox-static', 'ca-certificates', 'netbase'];
+/** Besides those of tools/. */
+export const imagePackages = ['ca-certificates', 'netbase'];
 
 const home = 'usr/lib/kontiki';
 const dataDir = '/var/lib/kontiki';

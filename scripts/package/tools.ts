@@ -67,6 +67,9 @@ const fallbacks = {
 const wrappers = { git: 'git.sh', 'xtables-legacy-multi': 'xtables.sh', 'xtables-nft-multi': 'xtables.sh' };
 const gitNames = { 'git-remote-https': 'git-remote-http', 'git-upload-pack': 'git' };
 
+/** Statically linked. unpack.sh takes its tar where the host has none. */
+export const busyboxPath = 'tools/libexec/busybox';
+
 /** Data files for the tools and for Kontiki, by name in tools/share. */
 const data = {
   'seccomp.json': 'usr/share/containers/seccomp.json',
@@ -76,7 +79,7 @@ const data = {
 };
 /** The packages of the seccomp profile and of the fallbacks, and what Node.js needs. */
 const others = ['golang-github-containers-common', 'git', 'iptables', 'openssh-client', 'libstdc++6', 'libatomic1'];
-export const toolPackages = [...Object.keys(programs), ...others];
+export const toolPackages = [...Object.keys(programs), ...others, 'busybox-static'];
 
 const loaders = { amd64: 'ld-linux-x86-64.so.2', arm64: 'ld-linux-aarch64.so.1' };
 /** Placeholders that are long enough for any path. */
@@ -109,6 +112,7 @@ export function makeTools(tree: string, architecture: Architecture, files: Debia
     copyFileSync(`scripts/package/${script}`, join(tree, 'tools/fallback', name));
   for (const [name, program] of Object.entries(gitNames)) symlinkSync(program, join(tree, 'tools/libexec', name));
   for (const [name, pattern] of Object.entries(data)) take(pattern, `tools/share/${name}`);
+  take('{usr/,}bin/busybox', busyboxPath);
 
   const [node = ''] = globSync('node_modules/node-linux-*/bin/node', { cwd: tree });
   const addOns = globSync(['node_modules/**/*.node', 'tools/share/{perl,xtables}/**/*.so'], { cwd: tree });

@@ -3,6 +3,9 @@
 # build, so a running daemon keeps its files when this one is replaced. Works with any shell and busybox.
 set -eu
 fail() { echo "kontiki: $*" >&2; exit 1; }
+has() { command -v "$1" >/dev/null; }
+need() { has "$1" || fail "$1 is missing; install the package $2"; }
+need find findutils
 user=$(id -u)
 
 # Every file exists, is not empty, belongs to root or this user, and is unmodified: none is newer than the license.
@@ -43,9 +46,15 @@ remove_unused() {
     if is_unused "$other" && mv "$other" "$new"; then rm -rf "$new"; fi
   done
 }
+# A minimal RHEL has no tar. The archive's own busybox is then cut out of it.
+untar() {
+  if has tar; then tar "$@"; return; fi
+  archive | gzip -d | tail -c +@BUSYBOX_START@ | head -c @BUSYBOX_BYTES@ >"$new/busybox" &&
+    chmod +x "$new/busybox" && "$new/busybox" tar "$@"
+}
 extract() {
   tree=$new/@NAME@
-  mkdir -m 755 "$new" "$tree" && archive | gzip -d | tar -xf - -C "$tree" || return
+  mkdir -m 755 "$new" "$tree" && archive | gzip -d | untar -xf - -C "$tree" || return
   [ ! -d "$tree/tools" ] || sh "$tree/tools/settle" "$tree" "$1/@NAME@" || return
   [ ! -e "$tree/programs/helm.xz" ] ||
     "$tree"/tools/lib/ld-linux-* --library-path "$tree/tools/lib" "$tree/tools/bin/xz" -d "$tree/programs/helm.xz" || return
@@ -54,6 +63,8 @@ extract() {
 }
 # Concurrent first starts all unpack, and one wins: not every host has a locking tool.
 unpack() {
+  need gzip gzip
+  [ @BUSYBOX_BYTES@ != 0 ] || need tar tar
   verify
   new=$1/@NAME@.new.$$
   trap 'rm -rf "$new"; [ -z "$created" ] || rmdir "${new%/*}" 2>/dev/null' EXIT

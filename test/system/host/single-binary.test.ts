@@ -1,11 +1,12 @@
 /** The single binary's script around a small payload, on real file systems, with GNU's tools and with busybox alone. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { staticBusybox } from '../../../scripts/image-archive.ts';
 import { makeExecutable } from '../../../scripts/package/executable.ts';
+import { busyboxPath } from '../../../scripts/package/tools.ts';
 import { headOf } from '../../../src/cluster/upgrade/linux/binary-store.ts';
 import { suite } from '../../support/uvu.ts';
 
@@ -104,6 +105,30 @@ for (const [tools, start, mv] of [
     assert.equal(lines, ['1', '2', '2']);
   });
 }
+
+/** Starts v1 with all programs of this host but `missing`. */
+function startWithout(missing: string) {
+  const script = 'mkdir "no-$1"; ln -s /usr/bin/* "no-$1"; rm "no-$1/$1"; KONTIKI_CACHE=disk/cache PATH=$PWD/no-$1 sh v1';
+  return spawnSync('sh', ['-ec', script, 'sh', missing], { cwd: root, encoding: 'utf8' });
+}
+
+test('a host without tar unpacks with the bundled busybox', () => {
+  cpSync(staticBusybox, join(root, 'tree', busyboxPath));
+  writeFileSync(join(root, 'tree/tools/settle'), 'true');
+  makeExecutable(join(root, 'v1'), join(root, 'tree'), 'amd64', '2', 1);
+
+  const { stdout, stderr } = startWithout('tar');
+  assert.equal({ stdout, stderr }, { stdout: '2\n', stderr: '' });
+  assert.is(readdirSync(join(root, 'disk/cache')).length, 1);
+});
+
+test('a host without find or gzip is told the package', () => {
+  for (const [program, itsPackage] of Object.entries({ find: 'findutils', gzip: 'gzip' })) {
+    const { status, stderr } = startWithout(program);
+    assert.is(status, 1);
+    assert.ok(stderr.endsWith(` ${itsPackage}\n`), stderr);
+  }
+});
 
 test('daemons find version and build within the first 8 KiB, where earlier releases expect them', () => {
   assert.is(headOf(readFileSync(join(root, 'v1')).toString('latin1', 0, 8_192))?.version, '1');
