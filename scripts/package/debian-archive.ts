@@ -41,6 +41,8 @@ export interface ArchiveOptions {
   /** Fails unless all indexes, with the security archive's, are fetched and unexpired. Builds rely on the lock instead. */
   mustBeCurrent?: boolean;
   mirrors?: Mirrors;
+  /** For tests: another release than the bundled one, without its updates. */
+  codename?: string;
 }
 
 export class DebianArchive {
@@ -48,14 +50,14 @@ export class DebianArchive {
 
   /** Fetches the indexes into `dir`. */
   constructor(dir: string, architecture: string, options: ArchiveOptions = {}) {
-    const { withSources = false, mustBeCurrent = false, mirrors = hostMirrors() } = options;
+    const { withSources = false, mustBeCurrent = false, mirrors = hostMirrors(), codename = debianRelease.codename } = options;
     if (mustBeCurrent && !mirrors.security)
       throw new Error("apt has no source for Debian's security archive: add one, or set KONTIKI_DEBIAN_SECURITY_MIRROR");
 
     for (const path of ['lists/partial', 'cache/archives/partial', 'preferences.d'])
       mkdirSync(join(dir, path), { recursive: true });
     writeFileSync(join(dir, 'status'), '');
-    writeFileSync(join(dir, 'sources.list'), sourcesList(mirrors, withSources));
+    writeFileSync(join(dir, 'sources.list'), sourcesList(mirrors, codename, withSources));
 
     const settings = {
       'APT::Architecture': architecture,
@@ -137,10 +139,9 @@ export class DebianArchive {
   }
 }
 
-function sourcesList({ main, security, options }: Mirrors, withSources: boolean): string {
-  const { codename } = debianRelease;
-  const suites = [`${main} ${codename}`, `${main} ${codename}-updates`];
-  if (security) suites.push(`${security} ${codename}-security`);
+function sourcesList({ main, security, options }: Mirrors, codename: string, withSources: boolean): string {
+  const updates = [`${main} ${codename}-updates`, ...(security ? [`${security} ${codename}-security`] : [])];
+  const suites = [`${main} ${codename}`, ...(codename === debianRelease.codename ? updates : [])];
 
   const types = withSources ? ['deb', 'deb-src'] : ['deb'];
   return types.flatMap((type) => suites.map((suite) => `${type} [${options}] ${suite} main\n`)).join('');

@@ -20,6 +20,7 @@ import {
 import { basename, dirname, join, relative } from 'node:path';
 import type { DebianFiles } from './debian-files.ts';
 import { reserveLoaderPath } from './gitops-programs.ts';
+import { nftLibrary, withNftFix } from './nft-fix.ts';
 import { addCommonLicenses, addDebianNotices } from './notices.ts';
 import type { Architecture } from './tree.ts';
 
@@ -126,6 +127,9 @@ export function makeTools(tree: string, architecture: Architecture, files: Debia
     }
   }
   if (!linked.includes(loader)) take(`{usr/,}lib/*-linux-gnu/${basename(loader)}`, loader);
+
+  const nft = join(tree, 'tools/lib', nftLibrary);
+  writeFileSync(nft, withNftFix(readFileSync(nft), architecture));
 
   const settled = [node, ...executables].filter((file) => isDynamic(join(tree, file)));
   const patchLines = settled.map((file) => {

@@ -80,6 +80,7 @@ export const checklist: readonly Step[] = [
   { name: 'network-faults', command: long('network-faults --seed $SEED') },
   { name: 'firewalls', command: long('firewalls') },
   { name: 'network-managers', command: long('network-managers') },
+  { name: 'host-programs', command: long('host-programs') },
   { name: 'aging', command: long('aging') },
   { name: 'log-shipper', command: long('log-shipper') },
   {

@@ -72,7 +72,7 @@ export function probeKernel(podCidr: string): KernelFeatures {
 }
 
 /** The rules of a node with one of each kind of Service, a host port and a NetworkPolicy. */
-function sampleRules(family: Family): string[] {
+export function sampleRules(family: Family): string[] {
   const [cidr, ip, serviceIp] =
     family === 'IPv4' ? (['10.42.0.0/24', '10.42.0.2', '10.43.0.1'] as const) : (['fd42::/64', 'fd42::2', 'fd43::1'] as const);
   const frontend = { protocol: 'tcp', backends: [{ ip, port: 80 }] } as const;
