@@ -63,7 +63,8 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
 /** Other checks report the remaining causes. */
 async function examineContainerStart(config: NodeConfig): Promise<Finding[]> {
   const failure = await containerFailure(config);
-  return failure?.code === 'overlay' || failure?.code === 'runtime' ? [problem('containers', failure.cause, failure.fix)] : [];
+  if (!failure || !['overlay', 'runtime', 'confinement'].includes(failure.code)) return [];
+  return [problem('containers', failure.cause, failure.fix)];
 }
 
 async function examineStart(config: NodeConfig): Promise<Finding[]> {

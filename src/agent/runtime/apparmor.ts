@@ -2,23 +2,35 @@
  * The default AppArmor profile of containers. Namespaces, capabilities and system call filters confine a container already; the profile still
  * holds where one of them was loosened, for example by an added capability.
  */
+import type { ExecFileException } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { isExecutorUnavailable } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
+import { execFile } from '../../host/linux/processes/spawn.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { kernelSecurity } from './kernel-security.ts';
 
 const profileName = 'kontiki-default';
+const defaultParser = '/sbin/apparmor_parser';
+
+/**
+ * Also matches a stack with the profile, such as `NAME//&unconfined` or `crun//&NAME`. The kernel stacks it on the runtime's label
+ * if kernel.apparmor_restrict_unprivileged_unconfined is set, as on Ubuntu 26.04.
+ */
+const peers = (name: string) => `"{,*//&}${name}{,//&*}"`;
 
 /**
  * Paths are as the container sees them, and `deny` wins over every other rule. The `abi` is that of Debian 12: what only newer kernels control,
  * such as the making of user namespaces, stays allowed there.
  */
-export const profileText = `abi <abi/3.0>,
+const profileNamed = (name: string) => `abi <abi/3.0>,
 
-profile ${profileName} flags=(attach_disconnected, mediate_deleted) {
+profile ${name} flags=(attach_disconnected, mediate_deleted) {
   file,
   network,
   unix,
@@ -28,9 +40,9 @@ profile ${profileName} flags=(attach_disconnected, mediate_deleted) {
 
   # Everybody outside may stop and inspect a container. It may do so only to containers with this profile.
   signal (receive),
-  signal (send) peer=${profileName},
+  signal (send) peer=${peers(name)},
   ptrace (readby, tracedby),
-  ptrace (read, trace) peer=${profileName},
+  ptrace (read, trace) peer=${peers(name)},
 
   # By a mount, the files below could be had at other paths.
   deny mount,
@@ -46,6 +58,8 @@ profile ${profileName} flags=(attach_disconnected, mediate_deleted) {
   deny /sys/{firmware,kernel/security}/** r,
 }
 `;
+
+export const profileText = profileNamed(profileName);
 
 const loadedProfiles = '/sys/kernel/security/apparmor/profiles';
 
@@ -65,7 +79,7 @@ export class AppArmor {
   #warned = false;
 
   constructor(options: AppArmorOptions) {
-    this.#options = { enabled: kernelSecurity.apparmor, parser: '/sbin/apparmor_parser', ...options };
+    this.#options = { enabled: kernelSecurity.apparmor, parser: defaultParser, ...options };
   }
 
   /**
@@ -86,7 +100,7 @@ export class AppArmor {
   async removeProfile(): Promise<void> {
     const { enabled, executor, parser } = this.#options;
     if (!enabled || !existsSync(parser) || !(await isLoaded())) return;
-    const { exitCode } = await executor.run('sh', ['-c', `grep -qs '^${profileName} ' /proc/[0-9]*/attr/current`]);
+    const { exitCode } = await executor.run('sh', ['-c', `grep -Eqs '(^|&)${profileName}[ /]' /proc/[0-9]*/attr/current`]);
     if (exitCode !== 0) await executor.check(parser, ['--remove', '--quiet'], { stdin: profileText });
   }
 
@@ -108,6 +122,28 @@ export class AppArmor {
       return false;
     }
   }
+}
+
+/**
+ * Runs `use` with the name of a temporary copy of the default profile, so that running containers keep theirs. It gets no name
+ * where pods would run unconfined too. `scratchDir` takes a file, and determines the name.
+ */
+export async function withProfileCopy<T>(scratchDir: string, timeoutMs: number, use: (name?: string) => Promise<T>): Promise<T> {
+  if (!kernelSecurity.apparmor || !existsSync(defaultParser)) return use();
+
+  const name = `kontiki-trial-${hash('sha256', scratchDir).slice(0, 12)}`;
+  const file = join(scratchDir, 'profile');
+  const parse = (action: string) => promisify(execFile)(defaultParser, [action, '--skip-cache', file], { timeout: timeoutMs });
+  await writeFile(file, profileNamed(name));
+
+  try {
+    await parse('--replace');
+  } catch (error) {
+    // An exit code: the parser or the kernel refuses the profile, which the agent reports.
+    if (typeof (error as ExecFileException).code === 'number') return use();
+    throw error;
+  }
+  return use(name).finally(() => parse('--remove'));
 }
 
 async function isLoaded(): Promise<boolean> {

@@ -18,6 +18,8 @@ import type { Condition, OciSeccompArg, SeccompProfile } from './seccomp-profile
 
 export const defaultProfileFile = toolData('seccomp.json', '/usr/share/containers/seccomp.json');
 
+export const kernelHasSeccomp = (): boolean => existsSync('/proc/sys/kernel/seccomp/actions_avail');
+
 /** A filter, as in `linux.seccomp` of config.json. */
 export interface OciSeccomp {
   defaultAction: string;
@@ -113,7 +115,7 @@ export class SeccompProfiles {
   constructor(options: SeccompOptions) {
     this.#options = {
       defaultFile: defaultProfileFile,
-      supported: existsSync('/proc/sys/kernel/seccomp/actions_avail'),
+      supported: kernelHasSeccomp(),
       compat: existsSync(architectures[process.arch]?.compatFile ?? ''),
       kubeletDir: options.dir,
       ...options,

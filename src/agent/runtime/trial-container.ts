@@ -1,6 +1,6 @@
 /**
- * Finds out whether containers can start on this host, by running one that exits at once. It has the spec of a pod's container, and
- * an overlay as its root. Its mounts are in a namespace of their own, so a crash leaks none.
+ * Finds out whether containers work on this host, by running trial-program.ts in one. It has the spec, seccomp filter and AppArmor
+ * rules of a pod's container, and an overlay as its root. Its mounts are in a namespace of their own, so a crash leaks none.
  */
 
 import { existsSync } from 'node:fs';
@@ -21,12 +21,14 @@ import {
   removeCgroup,
 } from '../cgroups/cgroup-hierarchies.ts';
 import { isAgentError } from '../errors.ts';
+import { withProfileCopy } from './apparmor.ts';
 import { readBoundingSet } from './capabilities.ts';
 import { crunCommand } from './crun.ts';
-import { executable } from './executable.ts';
 import { programPath } from './installed-runtimes.ts';
 import { runtimeMessage } from './monitors.ts';
+import { defaultProfileFile, kernelHasSeccomp, SeccompProfiles } from './seccomp.ts';
 import { buildSpec, type OciSpec } from './spec.ts';
+import { denials, trialProgram } from './trial-program.ts';
 
 export interface TrialOptions {
   runtime: RuntimeName;
@@ -38,7 +40,7 @@ export interface TrialOptions {
 
 export interface TrialFailure {
   /** `inconclusive`: a full disk or overload, for example, which says nothing about the host. */
-  code: 'cgroups' | 'programs' | 'namespaces' | 'overlay' | 'noexec' | 'runtime' | 'inconclusive';
+  code: 'cgroups' | 'programs' | 'namespaces' | 'overlay' | 'noexec' | 'runtime' | 'confinement' | 'inconclusive';
   cause: string;
   fix: string;
 }
@@ -48,31 +50,34 @@ const timeoutMs = 10_000;
 /** The C library's texts for ENOSPC, EDQUOT, ENOMEM, EAGAIN and ENFILE. */
 const shortage = /no space left|quota exceeded|cannot allocate memory|temporarily unavailable|too many open files/i;
 
-/** Machine code for `exit(0)`. */
-const exitCode = process.arch === 'arm64' ? '000080d2a80b80d2010000d4' : '31ffb83c0000000f05';
-export const exitProgram = (): Buffer => executable(process.arch, Buffer.from(exitCode, 'hex'));
-
 const exits = { overlay: 71, noexec: 72, runtime: 73, killed: 74 };
+const denialCodes = Object.values(denials).map(({ exitCode }) => exitCode);
 /** On some file systems the overlay is mounted, but read-only. */
 const script = `
   mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work overlay root && mkdir root/dev || exit ${exits.overlay}
-  [ -x lower/exit ] || exit ${exits.noexec}
-  "$0" --root "$PWD/state" run trial </dev/null || exit $(($? == 137 ? ${exits.killed} : ${exits.runtime}))`;
+  [ -x lower/trial ] || exit ${exits.noexec}
+  "$0" --root "$PWD/state" run trial </dev/null
+  status=$?
+  case $status in 0|${denialCodes.join('|')}) exit $status ;; 137) exit ${exits.killed} ;; *) exit ${exits.runtime} ;; esac`;
 
 /** Undefined if the container has run. Never rejects. */
 export async function tryContainer(options: TrialOptions): Promise<TrialFailure | undefined> {
   try {
     const hierarchies = await hierarchiesWithMemory();
     if (!hierarchies) return noMemoryController;
+    if (!kernelHasSeccomp()) return noSeccomp;
 
     const missing = [options.runtime, 'conmon', 'perl', 'mount', 'unshare'].filter((name) => !programPath(name));
+    if (!existsSync(defaultProfileFile)) missing.push(defaultProfileFile);
     if (missing.length > 0)
       return { code: 'programs', cause: `not installed: ${missing.join(', ')}`, fix: 'kontiki doctor names the packages' };
 
     await cleanUp(options, hierarchies);
     try {
-      await writeBundle(options, hierarchies);
-      return await runBundle(options);
+      await writeRoot(options.scratchDir);
+      return await withProfileCopy(options.scratchDir, timeoutMs, async (profile) =>
+        run(options, await trialSpec(options, hierarchies, profile)),
+      );
     } finally {
       await cleanUp(options, hierarchies);
     }
@@ -89,6 +94,12 @@ const noMemoryController: TrialFailure = {
   fix:
     'add cgroup_enable=memory to the kernel command line (/boot/firmware/cmdline.txt on ' +
     'Raspberry Pi OS), remove any cgroup_disable=memory, and reboot; in a container, mount and delegate that controller',
+};
+
+const noSeccomp: TrialFailure = {
+  code: 'confinement',
+  cause: 'the kernel has no seccomp filters',
+  fix: 'use a distribution kernel, or one with CONFIG_SECCOMP_FILTER',
 };
 
 /** The part of the trial that also applies to a CRI runtime. */
@@ -115,20 +126,19 @@ async function cleanUp({ scratchDir, cgroup }: TrialOptions, { all }: Hierarchie
   await removeScratch(scratchDir);
 }
 
-async function writeBundle({ scratchDir, cgroup }: TrialOptions, { version }: Hierarchies): Promise<void> {
+async function writeRoot(scratchDir: string): Promise<void> {
   await mkdir(scratchDir, { mode: 0o700 });
   for (const name of ['lower', 'upper', 'work', 'root']) await mkdir(join(scratchDir, name));
-  await writeFile(join(scratchDir, 'lower/exit'), exitProgram(), { mode: 0o700 });
-  await writeFile(join(scratchDir, 'config.json'), JSON.stringify(trialSpec(cgroup, version, await readBoundingSet())));
+  await writeFile(join(scratchDir, 'lower/trial'), trialProgram(), { mode: 0o700 });
 }
 
-function trialSpec(cgroup: string, cgroupVersion: 1 | 2, bounding: ReadonlySet<string>): OciSpec {
+async function trialSpec({ scratchDir, cgroup }: TrialOptions, { version }: Hierarchies, profile?: string): Promise<OciSpec> {
   const container = { name: 'trial' };
-  return buildSpec({
+  const spec = buildSpec({
     pod: { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'trial' }, spec: { hostNetwork: true, containers: [container] } },
     container,
     rootfs: 'root',
-    args: ['/exit'],
+    args: ['/trial'],
     env: new Map([['HOME', '/']]),
     cwd: '/',
     user: { uid: 0, gid: 0, additionalGids: [] },
@@ -136,16 +146,21 @@ function trialSpec(cgroup: string, cgroupVersion: 1 | 2, bounding: ReadonlySet<s
     mounts: [],
     limits: { cpuShares: 1_024 },
     cgroupsPath: join('/', cgroup),
-    cgroupVersion,
+    cgroupVersion: version,
     hugePages: [],
     oomScoreAdj: 1_000,
-    bounding,
+    bounding: await readBoundingSet(),
     hostDevices: [],
     selinux: false,
+    ...(profile ? { defaultAppArmorProfile: profile } : {}),
   });
+
+  const seccomp = await new SeccompProfiles({ dir: scratchDir }).filter(undefined, new Set(spec.process.capabilities.bounding));
+  return { ...spec, linux: { ...spec.linux, ...(seccomp ? { seccomp } : {}) } };
 }
 
-async function runBundle({ runtime, scratchDir }: TrialOptions): Promise<TrialFailure | undefined> {
+async function run({ runtime, scratchDir }: TrialOptions, spec: OciSpec): Promise<TrialFailure | undefined> {
+  await writeFile(join(scratchDir, 'config.json'), JSON.stringify(spec));
   const command = runtime === 'crun' ? await crunCommand(programPath(runtime) ?? runtime, scratchDir) : runtime;
   // As a slave, the namespace keeps no volume busy. The runtime must not get the daemon's NOTIFY_SOCKET.
   const args = ['--mount', '--propagation', 'slave', 'sh', '-c', script, command];
@@ -161,11 +176,17 @@ async function runBundle({ runtime, scratchDir }: TrialOptions): Promise<TrialFa
 const privilegesFix =
   'Kontiki needs root with all capabilities, and a writable /sys/fs/cgroup; a container around it must be privileged';
 
+const denialFix =
+  "allow it in the host's AppArmor, SELinux or seccomp policy; dmesg or /var/log/audit/audit.log usually has the denial";
+
 /** `status` is no number if the script was killed or did not start. */
 function failureOf(status: unknown, stderr: string, runtime: RuntimeName): TrialFailure {
   const [firstLine] = stderr.split('\n');
   if (typeof status !== 'number' || status === exits.killed || shortage.test(stderr))
     return inconclusive(firstLine || 'it did not finish');
+
+  const denial = Object.values(denials).find(({ exitCode }) => exitCode === status);
+  if (denial) return { code: 'confinement', cause: `a container's processes may not ${denial.action}`, fix: denialFix };
 
   switch (status) {
     case exits.overlay:

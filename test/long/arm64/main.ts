@@ -3,7 +3,17 @@
  * qemu. What qemu does not translate, the packet filter and new namespaces, is left to native programs.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, globSync, mkdtempSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { buildVersion } from '../../../scripts/build-version.ts';
@@ -82,6 +92,12 @@ try {
       copyFileSync(own, join(tree, 'tools/bin', `${name}.own`));
       renameSync(join(tree, 'tools/bin', `${name}.own`), join(tree, 'tools/bin', name));
     }
+    // The trial container has the default filter, and qemu needs this call of x86_64.
+    const profileFile = join(tree, 'tools/share/seccomp.json');
+    const profile = JSON.parse(readFileSync(profileFile, 'utf8'));
+    profile.syscalls.push({ names: ['arch_prctl'], action: 'SCMP_ACT_ALLOW' });
+    writeFileSync(profileFile, JSON.stringify(profile));
+
     const { root } = debianFiles(join(dir, 'debian'), ['busybox-static'], 'arm64');
     const [busybox = ''] = globSync(`${root}/{usr/,}bin/busybox`);
     const image = join(dir, 'image.tar');

@@ -1,10 +1,12 @@
 /** The container that a node runs before it starts, on hosts where that works and where it does not. */
-import { execFileSync } from 'node:child_process';
-import { globSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { globSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { defaultProfileFile } from '../../../src/agent/runtime/seccomp.ts';
 import { tryContainer } from '../../../src/agent/runtime/trial-container.ts';
+import { denials, trialProgram } from '../../../src/agent/runtime/trial-program.ts';
 import { podProblems } from '../../../src/cluster/membership/linux/pod-checks.ts';
 import { parseConfig } from '../../../src/config/linux/load.ts';
 import { userNamespaceFix } from '../../../src/host/linux/processes/own-namespace.ts';
@@ -52,12 +54,43 @@ for (const { type, options, code, problems } of disks) {
   });
 }
 
-test('in an unprivileged container, the refusal names the user namespace', () => {
+/** What `install` finds when `wrapper` starts it. */
+function problemsUnder(wrapper: string, ...args: string[]): string {
   const program = `import { podProblems } from './src/cluster/membership/linux/pod-checks.ts';
     import { parseConfig } from './src/config/linux/load.ts';
     console.log(...(await podProblems(parseConfig('dataDir: ${disk}', 'test'))));`;
-  const command = ['--user', '--map-root-user', '--net', '--mount', process.execPath, '--input-type=module', '-e', program];
-  const problems = execFileSync('unshare', command, { encoding: 'utf8' }).trim();
+  return execFileSync(wrapper, [...args, process.execPath, '--input-type=module', '-e', program], { encoding: 'utf8' }).trim();
+}
+
+test('a host whose default seccomp profile denies signals is refused', () => {
+  const profile = JSON.parse(readFileSync(defaultProfileFile, 'utf8').replace('"kill",', ''));
+  profile.syscalls.push({ names: ['kill'], action: 'SCMP_ACT_ERRNO', errnoRet: 1 });
+  symlinkSync('/usr/bin', join(dir, 'bin'));
+  mkdirSync(join(dir, 'share'));
+  writeFileSync(join(dir, 'share/seccomp.json'), JSON.stringify(profile));
+
+  assert.match(problemsUnder('env', `KONTIKI_TOOLS=${dir}`), denials.signal.action);
+});
+
+test('its program tells each denial, and takes no shortage for one', () => {
+  writeFileSync(join(disk, 'trial'), trialProgram(), { mode: 0o700 });
+  const exitCodeWith = (...faults: string[]) => {
+    const strace = ['strace', '--follow-forks', '--output=/dev/null', ...faults];
+    return spawnSync('unshare', ['--pid', '--fork', ...strace, 'chroot', disk, '/trial']).status;
+  };
+
+  assert.is(exitCodeWith(), 0);
+  assert.is(readFileSync(join(disk, 'file')).length, 1);
+  assert.is(exitCodeWith('--inject=write:error=ENOSPC', '--inject=clone:error=EAGAIN'), 0);
+
+  assert.is(exitCodeWith('--inject=write:error=EACCES'), denials.write.exitCode);
+  assert.is(exitCodeWith('--inject=clone:error=EPERM'), denials.fork.exitCode);
+  assert.is(exitCodeWith('--inject=kill:error=EACCES'), denials.signal.exitCode);
+  assert.is(exitCodeWith('--inject=openat:error=EACCES', '--trace-path=/proc/1/environ'), denials.inspect.exitCode);
+});
+
+test('in an unprivileged container, the refusal names the user namespace', () => {
+  const problems = problemsUnder('unshare', '--user', '--map-root-user', '--net', '--mount');
 
   // Some kernels allow all that pods need.
   if (problems !== '') assert.match(problems, userNamespaceFix);

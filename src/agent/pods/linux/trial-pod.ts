@@ -9,7 +9,7 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
 import type { Pod } from '../../../machinery/kinds/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
-import { exitProgram } from '../../runtime/trial-container.ts';
+import { exitProgram } from '../../runtime/trial-program.ts';
 import type { PodManager } from '../pod-manager.ts';
 import { podOfManifest } from '../static/static-manifest.ts';
 import type { PodWorker } from '../worker.ts';

@@ -6,7 +6,7 @@ import { checkMemoryController, type TrialFailure, tryContainer } from '../../..
 import { type NodeConfig, pathsOf } from '../../../config/config.ts';
 
 /** After other failures nothing was tested. The agent tries again, and reports them in the Node's Ready condition. */
-const refusals: TrialFailure['code'][] = ['cgroups', 'overlay', 'noexec', 'runtime'];
+const refusals: TrialFailure['code'][] = ['cgroups', 'overlay', 'noexec', 'runtime', 'confinement'];
 
 /** Each with its cause and fix. */
 export async function podProblems(config: NodeConfig): Promise<string[]> {

@@ -1,10 +1,11 @@
-/** The only table of system call numbers for the Perl programs, which get theirs as arguments. */
+/** The only table of system call numbers for the trial container and the Perl programs, which get theirs as arguments. */
 import { HostError } from '../../errors.ts';
 
 /** From the kernel's asm/unistd_64.h and asm-generic/unistd.h. */
-const table = {
+export const systemCalls = {
   bpf: { x64: 321, arm64: 280 },
   clock_gettime: { x64: 228, arm64: 113 },
+  clone: { x64: 56, arm64: 220 },
   dup3: { x64: 292, arm64: 24 },
   exit_group: { x64: 231, arm64: 94 },
   fallocate: { x64: 285, arm64: 47 },
@@ -13,11 +14,13 @@ const table = {
   fsmount: { x64: 432, arm64: 432 },
   fsopen: { x64: 430, arm64: 430 },
   fsync: { x64: 74, arm64: 82 },
+  kill: { x64: 62, arm64: 129 },
   mknodat: { x64: 259, arm64: 33 },
   mount: { x64: 165, arm64: 40 },
   mount_setattr: { x64: 442, arm64: 442 },
   move_mount: { x64: 429, arm64: 429 },
   open_tree: { x64: 428, arm64: 428 },
+  openat: { x64: 257, arm64: 56 },
   pidfd_open: { x64: 434, arm64: 434 },
   pivot_root: { x64: 155, arm64: 41 },
   prctl: { x64: 157, arm64: 167 },
@@ -34,13 +37,15 @@ const table = {
   syncfs: { x64: 306, arm64: 267 },
   umount2: { x64: 166, arm64: 39 },
   unshare: { x64: 272, arm64: 97 },
+  wait4: { x64: 61, arm64: 260 },
+  write: { x64: 1, arm64: 64 },
 };
 
 /** The numbers of these calls on this host, as arguments. HostError 'Sandbox' on an unsupported architecture. */
-export function callNumbers(...names: (keyof typeof table)[]): string[] {
+export function callNumbers(...names: (keyof typeof systemCalls)[]): string[] {
   const { arch } = process;
   if (arch !== 'x64' && arch !== 'arm64')
     throw new HostError('Sandbox', `unsupported architecture ${arch}: no system call table`);
 
-  return names.map((name) => String(table[name][arch]));
+  return names.map((name) => String(systemCalls[name][arch]));
 }
