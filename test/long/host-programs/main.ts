@@ -85,11 +85,25 @@ for (const host of releases) {
     assert.equal(beside, alone);
   });
 
+  // A known issue: its nft 0.9.8 cannot print the session affinity maps of IPv6.
+  const isOlder = host === 'bullseye';
+
   test(`the nft of ${host} loads and lists a firewall beside our tables`, () => {
     const listing = run(`bundled nft -f node.nft; ${host} nft -f firewall.nft
-      ${host} nft add element inet bans addresses { 192.0.2.77 }; ${host} nft list ruleset`);
-    for (const text of ['192.0.2.77', '10.43.0.1', 'fd43::1']) assert.match(listing, text);
+      ${host} nft add element inet bans addresses { 192.0.2.77 }
+      for family in inet ip ${isOlder ? '' : 'ip6'}; do ${host} nft list ruleset $family; done`);
+    for (const text of ['192.0.2.77', '10.43.0.1']) assert.match(listing, text);
   });
+
+  if (!isOlder) {
+    test(`a checkout gets the same tables with the nft of ${host}`, () => {
+      for (const family of ['ip', 'ip6']) {
+        const contentWith = (own: string) =>
+          readContent(run(`${own} nft -f node.nft; ${own} nft --json list table ${family} kontiki`));
+        assert.equal(contentWith(host), contentWith('bundled'));
+      }
+    });
+  }
 
   testSharedState(host, 'bundled');
   testSharedState('bundled', host);
@@ -109,7 +123,9 @@ function testSharedState(writer: string, reader: string): void {
     ];
     const rules = matches.map((match) => `-A INPUT ${match} -j ACCEPT`);
 
-    for (const iptables of ['nft', 'legacy'].flatMap((backend) => ['ip', 'ip6'].map((ip) => `xtables-${backend}-multi ${ip}tables`))) {
+    for (const iptables of ['nft', 'legacy'].flatMap((backend) =>
+      ['ip', 'ip6'].map((ip) => `xtables-${backend}-multi ${ip}tables`),
+    )) {
       const listing = run(`bundled nft -f node.nft; ${rules.map((rule) => `${writer} ${iptables} ${rule}`).join('\n')}
         bundled nft list chains >&2; ${reader} ${iptables} -D INPUT ${matches[0]} -j ACCEPT; ${reader} ${iptables} -S INPUT`);
       assert.equal(listing.trim().split('\n'), ['-P INPUT ACCEPT', ...rules.slice(1)]);
