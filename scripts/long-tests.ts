@@ -49,6 +49,7 @@ export const longTests: Record<string, LongTest> = {
   'oldest-kernel': { command: shell('oldest-kernel') },
   anywhere: { command: shell('anywhere') },
   'host-programs': { setup: [install('patchelf')], command: nodeScript('test/long/host-programs/main.ts') },
+  apparmor: { setup: [install()], command: nodeScript('test/long/apparmor/main.ts') },
   arm64: { command: shell('arm64') },
   package: { command: shell('package') },
   upgrade: { setup: [install('socat')], command: nodeScript('test/long/upgrade/main.ts') },

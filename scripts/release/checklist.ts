@@ -81,6 +81,7 @@ export const checklist: readonly Step[] = [
   { name: 'firewalls', command: long('firewalls') },
   { name: 'network-managers', command: long('network-managers') },
   { name: 'host-programs', command: long('host-programs') },
+  { name: 'apparmor', command: long('apparmor') },
   { name: 'aging', command: long('aging') },
   { name: 'log-shipper', command: long('log-shipper') },
   {

@@ -42,7 +42,8 @@ function addBundle(): void {
 function addRelease(codename: string): void {
   const archive = new DebianArchive(join(dir, codename), 'amd64', { codename });
   const { root } = unpack(join(dir, codename), archive, archive.newest(packages));
-  const paths = (pattern: string) => globSync(`${root}/{usr/,}${pattern}`).join(':');
+  // bin comes first, since sbin can have absolute links to it.
+  const paths = (pattern: string) => globSync(`${root}/{usr/,}${pattern}`).sort().join(':');
 
   const libraries = 'lib/x86_64-linux-gnu';
   addCommand(
