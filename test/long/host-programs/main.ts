@@ -124,9 +124,11 @@ function testSharedState(writer: string, reader: string): void {
     ];
     const rules = matches.map((match) => `-A INPUT ${match} -j ACCEPT`);
 
-    for (const iptables of ['nft', 'legacy'].flatMap((backend) =>
-      ['ip', 'ip6'].map((ip) => `xtables-${backend}-multi ${ip}tables`),
-    )) {
+    // A known issue: iptables-nft 1.8.7 does not see the ports and marks in rules of 1.8.9. So nodes prefer the host's iptables.
+    const backends = reader === 'bullseye' ? ['legacy'] : ['nft', 'legacy'];
+    const commands = backends.flatMap((backend) => ['ip', 'ip6'].map((ip) => `xtables-${backend}-multi ${ip}tables`));
+
+    for (const iptables of commands) {
       const listing = run(`bundled nft -f node.nft; ${rules.map((rule) => `${writer} ${iptables} ${rule}`).join('\n')}
         bundled nft list chains >&2; ${reader} ${iptables} -D INPUT ${matches[0]} -j ACCEPT; ${reader} ${iptables} -S INPUT`);
       assert.equal(listing.trim().split('\n'), ['-P INPUT ACCEPT', ...rules.slice(1)]);
