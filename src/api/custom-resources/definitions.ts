@@ -122,10 +122,13 @@ export class DefinedKinds {
   }
 
   #publish(): void {
+    const { store, table } = this.#options;
     const known = [...this.#known.keys()].sort().flatMap((key) => this.#known.get(key) ?? []);
-    const fallbackGroups = new Set(known.map(({ group }) => group));
-    for (const { group, unclaimed } of known) if (!unclaimed) fallbackGroups.delete(group);
+    const fallback = new Set(known.map(({ group }) => group));
+    for (const { group, unclaimed } of known) if (!unclaimed) fallback.delete(group);
+
     const kinds = known.flatMap((one) => one.kinds);
-    this.#options.table.setCustom(kinds, fallbackGroups);
+    const hasObjects = (group: string) => store.list(`/registry/${group}/`, { limit: 1 }).records.length > 0;
+    table.setCustom(kinds, { fallback, hasObjects });
   }
 }

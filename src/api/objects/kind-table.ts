@@ -18,6 +18,12 @@ export interface GroupVersions {
 
 const allVerbs: Verb[] = ['create', 'delete', 'deletecollection', 'get', 'list', 'patch', 'update', 'watch'];
 
+export interface CustomGroups {
+  /** They have only built-in CRDs, which must not hide an operator's resource of the same name. */
+  fallback: ReadonlySet<string>;
+  hasObjects(group: string): boolean;
+}
+
 /** An immutable state of the table. */
 class KindIndex {
   readonly byResource = new Map<string, ResolvedKind>();
@@ -54,7 +60,7 @@ class KindIndex {
 export class KindTable {
   readonly #builtIn: readonly KindDefinition[];
   #custom: readonly KindDefinition[] = [];
-  #fallbackGroups: ReadonlySet<string> = new Set();
+  #customGroups: CustomGroups = { fallback: new Set(), hasObjects: () => false };
   #index: KindIndex;
   #generation = 0;
   readonly #listeners = new Set<() => void>();
@@ -79,13 +85,10 @@ export class KindTable {
     return [...this.#builtIn, ...this.#custom];
   }
 
-  /**
-   * Sets the custom kinds, one per version. A built-in kind of the same name takes precedence. `fallbackGroups` have only
-   * built-in CRDs, which must not hide an operator's resource of the same name.
-   */
-  setCustom(kinds: readonly KindDefinition[], fallbackGroups: ReadonlySet<string>): void {
+  /** Sets the custom kinds, one per version. A built-in kind of the same name takes precedence. */
+  setCustom(kinds: readonly KindDefinition[], groups: CustomGroups): void {
     this.#custom = kinds;
-    this.#fallbackGroups = fallbackGroups;
+    this.#customGroups = groups;
     this.#index = new KindIndex();
     for (const kind of this.kinds) this.#index.add(kind);
     const custom = new Set(kinds.map(({ group }) => group));
@@ -136,9 +139,12 @@ export class KindTable {
 
   #rank(group: string): number {
     if (this.isOld(group)) return 2;
-    const rank = this.#fallbackGroups.has(group) ? 1 : 0;
-    // kubectl takes the first group that has a resource's name, and traefik.io has replaced this one.
-    return group === 'traefik.containo.us' ? rank + 0.5 : rank;
+    const { fallback, hasObjects } = this.#customGroups;
+    const rank = fallback.has(group) ? 1 : 0;
+    if (group !== 'traefik.containo.us') return rank;
+
+    // traefik.io has replaced this group, with the same names. They must lead to the objects that the cluster has.
+    return hasObjects(group) && !hasObjects('traefik.io') ? rank : rank + 0.5;
   }
 }
 

@@ -29,7 +29,7 @@ const gadgets = {
   },
 } as unknown as CustomResourceDefinition;
 const table = new KindTable(kinds);
-table.setCustom(kindsOf(gadgets), new Set());
+table.setCustom(kindsOf(gadgets), { fallback: new Set(), hasObjects: () => false });
 
 const rule = (group: string, version: string, ...resources: string[]) => ({
   ...{ apiGroups: [group], apiVersions: [version], resources, operations: ['*'] },

@@ -92,6 +92,32 @@ for (const [way, install] of Object.entries(installMethods)) {
   });
 }
 
+test("Traefik's old group comes first in discovery while only it has objects", async () => {
+  const it = await listeningApi();
+  try {
+    const first = async () =>
+      (await it.request('/apis'))
+        .json<{ groups: { name: string }[] }>()
+        .groups.find((group) => group.name.startsWith('traefik.'));
+    assert.is((await first())?.name, 'traefik.io');
+
+    for (const group of ['traefik.containo.us', 'traefik.io']) {
+      const object = { apiVersion: `${group}/v1alpha1`, kind: 'TLSOption', metadata: { name: 'blog' }, spec: {} };
+      const created = await send(
+        it,
+        'POST',
+        `/apis/${object.apiVersion}/namespaces/default/tlsoptions`,
+        'application/json',
+        object,
+      );
+      assert.is(created.code, 201, created.text);
+      assert.is((await first())?.name, group);
+    }
+  } finally {
+    await it.close();
+  }
+});
+
 test('versions with objects stay: no definition may lose them', async () => {
   const it = await definingApi();
   try {
