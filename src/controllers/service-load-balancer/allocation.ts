@@ -34,11 +34,15 @@ export interface PoolState {
   keepsAddresses: boolean;
 }
 
+/** Whether the Service must get the address that it requests. Our own annotation needs no adopted default. */
+export const requestCounts = ({ metadata }: Service, { keepsAddresses }: Pick<PoolState, 'keepsAddresses'>): boolean =>
+  !keepsAddresses || Boolean(metadata.annotations?.[addressAnnotation]);
+
 export function allocate(own: Holder, state: PoolState): Allocation {
-  const { metadata, spec } = own.service;
+  const { spec } = own.service;
   const requested = requestedAddresses(own.service);
   const wanted = withRequest(own, requested, state);
-  if (!state.keepsAddresses || metadata.annotations?.[addressAnnotation]) return wanted;
+  if (requestCounts(own.service, state)) return wanted;
 
   const held = own.addresses.filter((ip) => state.pool.has(ip));
   const ofSpec = spec?.loadBalancerIP ? [canonical(spec.loadBalancerIP)] : [];

@@ -3,7 +3,13 @@
 import type { NetworkPolicy } from '../../machinery/kinds/kind-types.ts';
 import type { EndpointSlice, Pod, Service } from '../../machinery/kinds/types.ts';
 import { externalIpFix } from '../../machinery/network/address-holders.ts';
-import { addressesOf, addressFix, addressProblemOf, isAddressService } from '../../machinery/network/address-requests.ts';
+import {
+  addressesOf,
+  addressFix,
+  addressProblemOf,
+  ignoredRequestOf,
+  isAddressService,
+} from '../../machinery/network/address-requests.ts';
 import { virtualIpAnnotation, virtualIpOfAnnotation } from '../../machinery/network/compose-services.ts';
 import type { ServicePort } from '../../machinery/network/endpoint-ports.ts';
 import { labelSelectorMatches } from '../../machinery/objects/selectors.ts';
@@ -34,6 +40,9 @@ export async function explainService(service: Service, sources: Sources): Promis
   // These are no causes: an add-on may run in their place.
   const disabled = (['service-proxy', 'dns'] as const).filter((name) => sources.isDisabled(name));
   const why = [...explanation.why, ...disabled.map((name) => `${disabledText(name)}; its replacement was not checked`)];
+
+  const ignored = ignoredRequestOf(service);
+  if (ignored) why.push(`its request for an address does not count yet: ${ignored}`);
 
   const lacksAddress = spec?.type === 'LoadBalancer' && !spec.loadBalancerClass && !status?.loadBalancer?.ingress?.length;
   if (!lacksAddress || !sources.isDisabled('load-balancer')) return { ...explanation, why };

@@ -1,5 +1,6 @@
 /** Requested and shared pool addresses, of Services and of IngressClasses. */
 import * as assert from 'uvu/assert';
+import { addressDetector } from '../../../../src/cluster/problems/detectors/addresses.ts';
 import { formatProblems } from '../../../../src/cluster/upgrade/rollback-check.ts';
 import { allocate } from '../../../../src/controllers/service-load-balancer/allocation.ts';
 import type { Service } from '../../../../src/machinery/kinds/types.ts';
@@ -8,6 +9,8 @@ import { addressesOf, addressProblemOf } from '../../../../src/machinery/network
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { isReason } from '../../../../src/machinery/values/status.ts';
 import { test } from '../../../support/uvu.ts';
+import { inShop } from '../../cluster/problems/cases.ts';
+import { problemCluster } from '../../cluster/problems/cluster.ts';
 import { type World, withControllers } from '../real-controllers.ts';
 
 const [first, second] = ['192.0.2.10', '192.0.2.11'];
@@ -145,6 +148,35 @@ for (const pool of [[first], []]) {
         await check(async () => formatProblems(store, '1.0.0').length === 0, 'the release');
       },
       { balancerAddresses: pool },
+    ));
+}
+
+const unmetRequests: [title: string, service: Service, pool: string[], isProblem: boolean][] = [
+  ["MetalLB's annotation", serviceOf('web', requesting(second)), [first], false],
+  ["MetalLB's annotation without a pool", serviceOf('web', requesting(second)), [], false],
+  ['loadBalancerIP without a pool', serviceOf('web', {}, { loadBalancerIP: second }), [], false],
+  ['loadBalancerIP', serviceOf('web', {}, { loadBalancerIP: second }), [first], true],
+  ['our annotation', serviceOf('web', { 'kontiki.io/address': second }), [], true],
+];
+for (const [title, service, pool, isProblem] of unmetRequests) {
+  test(`after an upgrade, an unmet request by ${title} is ${isProblem ? 'a' : 'no'} problem`, () =>
+    withControllers(
+      async (world) => {
+        await world.make('Node', nodeOf('1.1.0'));
+        await world.make('Service', service);
+        await world.check(async () => Boolean((await read(world, 'web')).status?.conditions?.length), 'the condition');
+
+        const { spec, status } = await read(world, 'web');
+        await using cluster = await problemCluster([inShop(r.services, { spec, status })], [addressDetector], {});
+        const { causes = [], why } = await cluster.why('owner', 'service/web');
+        assert.is(
+          causes.some(({ code }) => code === 'address-not-assigned'),
+          isProblem,
+        );
+        assert.is((await cluster.problems()).items.length, Number(isProblem));
+        assert.match(why.join(), second);
+      },
+      { balancerAddresses: pool, pendingDefaults: ['address-requests'] },
     ));
 }
 
