@@ -84,6 +84,8 @@ export function runSuite({ name, kind, command, silentMinutesMax, yields }: Suit
       clearTimeout(leftOpen);
       const leftovers = output.match(/^left open: .*$/m);
       if (leftovers) console.log(`${name}: a test leaked handles; ${leftovers[0]}`);
+      // uvu's marks for finished tests may precede it.
+      for (const retry of output.replace(colours, '').match(/(?<=^\W*)retry: .*$/gm) ?? []) console.log(`${name}: ${retry}`);
       const outcome = read(output, code === 0 && !late, kind);
       if (outcome.failed > 0) {
         process.stdout.write(`${output.trimEnd()}\n`);

@@ -1,6 +1,7 @@
-/** Tells stories to Kontiki and to Kubernetes. Both have races, so a difference counts only if it repeats. */
+/** Tells stories to Kontiki and to Kubernetes. */
 import { withKontiki } from './kontiki.ts';
 import type { Oracle } from './kubernetes.ts';
+import { type Findings, retryDifferences } from './retries.ts';
 import { aimedStories } from './stories/aimed.ts';
 import { randomStory } from './stories/random.ts';
 import { type Pace, Story } from './story.ts';
@@ -9,7 +10,7 @@ export interface Result {
   name: string;
   /** An unexplained difference, or a rule that Kontiki broke. */
   fault?: string;
-  /** The faults of earlier attempts. */
+  /** The differences of earlier attempts. */
   earlier: string[];
   steps: string[];
   /** The number of steps after which both agreed. */
@@ -19,16 +20,9 @@ export interface Result {
   rows: string[];
 }
 
-/** Later attempts give a busy host more time. */
-const paces: Pace[] = [
-  { quietPolls: 6, timeoutMs: 35_000 },
-  { quietPolls: 15, timeoutMs: 45_000 },
-  { quietPolls: 30, timeoutMs: 60_000 },
-];
-
 let told = 0;
 
-async function attempt(oracle: Oracle, name: string, pace: Pace): Promise<Omit<Result, 'earlier'>> {
+async function attempt(oracle: Oracle, name: string, pace: Pace): Promise<Omit<Result, 'earlier'> & Findings> {
   const id = `story${told++}x`;
   const tell = aimedStories[name] ?? randomStory(name);
   return oracle.withStage(id, (kubernetes) =>
@@ -38,22 +32,24 @@ async function attempt(oracle: Oracle, name: string, pace: Pace): Promise<Omit<R
       await story.end();
 
       const { unexplained, compared, hasDiverged, steps } = story;
-      const [broken] = [...kontiki.rules.violations, ...kontiki.rules.unexplained(Date.now())];
-      const differs = unexplained && `after step ${compared + 1}: ${JSON.stringify(unexplained)}`;
       const general = (text: string) => text.replaceAll(id, 'ID');
-      const fault = differs ?? broken;
-      return { name, fault: fault && general(fault), steps: steps.map(general), compared, hasDiverged, rows: [...story.rows] };
+      const [broken] = (await story.brokenRules()).map(general);
+      const difference = unexplained && general(`after step ${compared + 1}: ${JSON.stringify(unexplained)}`);
+      return { name, broken, difference, steps: steps.map(general), compared, hasDiverged, rows: [...story.rows] };
     }),
   );
 }
 
 async function compare(oracle: Oracle, name: string): Promise<Result> {
   const earlier: string[] = [];
-  for (;;) {
-    const result = await attempt(oracle, name, paces[earlier.length]!);
-    if (!result.fault || earlier.length === paces.length - 1) return { ...result, earlier };
-    earlier.push(result.fault);
+  function onRetry(difference: string): void {
+    earlier.push(difference);
+    // The test runner shows lines with this prefix also when the suite passes.
+    console.log(`retry: ${name} ${difference}`);
   }
+
+  const { broken, difference, ...result } = await retryDifferences((pace) => attempt(oracle, name, pace), onRetry);
+  return { ...result, fault: broken ?? difference, earlier };
 }
 
 /** `names` are those of aimed stories, or `FAMILY:SEED`. */

@@ -1,6 +1,8 @@
 /** The verbs of stories. Each acts on both clusters, waits until they have settled, and compares them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isFinished } from '../../../src/controllers/pod-state.ts';
+import { poll } from '../../../src/lib/async/poll.ts';
+import { systemClock } from '../../../src/lib/time/clock.ts';
 import type { DeleteOptions } from '../../../src/machinery/client/client.ts';
 import type { Json } from '../differential/servers.ts';
 import { divergence, resynced, withoutKnownLines } from './exceptions.ts';
@@ -108,6 +110,12 @@ export class Story {
     }
   }
 
+  deleteAllPods(): Promise<void> {
+    return this.#act('delete all pods', async (stage) => {
+      await Promise.all(stage.all('Pod').map((pod) => stage.actOn(pod, 'delete')));
+    });
+  }
+
   ready(): Promise<void> {
     return this.pods('ready', /Pending|Unready/);
   }
@@ -146,6 +154,14 @@ export class Story {
   /** A last, longer look, for what Kubernetes does late. */
   end(): Promise<void> {
     return this.#settle(4 * this.#pace.quietPolls);
+  }
+
+  /** A controller that is only late breaks no rule, so objects get as long to be acted on as the clusters get to agree. */
+  async brokenRules(): Promise<string[]> {
+    const { rules } = this.#kontiki;
+    const waiting = () => rules.unexplained(Date.now());
+    await poll({ clock: systemClock, intervalMs: pollMs, timeoutMs: this.#pace.timeoutMs }, () => waiting().length === 0);
+    return [...rules.violations, ...waiting()];
   }
 
   async #act(step: string, action: (stage: Stage) => Promise<void>): Promise<void> {
