@@ -52,6 +52,7 @@ export const slowTests = [
   'test/unit/controllers/persistent-volume/persistent-volumes.test.ts',
   'test/unit/controllers/random-objects.test.ts',
   'test/unit/controllers/random-workloads.test.ts',
+  'test/unit/controllers/restarts.test.ts',
   'test/unit/controllers/restart-on-change/restart-on-change.test.ts',
   'test/unit/controllers/token-cleaner/token-cleaner.test.ts',
   'test/unit/controllers/unready-backends.test.ts',

@@ -30,6 +30,12 @@ export class ControllerRules {
   readonly #objects = new Map<string, KubeObject>();
   readonly #rollouts = new Map<string, Rollout>();
   readonly #preemptions = new Preemptions();
+  readonly #deletedByUser: ReadonlySet<string>;
+
+  /** `deletedByUser` has pods' uids, since a change does not show who made it. */
+  constructor(deletedByUser: ReadonlySet<string> = new Set()) {
+    this.#deletedByUser = deletedByUser;
+  }
 
   /** Takes every change of pods, their workloads, autoscalers, PVCs and Events. */
   saw(object: KubeObject, isDeleted = false): void {
@@ -38,7 +44,7 @@ export class ControllerRules {
     else this.#objects.set(uidOf(object), object);
 
     if (rolledKinds.includes(object.kind)) {
-      const rollout = this.#rollouts.get(titleOf(object)) ?? new Rollout(object);
+      const rollout = this.#rollouts.get(titleOf(object)) ?? new Rollout(object, this.#deletedByUser);
       rollout.sawWorkload(object);
       if (isDeleted) this.#rollouts.delete(titleOf(object));
       else this.#rollouts.set(titleOf(object), rollout);
@@ -82,12 +88,14 @@ class Rollout {
   readonly #everReady = new Set<string>();
   /** The revisions that the controller has reported as available. */
   readonly #working = new Set<string>();
-  /** The revision of the latest pod, by ordinal or node. */
-  readonly #places = new Map<string, string>();
+  /** The latest pod, by ordinal or node. */
+  readonly #places = new Map<string, Pod>();
   readonly #moved = new Set<string>();
+  readonly #deletedByUser: ReadonlySet<string>;
 
-  constructor(workload: Workload) {
+  constructor(workload: Workload, deletedByUser: ReadonlySet<string>) {
     this.#workload = workload;
+    this.#deletedByUser = deletedByUser;
   }
 
   sawWorkload(workload: Workload): void {
@@ -128,8 +136,12 @@ class Rollout {
 
     const place = (kind === 'DaemonSet' ? nodeOf(pod) : pod.metadata.name.split('-').at(-1)) ?? '';
     const former = this.#places.get(place);
-    this.#places.set(place, revisionOf(pod));
-    return former !== undefined && this.#working.has(former);
+    this.#places.set(place, pod);
+    const works = (each: Pod) => this.#working.has(revisionOf(each));
+    if (!former || !works(former)) return false;
+
+    // A user who deletes all pods moves them, not the rollout.
+    return !this.#deletedByUser.has(uidOf(former)) || this.#active.values().some(works);
   }
 
   #raiseLimit(): void {

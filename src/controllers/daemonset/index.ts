@@ -9,10 +9,11 @@ import { ControllerError } from '../errors.ts';
 import { OwnedPods } from '../owned-pods.ts';
 import { addControllerIndex } from '../ownership.ts';
 import { objectController } from '../queue-controller.ts';
+import { Restarts } from '../restarts.ts';
 import { keepHistory, proveRevisions, revisionLabel, templateOf, trimHistory } from '../revisions.ts';
 import { writeStatus } from '../same.ts';
 import { nodeOf, podFor, verdictOn } from './nodes.ts';
-import { isAvailableFor, planPods, planStatus } from './plan.ts';
+import { assignedRevisions, isAvailableFor, planPods, planStatus } from './plan.ts';
 import { ReplacementDelays } from './replacement-delays.ts';
 
 /** The most pods created or deleted at once. */
@@ -33,6 +34,7 @@ export function daemonSetController(context: ControllerContext): Controller {
   });
   /** Each DaemonSet's revisions by node, by its uid. */
   const assignments = new Map<string | undefined, Map<string, string>>();
+  const restarts = new Restarts(context, daemonSets, (_, pod) => nodeOf(pod));
   addControllerIndex(revisions);
 
   const controller = objectController(context, r.daemonSets, { name: 'daemonset', concurrency: 2, reconcile });
@@ -66,13 +68,24 @@ export function daemonSetController(context: ControllerContext): Controller {
     const proven = await proveRevisions(daemonSet, byHash, available, historyOptions);
 
     const { namespace, name, uid } = daemonSet.metadata;
-    const plan = planPods({ ...input, proven, assigned: assignments.get(uid) ?? new Map() });
+    const assigned = assignments.get(uid) ?? new Map<string, string>();
+    if (!proven.has(hash)) {
+      const rollout = { pods, target: hash, assigned: assignedRevisions({ ...input, proven, assigned }) };
+      for (const node of restarts.take(daemonSet, rollout)) assigned.set(node, hash);
+    }
+    const plan = planPods({ ...input, proven, assigned });
     // It may have been deleted during this run.
-    if (daemonSets.get(namespace, name)) assignments.set(uid, plan.assigned);
+    if (daemonSets.get(namespace, name)) {
+      assignments.set(uid, plan.assigned);
+      restarts.ignore(daemonSet, plan.delete);
+    }
+
+    const pauseMs = plan.create.some((one) => one.hash !== hash) ? restarts.undecidedMs(daemonSet) : 0;
+    if (pauseMs > 0) queue.addAfter(key, pauseMs);
 
     const waiting = new Set(plan.finished.filter((pod) => !mayReplace(daemonSet, pod)));
     const going = plan.delete.filter((pod) => !waiting.has(pod)).slice(0, burstMax);
-    const coming = plan.create
+    const coming = (pauseMs > 0 ? [] : plan.create)
       .slice(0, burstMax)
       .map(({ node, hash }) => podFor(daemonSet, node, hash, templateOf(byHash.get(hash) ?? history.current)));
     try {

@@ -122,6 +122,12 @@ function nextToUpdate(input: DaemonSetInput, wanted: readonly NodePods[], limit:
   return [...outdated.filter((entry) => !isServed(entry)), ...outdated.filter(isServed).slice(0, Math.max(0, limit - used))];
 }
 
+/** The revision of each node that should have a pod, and has had one. */
+export function assignedRevisions(input: RolloutInput): Map<string, string> {
+  const wanted = podsByNode(input).filter(({ verdict }) => verdict === 'run');
+  return new Map(wanted.flatMap(({ node, revision }) => (revision === undefined ? [] : [[node, revision]])));
+}
+
 export function planStatus(input: DaemonSetInput): Status {
   const { daemonSet, hash } = input;
   const nodePods = podsByNode(input);

@@ -12,6 +12,7 @@ import { type EventWords, OwnedPods } from '../owned-pods.ts';
 import { addControllerIndex } from '../ownership.ts';
 import { isActive } from '../pod-state.ts';
 import { objectController } from '../queue-controller.ts';
+import { Restarts } from '../restarts.ts';
 import { keepHistory, proveRevisions, revisionLabel, templateOf, trimHistory } from '../revisions.ts';
 import { writeStatus } from '../same.ts';
 import { Claims } from './claims.ts';
@@ -45,6 +46,7 @@ export function statefulSetController(context: ControllerContext): Controller {
   });
   /** Each set's revisions by ordinal, by its uid. */
   const assignments = new Map<string | undefined, Map<number, string>>();
+  const restarts = new Restarts(context, sets, ordinalOf);
   addControllerIndex(revisions);
   sets.addIndex(claimsIndex, (set) => claimStemsOf(set).map((stem) => `${set.metadata.namespace}/${stem}`));
 
@@ -88,12 +90,17 @@ export function statefulSetController(context: ControllerContext): Controller {
     const proven = await proveRevisions(set, byName, serving, historyOptions);
 
     const assigned = assignRevisions(input, assignments.get(set.metadata.uid));
+    for (const ordinal of restarts.take(set, { pods, assigned, target: updateRevision })) assigned.set(ordinal, updateRevision);
     const plan = planPods({ ...input, proven, assigned });
     for (const ordinal of plan.updating) assigned.set(ordinal, updateRevision);
     // It may have been deleted during this run.
-    if (sets.get(set.metadata.namespace, set.metadata.name)) assignments.set(set.metadata.uid, assigned);
+    if (sets.get(set.metadata.namespace, set.metadata.name)) {
+      assignments.set(set.metadata.uid, assigned);
+      restarts.ignore(set, plan.delete);
+    }
 
-    const pauseMs = owned.pauseMs(key);
+    const keepsTemplate = !proven.has(updateRevision) && plan.create.some(({ revision }) => revision !== updateRevision);
+    const pauseMs = Math.max(owned.pauseMs(key), keepsTemplate ? restarts.undecidedMs(set) : 0);
     if (pauseMs > 0) queue.addAfter(key, pauseMs);
     try {
       // Set the owners of surplus pods' PVCs before deleting the pods.

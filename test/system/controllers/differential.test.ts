@@ -40,6 +40,8 @@ test('aimed stories differ only by the listed exceptions', async () => {
   // These show that the comparison sees different actions at all.
   const diverged = results.filter(({ hasDiverged }) => hasDiverged).map(({ name }) => name);
   for (const name of ['volume-of-finished-pod', 'volume-zone-label']) assert.ok(diverged.includes(name), name);
+  // The exception for templates that were never available would also cover this one.
+  assert.not.ok(diverged.includes('statefulset-deleted-together'));
 });
 
 test('random stories of each family differ only by the listed exceptions', async () => {

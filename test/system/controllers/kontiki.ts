@@ -44,7 +44,7 @@ export async function withKontiki<T>(id: string, run: (kontiki: Kontiki) => Prom
   await api.bootstrap(abort.signal);
 
   const stage = new Stage(api.client(), id);
-  const rules = new ControllerRules();
+  const rules = new ControllerRules(stage.deletedPods);
   const saw = (object: Json, isDeleted: boolean) => {
     const { name, namespace, labels } = object.metadata;
     if ((namespace ?? labels?.story) !== id) return;

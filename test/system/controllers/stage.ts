@@ -48,6 +48,8 @@ export class Stage {
   readonly objects = new Map<string, Json>();
   /** What is compared besides objects: refused requests, deleted pods, feasible nodes. */
   readonly notes: string[] = [];
+  /** The uids of the pods that the story has deleted, as a user. */
+  readonly deletedPods = new Set<string>();
   /** Rises with every sign of work. */
   activity = 0;
   /** The total that the metrics APIs report, in thousandths. Undefined: they fail. */
@@ -137,7 +139,10 @@ export class Stage {
 
   async actOn(pod: Json, action: PodAction): Promise<void> {
     const { name, uid } = pod.metadata;
-    if (action === 'delete') return this.delete('Pod', name, 'Background');
+    if (action === 'delete') {
+      this.deletedPods.add(uid);
+      return this.delete('Pod', name, 'Background');
+    }
     if (action === 'evict') return this.#evict(name);
     if (action !== 'reap') return this.#report(pod, action);
 

@@ -1,6 +1,7 @@
 /** The verbs of stories. Each acts on both clusters, waits until they have settled, and compares them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isFinished } from '../../../src/controllers/pod-state.ts';
+import { gapMsMax } from '../../../src/controllers/restarts.ts';
 import { poll } from '../../../src/lib/async/poll.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import type { DeleteOptions } from '../../../src/machinery/client/client.ts';
@@ -106,6 +107,8 @@ export class Story {
       await this.#act(`${action} ${text}`, async (stage) => {
         const pod = due(stage).find((each) => describePod(each) === text);
         if (pod) await stage.actOn(pod, action);
+        // Lets this timer expire, which would look like rest and join two deletions into one restart.
+        if (action === 'delete' && stage.all('ControllerRevision').length > 1) await sleep(gapMsMax);
       });
     }
   }

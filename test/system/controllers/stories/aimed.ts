@@ -79,6 +79,11 @@ export const aimedStories: Record<string, Tell> = {
     await story.pods('delete', /web-0/);
     await story.reap();
   },
+  async 'statefulset-deleted-together'(story) {
+    await stalledSet(story, { podManagementPolicy: 'Parallel' });
+    await story.deleteAllPods();
+    await story.reap();
+  },
   async 'statefulset-repaired-67250'(story) {
     await stalledSet(story);
     await story.roll('StatefulSet', 'v3');

@@ -607,7 +607,7 @@ for (const podManagementPolicy of ['OrderedReady', 'Parallel']) {
   test(`${podManagementPolicy}: in a stalled rollout, deleted pods return with their own template`, () =>
     withStalledRollout(async (cluster) => {
       const options = { namespace: 'default', gracePeriodSeconds: 0 };
-      await Promise.all(names(cluster).map((name) => cluster.client.delete(r.pods, name, options)));
+      await Promise.all(['db-0', 'db-2'].map((name) => cluster.client.delete(r.pods, name, options)));
     }));
 }
 
