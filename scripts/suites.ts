@@ -39,11 +39,14 @@ const checks = Object.entries({
   tidy: [node, 'scripts/tidy.ts'],
 }).map(([name, command]): Suite => ({ name, kind: 'check', command, files: [], silentMinutesMax, yields: true }));
 
-/** A hint: suites start in this order, then the unlisted ones. System suites that mostly wait come first, then the longest. */
+/**
+ * A hint: suites start in this order, then the unlisted ones. System suites that mostly wait come first, then the longest. Those
+ * without a cluster come last, and keep the CPUs busy to the end.
+ */
 const order = [
   ...['network', 'agent', 'vm', 'volumes', 'replicas', 'host', 'lab', 'protection', 'membership', 'released', 'cluster', 'chaos']
-    .concat('sites', 'joining', 'network-probe', 'compose', 'gitops', 'differential', 'controllers', 'kubelet')
-    .concat('tutorials', 'clients', 'conformance', 'kubectl', 'images', 'recovery')
+    .concat('sites', 'joining', 'compose', 'controllers', 'kubelet', 'recovery', 'why', 'network-probe', 'gitops')
+    .concat('differential', 'tutorials', 'manual', 'clients', 'images', 'conformance', 'kubectl')
     .map((name) => `test/system/${name}`),
   'test/simulator/raft',
   ...['api', 'controllers', 'cluster', 'daemon', 'peer', 'transport', 'agent', 'consensus', 'why', 'store', 'machinery']
@@ -69,14 +72,21 @@ export function kindOf(path: string): Kind | undefined {
   return isWithin(path, 'test/system') ? 'system' : undefined;
 }
 
+/** Few full collections, each in one piece. */
+const seldomCollected = [
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--initial-old-space-size=512',
+  '--no-incremental-marking',
+];
+
 /**
  * V8's helper threads cost more CPU time than they save, and so does collecting garbage after each megabyte. Tests that serve other programs
  * keep the threads: kubectl gives up when it waits for long.
  */
 function v8Options(directory: string, kind: Kind): string[] {
-  const youngGeneration = '--min-semi-space-size=16';
-  if (isCpuBound(kind)) return ['--single-threaded', youngGeneration];
-  return withoutKubectl.some((one) => isWithin(directory, one)) ? ['--single-threaded-gc', youngGeneration] : [];
+  if (isCpuBound(kind)) return ['--single-threaded', ...seldomCollected];
+  return withoutKubectl.some((one) => isWithin(directory, one)) ? ['--single-threaded-gc', '--min-semi-space-size=16'] : [];
 }
 
 /** The suite of those `files` below `directory` whose relative path matches `pattern`, as uvu selects them. */

@@ -14,6 +14,12 @@ env.MAMBA_ROOT_PREFIX ??= join(homedir(), '.local/share/mamba');
 // micromamba aborts if this variable names no file.
 if (existsSync(join(homedir(), '.condarc'))) env.CONDARC ??= join(homedir(), '.condarc');
 
+// Each start of Node.js parses this file: 60 ms of CPU time for the host's whole bundle. Kontiki trusts that anyway, but npm does not.
+if (env.NODE_EXTRA_CA_CERTS === '/etc/ssl/certs/ca-certificates.crt') {
+  env.npm_config_cafile ??= env.NODE_EXTRA_CA_CERTS;
+  delete env.NODE_EXTRA_CA_CERTS;
+}
+
 for (const name of ['KUBECONFIG', 'KONTIKI_CONFIG', 'KONTIKI_TOKEN', 'XDG_CACHE_HOME', 'XDG_CONFIG_HOME']) delete env[name];
 
 const home = mkdtempSync(join(tmpdir(), 'kontiki-home-'));

@@ -20,6 +20,8 @@ import {
   write,
 } from '../../unit/cluster/backup/recovery/cluster-files.ts';
 
+const kontiki = ['--disable-warning=ExperimentalWarning', 'dist/main.js'];
+
 async function* pieces(bytes: Uint8Array, length = bytes.length): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += length) yield bytes.subarray(at, at + length);
 }
@@ -134,8 +136,7 @@ test('a snapshot is saved to a device or a pipe, checked on its way, and read fr
       [whole.length, whole.length],
     );
     assert.equal(readdirSync(dataDir), []);
-    const main = new URL('../../../src/cli/main.ts', import.meta.url).pathname;
-    const output = execFileSync(process.execPath, [main, 'backup', 'verify', '-'], { input: whole, encoding: 'utf8' });
+    const output = execFileSync(process.execPath, [...kontiki, 'backup', 'verify', '-'], { input: whole, encoding: 'utf8' });
     assert.match(output, /^-: valid, checksum verified/);
   });
 });
@@ -146,9 +147,8 @@ test('commands take the recovery key from a file or the environment, and report 
     const [file, keyFile] = [join(dir, 'snapshot'), join(dir, 'key')];
     await saveUnencrypted(file, async () => encrypted(pieces(await small(), 100), recipient));
     writeFileSync(keyFile, `# created: some day\n${secret}\n`);
-    const main = new URL('../../../src/cli/main.ts', import.meta.url).pathname;
     const verify = (words: string[], env = {}) =>
-      spawnSync(process.execPath, [main, 'backup', 'verify', file, ...words], {
+      spawnSync(process.execPath, [...kontiki, 'backup', 'verify', file, ...words], {
         encoding: 'utf8',
         input: '',
         env: { PATH: process.env.PATH, ...env },

@@ -1,11 +1,12 @@
-/** Some minutes of each bad network and disk; `npm run sim -- --bad all --minutes 60` does the same for an hour. */
+/** A short time of each bad network and disk; `npm run sim -- --bad all --minutes 60` does the same for an hour. */
 import '../kernel/index.ts';
 import * as assert from 'uvu/assert';
 import { test } from '../../../support/uvu.ts';
 import { type BadCondition, type BadConditionName, badConditions } from '../bad-conditions.ts';
 import { problems, simulateDegraded } from '../degraded.ts';
 
-const minutes = 1.5;
+/** Long enough for a link to flap three times. */
+const minutes = 0.8;
 
 for (const condition of Object.keys(badConditions) as BadConditionName[]) {
   test(`${condition}: no invariant breaks, the leader stays, and no pod is stopped needlessly`, async () => {
