@@ -1,13 +1,18 @@
 /** Runs the selected suites, in parallel as far as the CPUs allow, and ends with the line `N passed, N failed`. See `npm test -- --help`. */
+
 import { globSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { errorMessage } from '../src/lib/errors.ts';
+import { installKubectls, kubectlDir } from '../test/support/kubectl-versions.ts';
 import { reportCoverage, startCoverage } from './coverage.ts';
 import { CpuWatch, canStartSuite } from './spare-cpu.ts';
 import { build, type Suite, suites } from './suites.ts';
 import { missingPrivilege, prepareHost, smokeTestPackages, systemTestPackages } from './test-host.ts';
 import { type Outcome, runSuite, terminateSuites } from './test-process.ts';
 import { type Selection, select, UsageError, usage } from './test-selection.ts';
+import { type SuiteTime, timesTable } from './test-times.ts';
 
 /** CPU usage is sampled for this long before another suite starts. */
 const watchMs = 6_000;
@@ -42,7 +47,7 @@ let isBuilt =
   selection.suites.every(({ kind }) => kind === 'unit' || kind === 'cluster-simulator') &&
   isBuildCurrent();
 let waiting = [...(isBuilt ? [] : [build]), ...selection.suites];
-const results: (Outcome & { suite: Suite; seconds: number })[] = [];
+const results: (Outcome & SuiteTime & { suite: Suite })[] = [];
 const skipNotes: string[] = [];
 
 function cannotRunCluster(reason: string): void {
@@ -51,7 +56,11 @@ function cannotRunCluster(reason: string): void {
     skipNotes.push(`skipped the smoke test (a three-node cluster, and perlcritic): ${reason}`);
     return;
   }
-  console.error(`cannot run the selected tests, which need a cluster: ${reason}. Run them as root on a Debian host or VM.`);
+  abort(`cannot run the selected tests, which need a cluster: ${reason}. Run them as root on a Debian host or VM.`);
+}
+
+function abort(message: string): never {
+  console.error(message);
   console.log(`${total('passed')} passed, ${total('failed') + 1} failed`);
   process.exit(1);
 }
@@ -68,7 +77,17 @@ async function setUpHost(): Promise<void> {
     const reason = missingPrivilege() ?? (await prepareHost(packages));
     if (reason) cannotRunCluster(reason);
   }
+  if (waiting.some(({ kind }) => kind === 'system')) await setUpKubectl();
   isHostReady = true;
+}
+
+async function setUpKubectl(): Promise<void> {
+  try {
+    skipNotes.push(...(await installKubectls()));
+    process.env.PATH = `${resolve(kubectlDir)}:${process.env.PATH}`;
+  } catch (error) {
+    abort(errorMessage(error));
+  }
 }
 
 /** Whether everything that a suite reads and starts is ready. Checks read only sources. */
@@ -77,11 +96,14 @@ function isPrepared(suite: Suite): boolean {
   return isBuilt && (isHostReady || !needsCluster(suite));
 }
 
+const idleShareOf = (cpus: CpuWatch) => (cpus.after(0)?.idle ?? 0) / availableParallelism();
+
 async function runAndReport(suite: Suite): Promise<void> {
   const startedMs = performance.now();
+  const cpus = new CpuWatch();
   const outcome = await runSuite(suite, suite === build ? {} : testEnv);
   const seconds = (performance.now() - startedMs) / 1000;
-  results.push({ ...outcome, suite, seconds });
+  results.push({ ...outcome, suite, name: suite.name, startSeconds: startedMs / 1000, seconds, idleShare: idleShareOf(cpus) });
   if (suite === build) isBuilt = true;
   const { passed, failed, skipped } = outcome;
   const counts = `${String(passed).padStart(4)} passed${failed > 0 ? `, ${failed} failed` : ''}${skipped > 0 ? `, ${skipped} skipped` : ''}`;
@@ -112,14 +134,12 @@ async function runAll(): Promise<void> {
   }
 }
 
-function printTimes(idleCpus: number): void {
+function printTimes(idleShare: number): void {
   // Includes what scripts/test.sh has installed.
   const minutes = (Date.now() / 1000 - Number(process.env.TESTS_BEGAN ?? performance.timeOrigin / 1000)) / 60;
   const slowest = results.toSorted((a, b) => b.seconds - a.seconds).slice(0, 5);
   const names = slowest.map(({ suite, seconds }) => `${suite.name} ${Math.round(seconds)} s`).join(', ');
-  console.log(
-    `${minutes.toFixed(1)} minutes, CPU ${Math.round((100 * idleCpus) / availableParallelism())}% idle; slowest: ${names}`,
-  );
+  console.log(`${minutes.toFixed(1)} minutes, CPU ${Math.round(100 * idleShare)}% idle; slowest: ${names}`);
 }
 
 process.once('exit', terminateSuites);
@@ -127,8 +147,10 @@ process.once('exit', terminateSuites);
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 const wholeRun = new CpuWatch();
 await runAll();
-const idleCpus = wholeRun.after(0)?.idle ?? 0;
+const idleShare = idleShareOf(wholeRun);
 
+if (selection.suites.length > 1 && selection.suites.some(({ kind }) => kind === 'system'))
+  console.log(`\n${timesTable(results)}\n`);
 if (selection.coverage) reportCoverage();
 // Failures are repeated at the end, for readers of the last lines.
 for (const { suite, failures } of results) for (const text of failures) console.log(`\n${suite.name}: ${text}`);
@@ -137,7 +159,7 @@ for (const note of skipNotes) console.log(note);
 const selected = results.filter(({ suite }) => suite !== build);
 const ranNothing = selection.suites.length > 0 && total('passed', selected) + total('failed', selected) === 0;
 if (ranNothing) console.error(selection.namePattern ? `no test matches -t "${selection.namePattern}"` : 'no test ran');
-printTimes(idleCpus);
+printTimes(idleShare);
 const failed = total('failed') + (ranNothing ? 1 : 0);
 console.log(`${total('passed')} passed, ${failed} failed`);
 process.exitCode = failed === 0 && total('passed') > 0 ? 0 : 1;

@@ -56,16 +56,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - name: Install the kubectl versions that the tests use
-        run: |
-          mkdir "$RUNNER_TEMP/kubectl"
-          for version in 1.27 1.28 1.29 1.30 1.31 1.32 1.33; do
-            prefix=$RUNNER_TEMP/conda-$version
-            "$CONDA/bin/conda" create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "kubernetes-client=$version"
-            cp "$prefix/bin/kubectl" "$RUNNER_TEMP/kubectl/kubectl.$version"
-          done
-          cp "$RUNNER_TEMP/kubectl/kubectl.1.33" "$RUNNER_TEMP/kubectl/kubectl"
-      - name: Install micromamba, by which the tests get the programs that they compare with
+      - name: Install micromamba, by which the tests get kubectl and the programs that they compare with
         run: |
           "$CONDA/bin/conda" create --quiet --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
       # Pods need the host's cgroups, devices and kernel modules. Their overlay mounts cannot lie on the container's own, hence the volumes.
@@ -74,12 +65,11 @@ jobs:
           docker run --rm --init --privileged --cgroupns=host \
             --volume /dev:/dev --volume /lib/modules:/lib/modules:ro \
             --volume /tmp --volume /var/tmp --volume /var/lib/kontiki --volume /work \
-            --volume "$GITHUB_WORKSPACE:/checkout:ro" --volume "$RUNNER_TEMP/kubectl:/opt/kubectl:ro" \
+            --volume "$GITHUB_WORKSPACE:/checkout:ro" \
             --volume "$RUNNER_TEMP/mamba/bin/micromamba:/usr/local/bin/micromamba:ro" \
             --workdir /work node:22-bookworm bash -euc '
               chmod 1777 /tmp /var/tmp
               cp -R /checkout/. .
-              ln -s /opt/kubectl/kubectl /usr/local/bin/kubectl
               apt-get update -q
               apt-get install -qy --no-install-recommends kmod iproute2 procps
               exec .ci/run'

@@ -14,12 +14,13 @@ export async function condaPrograms(spec: string): Promise<string> {
   if (!existsSync(complete)) {
     mkdirSync(cache, { recursive: true });
     // Suites run in parallel, and must not recreate a directory that another one has just begun to use.
+    // With --quiet, micromamba would not say why it fails.
     const install =
-      '[ -e "$1/complete" ] || { micromamba create --quiet --yes --prefix "$1" --channel conda-forge "$2" && touch "$1/complete"; }';
+      '[ -e "$1/complete" ] || { micromamba create --yes --prefix "$1" --channel conda-forge "$2" >/dev/null && touch "$1/complete"; }';
     await promisify(execFile)('flock', [join(cache, 'lock'), 'sh', '-c', install, 'sh', prefix, spec], {
       timeout: installTimeoutMs,
     }).catch((cause) => {
-      throw new Error(`cannot install ${spec} from conda-forge; the system tests need micromamba: ${cause.stderr}`, { cause });
+      throw new Error(`cannot install ${spec} from conda-forge with micromamba: ${cause.stderr.trim()}`, { cause });
     });
   }
   return join(prefix, 'bin');

@@ -1,9 +1,8 @@
 /** Runs stock kubectl against a listening API, with a home of its own. */
 import { execFile } from 'node:child_process';
-import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { ListeningApi } from '../unit/api/listening.ts';
 
 const runTimeoutMs = 180_000;
@@ -19,16 +18,6 @@ export const fewMessages = { LC_MESSAGES: 'ko_KR.UTF-8' };
  * each start: a tenth of a short command's CPU time.
  */
 export const withoutPrograms = { ...fewMessages, PATH: '' };
-
-/** Every kubectl on this host with a version in its name, oldest first; else the one on PATH. Throws if there is none. */
-export function kubectls(): string[] {
-  const onPath = (process.env.PATH ?? '').split(delimiter).map((dir) => join(dir, 'kubectl'));
-  const found = onPath.find((file) => existsSync(file));
-  if (!found) throw new Error('these tests need the stock kubectl on PATH');
-  const dir = dirname(realpathSync(found));
-  const versions = readdirSync(dir).filter((name) => /^kubectl\.1\.\d+$/.test(name));
-  return versions.length > 0 ? versions.sort().map((name) => join(dir, name)) : [found];
-}
 
 export interface Ran {
   code: number;

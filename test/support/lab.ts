@@ -1,8 +1,9 @@
 /** A local cluster for tests, driven as a user would: with `kontiki dev` and stock kubectl. */
+
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { callDaemon } from '../../src/cli/client/control-client.ts';
 import { type PeerRow, peerRows } from '../../src/cli/dev/dev-commands.ts';
 import { labClient } from '../../src/cli/lab/api.ts';
@@ -15,6 +16,7 @@ import { configMaps } from '../../src/machinery/resources/resources.ts';
 import { isReason } from '../../src/machinery/values/status.ts';
 import type { MemberView } from '../../src/rpc/messages/membership.ts';
 import { withoutPrograms } from './kubectl.ts';
+import { kubectlFile } from './kubectl-versions.ts';
 import { removedOnInterrupt } from './lab-interrupt.ts';
 import { type LogLine, readLog, requireRemovalReport } from './log-lines.ts';
 import { untilWith } from './until.ts';
@@ -60,18 +62,8 @@ export function execute(
   });
 }
 
-/** The directory that holds kubectl.1.27 to kubectl.1.33. */
-function kubectlDir(): string {
-  const found = spawnSync('sh', ['-c', 'command -v kubectl'], { encoding: 'utf8' }).stdout.trim();
-  if (!found) throw new Error('these tests need the stock kubectl on PATH');
-  return dirname(realpathSync(found));
-}
-
-export const kubectlVersions = ['1.27', '1.28', '1.29', '1.30', '1.31', '1.32', '1.33'];
-
 export class Lab {
   readonly dir = removedOnInterrupt(mkdtempSync(join(tmpdir(), 'ktk-')));
-  #kubectlDir: string | undefined;
   /** With this environment `kontiki` can change the cluster from a worker, too. */
   readonly asAdministrator = { KUBECONFIG: join(this.dir, 'kubeconfig') };
 
@@ -107,12 +99,6 @@ export class Lab {
       if (left.length > 0) throw new Error(left.join('; '));
       return true;
     });
-  }
-
-  /** Looked up on first use: tests that only call the API need no kubectl. */
-  get #kubectls(): string {
-    this.#kubectlDir ??= kubectlDir();
-    return this.#kubectlDir;
   }
 
   get state(): LabState {
@@ -184,7 +170,7 @@ export class Lab {
     args: string[],
     options: { version?: string; input?: string; timeoutMs?: number; peer?: number } = {},
   ): Promise<Outcome> {
-    const command = join(this.#kubectls, `kubectl.${options.version ?? '1.33'}`);
+    const command = kubectlFile(options.version);
     const server = options.peer ? [`--server=https://127.0.0.1:${this.state.peers[options.peer - 1]?.localPort}`] : [];
     return execute(command, [...server, ...args], {
       env: { ...withoutPrograms, KUBECONFIG: `${this.dir}/kubeconfig`, HOME: this.dir },
@@ -194,9 +180,9 @@ export class Lab {
   }
 
   /** A long-running kubectl, for what it prints until it is stopped. */
-  start(args: string[], version = '1.33'): { until(text: string): Promise<string>; end(signal?: NodeJS.Signals): Promise<void> } {
+  start(args: string[], version?: string): { until(text: string): Promise<string>; end(signal?: NodeJS.Signals): Promise<void> } {
     const env = { ...process.env, ...withoutPrograms, KUBECONFIG: `${this.dir}/kubeconfig`, HOME: this.dir };
-    const child = spawn(join(this.#kubectls, `kubectl.${version}`), args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(kubectlFile(version), args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
     const closed = new Promise<void>((resolve) => child.once('close', () => resolve()));
     let seen = '';
     child.stdout.setEncoding('utf8').on('data', (chunk: string) => {

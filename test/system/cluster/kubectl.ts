@@ -1,7 +1,9 @@
 /** The oldest and newest stock kubectl on running pods, which test/system/conformance can only simulate. */
+
 import * as assert from 'uvu/assert';
 import { podMetrics } from '../../../src/machinery/resources/resources.ts';
-import { kubectlVersions, type Lab } from '../../support/lab.ts';
+import { kubectlVersions, oldestAndNewest } from '../../support/kubectl-versions.ts';
+import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 
 const deployment = (name: string) => `apiVersion: apps/v1
@@ -20,7 +22,7 @@ spec:
 `;
 
 export function addKubectlTests(test: AddTest, lab: Lab): void {
-  for (const version of [kubectlVersions[0], kubectlVersions.at(-1)] as string[]) {
+  for (const version of oldestAndNewest(kubectlVersions())) {
     test(`kubectl ${version}: apply, read, roll and delete`, async () => {
       const name = `web-${version.replace('.', '-')}`;
       const ok = (args: string[], input?: string) => lab.ok(args, { version, ...(input === undefined ? {} : { input }) });

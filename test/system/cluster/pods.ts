@@ -1,9 +1,11 @@
 /** One pod's processes: streams, restarts, limits, termination, and adoption after a restart. */
+
 import { spawn } from 'node:child_process';
 import * as assert from 'uvu/assert';
 import type { Container, Pod } from '../../../src/machinery/kinds/types.ts';
 import { pods } from '../../../src/machinery/resources/resources.ts';
 import { create, endPods, podsReady, when } from '../../support/api-objects.ts';
+import { kubectlVersions, oldestAndNewest } from '../../support/kubectl-versions.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 
@@ -94,7 +96,7 @@ export function addPodTests(test: AddTest, lab: Lab): void {
   });
 
   test('exec works for kubectl that speaks SPDY (1.27 to 1.29) and for those that speak WebSocket', async () => {
-    for (const version of ['1.27', '1.28', '1.29', '1.30', '1.31', '1.32', '1.33']) {
+    for (const version of kubectlVersions()) {
       const command = ['exec', '-i', 'shell-peer-1', '--', 'sh', '-c', 'cat; exit 9'];
       const { code, stdout } = await lab.kubectl(command, { version, input: `from ${version}` });
       assert.equal([stdout, code], [`from ${version}`, 9]);
@@ -154,7 +156,7 @@ export function addPodTests(test: AddTest, lab: Lab): void {
       container: { readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 1, timeoutSeconds: 30 } },
     });
     await podsReady(lab, 'served');
-    for (const version of ['1.27', '1.30', '1.33']) {
+    for (const version of [...oldestAndNewest(kubectlVersions()), '1.30']) {
       const forward = lab.start(['port-forward', 'pod/served', ':8080'], version);
       const announced = await forward.until('-> 8080');
       const port = /127\.0\.0\.1:(\d+) ->/.exec(announced)?.[1];

@@ -1,10 +1,12 @@
 /** Pod streams through the stock kubectl: file copies, concurrent streams, and disconnects. */
+
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import * as assert from 'uvu/assert';
 import { endPods, podsReady } from '../../support/api-objects.ts';
+import { kubectlVersions, oldestAndNewest } from '../../support/kubectl-versions.ts';
 import type { Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 import { getPod, runPod } from './pods.ts';
@@ -40,7 +42,7 @@ export function addStreamTests(test: AddTest, lab: Lab): void {
     writeFileSync(`${dir}/here/bytes`, randomBytes(1_500_000));
     writeFileSync(`${dir}/here/deep/er/a name`, 'text\n');
     writeFileSync(`${dir}/here/deep/empty`, '');
-    for (const version of ['1.27', '1.33']) {
+    for (const version of oldestAndNewest(kubectlVersions())) {
       const back = `${dir}/${version}`;
       await lab.ok(['cp', `${dir}/here`, `streams:/${version}`], { version });
       await lab.ok(['cp', `streams:/${version}`, back], { version });

@@ -1,11 +1,13 @@
 /** Runs a table with one version of kubectl, in a cluster of its own. */
+
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
-import { kubectlHome, kubectls } from '../../support/kubectl.ts';
+import { kubectlHome } from '../../support/kubectl.ts';
+import { kubectls } from '../../support/kubectl-versions.ts';
 import { startCluster } from './cluster.ts';
 import { expectedOf, type Outcome, type Row, shown } from './transcript.ts';
 

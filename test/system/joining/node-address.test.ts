@@ -1,6 +1,7 @@
 /** The address, CIDRs and name that a node chooses by itself. */
 
 import * as assert from 'uvu/assert';
+import { kubectlDir } from '../../support/kubectl-versions.ts';
 import { suite } from '../../support/uvu.ts';
 import { type Host, Hosts } from './hosts.ts';
 
@@ -13,7 +14,8 @@ test.after.each(() => hosts.close());
 
 /** Waits for the Node to be Ready, through a new kubeconfig, and resolves with one of its fields. */
 async function readyNode(host: Host, field: string): Promise<string> {
-  const kubectl = `PATH='${process.env.PATH}' kubectl --kubeconfig /run/kubeconfig`;
+  // The host has the checkout at /mnt.
+  const kubectl = `/mnt/${kubectlDir}/kubectl --kubeconfig /run/kubeconfig`;
   return host.run(`sh /run/kontiki kubeconfig >/run/kubeconfig
     until ${kubectl} wait --for=condition=Ready node --all >/dev/null 2>&1; do sleep 0.2; done
     ${kubectl} get nodes -o 'jsonpath={.items[*].${field}}'`);

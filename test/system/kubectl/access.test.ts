@@ -2,7 +2,8 @@
 
 import * as assert from 'uvu/assert';
 import { nodes, podDisruptionBudgets, pods } from '../../../src/machinery/resources/resources.ts';
-import { kubectlHome, kubectls, type Ran } from '../../support/kubectl.ts';
+import { kubectlHome, type Ran } from '../../support/kubectl.ts';
+import { kubectls } from '../../support/kubectl-versions.ts';
 import { suite } from '../../support/uvu.ts';
 import { type ListeningApi, listeningApi } from '../../unit/api/listening.ts';
 

@@ -1,7 +1,9 @@
 /** Stock kubectl, the oldest and the newest, on quotas, limit ranges, priority, presets and pod security. */
+
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
-import { kubectlHome, kubectls, type Ran } from '../../support/kubectl.ts';
+import { kubectlHome, type Ran } from '../../support/kubectl.ts';
+import { kubectls } from '../../support/kubectl-versions.ts';
 import { suite } from '../../support/uvu.ts';
 import { type ListeningApi, listeningApi } from '../../unit/api/listening.ts';
 

@@ -1,7 +1,9 @@
 /** Server-side apply beside client-side apply, with several versions of stock kubectl. */
+
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
-import { kubectlHome, kubectls, type Ran } from '../../support/kubectl.ts';
+import { kubectlHome, type Ran } from '../../support/kubectl.ts';
+import { kubectls } from '../../support/kubectl-versions.ts';
 import { suite } from '../../support/uvu.ts';
 import { type ListeningApi, listeningApi } from '../../unit/api/listening.ts';
 
@@ -53,7 +55,7 @@ async function owners(home: Home, kubectl: string): Promise<string[]> {
   );
 }
 
-for (const kubectl of kubectls().filter((path, _, all) => all.length === 1 || /1\.(27|30|33)$/.test(path))) {
+for (const kubectl of kubectls().filter((path, index) => index === 0 || /1\.(30|33)$/.test(path))) {
   const version = basename(kubectl);
 
   test(`${version} moves from client-side to server-side apply and back`, async ({ home }) => {

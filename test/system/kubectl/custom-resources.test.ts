@@ -1,7 +1,9 @@
 /** Custom resources with several versions of stock kubectl. */
+
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
-import { kubectlHome, kubectls, type Ran } from '../../support/kubectl.ts';
+import { kubectlHome, type Ran } from '../../support/kubectl.ts';
+import { kubectls, oldestAndNewest } from '../../support/kubectl-versions.ts';
 import { suite } from '../../support/uvu.ts';
 import { type DefiningApi, definingApi } from '../../unit/api/crd-support.ts';
 
@@ -66,7 +68,7 @@ function refused(ran: Ran): string {
   return ran.err;
 }
 
-for (const kubectl of kubectls().filter((path, _, all) => all.length === 1 || /1\.(27|33)$/.test(path))) {
+for (const kubectl of oldestAndNewest(kubectls())) {
   test(`${basename(kubectl)} defines, applies, explains, gets, scales, patches and deletes`, async ({ home }) => {
     const run = (args: string, stdin?: string) => home.run(kubectl, args.split(' '), stdin);
     ok(await run('apply -f -', definition));

@@ -1,8 +1,10 @@
 /** The usual kubectl operations must work on every kind, in the oldest and the newest release. */
+
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
 import { kinds } from '../../../src/api/kinds/index.ts';
-import { kubectlHome, kubectls, type Ran } from '../../support/kubectl.ts';
+import { kubectlHome, type Ran } from '../../support/kubectl.ts';
+import { kubectls, oldestAndNewest } from '../../support/kubectl-versions.ts';
 import { suite } from '../../support/uvu.ts';
 import { examples } from '../../unit/api/kinds/examples.ts';
 import { oldManifests } from '../../unit/api/kinds/manifests.ts';
@@ -30,8 +32,13 @@ const items = kinds.filter(isStored).map((kind) => {
 });
 const listOf = (objects: object[]) => JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects });
 const all = listOf(items);
-/** kubectl 1.27 describes IPAddresses through an API version that was never served by default. */
-const described = (version: string) => (version.endsWith('27') ? listOf(items.filter(({ kind }) => kind !== 'IPAddress')) : all);
+/** Old versions describe these kinds through an API version that was never served by default. */
+const undescribed: Record<string, string[]> = {
+  'kubectl.1.27': ['IPAddress'],
+  'kubectl.1.28': ['IPAddress'],
+  'kubectl.1.29': ['IPAddress', 'ServiceCIDR'],
+};
+const described = (version: string) => listOf(items.filter(({ kind }) => !undescribed[version]?.includes(kind)));
 /**
  * The client patches these each time, since it replaces their lists (or selectors) as a whole or compares quantities as strings.
  * Nothing is written.
@@ -62,7 +69,7 @@ function ok(ran: Ran): string {
 
 const linesOf = (text: string) => text.split('\n').filter((line) => line !== '');
 
-const programs = kubectls().filter((file) => /1\.27$|1\.33$|kubectl$/.test(file));
+const programs = oldestAndNewest(kubectls());
 for (const [turn, kubectl] of programs.entries()) {
   const version = basename(kubectl);
 

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { kustomizationHere } from '../../../src/cli/client/manifest-files.ts';
 import type { KubeObject } from '../../../src/machinery/kinds/types.ts';
 import { manifestsIn } from '../../../src/machinery/manifests/reading.ts';
-import { kubectls } from '../../support/kubectl.ts';
+import { kubectls } from '../../support/kubectl-versions.ts';
 import { test } from '../../support/uvu.ts';
 
 const pod = `

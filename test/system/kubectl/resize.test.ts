@@ -1,7 +1,8 @@
 /** `kubectl patch --subresource resize` */
 
 import * as assert from 'uvu/assert';
-import { kubectlHome, kubectls } from '../../support/kubectl.ts';
+import { kubectlHome } from '../../support/kubectl.ts';
+import { kubectls } from '../../support/kubectl-versions.ts';
 import { test } from '../../support/uvu.ts';
 import { listeningApi } from '../../unit/api/listening.ts';
 

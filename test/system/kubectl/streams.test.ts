@@ -1,4 +1,5 @@
 /** Stock kubectl over TLS, through the whole API server, to a fake agent: SPDY for old versions, WebSocket for new ones. */
+
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
 import { createApi } from '../../../src/api/index.ts';
@@ -8,7 +9,8 @@ import { systemRandom } from '../../../src/lib/random.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import { pods } from '../../../src/machinery/resources/resources.ts';
 import { channels } from '../../../src/protocols/streams/stream-frames.ts';
-import { kubectlHome, kubectls } from '../../support/kubectl.ts';
+import { kubectlHome } from '../../support/kubectl.ts';
+import { kubectls } from '../../support/kubectl-versions.ts';
 import { suite } from '../../support/uvu.ts';
 import { testCa } from '../../unit/api/certificates.ts';
 import type { ListeningApi } from '../../unit/api/listening.ts';

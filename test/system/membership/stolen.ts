@@ -1,4 +1,5 @@
 /** A node is stolen: the others rotate their keys, and the credentials on its disk become useless. */
+
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
@@ -18,6 +19,7 @@ import { caOf, issueCertificate } from '../../../src/records/pki.ts';
 import { namedBySecret, Store } from '../../../src/store/index.ts';
 import type { ClusterStore } from '../../../src/store/types.ts';
 import { podsReady } from '../../support/api-objects.ts';
+import { kubectlVersions, oldestAndNewest } from '../../support/kubectl-versions.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 
 const image = 'caller:1';
@@ -152,7 +154,7 @@ export function addStolenTests(test: Test, lab: Lab): void {
     const pauseMs = 300;
     const failures: string[] = [];
     let asked = 0;
-    const users = ['1.27', '1.33'].map(async (version) => {
+    const users = oldestAndNewest(kubectlVersions()).map(async (version) => {
       while (!stop.signal.aborted) {
         const { code, stderr } = await lab.kubectl(['get', 'secrets'], { version, peer: at });
         asked++;

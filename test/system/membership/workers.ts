@@ -1,4 +1,5 @@
 /** Worker nodes on a real cluster: they store no state, do all that other nodes do, and replace a lost voter. */
+
 import { existsSync, readdirSync } from 'node:fs';
 import { get } from 'node:http';
 import { Agent, request } from 'node:https';
@@ -18,6 +19,7 @@ import { askedCertificate } from '../../../src/records/node-certificate.ts';
 import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import type { JsonCall } from '../../../src/rpc/table.ts';
 import { podsReady } from '../../support/api-objects.ts';
+import { kubectlVersions, oldestAndNewest } from '../../support/kubectl-versions.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { identityOf } from '../chaos/http.ts';
 
@@ -123,7 +125,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     await lab.ok(['create', '-f', '-'], { ...at, input: JSON.stringify(pod) });
     await podsReady(lab, 'here');
     await lab.prints('it talks\n', ['logs', 'here'], at);
-    for (const version of ['1.27', '1.33']) {
+    for (const version of oldestAndNewest(kubectlVersions())) {
       const echoed = await lab.ok(['exec', '-i', 'here', '--', 'cat'], { ...at, version, input: 'said and heard' });
       assert.is(echoed, 'said and heard');
     }

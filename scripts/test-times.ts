@@ -1,0 +1,27 @@
+/** The table of suites at the end of a run. Pure. */
+
+export interface SuiteTime {
+  name: string;
+  /** Since the beginning of the run. */
+  startSeconds: number;
+  seconds: number;
+  /** Of all the host's CPUs while the suite ran, from 0 to 1. */
+  idleShare: number;
+}
+
+function minutesText(seconds: number): string {
+  const whole = Math.round(seconds);
+  return `${Math.floor(whole / 60)}:${String(whole % 60).padStart(2, '0')}`;
+}
+
+const line = (cells: string[], name: string) => `${cells.map((cell) => cell.padStart(7)).join('')}  ${name}`;
+
+/** The longest first. A suite that ends last while CPUs are idle should start earlier. */
+export function timesTable(times: readonly SuiteTime[]): string {
+  const rows = times
+    .toSorted((a, b) => b.seconds - a.seconds)
+    .map(({ name, startSeconds, seconds, idleShare }) =>
+      line([...[seconds, startSeconds, startSeconds + seconds].map(minutesText), `${Math.round(100 * idleShare)}%`], name),
+    );
+  return [line(['time', 'start', 'end', 'idle'], 'suite'), ...rows].join('\n');
+}
