@@ -40,7 +40,6 @@ export class SoloNode {
         nodeName: 'solo',
         dataDir: this.dataDir,
         agent: { cgroupRoot: `ktk-solo-${name}`, ...agent },
-        log: { level: 'warn' },
       }),
     );
     const ip = (...words: string[]) => execFileSync('ip', words);

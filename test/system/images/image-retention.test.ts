@@ -1,4 +1,5 @@
 /** Image retention: users, pins, pruning, and a disk that is really full. */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,6 +12,7 @@ import { diskUsage, ImageCollector } from '../../../src/images/image-collector.t
 import { createImageStore } from '../../../src/images/image-store.ts';
 import type { ImageStore } from '../../../src/images/types.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
+import { installedAgentOptions } from '../../support/installed-defaults.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
 import { dockerArchive, entry, image, layer } from './image-fixtures.ts';
@@ -162,7 +164,7 @@ test('on a small disk that is nearly full the least recently used images go, aft
   let removed = 0;
   const collector = new ImageCollector({
     images: store,
-    policy: { highPercent: 85, lowPercent: 80, minimumAgeMs: 2 * minuteMs, maximumAgeMs: 0 },
+    policy: installedAgentOptions().imageGarbage!,
     disk: () => diskUsage(dir),
     warn: (reason, message) => assert.unreachable(`${reason}: ${message}`),
     onRemoved: () => removed++,

@@ -1,4 +1,5 @@
 /** Deleted PVCs and namespaces come back with their data on a cluster of three nodes, and the trash yields before a pod is evicted. */
+
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources/resources.ts';
 import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { openBrowser, signInLink } from '../../support/browser.ts';
+import { installedConfig } from '../../support/installed-defaults.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { test } from '../../support/uvu.ts';
 
@@ -69,8 +71,8 @@ async function deleted(name: string, node: string, script: string, spec = claimS
 }
 
 test.before(async () => {
-  const eviction = { hard: { 'nodefs.available': '10%', 'imagefs.available': '15%' } };
-  await lab.up(3, { agent: { eviction: eviction as never } }, diskMiB);
+  const { eviction } = installedConfig().agent;
+  await lab.up(3, { agent: { eviction } }, diskMiB);
   const archive = join(lab.dir, 'image.tar');
   writeImageArchive(archive, busyboxImage('busybox:test'));
   await lab.dev('image', 'import', archive);

@@ -6,12 +6,13 @@ import { bytesToFree, type GarbagePolicy, usedPercent } from '../../../src/image
 import { ImageCollector } from '../../../src/images/image-collector.ts';
 import type { ImageUse } from '../../../src/images/types.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
+import { installedAgentOptions } from '../../support/installed-defaults.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
 
 const minuteMs = 60_000;
 const never = new AbortController().signal;
-const policy: GarbagePolicy = { highPercent: 85, lowPercent: 80, minimumAgeMs: 2 * minuteMs, maximumAgeMs: 0 };
+const policy: GarbagePolicy = installedAgentOptions().imageGarbage!;
 
 /** Images on a disk of 100,000 bytes, part of which holds other data. An image in `guarded` refuses removal. */
 function node(change: Partial<GarbagePolicy> = {}) {

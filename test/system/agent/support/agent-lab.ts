@@ -2,6 +2,7 @@
  * A test node: data directory, cgroup tree, executor, image store and a real agent, with the in-memory API and a loopback-only
  * pod network. `close` fails if anything leaks.
  */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,6 +32,7 @@ import type { TestClient } from '../../../unit/api/test-client.ts';
 import { getText, Session } from './agent-client.ts';
 import { busyboxArchive } from './busybox-archive.ts';
 import { type LabApi, type NodeClient, openLabApi } from './lab-api.ts';
+import { labOptions } from './lab-options.ts';
 
 export const image = 'docker.io/library/kontiki-test:1';
 
@@ -100,22 +102,7 @@ export class AgentLab {
 
   static async open(change: Partial<AgentOptions> = {}, disk?: () => Promise<DiskUsage>): Promise<AgentLab> {
     const dataDir = mkdtempSync(join(tmpdir(), 'kontiki-agent-'));
-    const options: AgentOptions = {
-      nodeName: 'test-node',
-      nodeIp: '127.0.0.1',
-      dataDir,
-      apiSocket: join(dataDir, 'api.sock'),
-      agentSocket: join(dataDir, 'agent.sock'),
-      cgroupRoot: `kontiki-agent-test-${process.pid}`,
-      runtime: (process.env.KONTIKI_TEST_RUNTIME as 'runc' | undefined) ?? 'crun',
-      insecureRegistries: [],
-      systemReserved: { cpuMilli: 0, memoryBytes: 0 },
-      capacity: { cpuMilli: 4_000, memoryBytes: 4 * 1024 ** 3 },
-      podsMax: 50,
-      labels: { zone: 'a' },
-      logLevel: 'warn',
-      ...change,
-    };
+    const options = { ...labOptions(dataDir), ...change };
     const logger = createLogger('agent', (process.env.TEST_LOG as 'debug') ?? 'error');
     const cgroups = await createCgroups({ root: options.cgroupRoot });
     const executor = await createExecutor({ logger, prepare: (pid) => succeedExecutor(cgroups, pid) });

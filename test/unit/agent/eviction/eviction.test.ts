@@ -19,6 +19,7 @@ import type { Pod, PodSpec } from '../../../../src/machinery/kinds/types.ts';
 import type { EvictionSettings, Threshold } from '../../../../src/machinery/settings/eviction.ts';
 import { HostPorts } from '../../../../src/network/ports/host-ports.ts';
 import { countFileRequests } from '../../../support/file-requests.ts';
+import { installedAgentOptions } from '../../../support/installed-defaults.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 
@@ -48,6 +49,22 @@ function play(of: EvictionSettings, ...steps: [atSeconds: number, seen: Observat
 test('a hard threshold is due at once, and its condition outlasts it by the transition period', () => {
   const seen = play(settings(hard), [0, memory(101)], [10, memory(99)], [20, memory(500)], [69, memory(500)], [70, memory(500)]);
   assert.equal(seen, ['-', 'hard memory.available MemoryPressure', '- MemoryPressure', '- MemoryPressure', '-']);
+});
+
+test("an installed node evicts at the kubelet's thresholds, and reports the pressure for five more minutes", () => {
+  const installed = installedAgentOptions().eviction!;
+  for (const [signal, least, condition] of [
+    ['memory.available', 100, 'MemoryPressure'],
+    ['nodefs.available', 200, 'DiskPressure'],
+    ['imagefs.available', 300, 'DiskPressure'],
+    ['nodefs.inodesFree', 100, 'DiskPressure'],
+    ['imagefs.inodesFree', 100, 'DiskPressure'],
+  ] as const) {
+    const enough = { [signal]: { available: least * mi, capacity: 2_000 * mi } };
+    const short = { [signal]: { available: least * mi - 1, capacity: 2_000 * mi } };
+    const seen = play(installed, [0, enough], [10, short], [309, enough], [310, enough]);
+    assert.equal(seen, ['-', `hard ${signal} ${condition}`, `- ${condition}`, '-']);
+  }
 });
 
 test('a soft threshold is due when it was met for its grace period without a break', () => {

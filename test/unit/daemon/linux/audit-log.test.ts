@@ -1,10 +1,12 @@
 /** The audit log file: whole lines, rotation, pruning, and a count of lost events. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { AuditLog } from '../../../../src/daemon/linux/audit-log.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import { installedConfig } from '../../../support/installed-defaults.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { suite } from '../../../support/uvu.ts';
 
@@ -42,6 +44,23 @@ test('every event is a line, in order, in a file that only its owner reads', asy
   );
   assert.is(statSync(file).mode & 0o777, 0o600);
   assert.is(log.lost, 0);
+});
+
+test('an installed node keeps ten files of 100 MiB', async () => {
+  const file = join(dir, 'audit.log');
+  const clock = new ManualClock();
+  const filesAfterEventAt = async (bytes: number) => {
+    truncateSync(file, bytes);
+    const { log } = logIn(file, { ...installedConfig().audit, clock });
+    log.record(event(0));
+    await log.flush();
+    await clock.advance(1_000);
+    return readdirSync(dir).length;
+  };
+
+  writeFileSync(file, '');
+  assert.is(await filesAfterEventAt(99 * 2 ** 20), 1);
+  for (let full = 1; full <= 11; full++) assert.is(await filesAfterEventAt(100 * 2 ** 20), 1 + Math.min(full, 10));
 });
 
 test('full files are set aside, and the oldest deleted by number and by age', async () => {
