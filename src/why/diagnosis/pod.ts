@@ -83,11 +83,7 @@ function failedRun(
   nowMs: number,
 ): Termination | undefined {
   if (state?.waiting) return restartReasons.includes(state.waiting.reason ?? '') ? lastState?.terminated : undefined;
-  if (state?.terminated) {
-    const container = allContainers(pod).find((one) => one.name === name);
-    const isDone = state.terminated.exitCode === 0 && container && afterExit(pod.spec!, container, 0) === 'stays ended';
-    return isDone ? undefined : state.terminated;
-  }
+  if (state?.terminated) return state.terminated.exitCode === 0 && isMeantToEnd(pod, name) ? undefined : state.terminated;
 
   // A clean exit, as at a reboot, is a failure only if it repeats quickly.
   const { exitCode, reason, startedAt, finishedAt } = lastState?.terminated ?? {};
@@ -99,6 +95,15 @@ function failedRun(
     restartCount >= repeatedRestartsMin && ranMs < repeatsWithinMs && (reason === 'OOMKilled' || reason === 'Error');
   const hasRecovered = nowMs - Date.parse(state?.running?.startedAt ?? '') > Math.max(recoveredMs, repeats ? 2 * ranMs : 0);
   return hasRecovered || wasClean ? undefined : lastState?.terminated;
+}
+
+/** An init container that succeeds is done, whatever the pod's restart policy. A sidecar is not. */
+function isMeantToEnd(pod: Pod, name: string): boolean {
+  const container = allContainers(pod).find((one) => one.name === name);
+  if (!container) return false;
+
+  const isInit = pod.spec?.initContainers?.includes(container) && container.restartPolicy !== 'Always';
+  return isInit || afterExit(pod.spec!, container, 0) === 'stays ended';
 }
 
 function checkedIn({ log, listeners, process }: Evidence): string[] {

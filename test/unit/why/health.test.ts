@@ -9,7 +9,7 @@ import { backendCounters } from '../../../src/network/ingress/failed-requests.ts
 import { concluded } from '../../../src/why/conclusion.ts';
 import { limitFindings } from '../../../src/why/diagnosis/limits.ts';
 import { keepsRepeating } from '../../../src/why/diagnosis/log-errors.ts';
-import { keepsRestarting } from '../../../src/why/diagnosis/pod.ts';
+import { keepsRestarting, withDiagnosis } from '../../../src/why/diagnosis/pod.ts';
 import { errorsIn } from '../../../src/why/diagnosis/symptoms.ts';
 import { trafficFindings } from '../../../src/why/health/requests.ts';
 import { podHealth } from '../../../src/why/health/workloads.ts';
@@ -25,7 +25,7 @@ const pod = {
 } as Pod;
 
 function emptyCluster(askAgent?: SourcesOptions['askAgent']): Sources {
-  const client = { list: async () => ({ items: [] }) };
+  const client = { list: async () => ({ items: [] }), create: async () => ({ status: { allowed: true } }) };
   return new Sources({ client, askAgent, records: () => [], signal: new AbortController().signal } as unknown as SourcesOptions);
 }
 
@@ -108,6 +108,19 @@ test('a container that is killed every hour has recovered only after a much long
 
   assert.ok(keepsRestarting(leaking, Date.parse(at(1.5))));
   assert.not.ok(keepsRestarting(leaking, Date.parse(at(4))));
+});
+
+test('an init container that has succeeded is no cause, unlike a sidecar that has ended', async () => {
+  const causeCount = async (init: object) => {
+    const spec = { ...pod.spec, initContainers: [{ name: 'init', ...init }] };
+    const initContainerStatuses = [{ name: 'init', ready: true, restartCount: 0, state: { terminated: { exitCode: 0 } } }];
+    const initialized = { ...pod, spec, status: { phase: 'Running', initContainerStatuses } } as Pod;
+    const sources = emptyCluster(async () => []);
+    return (await withDiagnosis({ state: 'running and ready', why: [], fixes: [] }, initialized, sources)).causes?.length;
+  };
+
+  assert.is(await causeCount({}), 0);
+  assert.is(await causeCount({ restartPolicy: 'Always' }), 1);
 });
 
 test('a line that only mentions errors is none', () => {
