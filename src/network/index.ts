@@ -40,7 +40,7 @@ export { announceAddresses, linkTo, resolveMacs } from './pod/neighbours.ts';
 
 export { parseNetwork } from './cni/network-list.ts';
 export { readNetworkStatus } from './cni/network-status.ts';
-export { dnsPods, isDnsService } from './dns/dns-service.ts';
+export { dnsPods, isDnsService, ownDnsAddresses } from './dns/dns-service.ts';
 export { isolationsOf, type PodWithIp, type PolicyView } from './policies/isolation.ts';
 export { allows, type Packet } from './policies/policy-evaluation.ts';
 export { frontendsOf } from './services/frontends.ts';

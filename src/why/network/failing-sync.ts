@@ -4,6 +4,7 @@ import type { Service } from '../../machinery/kinds/types.ts';
 import { listed } from '../../machinery/values/words.ts';
 import { type Cause, cause, type Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
+import { isBuiltInDns } from './service.ts';
 
 type Explain<T> = (object: T, sources: Sources) => Promise<Explanation>;
 
@@ -19,7 +20,8 @@ export function withRouteSync<T>(explain: Explain<T>): Explain<T> {
 export function withServiceSync(explain: Explain<Service>): Explain<Service> {
   return async (service, sources) => {
     const { type, clusterIP } = service.spec ?? {};
-    const own = type === 'ExternalName' || clusterIP === 'None' ? trafficLoops.dns : trafficLoops.services;
+    const isOnlyDns = type === 'ExternalName' || clusterIP === 'None' || isBuiltInDns(service, sources);
+    const own = isOnlyDns ? trafficLoops.dns : trafficLoops.services;
     return withFailures(await explain(service, sources), { own, other: trafficLoops.routes }, sources);
   };
 }

@@ -16,6 +16,7 @@ import { labelSelectorMatches } from '../../machinery/objects/selectors.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { disabledText } from '../../machinery/settings/built-ins.ts';
 import { counted, listed } from '../../machinery/values/words.ts';
+import { isDnsService, ownDnsAddresses } from '../../network/index.ts';
 import { type Cause, cause, type Explanation, fixesOf } from '../explanation.ts';
 import { listenersHidden } from '../node-evidence.ts';
 import type { Sources } from '../sources.ts';
@@ -60,6 +61,9 @@ function withCauses(found: readonly Cause[], explanation: Explanation): Explanat
   return { ...explanation, why: [...first, ...why], fixes: [...fixesOf(found), ...fixes], causes: [...found, ...causes] };
 }
 
+export const isBuiltInDns = (service: Service, sources: Sources): boolean =>
+  isDnsService(service) && ownDnsAddresses(service).length > 0 && !sources.isDisabled('dns');
+
 async function explainBackends(service: Service, sources: Sources): Promise<Explanation> {
   const { metadata, spec, status } = service;
   if (spec?.type === 'ExternalName') {
@@ -74,6 +78,11 @@ async function explainBackends(service: Service, sources: Sources): Promise<Expl
     const why = addressesOf(service).map((ip) => `it holds ${ip}`);
     return { state: `the address of ${owner ? `${owner.kind} ${owner.name}` : 'an IngressClass or a Gateway'}`, why, fixes: [] };
   }
+  if (isBuiltInDns(service, sources)) {
+    const unchecked = ['whether it answers (run kontiki doctor on a node)'];
+    return { state: 'the address of the built-in DNS', why: ['each node serves it, without endpoints'], fixes: [], unchecked };
+  }
+
   const missing = await missingBackends(service, sources);
   const balanced = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, hostname }) => ip ?? hostname ?? []);
   const pending = spec?.type === 'LoadBalancer' && balanced.length === 0;

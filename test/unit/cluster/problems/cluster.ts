@@ -96,9 +96,9 @@ export async function problemCluster(
     put,
     [Symbol.asyncDispose]: server.close,
 
-    async why<T = ClusterAnswer>(viewer: Viewer = 'administrator', of = 'cluster'): Promise<T> {
+    async why<T = ClusterAnswer>(viewer: Viewer = 'administrator', of = 'cluster', namespace = 'shop'): Promise<T> {
       const client = api.client(viewer === 'administrator' ? undefined : { name: viewer, groups: ['system:authenticated'] });
-      return (await explain({ query: new URLSearchParams({ of, namespace: 'shop' }), client, signal })) as T;
+      return (await explain({ query: new URLSearchParams({ of, namespace }), client, signal })) as T;
     },
 
     /** What `status`, `doctor` and `alert list` get. */

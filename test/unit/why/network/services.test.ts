@@ -46,4 +46,18 @@ test('a Service is a problem if only some of its pods listen', async () => {
   assert.equal(await problemsWith([]), []);
 });
 
+test('the DNS Service needs no endpoints, unless it selects pods', async () => {
+  const fixesWith = async (selector?: object) => {
+    const service = {
+      metadata: { namespace: 'kube-system', name: 'kube-dns' },
+      spec: { clusterIP: '10.43.0.10', ports, selector },
+    };
+    await using cluster = await problemCluster([[r.services, service]], [], {});
+    return (await cluster.why('administrator', 'service/kube-dns', 'kube-system')).fixes;
+  };
+
+  assert.equal(await fixesWith(), []);
+  assert.is((await fixesWith({ app: 'coredns' })).length, 1);
+});
+
 test.run();
