@@ -51,7 +51,6 @@ interface Held {
   link: Link;
   /** When the last confirmation was requested. */
   confirmedMs: number;
-  endServing?: () => void;
 }
 
 export class VipHolder extends Reconciler {
@@ -64,6 +63,8 @@ export class VipHolder extends Reconciler {
    * the next confirmation is enough.
    */
   #found: Pick<Held, 'ip' | 'term' | 'link'> | undefined;
+  /** Outlasts an expiry, so that clients keep their connections when a busy leader renews the IP late. */
+  #serving: { ip: string; term: number; end: () => void } | undefined;
   #problem: AddressProblem | undefined;
   #announceUntilMs = 0;
   #announcedMs = 0;
@@ -83,6 +84,7 @@ export class VipHolder extends Reconciler {
   override async stop(): Promise<void> {
     await super.stop();
     await this.#release();
+    this.#endServing();
   }
 
   /** Sets the virtual IP; undefined for none. */
@@ -124,7 +126,9 @@ export class VipHolder extends Reconciler {
     // After a suspend, this node may briefly still have the IP while another node holds it.
     const isOver = held && clock.monotonicMs() - held.confirmedMs > waitMs;
     if (held && (isOver || held.ip !== ip || held.term !== led?.term)) await this.#release();
+    if (this.#serving?.ip !== ip || this.#serving?.term !== led?.term) this.#endServing();
     if (ip === undefined || !led) return;
+
     const confirmed = () => leads(led.term, timeoutSignal(clock, confirmMsMax, signal));
     const { term } = led;
     if (this.#found?.ip !== ip || this.#found.term !== term) {
@@ -139,7 +143,7 @@ export class VipHolder extends Reconciler {
     if (this.#isLate(askedMs)) return this.now();
     // If the interface cannot get the IP, it is looked up again.
     if (!this.#held) this.#found = undefined;
-    await this.#assign({ ...this.#held, ...found, confirmedMs: askedMs });
+    await this.#assign({ ...found, confirmedMs: askedMs });
     this.#found = found;
     // The assignment may have outlasted our term, so confirm again.
     if (this.#isLate(askedMs) && !(await confirmed())) await this.#release();
@@ -170,7 +174,7 @@ export class VipHolder extends Reconciler {
 
   async #assign(held: Held): Promise<void> {
     const { assigner, serve, logger, clock } = this.#options;
-    const { ip, link } = held;
+    const { ip, term, link } = held;
     await assigner.assign(ip, link);
     const isNew = !this.#held;
     this.#held = held;
@@ -178,7 +182,7 @@ export class VipHolder extends Reconciler {
       this.#announceUntilMs = clock.monotonicMs() + announceForMs;
       this.#announcedMs = 0;
       try {
-        held.endServing = await serve(ip);
+        this.#serving ??= { ip, term, end: await serve(ip) };
       } catch (error) {
         await this.#release();
         throw error;
@@ -199,7 +203,11 @@ export class VipHolder extends Reconciler {
     if (!held) return;
     this.#held = undefined;
     await this.#options.assigner.release(held.ip, held.link);
-    held.endServing?.();
     this.#options.logger.info({ ip: held.ip }, 'released the virtual IP');
+  }
+
+  #endServing(): void {
+    this.#serving?.end();
+    this.#serving = undefined;
   }
 }

@@ -128,10 +128,31 @@ test('a continuing leader does not probe again, after late confirmations or when
   await network.clock.until(() => network.until.a > 0, 'a has it');
   network.reaches.a = false;
   await network.clock.advance(3_000);
-  assert.is(network.log.at(-1), 'a serves no more');
+  assert.is(network.log.at(-1), 'not a');
   network.reaches.a = true;
   await network.clock.until(() => network.until.a > 0, 'a has it again');
   assert.is(network.asked, 1);
+  await network.end();
+});
+
+test('clients keep their connections through a late renewal, but not beyond the term', async () => {
+  const network = new Network();
+  const expire = () => {
+    network.confirmsMs = 400;
+    return network.clock.until(() => network.until.a === 0, 'it expires');
+  };
+  network.elect('a');
+  await network.clock.until(() => network.until.a > 0, 'a has it');
+
+  await expire();
+  network.confirmsMs = 0;
+  await network.clock.until(() => network.until.a > 0, 'a has it again');
+  assert.not.ok(network.log.includes('a serves no more'));
+
+  await expire();
+  network.a.lead({ role: 'follower', term: ++network.term });
+  await network.clock.advance(1_000);
+  assert.is(network.log.at(-1), 'a serves no more');
   await network.end();
 });
 
