@@ -37,6 +37,10 @@ export const longTests: Record<string, LongTest> = {
     setup: [install('debootstrap', 'skopeo', 'wireguard-tools', 'git', 'openssh-client', 'curl', 'openssl')],
     command: nodeScript('test/long/applications/main.ts'),
   },
+  ordinary: {
+    setup: [install('debootstrap', 'docker-registry', 'skopeo', 'curl', 'openssl', 'openssh-client', 'git', 'patchelf')],
+    command: nodeScript('test/long/ordinary/main.ts'),
+  },
   years: {
     setup: [install('debootstrap', 'docker-registry', 'skopeo', 'curl', 'strace')],
     command: nodeScript('test/long/years/main.ts'),

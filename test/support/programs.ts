@@ -35,11 +35,16 @@ function fixServiceRule(agentFile: string): void {
 /** Copies the build into the new directory `targetDir`, where it reports `otherVersion`, and returns its launcher. */
 export function copyAsVersion(otherVersion: string, targetDir: string): string {
   cpSync('dist', join(targetDir, 'dist'), { recursive: true });
+  setVersion(join(targetDir, 'dist'), otherVersion);
+  return addLauncher(targetDir);
+}
+
+/** Makes the build in `distDir` report `otherVersion`. */
+export function setVersion(distDir: string, otherVersion: string): void {
   const own = /(?<=name:"kontiki",version:")[^"]+/;
-  const files = globSync(join(targetDir, 'dist/*.js')).filter((file) => own.test(readFileSync(file, 'utf8')));
+  const files = globSync(join(distDir, '*.js')).filter((file) => own.test(readFileSync(file, 'utf8')));
   if (files.length === 0) throw new Error('the built program does not hold its version');
   for (const file of files) writeFileSync(file, readFileSync(file, 'utf8').replace(own, otherVersion));
-  return addLauncher(targetDir);
 }
 
 function addLauncher(targetDir: string): string {

@@ -117,7 +117,7 @@ function layer(script: string, variables: Record<string, string>): string {
 }
 
 /** The directories of its layers, lowest first. */
-function layersOf({ packages, setup = '', isUnpackedOnly }: DebianImage): string[] {
+export function layersOf({ packages, setup = '', isUnpackedOnly }: DebianImage): string[] {
   const own = { packages: packages.join(' '), setup };
   if (isUnpackedOnly) return [layer(unpack, own)];
   const base = layer(makeBase, {});

@@ -4,7 +4,7 @@ import { basename, resolve } from 'node:path';
 import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { signalPeer } from '../../../src/cli/lab/peers.ts';
 import { run } from '../../../src/cli/lab-state/commands.ts';
-import { isAlive, type LabPeer, pidOf } from '../../../src/cli/lab-state/state.ts';
+import { isAlive, type LabPeer } from '../../../src/cli/lab-state/state.ts';
 import { clearNode } from '../../../src/cluster/membership/linux/reset.ts';
 import { loadConfig } from '../../../src/config/linux/load.ts';
 import type { Lab } from '../../support/lab.ts';
@@ -29,23 +29,15 @@ export class Hosts {
     for (const ip of lanAddresses) await this.#ip(`address add ${ip}/24 dev br0`);
   }
 
-  /** For this daemon, SIGTERM means that the host shuts down. */
   startDaemon({ name }: LabPeer): Promise<void> {
-    const variables = ['KONTIKI_CONTAINER=1', `SSL_CERT_FILE=${this.#trustFile}`, 'NO_PROXY=*', 'no_proxy=*'];
+    const variables = [`SSL_CERT_FILE=${this.#trustFile}`, 'NO_PROXY=*', 'no_proxy=*'];
     return this.#lab.startPeer(name, {}, ['env', ...variables, resolve('kontiki')]);
   }
 
-  async reboot(peer: LabPeer): Promise<void> {
-    process.kill(pidOf(peer)!, 'SIGTERM');
-    await until(`the shutdown of ${peer.name}`, () => !isAlive(peer));
-    await this.cutPower(peer);
-    await this.boot(peer);
-  }
-
   /** The link goes first, so that no connection is closed. */
-  async cutPower(peer: LabPeer, onSilence?: () => void): Promise<void> {
+  async cutPower(peer: LabPeer, onSilence: () => void): Promise<void> {
     await this.#ip(`link set p${peer.number} down`);
-    onSilence?.();
+    onSilence();
 
     await signalPeer(peer, 'SIGKILL');
     await until(`the end of ${peer.name}`, () => !isAlive(peer));

@@ -1,4 +1,4 @@
-/** `npm run test:long -- moving-in`: follows migration.md from a real Kubernetes, then reboots the new nodes and cuts the power. */
+/** `npm run test:long -- moving-in`: follows migration.md from a real Kubernetes, then cuts the power of a new node. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { startKubernetes } from '../../system/kubelet/nodes.ts';
 import { addData, type Data, readData } from './data.ts';
 import { Hosts } from './hosts.ts';
 import { images } from './objects.ts';
-import { cutPower, rebootEach } from './outages.ts';
+import { cutPower } from './outages.ts';
 import { Source } from './source.ts';
 import { Target } from './target.ts';
 
@@ -73,8 +73,6 @@ async function moveIn(lab: Lab, acme: AcmeDns, imageArchives: string[], exported
 
   await addData(target.kubectl, 'moved');
   const data = await readData(target.kubectl);
-  await rebootEach(lab, hosts, target);
-  await target.assertData(data);
 
   step('power cut');
   await cutPower(lab, hosts, target, data);

@@ -1,4 +1,4 @@
-/** Reboots and a power cut, as a client of the public address sees them. */
+/** A power cut, as a client of the public address sees it. */
 import * as assert from 'uvu/assert';
 import type { Lab } from '../../support/lab.ts';
 import { type Request, requestsDuring, type Site } from '../ingress-addresses/requests.ts';
@@ -12,21 +12,6 @@ function publicSite({ lan, trustFile }: Target): Site {
 }
 
 const hasFailed = ({ outcome }: Request): boolean => outcome !== '200';
-
-export async function rebootEach(lab: Lab, hosts: Hosts, target: Target): Promise<void> {
-  const requests = await requestsDuring(publicSite(target), async () => {
-    for (const peer of lab.state.peers) {
-      console.log(`${new Date().toISOString()} ${peer.name} reboots`);
-      await hosts.reboot(peer);
-      await target.healthy();
-    }
-  });
-
-  const failed = requests.filter(hasFailed);
-  const slowestMs = Math.max(...requests.map(({ beganMs, endedMs }) => endedMs - beganMs));
-  console.log(`${failed.length} of ${requests.length} requests failed; the slowest took ${slowestMs} ms`);
-  assert.is(failed.length, 0, JSON.stringify(failed.slice(0, 20)));
-}
 
 /** Cuts off the node with the public address. The other two must serve all data. */
 export async function cutPower(lab: Lab, hosts: Hosts, target: Target, data: Data): Promise<void> {

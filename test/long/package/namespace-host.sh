@@ -32,7 +32,7 @@ for device in null zero full random urandom tty fuse; do
   [ -e /dev/$device ] && touch "$new/dev/$device" && mount --bind /dev/$device "$new/dev/$device"
 done
 mknod "$new/dev/loop-control" c 10 237
-for number in {0..63}; do mknod "$new/dev/loop$number" b 7 "$number"; done
+for number in {0..255}; do mknod "$new/dev/loop$number" b 7 "$number"; done
 mount -t tmpfs -o mode=755 cgroup "$new/sys/fs/cgroup"
 for hierarchy in /sys/fs/cgroup/*/; do
   hierarchy=$(basename "$hierarchy")
@@ -53,8 +53,9 @@ if [ ! -e "$new/lib/systemd/systemd" ]; then
   # PID 1 must reap orphans.
   exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin /bin/sh -c 'while :; do sleep 1 & wait; done'
 fi
-# The devices belong to the outer host.
-for unit in e2scrub_reap.service systemd-udevd.service systemd-udev-trigger.service systemd-udevd-control.socket systemd-udevd-kernel.socket uplink.service checks.service; do
+# The devices and the kernel belong to the outer host.
+for unit in e2scrub_reap.service systemd-udevd.service systemd-udev-trigger.service systemd-udevd-control.socket systemd-udevd-kernel.socket uplink.service checks.service \
+  systemd-{sysctl,binfmt,modules-load,pstore}.service systemd-journald-audit.socket {e2scrub_all,fstrim}.timer {console-getty,getty-static}.service; do
   ln -sf /dev/null "$new/etc/systemd/system/$unit"
 done
 cd "$new"

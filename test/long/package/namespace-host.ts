@@ -7,7 +7,7 @@ import { closeSync, copyFileSync, existsSync, globSync, mkdirSync, mkdtempSync, 
 import { basename, join } from 'node:path';
 import { readIfExists } from '../../../src/host/linux/durable-file.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
-import { execute } from '../../support/lab.ts';
+import { execute, type Outcome } from '../../support/lab.ts';
 import { Switch } from '../../support/switch.ts';
 
 const pollMs = 50;
@@ -62,9 +62,10 @@ export class NamespaceHost {
   }
 
   async start(root: string): Promise<void> {
-    const [top = ''] = root.split(':');
-    const hasSystemd = existsSync(join(top, 'lib/systemd/systemd'));
-    if (!existsSync(join(top, 'bin/bash'))) this.#shell = 'sh';
+    const has = (path: string) =>
+      root.split(':').some((dir) => existsSync(join(dir, path)) || existsSync(join(dir, 'usr', path)));
+    const hasSystemd = has('lib/systemd/systemd');
+    if (!has('bin/bash')) this.#shell = 'sh';
     const first = hasSystemd ? 'systemd' : 'sh';
     const ready = hasSystemd ? 'systemctl is-system-running --wait' : 'echo running';
     const script = join(import.meta.dirname, 'namespace-host.sh');
@@ -74,6 +75,7 @@ export class NamespaceHost {
     const outside = spawn('nsenter', command, { stdio: ['ignore', console, console] });
     closeSync(console);
     this.#outside = outside;
+    this.#init = 0;
     const timeout = AbortSignal.timeout(startMs);
     for (;;) {
       if (outside.exitCode !== null || timeout.aborted)
@@ -81,7 +83,7 @@ export class NamespaceHost {
       // Other children precede init for a moment.
       const child = Number.parseInt(contentOf(`/proc/${outside.pid}/task/${outside.pid}/children`), 10);
       if (contentOf(`/proc/${child}/comm`) === `${first}\n`) this.#init = child;
-      if (this.#init > 0 && (await this.#execute(ready)).stdout === 'running\n') return;
+      if (this.#init > 0 && (await this.execute(ready)).stdout === 'running\n') return;
       await delay(systemClock, pollMs);
     }
   }
@@ -93,12 +95,13 @@ export class NamespaceHost {
 
   /** Runs a script as root, in root's home, and returns its output. Throws when a command fails. */
   async run(script: string): Promise<string> {
-    const { code, stdout, stderr } = await this.#execute(script);
+    const { code, stdout, stderr } = await this.execute(script);
     if (code !== 0) throw new Error(`${this.name}: ${script}\nended with ${code}: ${stdout}${stderr}`);
     return stdout;
   }
 
-  #execute(script: string) {
+  /** Like `run`, but returns a failure too. */
+  execute(script: string): Promise<Outcome> {
     const inside = ['--target', String(this.#init), '--all', 'env', '-i', ...environment, this.#shell, '-ec', `cd\n${script}`];
     return execute('nsenter', inside, { timeoutMs: commandMs });
   }
@@ -109,7 +112,7 @@ export class NamespaceHost {
 
   /** Resolves when the host is off. */
   async switchOff(): Promise<void> {
-    await this.#execute('systemctl poweroff');
+    await this.execute('systemctl poweroff');
     while (this.#runs) await delay(systemClock, pollMs);
   }
 
@@ -130,7 +133,7 @@ export class NamespaceHost {
 const contentOf = (file: string) => readIfExists(file) ?? '';
 
 /** The kernel releases exited processes a moment later. */
-async function removeCgroup(dir: string): Promise<void> {
+export async function removeCgroup(dir: string): Promise<void> {
   const timeout = AbortSignal.timeout(startMs);
   while (existsSync(dir)) {
     await execute('find', [dir, '-depth', '-type', 'd', '-exec', 'rmdir', '{}', '+']);

@@ -48,7 +48,7 @@ async function put(endpoint: string, path: string, headers: Record<string, strin
   if (!answer.ok) throw new Error(`${path}: ${answer.status} ${await answer.text()}`);
 }
 
-async function makeBucket(endpoint: string, bucket: string, isLocked: boolean): Promise<void> {
+export async function makeBucket(endpoint: string, bucket: string, isLocked: boolean): Promise<void> {
   await put(endpoint, `/${bucket}`, isLocked ? { 'x-amz-bucket-object-lock-enabled': 'true' } : {});
   const rule = '<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule>';
   const lock = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`;

@@ -5,7 +5,6 @@ import { deadNode } from './events/dead-node.ts';
 import { fullDisk } from './events/full-disk.ts';
 import { looseCable } from './events/loose-cable.ts';
 import { lostQuorum } from './events/lost-quorum.ts';
-import { maintenance } from './events/maintenance.ts';
 import { newAddresses } from './events/new-addresses.ts';
 import { newHostName } from './events/new-host-name.ts';
 import { oldImage } from './events/old-image.ts';
@@ -14,7 +13,6 @@ import { removedNode } from './events/removed-node.ts';
 import { resetByMistake } from './events/reset-by-mistake.ts';
 import { slowDisk } from './events/slow-disk.ts';
 import { swappedDisks } from './events/swapped-disks.ts';
-import { upgrade } from './events/upgrade.ts';
 import { wipedDisk } from './events/wiped-disk.ts';
 import { wrongClock } from './events/wrong-clock.ts';
 
@@ -24,7 +22,6 @@ export { backup };
 export const events: Readonly<Record<string, YearEvent>> = {
   backup,
   'power-failure': powerFailure,
-  maintenance,
   'loose-cable': looseCable,
   'dead-node': deadNode,
   'full-disk': fullDisk,
@@ -37,7 +34,6 @@ export const events: Readonly<Record<string, YearEvent>> = {
   'new-host-name': newHostName,
   'removed-node': removedNode,
   'reset-by-mistake': resetByMistake,
-  upgrade,
   'lost-quorum': lostQuorum,
   'all-lost': allLost,
 };

@@ -61,9 +61,8 @@ const repeat = (number: number) =>
   `npm run test:long -- years --seed ${seed} --events ${count} --only ${number} ${positionals.join(' ')}`.trimEnd();
 
 const lab = new Lab();
-// Copies, so that a rebuild during the run has no effect.
-const versions = new Map([version, '0.1.1'].map((one) => [one, copyAsVersion(one, join(lab.dir, `version-${one}`))]));
-const owner = new Owner(lab, nodes, versions);
+// A copy, so that a rebuild during the run has no effect.
+const owner = new Owner(lab, nodes, copyAsVersion(version, join(lab.dir, 'program')));
 let current = 0;
 try {
   console.log(`seed ${seed}, ${chosen.length} events`);

@@ -16,7 +16,7 @@ const startTimeoutMs = 400_000;
 export class Node {
   readonly number: number;
   /** The `kontiki` installed on this node. */
-  program: string;
+  readonly program: string;
   /** What /etc/default/kontiki adds to `kontiki up`. */
   options: string[] = [];
   /** The daemon's environment: a test may give it its own clock. */

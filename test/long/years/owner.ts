@@ -42,7 +42,7 @@ export interface Backup {
 
 export class Owner {
   readonly lab: Lab;
-  readonly versions: Map<string, string>;
+  readonly #program: string;
   readonly nodes: Node[];
   /** The backup location, outside all nodes. */
   readonly safe: string;
@@ -53,25 +53,14 @@ export class Owner {
   #registry: LabRegistry | undefined;
   #stopKeeping: (() => void) | undefined;
 
-  /** `versions` has the binaries that are installed in turn, starting with the first. */
-  constructor(lab: Lab, count: number, versions: Map<string, string>) {
+  constructor(lab: Lab, count: number, program: string) {
     this.lab = lab;
-    this.versions = versions;
-    this.nodes = Array.from({ length: count }, (_, index) => new Node(lab, index + 1, [...versions.values()][0] as string));
+    this.#program = program;
+    this.nodes = Array.from({ length: count }, (_, index) => new Node(lab, index + 1, program));
     this.safe = `${lab.dir}/safe`;
     this.snapshot = `${this.safe}/kontiki.snapshot`;
     this.clusterKey = `${this.safe}/cluster.key`;
     mkdirSync(this.safe);
-  }
-
-  get #program(): string {
-    return (this.nodes[0] as Node).program;
-  }
-
-  otherVersion(): { version: string; program: string } {
-    const now = this.#program;
-    const [version, program] = [...this.versions].find(([, program]) => program !== now) as [string, string];
-    return { version, program };
   }
 
   async begin(diskMiB: number): Promise<void> {

@@ -1,0 +1,87 @@
+/**
+ * `npm run test:long -- ordinary`: see docs/contributing/ordinary-cluster.md. Builds what needs the package mirrors, then starts run.ts
+ * in namespaces of its own, so that no process, mount or route outlives it.
+ */
+import { spawnSync } from 'node:child_process';
+import { globSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { readLock } from '../../../scripts/package/lock-file.ts';
+import { errorMessage } from '../../../src/lib/errors.ts';
+import { condaPrograms } from '../../support/conda.ts';
+import { layersOf } from '../applications/debian-images.ts';
+import { removeCgroup } from '../package/namespace-host.ts';
+import { nextBinary, ownBinary, releasedBinary } from './binaries.ts';
+import { say } from './commands.ts';
+import { hostRoot, images } from './images.ts';
+import type { Plan } from './run.ts';
+import { steps } from './steps/all.ts';
+
+const releases = ['0f24e4e4', '7df0dd35'];
+
+function refuse(problem: string): never {
+  console.error(`kontiki: ${problem}
+usage: npm run test:long -- ordinary [--from RELEASE | --on RELEASE] [--strict] [STEP…]
+RELEASE: ${releases.join(', ')}
+STEP: ${Object.keys(steps).join(', ')}`);
+  process.exit(2);
+}
+
+function readArguments() {
+  const options = { from: { type: 'string' }, on: { type: 'string' }, strict: { type: 'boolean', default: false } } as const;
+  try {
+    return parseArgs({ options, allowPositionals: true });
+  } catch (error) {
+    refuse(errorMessage(error));
+  }
+}
+
+/** The workstation's environment has nothing of the caller's, such as a proxy or a kubeconfig. */
+async function workstation(dir: string): Promise<NodeJS.ProcessEnv> {
+  const helm = readLock().conda.helm!;
+  const specs = ['kubernetes-client=1.34.3', `${helm.package}=${helm.version}`, 'minio-server'];
+  const programs = await Promise.all(specs.map(condaPrograms));
+
+  mkdirSync(join(dir, 'bin'));
+  const path = [join(dir, 'bin'), ...programs, '/usr/sbin:/usr/bin:/sbin:/bin'];
+  return { HOME: dir, KONTIKI_CACHE: join(dir, 'unpacked'), PATH: path.join(':') };
+}
+
+const { values, positionals } = readArguments();
+const named = values.from ?? values.on;
+const release = releases.find((commit) => named?.startsWith(commit));
+if (values.from && values.on) refuse('--from and --on exclude each other');
+if (named !== undefined && !release) refuse(`unknown release "${named}"`);
+for (const name of positionals) if (!Object.hasOwn(steps, name)) refuse(`unknown step "${name}"`);
+
+// Not below /tmp, which may be in memory.
+const dir = mkdtempSync('/var/tmp/ktk-ordinary-');
+// The signal also ends the children, and the clean-up below must still run.
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => undefined);
+try {
+  say('building the images and the single binaries');
+  hostRoot();
+  for (const image of images) layersOf(image);
+  const current = await ownBinary(dir);
+
+  const plan: Plan = {
+    binary: release ? releasedBinary(release) : current,
+    nextBinary: release ? current : nextBinary(dir),
+    comparesReleases: values.from !== undefined,
+    isStrict: values.strict || values.on !== undefined,
+    steps: positionals.length > 0 || values.from ? positionals : Object.keys(steps),
+  };
+  const namespaces = ['--net', '--mount', '--pid', '--mount-proc', '--kill-child'];
+  const command = [process.execPath, ...process.execArgv, join(import.meta.dirname, 'run.ts'), JSON.stringify(plan)];
+  const { status } = spawnSync('unshare', [...namespaces, ...command], {
+    cwd: dir,
+    env: await workstation(dir),
+    stdio: 'inherit',
+  });
+  process.exitCode = status ?? 1;
+} finally {
+  for (const cgroup of globSync(`/sys/fs/cgroup/*/${basename(dir)}-*`)) await removeCgroup(cgroup);
+  for (const name of readdirSync(dir)) if (!name.endsWith('.log')) rmSync(join(dir, name), { recursive: true });
+  if (process.exitCode) console.log(`logs: ${dir}`);
+  else rmSync(dir, { recursive: true });
+}

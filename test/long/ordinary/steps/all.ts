@@ -1,0 +1,19 @@
+import type { Step } from '../month.ts';
+import { deletedNamespace, fullDisk, fullVolume } from './data.ts';
+import { deadNode, monthEnd, patching } from './nodes.ts';
+import { badVersion, busyDay, rollout } from './releases.ts';
+import { upgrade } from './upgrade.ts';
+
+/** The month in order. Each step needs only the first deployment. */
+export const steps: Readonly<Record<string, Step>> = {
+  rollout,
+  'bad-version': badVersion,
+  'busy-day': busyDay,
+  patching,
+  'full-volume': fullVolume,
+  'dead-node': deadNode,
+  'deleted-namespace': deletedNamespace,
+  upgrade,
+  'month-end': monthEnd,
+  'full-disk': fullDisk,
+};
