@@ -59,7 +59,7 @@ export class Client {
     for (;;) {
       const timeMs = Date.now();
       const message = await this.use();
-      if (message) this.failures.push({ timeMs, message });
+      if (message) this.failures.push({ timeMs, message: `${message}, after ${Date.now() - timeMs} ms` });
       await pause(pauseMs);
     }
   }

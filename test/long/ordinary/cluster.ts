@@ -1,7 +1,8 @@
 /** The cluster, installed with the commands of docs/user. No node has a configuration file. */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Pod } from '../../../src/machinery/kinds/types.ts';
+import { isAtLeast, versionIn } from '../../../src/lib/version.ts';
+import type { Node, Pod } from '../../../src/machinery/kinds/types.ts';
 import { exampleAccount } from '../../support/registry.ts';
 import { account } from '../s3/servers.ts';
 import { eventually, shell } from './commands.ts';
@@ -83,8 +84,12 @@ export class Cluster {
       backup: { to: 's3://backups/kontiki', s3: { endpoint: s3Endpoint, ...account }, every: '6h', allVolumes: true },
       alerts: { receivers: [{ type: 'webhook', url: receiverUrl }] },
     };
-    await this.admin.run(`kubectl patch clustersettings cluster --type merge -p '${JSON.stringify({ spec })}'
-      kubectl annotate ingressclass kontiki kontiki.io/address=${addresses.ingress}`);
+    await this.admin.run(`kubectl patch clustersettings cluster --type merge -p '${JSON.stringify({ spec })}'`);
+
+    // Before 1.1.0, Ingresses have only the nodes' addresses.
+    const [node] = await this.admin.list<Node>('/api/v1/nodes');
+    if (isAtLeast(versionIn(node?.status?.nodeInfo?.kubeletVersion)!, '1.1.0'))
+      await this.admin.run(`kubectl annotate ingressclass kontiki kontiki.io/address=${addresses.ingress}`);
 
     await eventually('the virtual IP of the API', () => shell(`curl -sSfk --max-time 5 https://${addresses.api}:6443/readyz`));
     saveKubeconfig(await this.onNode('kontiki kubeconfig'));
