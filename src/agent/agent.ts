@@ -1,9 +1,10 @@
 /** The agent as main.ts controls it. parts.ts lists what it runs. */
 
 import { createLifetime, type Lifetime } from '../lib/process/lifetime.ts';
-import { timeoutSignal } from '../lib/time/clock.ts';
+import { delayUnlessAborted, timeoutSignal } from '../lib/time/clock.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import { type AgentContext, type AgentDependencies, agentContextOf } from './composition/context.ts';
+import { networkStartMs } from './node-status/node-status-updater.ts';
 import { agentParts } from './parts.ts';
 import { tryPod } from './pods/linux/trial-pod.ts';
 
@@ -48,8 +49,13 @@ export async function assembleAgent(parts: typeof agentParts, contextOf: (lifeti
       statusUpdater.refresh();
     },
     balanceAt,
-    // A CRI runtime cannot import the image.
-    tryPod: async () => (context.cri ? undefined : tryPod({ ...context, manager })),
+    async tryPod() {
+      // Until then, Ready is the previous agent's report, which an upgrade must not accept.
+      await Promise.race([statusUpdater.networkStarted, delayUnlessAborted(clock, networkStartMs, context.signal)]);
+
+      // A CRI runtime cannot import the image.
+      return context.cri ? undefined : tryPod({ ...context, manager });
+    },
     endPods: () => switchOff.endPods(manager, handover),
     async start() {
       await start();

@@ -89,8 +89,8 @@ const pollIntervalMs = 10_000;
 const repairIntervalMs = 30_000;
 /** Changes of Nodes arrive in bursts, and each pass goes over all Nodes. So the wait grows with their number. */
 const batchMsOf = (peers: number) => Math.max(10, peers / 2);
-/** A Node stays Ready this long while a restarted agent starts the pod network. An upgrade accepts a node after twice as long. */
-const networkStartMs = 5_000;
+/** A Node stays Ready this long while a restarted agent starts the pod network. That takes 10 s on a busy host. */
+export const networkStartMs = 30_000;
 const stillStarting = 'the pod network is not up: it is still starting';
 const retryMsMin = 200;
 const retryMsMax = 5_000;

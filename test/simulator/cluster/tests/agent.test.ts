@@ -2,6 +2,7 @@
 import '../kernel/index.ts';
 import { mkdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
+import { networkStartMs } from '../../../../src/agent/node-status/node-status-updater.ts';
 import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
 import { timeoutMs as upgradeTimeoutMs } from '../../../../src/cluster/upgrade/plan.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
@@ -141,13 +142,18 @@ test('a node is not Ready as soon as its restarted agent fails to start the pod 
     assert.match(conditionOf(cluster.state.get(nodes, worker.name)!, 'Ready')?.message ?? '', 'ENOSPC');
   }));
 
-test('a node whose pod network hangs at its start is not Ready before an upgrade would accept it', () =>
+test('a node whose pod network is slow to start stays Ready, but not until an upgrade would accept it', () =>
   withCluster(1, async (cluster) => {
     const { host, name } = cluster.nodes[0]!;
     const readiness = () => conditionOf(cluster.state.get(nodes, name)!, 'Ready');
     await cluster.sleep(5_000);
     nodeOf(host).isNetworkHung = true;
     agentOn(host)!.kill();
+    await cluster.sleep(20_000);
+    assert.is(readiness()?.status, 'True');
+
+    // The trial pod waits this long.
+    await cluster.sleep(networkStartMs - 20_000);
     await eventually(cluster, () => readiness()?.status === 'False', upgradeTimeoutMs.good);
   }));
 
