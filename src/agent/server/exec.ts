@@ -40,20 +40,26 @@ async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSoc
   const { stdin, stdout, stderr, exited } = await spawnWithPipes(exec.command, exec.args, { hasInput: request.stdin });
   stdin?.on('error', () => {}); // The program closed its input, so further input is dropped.
   socket.resumeWith(stdin);
-  const clientLeft = new Promise<void>((resolve) => socket.listen(head, (frame) => takeInput(frame, stdin), resolve));
-  void clientLeft.then(() => stdin?.end());
+  socket.listen(
+    head,
+    (frame) => takeInput(frame, stdin),
+    () => stdin?.end(),
+  );
 
-  const outputSent = Promise.all([
+  let sent = false;
+  const outputs = [
     request.stdout ? pump(stdout, channels.stdout, socket) : stdout.resume(),
     request.stderr ? pump(stderr, channels.stderr, socket) : stderr.resume(),
-  ]);
-  const status = statusOf(exec, request, (await exited) ?? killedCode);
-  // Later, the command's pid may be that of another process.
-  await exec.cleanUp();
+  ];
+  const all = Promise.all(outputs).then(() => {
+    sent = true;
+  });
+  const exitCode = (await exited) ?? killedCode;
 
-  // A child may still write, as in `dump > >(xz)`. No timeout can tell that from a daemon, so this waits like containerd.
-  await Promise.race([outputSent, clientLeft]);
-  socket.finish(status);
+  // A background process of the command may keep the pipes open forever. While the client is slow, the command's own output is still there.
+  do await Promise.race([all, new Promise((resolve) => setTimeout(resolve, graceMs).unref())]);
+  while (!sent && socket.isFull);
+  socket.finish(statusOf(exec, request, exitCode));
 }
 
 /** The runtime's own failure is no exit code of the command. A killed command's pid file may be gone with its pod. */

@@ -71,6 +71,11 @@ export class FrameSocket {
     return this.#closed;
   }
 
+  /** The client has not read everything yet. */
+  get isFull(): boolean {
+    return !this.#socket.destroyed && this.#socket.writableNeedDrain;
+  }
+
   drained(): Promise<void> {
     return drained(this.#socket);
   }
