@@ -14,6 +14,7 @@ interface Override {
 
 /** Installs the single binary without a configuration file or a variable. */
 const vm = 'test/system/vm/node.test.ts';
+const ordinary = 'test/long/ordinary';
 
 export const overrides: Override[] = [
   {
@@ -21,7 +22,7 @@ export const overrides: Override[] = [
     config: ['nodefs.available', 'nodefs.inodesFree', 'imagefs.available', 'imagefs.inodesFree'].map(
       (signal) => `agent.eviction.hard.${signal}`,
     ),
-    installedIn: ['test/system/lab/volume-trash.test.ts', 'test/unit/agent/eviction/eviction.test.ts'],
+    installedIn: [ordinary, 'test/system/lab/volume-trash.test.ts', 'test/unit/agent/eviction/eviction.test.ts'],
   },
   {
     why: 'For the same reason they collect no images. One test of AgentLab does, without the minimum age',
@@ -70,17 +71,17 @@ export const overrides: Override[] = [
   {
     why: "AgentLab's shutdown takes seconds. The VM masks systemd-logind, and units that only slow its boot",
     agent: ['switchOffGrace'],
-    installedIn: ['test/simulator/cluster/tests/shutdown.test.ts'],
+    installedIn: [ordinary, 'test/simulator/cluster/tests/shutdown.test.ts'],
   },
   {
     why: 'Most test registries have no certificate, and some stand in for public ones',
     config: ['agent.insecureRegistries', 'agent.registryMirrors'],
-    installedIn: ['test/system/images/registries-file.test.ts'],
+    installedIn: [ordinary, 'test/system/images/registries-file.test.ts'],
   },
   {
     why: 'Most backups go to a temporary directory',
     config: ['backup.onRootDisk'],
-    installedIn: ['test/unit/backup/targets/targets.test.ts'],
+    installedIn: [ordinary, 'test/unit/backup/targets/targets.test.ts'],
   },
   {
     why: 'Single tests change what is backed up, when, and for how long',
@@ -90,7 +91,7 @@ export const overrides: Override[] = [
   {
     why: 'Single tests empty the volume trash at once',
     config: ['volumes.trashRetention'],
-    installedIn: ['test/system/lab/volume-trash.test.ts'],
+    installedIn: [ordinary, 'test/system/lab/volume-trash.test.ts'],
   },
   {
     why: 'The aging test must fill the audit log',
@@ -130,7 +131,7 @@ export const overrides: Override[] = [
       'KONTIKI_CACHE',
       'KONTIKI_CONFIG',
     ],
-    installedIn: [vm, 'test/system/released/package.test.ts'],
+    installedIn: [vm, ordinary, 'test/system/released/package.test.ts'],
   },
   {
     why: 'These save CPU time in the tiers',
