@@ -32,6 +32,7 @@ export const longTests: Record<string, LongTest> = {
     setup: [install('postgresql-15')],
     command: nodeScript('test/long/disaster/main.ts'),
   },
+  'released-tests': { setup: [install(...systemTestPackages)], command: nodeScript('test/long/released-tests/main.ts') },
   'released-backups': { command: nodeScript('test/long/disaster/releases.ts') },
   applications: {
     setup: [install('debootstrap', 'skopeo', 'wireguard-tools', 'git', 'openssh-client', 'curl', 'openssl')],

@@ -108,6 +108,7 @@ export const checklist: readonly Step[] = [
     3: 'backup dead-node slow-disk swapped-disks removed-node all-lost',
   }),
   ...upgrades.map((name) => ({ name: `upgrade-${name}`, command: long(`upgrade --only ${name}`) })),
+  { name: 'released-tests', command: long('released-tests --strict') },
   { name: 'anywhere', command: long('anywhere') },
   { name: 'arm64', command: long('arm64') },
   ...inParts('install', long('package'), { 12: '--debian 12', 13: '--debian 13' }),
