@@ -37,15 +37,11 @@ const unusedParts: Plugin = {
 /** Native add-ons are loaded from node_modules, because esbuild cannot bundle them. */
 const addOns: Plugin = {
   name: 'native add-ons',
-  setup({ onResolve, onLoad }) {
+  setup({ onResolve }) {
     // Only LevelDB's native part: resolving the other files takes longer than opening a store.
     onResolve({ filter: /^\.\/binding$/ }, ({ importer }) =>
       importer.includes('/classic-level/') ? { path: 'classic-level/binding.js', external: true } : undefined,
     );
-    onResolve({ filter: /^@lydell\/node-pty$/ }, ({ path, kind }) =>
-      kind === 'require-call' ? { path, external: true } : { path, namespace: 'add-on' },
-    );
-    onLoad({ filter: /.*/, namespace: 'add-on' }, ({ path }) => ({ contents: `module.exports = require('${path}');` }));
   },
 };
 

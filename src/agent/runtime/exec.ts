@@ -7,10 +7,12 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { isHostError } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
+import { perlProgram } from '../../host/linux/perl/programs.ts';
+import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
 import { type PipedProcess, spawnWithPipes } from '../../host/linux/processes/piped-process.ts';
 import type { ProcessIdentity } from '../../host/linux/processes/process-identity.ts';
 import { killProcessTree, type ProcessTree, processTreeOf } from '../../host/linux/processes/process-tree.ts';
@@ -23,19 +25,20 @@ import { execProcess } from './spec.ts';
 import { StuckCommands } from './stuck-commands.ts';
 import type { ExecOutcome, ExecTarget } from './types.ts';
 
-export interface CommandLines {
-  commandFor(id: string, ...args: string[]): Promise<{ command: string; args: string[] }>;
-}
-
-export interface ExecCommand {
+interface CommandLine {
   command: string;
   args: string[];
+}
+
+export interface CommandLines {
+  commandFor(id: string, ...args: string[]): Promise<CommandLine>;
+}
+
+export interface ExecCommand extends CommandLine {
   /** True once the process in the container has started. */
   began(): boolean;
-  /** The process's host pid; undefined until it has started. */
-  processId(): Promise<number | undefined>;
   /**
-   * Must be called before signaling the runtime's client: the signal may end the process but not its children, which `cleanUp`
+   * Must be called before a hang-up: its signal may end the process but not its children, which `cleanUp`
    * then kills.
    */
   willEnd(): Promise<void>;
@@ -46,7 +49,7 @@ export interface ExecCommand {
 /** File name prefix that distinguishes this agent's execs from an earlier agent's. */
 const ours = `exec-${randomUUID()}-`;
 
-/** The host command that runs `argv` in the container with the given bundle. */
+/** The host command that runs `argv` in the container with the given bundle. With `tty`, it is exec-terminal.pl. */
 export async function prepareExec(
   runtime: CommandLines,
   target: ExecTarget,
@@ -59,9 +62,14 @@ export async function prepareExec(
   const description = `${base}.json`;
   const pidFile = `${base}.pid`;
   await writeFile(description, JSON.stringify(process_), { mode: 0o600 });
-  const line = await runtime.commandFor(target.id, 'exec', '--process', description, '--pid-file', pidFile, target.id);
+
+  const socket = `${base}.sock`;
+  const flags = ['--process', description, '--pid-file', pidFile];
+  if (options.tty) flags.push('--detach', '--console-socket', basename(socket));
+  const line = await runtime.commandFor(target.id, 'exec', ...flags, target.id);
   // crun ignores the score in the description, so the process would inherit the agent's.
-  const { command, args } = withOomScore(spec.process.oomScoreAdj ?? 0, line.command, line.args);
+  const scored = withOomScore(spec.process.oomScoreAdj ?? 0, line.command, line.args);
+  const { command, args } = options.tty ? withTerminal(scored, socket, pidFile) : scored;
 
   let cleaned: Promise<ProcessIdentity[]> | undefined;
   let known: ProcessTree | undefined;
@@ -69,7 +77,6 @@ export async function prepareExec(
     command,
     args,
     began: () => existsSync(pidFile),
-    processId: () => pidIn(pidFile),
     willEnd: async () => {
       known ??= await runningFamily(target.bundle, base);
     },
@@ -77,6 +84,15 @@ export async function prepareExec(
       cleaned ??= end(target.bundle, base, known);
       return cleaned;
     },
+  };
+}
+
+/** crun can copy a terminal itself. But it prints what is unread at the command's exit as an error message, with colors and times. */
+function withTerminal(runtime: CommandLine, socket: string, pidFile: string): CommandLine {
+  const calls = callNumbers('prctl', 'pidfd_open', 'recvmsg');
+  return {
+    command: 'perl',
+    args: [perlProgram('exec-terminal.pl'), ...calls, socket, pidFile, runtime.command, ...runtime.args],
   };
 }
 
@@ -94,7 +110,7 @@ const pidIn = async (pidFile: string) => Number(await readFile(pidFile, 'utf8').
 async function end(bundle: string, base: string, known?: ProcessTree): Promise<ProcessIdentity[]> {
   const family = known ?? (await runningFamily(bundle, base));
   const killed = family ? await killProcessTree(family) : [];
-  await Promise.all([rm(`${base}.json`, { force: true }), rm(`${base}.pid`, { force: true })]);
+  await Promise.all(['json', 'pid', 'sock'].map((suffix) => rm(`${base}.${suffix}`, { force: true })));
   return killed;
 }
 

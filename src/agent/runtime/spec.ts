@@ -26,6 +26,7 @@ export interface OciMount {
 
 export interface OciProcess {
   terminal: boolean;
+  consoleSize?: { height: number; width: number };
   user: ProcessUser;
   args: string[];
   env: string[];
@@ -333,6 +334,7 @@ export function bindMount(
 /** The process for an exec: like the container's own, with another command. */
 export function execProcess(spec: OciSpec, args: string[], terminal: boolean): OciProcess {
   const process: OciProcess = { ...spec.process, args, terminal };
+  if (terminal) process.consoleSize = { height: 24, width: 80 };
   if (terminal && !process.env.some((line) => line.startsWith('TERM='))) process.env = [...process.env, 'TERM=xterm'];
   return process;
 }

@@ -1,13 +1,11 @@
 /**
- * `POST /exec/…`: runs a command in a container. Without a terminal the runtime's `exec` uses pipes as its standard streams, otherwise a
- * pseudo-terminal created here. When the client disconnects, a terminal is hung up. A command without one gets the end of its input and
- * runs on, as in Kubernetes: some clients have no other way to end the input of an upload.
+ * `POST /exec/…`: runs a command in a container. Its standard streams are pipes, or a terminal. When the client disconnects, a terminal
+ * is hung up. A command without one gets the end of its input and runs on, as in Kubernetes: some clients have no other way to end the
+ * input of an upload.
  */
 
 import type { Readable, Writable } from 'node:stream';
 import { spawnWithPipes } from '../../host/linux/processes/piped-process.ts';
-import { processStart, signalProcess } from '../../host/linux/processes/process-identity.ts';
-import { withOnlyStdio } from '../../host/linux/processes/spawn.ts';
 import { tryParse } from '../../lib/collections/json.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Status } from '../../machinery/values/status.ts';
@@ -15,10 +13,11 @@ import { channels, type Frame } from '../../protocols/streams/stream-frames.ts';
 import { type CommandLines, type ExecCommand, prepareExec } from '../runtime/exec.ts';
 import { exitStatus, type FrameSocket, failureStatus } from './frame-socket.ts';
 import type { ExecRequest } from './sessions.ts';
-import { commandSize, type Size, TerminalSize } from './terminal-size.ts';
+import type { Size } from './terminal-size.ts';
 
-/** The delay after SIGTERM to the runtime's client, which forwards it. */
+/** The time that a command has after a hang-up. */
 const graceMs = 1_000;
+const messageBytesMax = 0xffff;
 const killedCode = 137;
 /** The output that is discarded after the client has left. Then the pipe is closed, so that `tail -f` and `yes` end by SIGPIPE. */
 const discardedBytesMax = 1024 * 1024;
@@ -87,61 +86,50 @@ export async function pump(source: Readable | null, channel: number, socket: Fra
 }
 
 async function onTerminal(exec: ExecCommand, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
-  // Loaded lazily, as most nodes never need it.
-  const { spawn: spawnPty } = await import('@lydell/node-pty');
-  const { command, args, env } = withOnlyStdio(exec.command, exec.args);
-  const terminal = spawnPty(command, args, { env, cols: 80, rows: 24, encoding: null, name: 'xterm' });
-  const client = { pid: terminal.pid, start: (await processStart(terminal.pid)) ?? '' };
-  const over = new AbortController();
-  const inner = new TerminalSize(commandSize(exec.processId), over.signal);
-  const ended = new Promise<number>((resolve) =>
-    terminal.onExit(({ exitCode, signal }) => {
-      over.abort();
-      resolve(signal ? 128 + signal : exitCode);
-    }),
-  );
-  let held = false;
-  terminal.onData((data) => {
-    if (!request.stdout || socket.send(channels.stdout, data as unknown as Buffer) || held) return;
-    // The terminal closes soon after its process exits, discarding unread output. So the process is paused, never the reading.
-    held = true;
-    void signalProcess(client, 'SIGSTOP');
-    void socket.drained().then(() => {
-      held = false;
-      return signalProcess(client, 'SIGCONT');
-    });
-  });
+  const { stdin, stdout, stderr, exited } = await spawnWithPipes(exec.command, exec.args, { hasInput: true });
+  const terminal = stdin!;
+  terminal.on('error', () => {}); // The command has ended, so further input is dropped.
+  socket.resumeWith(terminal);
   socket.listen(
     head,
-    (frame) => {
-      if (frame.channel === channels.stdin && request.stdin) terminal.write(Buffer.from(frame.payload) as unknown as string);
-      const size = frame.channel === channels.resize ? parseSize(frame.payload) : undefined;
-      if (!size || over.signal.aborted) return true;
-      // The runtime copies the size of its own terminal when it starts the command.
-      terminal.resize(size.columns, size.rows);
-      inner.set(size);
-      return true;
-    },
-    () =>
-      hangUp(exec, () => {
-        for (const signal of ['SIGHUP', 'SIGCONT'] as const) void signalProcess(client, signal);
-      }),
+    (frame) => !terminal.writable || terminal.write(terminalMessages(frame, request)),
+    () => hangUp(exec, terminal),
   );
-  socket.finish(statusOf(exec, request, await ended));
+
+  // Standard error has only the runtime's own errors.
+  const outputs = [stdout, stderr].map((output) => (request.stdout ? pump(output, channels.stdout, socket) : output.resume()));
+  const [exitCode] = await Promise.all([exited, ...outputs]);
+  socket.finish(statusOf(exec, request, exitCode ?? killedCode));
 }
 
-/** The client has disconnected: signals the runtime's client, then kills what still runs in the container. */
-function hangUp(exec: ExecCommand, sendSignal: () => void): void {
+/** A client's frame in the format of exec-terminal.pl. Empty if it is neither input nor a size. */
+function terminalMessages({ channel, payload }: Frame, request: ExecRequest): Buffer {
+  const header = (first: number, second: number) => Buffer.from([first >> 8, first, second >> 8, second]);
+
+  const size = channel === channels.resize ? parseSize(payload) : undefined;
+  if (size) return header(size.rows, size.columns);
+
+  const parts: Buffer[] = [];
+  const input = channel === channels.stdin && request.stdin ? payload : Buffer.alloc(0);
+  for (let start = 0; start < input.length; start += messageBytesMax) {
+    const part = input.subarray(start, start + messageBytesMax);
+    parts.push(header(0, part.length), part);
+  }
+  return Buffer.concat(parts);
+}
+
+/** The client has disconnected: hangs up the terminal, then kills what still runs in the container. */
+function hangUp(exec: ExecCommand, terminal: Writable): void {
   void exec
     .willEnd()
     .catch(() => undefined)
-    .then(sendSignal);
+    .then(() => terminal.end());
   setTimeout(() => void exec.cleanUp().catch(() => undefined), graceMs).unref();
 }
 
 /** Parses a resize frame; undefined when it is invalid. */
 export function parseSize(payload: Buffer): Size | undefined {
   const { Width, Height } = (tryParse(payload.toString('utf8')) ?? {}) as { Width?: number; Height?: number };
-  const valid = (n: unknown): n is number => typeof n === 'number' && n > 0 && n < 65_536;
+  const valid = (n: unknown): n is number => typeof n === 'number' && n >= 1 && n < 65_536;
   return valid(Width) && valid(Height) ? { columns: Math.floor(Width), rows: Math.floor(Height) } : undefined;
 }

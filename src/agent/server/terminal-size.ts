@@ -1,10 +1,8 @@
-/** Passes on the size of a client's terminal to a terminal in a container, of its main process or of another command. */
+/** Passes on the size of a client's terminal to that of a container's main process. */
 
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
-import { execFile } from '../../host/linux/processes/spawn.ts';
 import { errorCode } from '../../lib/errors.ts';
 
 export type Size = { columns: number; rows: number };
@@ -62,16 +60,4 @@ export const conmonSize =
     } finally {
       await handle?.close();
     }
-  };
-
-/** Sets the size of a command's terminal, once the command runs. crun 1.8 (Debian 12) does not pass on a size that changes. */
-export const commandSize =
-  (processId: () => Promise<number | undefined>): SendSize =>
-  async ({ rows, columns }) => {
-    const pid = await processId();
-    if (!pid) return false;
-    // If the command has ended or has closed its terminal, there is nothing to resize.
-    const resize = ['-F', `/proc/${pid}/fd/0`, 'rows', String(rows), 'columns', String(columns)];
-    await promisify(execFile)('stty', resize).catch(() => undefined);
-    return true;
   };

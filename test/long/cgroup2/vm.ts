@@ -28,7 +28,7 @@ const perlModules = '/usr/lib/x86_64-linux-gnu/perl-base';
 
 /** What the bundle loads from node_modules. The API's store imports LevelDB even when it is in memory. */
 const addOnFiles = [
-  ...['@lydell/node-pty', '@lydell/node-pty-linux-x64', 'node-gyp-build'],
+  'node-gyp-build',
   ...['classic-level/binding.js', 'classic-level/package.json', 'classic-level/prebuilds/linux-x64/classic-level.node'],
 ];
 

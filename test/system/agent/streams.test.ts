@@ -1,13 +1,14 @@
 /** Logs, exec, attach and port-forward over the agent's socket, with real containers. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { rotatedNameOf, rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { endOrphans } from '../../../src/agent/runtime/exec.ts';
 import { readLog } from '../../../src/agent/server/log-file.ts';
+import { parentOf } from '../../../src/host/linux/processes/process-identity.ts';
 import type { Status } from '../../../src/machinery/values/status.ts';
 import { test } from '../../support/uvu.ts';
 import { getText, openStream, Session, upgrade } from './support/agent-client.ts';
@@ -63,6 +64,58 @@ test('exec with a TTY gets one, of the size that the client sends', async () => 
   });
   session.input('exit 4\n');
   assert.is((await session.ended).details?.causes?.[0]?.message, '4');
+});
+
+const linesUpTo = (count: number) => Array.from({ length: count }, (_, index) => `${index + 1}\r\n`).join('');
+
+test('a terminal delivers exactly what was unread when its command exited', async () => {
+  const script = 'echo on; until [ -e /tmp/print ]; do sleep 0.05; done; busybox seq 1200';
+  const session = await Session.open(socket(), execPath('host', ['sh', '-c', script], 'stdout=true&tty=true'));
+  const pidFiles = () => globSync(join(lab.dataDir, '**/exec-*.pid'));
+  await until('it runs', () => session.stdout === 'on\r\n' && pidFiles().length === 1);
+
+  const pid = Number(readFileSync(pidFiles()[0]!, 'utf8'));
+  // A detached runtime exits soon after the command has started.
+  const parent = async () => readFileSync(`/proc/${await parentOf(pid)}/cmdline`, 'utf8');
+  await until('its parent reads the terminal', async () => !/^crun.*--detach/s.test(await parent()));
+  const reader = (await parentOf(pid))!;
+  process.kill(reader, 'SIGSTOP');
+  // With this, it learns of the exit before it learns of the output.
+  process.kill(reader, 'SIGCHLD');
+  await shell('touch /tmp/print');
+  await until('it has exited', () => readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z '));
+  process.kill(reader, 'SIGCONT');
+
+  assert.is((await session.ended).status, 'Success');
+  assert.is(session.stdout, `on\r\n${linesUpTo(1_200)}`);
+});
+
+test('a client that pauses gets all output of a terminal', async () => {
+  const connection = await upgrade(socket(), execPath('host', ['busybox', 'seq', '100000'], 'stdout=true&tty=true'));
+  const session = new Session(connection);
+  connection.socket.pause();
+  setTimeout(() => connection.socket.resume(), 500);
+
+  assert.is((await session.ended).status, 'Success');
+  assert.ok(session.stdout === linesUpTo(100_000));
+});
+
+test('a terminal takes more input than it can hold, and passes on Ctrl-C', async () => {
+  const script = 'stty -echo; echo on; head -n 100000 | wc -c; sleep 1000';
+  const session = await Session.open(socket(), execPath('host', ['sh', '-c', script], 'stdin=true&stdout=true&tty=true'));
+  await until('it runs', () => session.stdout.includes('on'));
+
+  session.input('ab\n'.repeat(100_000));
+  await until('it has all input', () => session.stdout.includes('300000'));
+  session.input('\x03');
+  assert.is((await session.ended).details?.causes?.[0]?.message, '130');
+});
+
+test('a missing command on a terminal is no exit code, and leaves no file', async () => {
+  const session = await Session.open(socket(), execPath('host', ['missing'], 'stdout=true&tty=true'));
+
+  assert.is((await session.ended).reason, 'InternalError');
+  await until('no file is left', () => globSync('**/exec-*-*', { cwd: lab.dataDir }).length === 0);
 });
 
 async function shell(script: string): Promise<string> {

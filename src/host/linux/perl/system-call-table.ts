@@ -26,6 +26,7 @@ export const systemCalls = {
   prctl: { x64: 157, arm64: 167 },
   prlimit64: { x64: 302, arm64: 261 },
   process_madvise: { x64: 440, arm64: 440 },
+  recvmsg: { x64: 47, arm64: 212 },
   rt_sigprocmask: { x64: 14, arm64: 135 },
   setgroups: { x64: 116, arm64: 159 },
   sethostname: { x64: 170, arm64: 161 },

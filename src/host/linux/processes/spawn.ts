@@ -1,6 +1,6 @@
 /**
- * Starts child processes that inherit only their `stdio`. LevelDB and node-pty open descriptors without O_CLOEXEC, and Node.js passes
- * those on. A child would keep deleted files of the store on the disk, and could use the store or another user's terminal.
+ * Starts child processes that inherit only their `stdio`. LevelDB opens descriptors without O_CLOEXEC, and Node.js passes
+ * those on. A child would keep deleted files of the store on the disk, and could use the store.
  */
 import { execFile as nodeExecFile, spawn as nodeSpawn, spawnSync as nodeSpawnSync, type SpawnOptions } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -12,18 +12,14 @@ import { findProgram } from './find-program.ts';
 const standardStreams = 3;
 const closer = [...(toolsDir ? ['-I', `${toolsDir}/share/perl`] : []), perlProgram('close-descriptors.pl')];
 
-export interface Invocation {
+interface Invocation {
   command: string;
   args: string[];
   env: NodeJS.ProcessEnv;
 }
 
 /** Wraps a command so that it starts without other descriptors than `stdio`. Its process ID is the wrapper's. */
-export function withOnlyStdio(
-  command: string,
-  args: readonly string[],
-  { stdio, env = process.env }: SpawnOptions = {},
-): Invocation {
+function withOnlyStdio(command: string, args: readonly string[], { stdio, env = process.env }: SpawnOptions = {}): Invocation {
   const kept = Math.max(standardStreams, Array.isArray(stdio) ? stdio.length : 0);
   return {
     // `env` may have no PATH.

@@ -15,7 +15,7 @@ writeFileSync(join(bundle, 'config.json'), '{"process":{"env":[]}}');
 test.after(() => rmSync(bundle, { recursive: true }));
 
 /** The bytes received by a client that pauses after the first ones, while the command continues and exits. */
-async function received(bytes: number, { tty, pauseMs }: { tty: boolean; pauseMs: number }): Promise<number> {
+async function received(bytes: number, pauseMs: number): Promise<number> {
   const decoder = new FrameDecoder();
   let count = 0;
   let nextMs = pauseMs;
@@ -28,7 +28,7 @@ async function received(bytes: number, { tty, pauseMs }: { tty: boolean; pauseMs
     },
   });
   const runtime = { commandFor: async () => ({ command: 'head', args: ['-c', String(bytes), '/dev/zero'] }) };
-  const request = { target: { id: 'i', bundle }, argv: ['cat'], stdin: false, stdout: true, stderr: !tty, tty };
+  const request = { target: { id: 'i', bundle }, argv: ['cat'], stdin: false, stdout: true, stderr: true, tty: false };
   const finished = new Promise((resolve) => client.once('finish', resolve));
   await serveExec(runtime as unknown as ContainerRuntime, request, new FrameSocket(client), Buffer.alloc(0));
   await finished;
@@ -36,11 +36,7 @@ async function received(bytes: number, { tty, pauseMs }: { tty: boolean; pauseMs
 }
 
 test('a client that pauses gets all output of a command that has ended meanwhile', async () => {
-  assert.is(await received(150_000, { tty: false, pauseMs: 1_500 }), 150_000);
-});
-
-test('also of one on a terminal, which holds the last of it when the command has ended', async () => {
-  assert.is(await received(80_000, { tty: true, pauseMs: 400 }), 80_000);
+  assert.is(await received(150_000, 1_500), 150_000);
 });
 
 test('input that a command never reads does not hide that the client has left', async () => {

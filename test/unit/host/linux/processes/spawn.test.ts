@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { spawn as spawnPty } from '@lydell/node-pty';
 import { Level } from 'level';
 import * as assert from 'uvu/assert';
 import { execFile, spawn, spawnSync } from '../../../../../src/host/linux/processes/spawn.ts';
@@ -14,29 +13,23 @@ import { test } from '../../../../support/uvu.ts';
 const listDescriptors = ['-c', 'ls /proc/$$/fd; :'];
 const linesOf = async (child: ChildProcess) => (await text(child.stdout!)).trim().split('\n');
 
-test('a child gets its stdio, and no descriptor of LevelDB or of a terminal', async () => {
+test('a child gets its stdio, and no descriptor of LevelDB', async () => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'kontiki-spawn-'));
   await using database = new Level(dir.path);
   await database.open();
-  const terminal = spawnPty('cat', [], {});
 
-  try {
-    assert.ok((await linesOf(nodeSpawn('sh', listDescriptors))).length > 3, 'the libraries leak descriptors');
-    assert.equal(await linesOf(spawn('sh', listDescriptors)), ['0', '1', '2']);
-    assert.equal(await linesOf(spawn('sh', listDescriptors, { stdio: ['ignore', 'pipe', 'ignore', 'pipe'] })), [
-      '0',
-      '1',
-      '2',
-      '3',
-    ]);
+  assert.ok((await linesOf(nodeSpawn('sh', listDescriptors))).length > 3, 'LevelDB leaks descriptors');
+  assert.equal(await linesOf(spawn('sh', listDescriptors)), ['0', '1', '2']);
+  assert.equal(await linesOf(spawn('sh', listDescriptors, { stdio: ['ignore', 'pipe', 'ignore', 'pipe'] })), [
+    '0',
+    '1',
+    '2',
+    '3',
+  ]);
 
-    const byCallback = await new Promise((resolve) => execFile('sh', listDescriptors, {}, (_error, stdout) => resolve(stdout)));
-    const byPromise = (await promisify(execFile)('sh', listDescriptors)).stdout;
-    for (const output of [byCallback, byPromise, spawnSync('sh', listDescriptors).stdout]) assert.is(String(output), '0\n1\n2\n');
-  } finally {
-    terminal.kill('SIGKILL');
-    await new Promise((resolve) => terminal.onExit(resolve));
-  }
+  const byCallback = await new Promise((resolve) => execFile('sh', listDescriptors, {}, (_error, stdout) => resolve(stdout)));
+  const byPromise = (await promisify(execFile)('sh', listDescriptors)).stdout;
+  for (const output of [byCallback, byPromise, spawnSync('sh', listDescriptors).stdout]) assert.is(String(output), '0\n1\n2\n');
 });
 
 test('arguments and the environment arrive unchanged, also with a locale that is not installed', async () => {
