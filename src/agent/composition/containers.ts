@@ -69,7 +69,10 @@ function linuxContainers({ options, executor, cgroups, cri }: AgentContext): Con
   return {
     runtime,
     sandboxes: new NamespaceSandboxes(executor, runtime),
-    sessions: { exec: (...session) => serveExec(runtime, ...session), attach: serveAttach },
+    sessions: {
+      exec: (...session) => serveExec({ runtime, pendingDefaults: options.pendingDefaults }, ...session),
+      attach: serveAttach,
+    },
     version: () => runtimeVersion,
     problem: () => undefined,
     watchExits: (exits, onLost) => exits.start(runtime.exitDir, onLost),

@@ -5,9 +5,11 @@
  */
 
 import type { Readable, Writable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { spawnWithPipes } from '../../host/linux/processes/piped-process.ts';
 import { tryParse } from '../../lib/collections/json.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Status } from '../../machinery/values/status.ts';
 import { channels, type Frame } from '../../protocols/streams/stream-frames.ts';
 import { type CommandLines, type ExecCommand, prepareExec } from '../runtime/exec.ts';
@@ -15,19 +17,27 @@ import { exitStatus, type FrameSocket, failureStatus } from './frame-socket.ts';
 import type { ExecRequest } from './sessions.ts';
 import type { Size } from './terminal-size.ts';
 
-/** The time that a command has after a hang-up. */
+/** The time that a command has after a hang-up, and its output without the default `exec-output`. */
 const graceMs = 1_000;
+const cutOffWarning =
+  'Warning: a background process keeps the output open, and what it writes from now on is lost. ' +
+  'Redirect its output, end the script with "wait", or run: kontiki upgrade defaults --adopt exec-output\n';
 const messageBytesMax = 0xffff;
 const killedCode = 137;
 /** The output that is discarded after the client has left. Then the pipe is closed, so that `tail -f` and `yes` end by SIGPIPE. */
 const discardedBytesMax = 1024 * 1024;
 
+export interface ExecOptions {
+  runtime: CommandLines;
+  pendingDefaults?: PendingDefaults;
+}
+
 /** Resolves when the session is over and its process has ended. */
-export async function serveExec(runtime: CommandLines, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
+export async function serveExec(options: ExecOptions, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
   let exec: ExecCommand | undefined;
   try {
-    exec = await prepareExec(runtime, request.target, request.argv, { tty: request.tty });
-    await (request.tty ? onTerminal(exec, request, socket, head) : onPipes(exec, request, socket, head));
+    exec = await prepareExec(options.runtime, request.target, request.argv, { tty: request.tty });
+    await (request.tty ? onTerminal(exec, request, socket, head) : onPipes(exec, request, socket, head, options));
   } catch (error) {
     socket.finish(failureStatus(errorMessage(error)));
   } finally {
@@ -35,30 +45,39 @@ export async function serveExec(runtime: CommandLines, request: ExecRequest, soc
   }
 }
 
-async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
+async function onPipes(
+  exec: ExecCommand,
+  request: ExecRequest,
+  socket: FrameSocket,
+  head: Buffer,
+  options: ExecOptions,
+): Promise<void> {
   const { stdin, stdout, stderr, exited } = await spawnWithPipes(exec.command, exec.args, { hasInput: request.stdin });
   stdin?.on('error', () => {}); // The program closed its input, so further input is dropped.
   socket.resumeWith(stdin);
-  socket.listen(
-    head,
-    (frame) => takeInput(frame, stdin),
-    () => stdin?.end(),
-  );
+  const clientLeft = new Promise<void>((resolve) => socket.listen(head, (frame) => takeInput(frame, stdin), resolve));
+  void clientLeft.then(() => stdin?.end());
 
-  let sent = false;
-  const outputs = [
+  const outputSent = Promise.all([
     request.stdout ? pump(stdout, channels.stdout, socket) : stdout.resume(),
     request.stderr ? pump(stderr, channels.stderr, socket) : stderr.resume(),
-  ];
-  const all = Promise.all(outputs).then(() => {
-    sent = true;
-  });
-  const exitCode = (await exited) ?? killedCode;
+  ]);
+  const status = statusOf(exec, request, (await exited) ?? killedCode);
+  // Later, the command's pid may be that of another process.
+  await exec.cleanUp();
 
-  // A background process of the command may keep the pipes open forever. While the client is slow, the command's own output is still there.
-  do await Promise.race([all, new Promise((resolve) => setTimeout(resolve, graceMs).unref())]);
-  while (!sent && socket.isFull);
-  socket.finish(statusOf(exec, request, exitCode));
+  // A child may still write, as in `dump > >(xz)`. No timeout can tell that from a daemon, so this waits like containerd.
+  if (!options.pendingDefaults?.includes('exec-output')) await Promise.race([outputSent, clientLeft]);
+  else if (!(await endsSoon(outputSent, socket)) && request.stderr) socket.send(channels.stderr, Buffer.from(cutOffWarning));
+  socket.finish(status);
+}
+
+/** The time does not count while the client is slow, since the command's own output may then be left. */
+async function endsSoon(outputSent: Promise<unknown>, socket: FrameSocket): Promise<boolean> {
+  for (;;) {
+    const hasEnded = await Promise.race([outputSent.then(() => true), sleep(graceMs, false, { ref: false })]);
+    if (hasEnded || !socket.isFull) return hasEnded;
+  }
 }
 
 /** The runtime's own failure is no exit code of the command. A killed command's pid file may be gone with its pod. */

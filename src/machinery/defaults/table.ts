@@ -142,6 +142,13 @@ export const changedDefaults = {
     fix: 'give a service that must be called to become healthy the label kontiki.io/needs-caller: "true", and a slow one a start_period',
     affected: find.composeWorkloads,
   },
+  'exec-output': {
+    release: '1.2.0',
+    change: 'kubectl exec waits until background processes close its output, instead of cutting it off after a second',
+    fix: 'in scripts that start a daemon by exec, redirect its output: DAEMON >/dev/null 2>&1 &',
+    // Scripts are not objects.
+    affected: async () => [],
+  },
   'firewall-rules': {
     release: '1.0.0',
     change: "a host's firewall closes ClusterIPs and pod IPs to other hosts, and its deny rules apply to NodePorts",

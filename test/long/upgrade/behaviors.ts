@@ -62,6 +62,17 @@ const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise
 
   'declared-volumes': (target) => fails(target, `! busybox grep -q ' /tmp ' /proc/mounts`, { image: 'declaring:1' }),
 
+  'exec-output': async ({ lab, nodeName }) => {
+    const pod = podOf({ command: ['sleep', '999'] }, { nodeName, terminationGracePeriodSeconds: 1 });
+    const { name } = pod.metadata;
+    await apply(lab, pod);
+    await lab.ok(['wait', '--for=condition=Ready', `pod/${name}`]);
+
+    const output = await lab.ok(['exec', name, '--', 'sh', '-c', '(sleep 5; echo late) &']);
+    await lab.ok(['delete', 'pod', name]);
+    return output.includes('late');
+  },
+
   'state-budget': async ({ lab }) => /^kontiki_state_limit_bytes [1-9]/m.test(await lab.ok(['get', '--raw', '/metrics'])),
 
   'shared-volumes': async ({ lab, nodeName }) => {

@@ -135,6 +135,24 @@ test('a command without a terminal gets the end of its input when its client lea
   await until('it has finished', async () => (await shell('cat /tmp/upload')) === 'sent\nfinished\n');
 });
 
+test("exec delivers all output of a slow filter that outlives the command, and then the command's exit code", async () => {
+  const script = 'busybox seq 3 | { sleep 2; cat; } & exit 3';
+  const session = await Session.open(socket(), execPath('host', ['sh', '-c', script], 'stdout=true'));
+
+  assert.is((await session.ended).details?.causes?.[0]?.message, '3');
+  assert.is(session.stdout, '1\n2\n3\n');
+});
+
+test('a background process that holds the output survives its client', async () => {
+  const daemon =
+    'while kill -0 $$; do sleep 0.05; done; echo alone; until rm /tmp/go; do sleep 0.05; done; echo && echo on >/tmp/daemon';
+  const session = await Session.open(socket(), execPath('host', ['sh', '-c', `(${daemon}) &`], 'stdout=true'));
+  await until('the command has exited', () => session.stdout === 'alone\n');
+
+  session.hangUp();
+  await until('it runs on', async () => (await shell('touch /tmp/go; cat /tmp/daemon')) === 'on\n');
+});
+
 test('a command that keeps writing for a client that has left ends', async () => {
   const session = await Session.open(socket(), execPath('host', ['yes', 'marker'], 'stdout=true'));
   await until('it runs', () => session.stdout !== '');
@@ -366,6 +384,21 @@ test('the summary reports reserved resources', async () => {
   assert.is(summary.reserved.cpuMilli, 250);
   assert.is(summary.reserved.memoryBytes, 64 * 1024 ** 2);
   assert.is(summary.allocatable.cpuMilli, 4_000);
+});
+
+test('without the default exec-output, a daemon does not block an exec, and the client is warned', async () => {
+  await lab.stopAgent();
+  lab.options.pendingDefaults = ['exec-output'];
+  await lab.startAgent();
+  await lab.running('host');
+
+  const stderrOf = async (script: string) => {
+    const session = await Session.open(socket(), execPath('host', ['sh', '-c', script], 'stdout=true&stderr=true'));
+    assert.is((await session.ended).status, 'Success');
+    return session.stderr;
+  };
+  assert.match(await stderrOf('sleep 1000 &'), '--adopt exec-output');
+  assert.is(await stderrOf('sleep 1000 >/dev/null 2>&1 &'), '');
 });
 
 test.run();

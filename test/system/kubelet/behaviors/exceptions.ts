@@ -3,8 +3,6 @@
 const notShared = { kontiki: ['Running', 'MountNotShared'], kubernetes: ['CreateContainerError', 'Failed'] };
 
 export const listedOutcomes: Record<string, { kontiki: unknown; kubernetes: unknown }> = {
-  'late output of a background process': { kontiki: 'early\n', kubernetes: 'early\nlate\n' },
-
   'the file of crlf': { kontiki: ['one\r\n', ''], kubernetes: ['one\n', ''] },
   'the file of terminal': { kontiki: ['one\r\ntwo\r\n', ''], kubernetes: ['one\ntwo\n', ''] },
   'logs crlf': { kontiki: 'TIME one\r\n', kubernetes: 'TIME one\n' },

@@ -62,7 +62,7 @@ test('kubectl exec reports why its command cannot run', async () => {
   });
   const target = { id: 'i', bundle: join(dir, 'none') };
   const request = { target, argv: ['ls'], stdin: false, stdout: true, stderr: true, tty: false };
-  await serveExec(runtime, request, new FrameSocket(client), Buffer.alloc(0));
+  await serveExec({ runtime }, request, new FrameSocket(client), Buffer.alloc(0));
   assert.match(JSON.parse(output[0] ?? '{}').message, /^ENOENT/);
 });
 

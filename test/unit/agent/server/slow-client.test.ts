@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
 import * as assert from 'uvu/assert';
-import type { ContainerRuntime } from '../../../../src/agent/runtime/container-runtime.ts';
 import { serveExec } from '../../../../src/agent/server/exec.ts';
 import { FrameSocket } from '../../../../src/agent/server/frame-socket.ts';
 import { channels, encodeFrames, FrameDecoder } from '../../../../src/protocols/streams/stream-frames.ts';
@@ -30,7 +29,7 @@ async function received(bytes: number, pauseMs: number): Promise<number> {
   const runtime = { commandFor: async () => ({ command: 'head', args: ['-c', String(bytes), '/dev/zero'] }) };
   const request = { target: { id: 'i', bundle }, argv: ['cat'], stdin: false, stdout: true, stderr: true, tty: false };
   const finished = new Promise((resolve) => client.once('finish', resolve));
-  await serveExec(runtime as unknown as ContainerRuntime, request, new FrameSocket(client), Buffer.alloc(0));
+  await serveExec({ runtime, pendingDefaults: ['exec-output'] }, request, new FrameSocket(client), Buffer.alloc(0));
   await finished;
   return count;
 }
@@ -46,7 +45,7 @@ test('input that a command never reads does not hide that the client has left', 
   const runtime = { commandFor: async () => ({ command: 'true', args: [] }) };
   const request = { target: { id: 'i', bundle }, argv: ['true'], stdin: true, stdout: true, stderr: true, tty: false };
 
-  await serveExec(runtime as unknown as ContainerRuntime, request, new FrameSocket(client), Buffer.alloc(0));
+  await serveExec({ runtime }, request, new FrameSocket(client), Buffer.alloc(0));
   await settle();
   assert.ok(client.destroyed);
 });

@@ -32,7 +32,13 @@ type Example = { kind: string; [field: string]: unknown };
 const examples: Record<
   Exclude<
     DefaultName,
-    'registry-mirrors' | 'mount-flags' | 'declared-volumes' | 'kernel-settings' | 'migrate-import' | 'certificate-orders'
+    | 'registry-mirrors'
+    | 'mount-flags'
+    | 'declared-volumes'
+    | 'kernel-settings'
+    | 'migrate-import'
+    | 'exec-output'
+    | 'certificate-orders'
   >,
   Example
 > = {
