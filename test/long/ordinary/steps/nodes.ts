@@ -66,11 +66,11 @@ export const deadNode: Step = {
     await month.served(down);
     say(`   all serve again, except ${down.join(', ')}`);
 
-    const replacement = await cluster.addServer();
     await eventually('the alert', () => lan.notifications.some(({ labels }) => labels.alertname === 'MachineLost'));
     // PostgreSQL lacks a replica, and the node exporter a pod.
     await month.check({ down, broken: [`nodes/${victim.name}`], impaired: [victim.name, 'cluster', 'shop', 'monitoring'] });
 
+    const replacement = await cluster.addServer();
     await cluster.onNode(`kontiki member add root@${replacement.address}; kontiki member remove ${victim.name}`);
 
     for (const [index, ledger] of ledgers.entries()) ledger.giveUpAfter(backedUp[index]!);
