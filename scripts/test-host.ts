@@ -7,16 +7,16 @@ import { accessSync, constants, existsSync } from 'node:fs';
 export const smokeTestPackages = ['libperl-critic-perl'];
 
 /** Likewise for the VM of test/system/vm. test/system/kubelet needs the compiler too. */
-const vmPackages = ['systemd', 'procps', 'kmod', 'gcc', 'make', 'libc6-dev', 'flex', 'bison', 'bc'];
+const vmPackages = ['debootstrap', 'dpkg-dev', 'kmod', 'gcc', 'make', 'libc6-dev', 'flex', 'bison', 'bc'];
 
 /** Likewise for tier 2. */
 export const systemTestPackages = [
   ...vmPackages,
-  ...['buildah', 'postgresql-15'],
+  ...['systemd', 'procps', 'buildah', 'postgresql-15'],
   ...['skopeo', 'nginx-light', 'docker-registry', 'python3-kubernetes', 'lxcfs', 'strace', 'xz-utils', 'bzip2', 'wireguard-go'],
   ...['wireguard-tools', 'patchelf', 'podman', 'age', 'git', 'openssh-client', 'containernetworking-plugins', 'containerd'],
   ...['chromium-headless-shell', 'btrfs-progs', 'xfsprogs', 'fish', 'tcsh', 'iptables', 'ufw', 'firewalld', 'dbus-daemon'],
-  ...['openssh-server', 'sudo', 'opendoas', 'runit', 'curl', 'lego', 'pebble', 'bind9'],
+  ...['openssh-server', 'sudo', 'opendoas', 'runit', 'curl', 'util-linux-extra', 'lego', 'pebble', 'bind9'],
 ];
 
 /** The error of a shell command in throwaway namespaces, if it fails. */

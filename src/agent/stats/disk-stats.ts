@@ -1,6 +1,6 @@
 /** Measures pod directories in the background, which is slow with many files. Requests wait briefly, then get the previous result. */
 
-import { stat, statfs } from 'node:fs/promises';
+import { statfs } from 'node:fs/promises';
 import { abortable } from '../../lib/async/deferred.ts';
 import { waitAtMost } from '../../lib/async/promises.ts';
 import { ignoring } from '../../lib/errors.ts';
@@ -112,10 +112,4 @@ export async function fileSystemOf(dir: string): Promise<FileSystem | undefined>
   if (!found) return undefined;
   const { bavail, blocks, bsize, ffree, files } = found;
   return { availableBytes: bavail * bsize, capacityBytes: blocks * bsize, inodesFree: ffree, inodes: files };
-}
-
-/** The device number of a directory: `254:0`. Some file systems, such as tmpfs, have none in /proc/partitions. */
-export async function deviceOf(dir: string): Promise<string> {
-  const { dev } = await stat(dir, { bigint: true });
-  return `${(dev >> 8n) & 0xfffn}:${(dev & 0xffn) | ((dev >> 12n) & 0xfff00n)}`;
 }

@@ -1,6 +1,7 @@
 /** Entry point for usage statistics: `/stats/summary` and `/metrics/resource`. Requests within a few seconds share a sample. */
 
 import { join } from 'node:path';
+import { deviceNumberOf } from '../../host/linux/file-systems/device-number.ts';
 import type { Summary } from '../../host/linux/file-systems/usage-types.ts';
 import type { ImageStore } from '../../images/index.ts';
 import { TimeSlicer } from '../../lib/async/time-slicer.ts';
@@ -17,7 +18,7 @@ import { kubeletVersion } from '../version.ts';
 import { claimMetrics, claimUsages, type DriverUsage, type WithheldSpace } from './claim-usage.ts';
 import { containerMetrics } from './container-metrics.ts';
 import { CounterHistory } from './counter-history.ts';
-import { type DirUsage, DiskStats, deviceOf, type FileSystem, fileSystemOf } from './disk-stats.ts';
+import { type DirUsage, DiskStats, type FileSystem, fileSystemOf } from './disk-stats.ts';
 import { hostMetrics } from './host-metrics.ts';
 import { deviceNames, readHostSample } from './host-stats.ts';
 import { kubeletMetrics } from './kubelet-metrics.ts';
@@ -102,7 +103,7 @@ export class UsageStats {
     const sample = await this.#recentSample();
     const devices = deviceNames(readKernelFile('/proc/partitions') ?? '');
     const held = async (dir: string) => {
-      const [fs, number] = await Promise.all([fileSystemOf(dir), deviceOf(dir)]);
+      const [fs, number] = await Promise.all([fileSystemOf(dir), deviceNumberOf(dir)]);
       const name = devices.get(number);
       return fs && { ...fs, usedBytes: fs.capacityBytes - fs.availableBytes, device: name ? `/dev/${name}` : number };
     };

@@ -1,25 +1,70 @@
-/** Turns on direct I/O for the loop device of a replicated volume. docs/adr/0076-replicated-volume-io.md says why that is safe. */
+/**
+ * Direct I/O for the loop devices of volumes. Without it, cgroup v2 charges the pod for a second cache of its writes, and the pod is
+ * OOM-killed. docs/adr/0108-direct-io.md says where it is safe.
+ */
 
 import { readFileSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
+import { cowFileSystemOf, isNocow } from '../../host/linux/file-systems/copy-on-write.ts';
+import { deviceNumberOf } from '../../host/linux/file-systems/device-number.ts';
+import { tolerating } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
-import { attributeOf, devicesOf } from '../capture/devices.ts';
+import { attributeOf, devicesOf, sectorBytes } from '../capture/devices.ts';
 import { mirrorSource } from '../replication/served-file.ts';
+import { blockBytesOf } from './file-system-check.ts';
+
+const ext4Type = 0xef53;
 
 /**
- * Without it, the device sends one page at a time and waits for each. Call this while the device is held, or it may belong to another
- * file by then. Other volumes are left alone: direct I/O would take the node's page cache from them.
+ * `mount -o loop` takes the device that the file already has. Detaching an open device only makes the kernel do so after its last
+ * user, as with a device of mount's own.
  */
-export async function useDirectIo(executor: Pick<Executor, 'check'>, file: string, logger: Logger): Promise<void> {
-  if (!isReplicated(file)) return;
+const withDeviceScript = `
+  file=$1 sector_bytes=$2; shift 2
+  if [ -z "$(losetup --associated "$file")" ]; then
+    device=$(losetup --find --show --sector-size "$sector_bytes" "$file") || exit
+    exec 3<"$device"
+    losetup --detach "$device"
+  fi
+  exec "$@"`;
 
-  for (const device of devicesOf(file)) {
-    if (attributeOf(device, 'loop/dio') === '1') continue;
-    await executor
-      .check('losetup', ['--direct-io=on', `/dev/${device}`])
-      .catch((error) => logger.warn({ file, error }, 'failed to turn on direct I/O; the replicated volume will be slower'));
+/**
+ * The words before a command that mounts the volume. Direct I/O needs a loop device whose sectors are as large as the disk's, and
+ * ext4 needs sectors that are no larger than its blocks.
+ */
+export async function withDiskSectors(file: string): Promise<string[]> {
+  const bytes = isReplicated(file) ? sectorBytes : await diskSectorBytes(file);
+  if (bytes === sectorBytes || bytes > (await blockBytesOf(file))) return [];
+  return ['sh', '-c', withDeviceScript, 'sh', file, String(bytes)];
+}
+
+/** Call this while the device is held, or it may belong to another file by then. */
+export async function useDirectIo(executor: Pick<Executor, 'check' | 'run'>, file: string, logger: Logger): Promise<void> {
+  const devices = devicesOf(file).filter((device) => attributeOf(device, 'loop/dio') !== '1');
+  if (devices.length === 0 || !(await isSafe(executor, file))) return;
+
+  for (const device of devices) {
+    await executor.check('losetup', ['--direct-io=on', `/dev/${device}`]).catch((error) => {
+      logger.warn({ file, error }, "failed to turn on direct I/O; the volume is slower, and needs more of its pod's memory");
+    });
   }
+}
+
+async function isSafe(executor: Pick<Executor, 'run'>, file: string): Promise<boolean> {
+  if (isReplicated(file) || (await statfs(file)).type === ext4Type) return true;
+
+  // With checksums, a page that changes while it is written could never be read again.
+  const fileSystem = await cowFileSystemOf(file);
+  return fileSystem === 'XFS' || (fileSystem === 'btrfs' && (await isNocow(executor, file)));
+}
+
+/** btrfs has no device of its own, and accepts any size. A partition has its disk's queue. */
+async function diskSectorBytes(file: string): Promise<number> {
+  const device = `/sys/dev/block/${await deviceNumberOf(file)}`;
+  const read = (dir: string) => tolerating(['ENOENT'], () => readFileSync(`${dir}/queue/logical_block_size`, 'utf8'));
+  return Number(read(device) ?? read(`${device}/..`) ?? sectorBytes);
 }
 
 /** The mount table answers while a disk hangs. Unlike its directory, a volume's name has no characters that the table escapes. */

@@ -131,6 +131,10 @@ export async function hasRecordedErrors(file: string): Promise<boolean> {
   return journal?.readUInt32BE(0) === journalMagic && journal.readInt32BE(field.journalErrno) !== 0;
 }
 
+const blockBytesIn = (superblock: Buffer): number => 1_024 * 2 ** superblock.readUInt32LE(field.logBlockSize);
+
+export const blockBytesOf = async (file: string): Promise<number> => blockBytesIn(await superblockOf(file));
+
 async function superblockOf(file: string): Promise<Buffer> {
   await using handle = await open(file);
   return await readKibibyte(handle, 1_024);
@@ -138,7 +142,7 @@ async function superblockOf(file: string): Promise<Buffer> {
 
 /** The journal's first block, found through the copy of its extent tree in the superblock. Undefined without such a tree. */
 async function journalSuperblock(handle: FileHandle, superblock: Buffer): Promise<Buffer | undefined> {
-  const blockBytes = 1_024 * 2 ** superblock.readUInt32LE(field.logBlockSize);
+  const blockBytes = blockBytesIn(superblock);
   let node = superblock.subarray(field.journalExtents);
   for (let depth = Math.min(5, node.readUInt16LE(6)); depth >= 0; depth--) {
     if (node.readUInt16LE(0) !== extentsMagic) return undefined;

@@ -15,7 +15,7 @@ import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
-import { useDirectIo } from './direct-io.ts';
+import { useDirectIo, withDiskSectors } from './direct-io.ts';
 import { DiskGuard, isPaused } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
 import { nextPollMs, pollIntervalMsMax, type SpaceConsumer, spaceShares } from './space-shares.ts';
@@ -83,9 +83,11 @@ export class ThinProvisioner {
    */
   mount(file: string, bytes: number, target: string, options: readonly string[]): Promise<void> {
     const flags = ['loop', ...options].join();
-    const mountPlain = () => this.#locked(file, ['mount', '-t', 'ext4', '-o', flags, file, target]);
+    const command = ['mount', '-t', 'ext4', '-o', flags, file, target];
     // A read-only mount changes nothing, and can rescue files from a damaged volume.
-    if (options.includes('ro')) return mountPlain();
+    if (options.includes('ro')) return this.#locked(file, command);
+
+    const mountPlain = () => this.#mountWith(file, command);
     return this.#mounts.run(file, async () => {
       await convertToNocow(this.#options.executor, file, this.#logger);
       await this.#guard.start();
@@ -100,11 +102,15 @@ export class ThinProvisioner {
     const allocation = { file, bytes: spare };
     this.#pendingAllocations.add(allocation);
     try {
-      await this.#locked(file, [...this.#program('mount', file, spare), flags, target]);
+      await this.#mountWith(file, [...this.#program('mount', file, spare), flags, target]);
     } finally {
       this.#pendingAllocations.delete(allocation);
     }
     this.#another.abort();
+  }
+
+  async #mountWith(file: string, command: readonly string[]): Promise<void> {
+    await this.#locked(file, [...(await withDiskSectors(file)), ...command]);
   }
 
   /** Releases the devices of unused volumes. */

@@ -1,7 +1,7 @@
 /** The mirror processes of two nodes, without a cluster. */
 import { execFile, execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -77,14 +77,10 @@ async function attach(image: string, path: string): Promise<AsyncDisposable & { 
   };
 }
 
-test("only a replicated volume's device has direct I/O; it keeps its sectors, replicates and reports errors", async ({
+test("a replicated volume's device has direct I/O; it keeps its sectors, replicates and reports errors", async ({
   dir,
   mirrors,
 }) => {
-  writeFileSync(join(dir, 'pvc-local.raw'), Buffer.alloc(4_096));
-  await using local = await attach(join(dir, 'pvc-local.raw'), join(dir, 'local'));
-  assert.is(attributeOf(local.name, 'loop/dio'), '0');
-
   const image = await mirrors.serve('a');
   execFileSync('truncate', ['--size', String(bytes), image]);
   await using device = await attach(image, join(dir, 'device'));

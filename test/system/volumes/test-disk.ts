@@ -17,8 +17,8 @@ export const run = (command: string, ...args: string[]): string =>
   execFileSync(command, args, { encoding: 'utf8', stdio: 'pipe' });
 
 /** mkfs.btrfs fails if it cannot read the backing file of any mounted loop device. So it must not see those of other tests. */
-export function format(type: string, image: string): void {
-  run('unshare', '--mount', 'sh', '-ec', 'mount -t tmpfs tmpfs /dev; exec "$0" -q "$1"', `mkfs.${type}`, image);
+export function format(type: string, image: string, ...options: string[]): void {
+  run('unshare', '--mount', 'sh', '-ec', 'mount -t tmpfs tmpfs /dev; exec "$0" -q "$@"', `mkfs.${type}`, ...options, image);
 }
 
 export class TestDisk {
@@ -45,17 +45,27 @@ export class TestDisk {
     this.disk = new LocalDisk({ dir, blanks, executor: recording, keepFree: () => 32 * mebibyte });
   }
 
-  /** Runs `test` with a disk of 512 MiB, and removes it afterwards. */
-  static async with(type: 'btrfs' | 'xfs' | 'ext4', options: string, test: (disk: TestDisk) => Promise<void>): Promise<void> {
+  /** Runs `test` with a disk, and removes it afterwards. */
+  static async with(
+    type: 'btrfs' | 'xfs' | 'ext4',
+    options: string,
+    test: (disk: TestDisk) => Promise<void>,
+    { mebibytes = 512, sectorBytes = 512 } = {},
+  ): Promise<void> {
     const outside = mkdtempSync(join(tmpdir(), 'kontiki-disk-'));
     const made = new TestDisk(outside, await createExecutor({ logger: createLogger('test', 'error') }));
     try {
-      run('mount', '-t', 'tmpfs', '-o', 'size=600m', 'tmpfs', outside);
+      run('mount', '-t', 'tmpfs', '-o', `size=${mebibytes + 88}m`, 'tmpfs', outside);
       mkdirSync(made.root);
       const image = join(outside, 'image');
-      run('truncate', '--size', '512M', image);
-      format(type, image);
-      run('mount', '-o', `loop,${options}`, image, made.root);
+      run('truncate', '--size', `${mebibytes}M`, image);
+      format(type, image, ...(sectorBytes === 512 || type !== 'xfs' ? [] : ['-s', `size=${sectorBytes}`]));
+      const device = run('losetup', '--find', '--show', '--sector-size', String(sectorBytes), image).trim();
+      try {
+        run('mount', '-o', options, device, made.root);
+      } finally {
+        run('losetup', '--detach', device);
+      }
       await test(made);
     } finally {
       await made.#remove();

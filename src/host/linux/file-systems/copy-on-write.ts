@@ -83,6 +83,11 @@ export async function dataBytes(runner: Runner, file: string): Promise<number> {
   return Number((await call(runner, 'data', file)).stdout);
 }
 
+/** Whether a file on btrfs has that attribute, and so no checksums. */
+export async function isNocow(runner: Runner, file: string): Promise<boolean> {
+  return (await call(runner, 'attribute', file)).stdout === 'nocow';
+}
+
 /** Makes btrfs overwrite new files of these directories in place, without compression and checksums. */
 export async function setNocow(runner: Runner, directories: readonly string[]): Promise<void> {
   await call(runner, 'nocow', ...directories);
@@ -105,7 +110,7 @@ export async function unshare(runner: Runner, file: string, logger: Logger): Pro
  */
 export async function convertToNocow(runner: Runner, file: string, logger: Logger): Promise<void> {
   if (!existsSync(file) || (await cowFileSystemOf(file)) !== 'btrfs') return;
-  if ((await call(runner, 'attribute', file)).stdout === 'nocow') return;
+  if (await isNocow(runner, file)) return;
   const copy = `${file}${convertingSuffix}`;
   const { exitCode, stderr } = await destroy(file, { reason: { type: 'superseded', by: copy }, logger }, () =>
     call(runner, 'rewrite', file, copy, String(convertBytesMax)),

@@ -1,0 +1,109 @@
+/** Volumes bypass the node's page cache, and lose no acknowledged write when their disk is full. */
+import { spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import * as assert from 'uvu/assert';
+import { silentLogger } from '../../../src/lib/logging/logger.ts';
+import { attributeOf, devicesOf } from '../../../src/storage/capture/devices.ts';
+import { useDirectIo } from '../../../src/storage/local/direct-io.ts';
+import { suite } from '../../support/uvu.ts';
+import { mebibyte, run, TestDisk } from './test-disk.ts';
+
+const test = suite('direct I/O');
+const signal = new AbortController().signal;
+/** From this size on, a volume has blocks of 4 KiB. */
+const volumeBytes = 512 * mebibyte;
+
+const modesOf = (file: string) => devicesOf(file).map((device) => attributeOf(device, 'loop/dio'));
+const cachedBytes = (file: string) => Number(run('fincore', '--bytes', '--noheadings', '--output', 'RES', file));
+
+function write(path: string, data: Buffer, ...operands: string[]): boolean {
+  const args = [`of=${path}`, 'bs=1M', 'iflag=fullblock', 'conv=notrunc,fsync', ...operands];
+  return spawnSync('dd', args, { input: data }).status === 0;
+}
+
+async function withVolume(on: TestDisk): Promise<string> {
+  on.startAgent();
+  await on.disk.make('db', volumeBytes);
+  return join(await on.mount('db'), 'table');
+}
+
+for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
+  for (const sectorBytes of [512, 4_096]) {
+    const disk = { mebibytes: 768, sectorBytes };
+
+    test(`${type}, sectors of ${sectorBytes} bytes: writes are cached once, and each snapshot has the last`, () =>
+      TestDisk.with(
+        type,
+        'defaults',
+        async (on) => {
+          const table = await withVolume(on);
+          const before = cachedBytes(on.fileOf('db'));
+          assert.ok(write(table, randomBytes(16 * mebibyte)));
+          assert.ok(cachedBytes(on.fileOf('db')) < before + mebibyte);
+
+          // A snapshot reads through the cache, which the next write must not leave stale.
+          for (let round = 0; round < 2; round++) {
+            const data = randomBytes(4 * mebibyte);
+            assert.ok(write(table, data));
+            const [snapshot, found] = [await on.disk.snapshots.take('db', signal), join(on.root, 'found')];
+            run('debugfs', '-R', `dump table ${found}`, snapshot);
+            assert.ok(readFileSync(found).subarray(0, data.length).equals(data));
+          }
+        },
+        disk,
+      ));
+  }
+
+  test(`${type}: a write of which only a part has space is not acknowledged`, () =>
+    TestDisk.with(type, 'defaults', async (on) => {
+      const count = 16;
+      await on.disk.make('block.raw', count * mebibyte);
+      const [device, file] = [await on.mount('block.raw'), on.fileOf('block.raw')];
+      const offsets = Array.from({ length: count }, (_, index) => index * mebibyte);
+
+      // A volume has no such holes. They stand for blocks that a snapshot of the disk shares.
+      for (const at of offsets) run('fallocate', '--punch-hole', '--offset', String(at + mebibyte / 4), '--length', '768K', file);
+      on.fill();
+      const data = randomBytes(mebibyte);
+      const acknowledged = offsets.filter((at) => write(device, data, `seek=${at / mebibyte}`, 'oflag=direct'));
+
+      const stored = readFileSync(file);
+      assert.ok(acknowledged.length < count);
+      assert.equal(
+        acknowledged.filter((at) => !stored.subarray(at, at + mebibyte).equals(data)),
+        [],
+      );
+    }));
+}
+
+test('on sectors of 4 KiB, a raw block volume keeps its sectors, and a volume with smaller blocks still mounts', () =>
+  TestDisk.with(
+    'ext4',
+    'defaults',
+    async (on) => {
+      await on.disk.make('block.raw', mebibyte);
+      await on.disk.make('small', 16 * mebibyte);
+      const paths = [await on.mount('block.raw'), join(await on.mount('small'), 'table')];
+
+      for (const path of paths) assert.ok(write(path, randomBytes(512), 'oflag=direct', 'bs=512'), path);
+    },
+    { sectorBytes: 4_096 },
+  ));
+
+test('a file with the checksums of btrfs keeps the cache', () =>
+  TestDisk.with('btrfs', 'defaults', async (on) => {
+    const file = join(on.root, 'older.raw');
+    writeFileSync(file, Buffer.alloc(mebibyte));
+    const device = run('losetup', '--find', '--show', file).trim();
+
+    try {
+      await useDirectIo(on.executor, file, silentLogger);
+      assert.equal(modesOf(file), ['0']);
+    } finally {
+      run('losetup', '--detach', device);
+    }
+  }));
+
+test.run();
