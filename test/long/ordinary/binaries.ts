@@ -1,32 +1,13 @@
-/** The single binaries that the cluster installs. They lack Helm and kustomize, which only GitOps uses. */
+/** The other releases that the cluster installs. They lack Helm and kustomize, which only GitOps uses. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
-import { join, relative } from 'node:path';
-import { buildProgram } from '../../../scripts/build.ts';
-import { buildVersion } from '../../../scripts/build-version.ts';
-import { bundledFiles } from '../../../scripts/package/bundled.ts';
+import { join } from 'node:path';
 import { makeExecutable } from '../../../scripts/package/executable.ts';
-import { preferLock } from '../../../scripts/package/lock-file.ts';
-import { makeTools } from '../../../scripts/package/tools.ts';
-import { makeTree } from '../../../scripts/package/tree.ts';
 import { version } from '../../../src/lib/version.ts';
 import { setVersion } from '../../support/programs.ts';
+import { fastestGzip } from '../../support/single-binary.ts';
 
 export const cacheDir = '/var/cache/kontiki-ordinary';
-const fastestGzip = 1;
-
-/** Builds this checkout in a scratch directory. */
-export async function ownBinary(dir: string): Promise<string> {
-  const build = relative('.', join(dir, 'build'));
-  const tree = join(dir, 'tree');
-  await buildProgram(build);
-  makeTree(tree, 'amd64', build, buildVersion());
-  makeTools(tree, 'amd64', bundledFiles(join(dir, 'debian'), 'amd64', preferLock));
-
-  const current = join(dir, 'kontiki-current');
-  makeExecutable(current, tree, 'amd64', buildVersion(), fastestGzip);
-  return current;
-}
 
 /** What `ownBinary` has built in `dir`, as the next patch release. */
 export function nextBinary(dir: string): string {

@@ -1,11 +1,9 @@
-/** The single binary as a service on a host with systemd, cgroup v2 only, AppArmor and swap. Each test builds on those before. */
-import { join, relative } from 'node:path';
+/** The single binary as a service on a minimal Debian 13, which support/vm.ts describes. Each test builds on those before. */
+import { renameSync } from 'node:fs';
+import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { buildProgram } from '../../../scripts/build.ts';
-import { buildVersion } from '../../../scripts/build-version.ts';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { makeExecutable } from '../../../scripts/package/executable.ts';
-import { makeTree } from '../../../scripts/package/tree.ts';
+import { ownBinary } from '../../support/single-binary.ts';
 import { suite } from '../../support/uvu.ts';
 import { Vm } from './support/vm.ts';
 
@@ -24,18 +22,13 @@ function eventually(command: string): Promise<string> {
 
 const words = async (command: string) => (await eventually(command)).split(/\s+/);
 const waitFor = (condition: string, objects: string) => eventually(`kubectl wait --timeout=60s --for=${condition} ${objects}`);
-const fetchFrom = (pod: string) => eventually(`kubectl exec ${pod} -- busybox timeout 30 busybox wget -q -O - http://web`);
+const fetchFrom = (pod: string, service = 'web') =>
+  eventually(`kubectl exec ${pod} -- busybox timeout 30 busybox wget -q -O - http://${service}`);
 
 test.before(async () => {
   vm = new Vm();
   writeImageArchive(join(vm.shared, 'image.tar'), busyboxImage('docker.io/library/busybox:1'));
-
-  // Without tools/, which is slow to build: the VM has the same programs from the host.
-  const build = relative('.', join(vm.shared, 'build'));
-  const tree = join(vm.shared, 'tree');
-  await buildProgram(build);
-  makeTree(tree, 'amd64', build, buildVersion());
-  makeExecutable(join(vm.shared, 'kontiki'), tree, 'amd64', buildVersion(), 1);
+  renameSync(await ownBinary(vm.shared), join(vm.shared, 'kontiki'));
 });
 test.after(() => vm.close());
 
@@ -50,10 +43,11 @@ test('without the memory controller, install names the kernel argument and insta
   assert.is(files, '');
 });
 
-test('the host has cgroup v2, AppArmor and swap', async () => {
+test('the host has cgroup v2, AppArmor, swap, multipathd and fail2ban', async () => {
   await vm.boot();
   const facts = 'stat -f -c %T /sys/fs/cgroup; cat /sys/module/apparmor/parameters/enabled; swapon --noheadings --show=NAME';
   assert.equal(await words(facts), ['cgroup2fs', 'Y', '/dev/ubdb']);
+  await eventually('systemctl is-active --quiet multipathd && fail2ban-client status sshd');
 });
 
 test('an installed node runs pods', async () => {
@@ -68,6 +62,31 @@ test('an installed node runs pods', async () => {
 
 test('a pod reaches a Service by its name', async () => {
   assert.is(await fetchFrom('client'), 'hello');
+});
+
+test("Services change after fail2ban's first ban, which writes a set with a newer nft", async () => {
+  await vm.check('fail2ban-client set sshd banip 192.0.2.1');
+  await eventually('nft list sets | grep 192.0.2.1');
+
+  await eventually('kubectl get service later || kubectl expose pod web-0 --name later --port 80');
+  assert.is(await fetchFrom('client', 'later'), 'hello');
+});
+
+test("a container's processes signal each other", async () => {
+  assert.is(await eventually(`kubectl exec client -- sh -c 'sleep 1000 >&- 2>&- & kill $! && echo killed'`), 'killed');
+});
+
+test('a pod near its memory limit writes a large file to a local volume', async () => {
+  const reason = 'jsonpath={.status.containerStatuses[0].state.terminated.reason}';
+  assert.is(await eventually(`kubectl get pod writer -o ${reason} | grep .`), 'Completed');
+});
+
+test('a container keeps its devices and limits when systemd reloads', async () => {
+  await vm.check('systemctl daemon-reload; systemctl daemon-reexec');
+
+  const script = 'head -c 1 /dev/urandom >/dev/null && busybox mknod /dev/disk b 98 0 && ! head -c 1 /dev/disk 2>/dev/null';
+  const output = await vm.check(`kubectl exec web-0 -- sh -c '${script} && cat /sys/fs/cgroup/memory.max'`);
+  assert.is(Number(output), 64 * 2 ** 20);
 });
 
 test('a container has its limits, OOM score and AppArmor profile', async () => {

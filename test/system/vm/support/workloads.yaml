@@ -57,3 +57,22 @@ spec:
       image: busybox:1
       command: [busybox, dd, if=/dev/zero, of=/dev/null, bs=100M, count=1]
       resources: { limits: { memory: 24Mi } }
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: data }
+spec: { storageClassName: local, accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
+---
+# Uses three quarters of its limit, and writes more than twice the limit.
+apiVersion: v1
+kind: Pod
+metadata: { name: writer }
+spec:
+  restartPolicy: Never
+  containers:
+    - name: main
+      image: busybox:1
+      command: [sh, -ec, "dd if=/dev/zero of=/memory/used bs=1M count=96; dd if=/dev/zero of=/data/file bs=64k count=4800 conv=fsync"]
+      resources: { limits: { memory: 128Mi } }
+      volumeMounts: [{ name: memory, mountPath: /memory }, { name: data, mountPath: /data }]
+  volumes: [{ name: memory, emptyDir: { medium: Memory } }, { name: data, persistentVolumeClaim: { claimName: data } }]
