@@ -64,7 +64,12 @@ export class CriRuntime implements PodRuntime {
     return cdiEdits(devices);
   }
 
-  lacks({ spec }: Pod): string | undefined {
+  refusal(pod: Pod): string | undefined {
+    const feature = this.#unsupportedFeatureOf(pod);
+    return feature && `${feature} is not supported by this node's container runtime`;
+  }
+
+  #unsupportedFeatureOf({ spec }: Pod): string | undefined {
     const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
     const mounts = containers.flatMap(({ volumeMounts = [] }) => volumeMounts);
     if (spec?.hostUsers === false) return 'spec.hostUsers=false';

@@ -16,6 +16,7 @@ import * as shape from '../../lib/files/shape.ts';
 import { parseDisposable } from '../../lib/files/stored-file.ts';
 import { removeScratch } from '../../lib/removal.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
+import type { Pod } from '../../machinery/kinds/types.ts';
 import type { RuntimeName } from '../../machinery/pods/runtime-names.ts';
 import type { Cgroups } from '../cgroups/cgroups.ts';
 import type { CgroupLimits } from '../cgroups/types.ts';
@@ -30,7 +31,9 @@ import { crunVariables } from './crun.ts';
 import { execIn } from './exec.ts';
 import { denyHostConsole } from './host-console.ts';
 import { type Home, InstalledRuntimes, type InstalledRuntimesOptions, lineOf } from './installed-runtimes.ts';
+import { isSelinuxEnforcing } from './kernel-security.ts';
 import { endMonitors, isMonitored, monitorArguments, parseSyncLine, pidFile, runtimeMessage } from './monitors.ts';
+import { selinuxRefusal } from './selinux.ts';
 import { limitResources } from './spec.ts';
 import type {
   CreatedContainer,
@@ -71,7 +74,9 @@ export class ContainerRuntime implements PodRuntime {
     return cdiEdits(devices, this.#options.cdiDirs);
   }
 
-  lacks(): undefined {}
+  refusal(pod: Pod): string | undefined {
+    return isSelinuxEnforcing() ? selinuxRefusal(pod) : undefined;
+  }
 
   async prepare(): Promise<void> {
     await mkdir(this.exitDir, { recursive: true, mode: 0o700 });

@@ -6,6 +6,7 @@ export interface KernelSecurity {
   selinux: boolean;
 }
 
+const selinuxMode = '/sys/fs/selinux/enforce';
 const known: Partial<KernelSecurity> = {};
 
 /** Read on first use: the CLI loads this file on systems other than Linux too. */
@@ -15,11 +16,14 @@ export const kernelSecurity: KernelSecurity = {
     return known.apparmor;
   },
   get selinux() {
-    known.selinux ??= existsSync('/sys/fs/selinux/enforce');
+    known.selinux ??= existsSync(selinuxMode);
     return known.selinux;
   },
 };
 
+/** An administrator can change this at any time. */
+export const isSelinuxEnforcing = (): boolean => kernelSecurity.selinux && switchedOn(selinuxMode);
+
 function switchedOn(file: string): boolean {
-  return existsSync(file) && readFileSync(file, 'utf8').trim() === 'Y';
+  return existsSync(file) && ['Y', '1'].includes(readFileSync(file, 'utf8').trim());
 }

@@ -16,6 +16,7 @@ import { AgentError } from '../errors.ts';
 import type { ProcessUser } from '../pod-facts/user.ts';
 import { capabilityRequest, containerCapabilities } from './capabilities.ts';
 import type { OciSeccomp } from './seccomp.ts';
+import { selinuxLabelOf } from './selinux.ts';
 
 export interface OciMount {
   destination: string;
@@ -191,15 +192,9 @@ export function idMappings(firstUserId: number): Record<'uidMappings' | 'gidMapp
 
 /** Where SELinux is off, a label has no effect and runtimes reject it, so it is left out. */
 function securityLabels(input: SpecInput): Pick<OciProcess, 'apparmorProfile' | 'selinuxLabel'> {
-  const { pod, container, selinux } = input;
-  const [own, shared] = [container.securityContext, pod.spec?.securityContext];
   const apparmorProfile = apparmorProfileOf(input);
-  const { user = '', role = '', type = '', level = '' } = own?.seLinuxOptions ?? shared?.seLinuxOptions ?? {};
-  const label = [user || 'system_u', role || 'system_r', type || 'container_t', level || 's0'].join(':');
-  return {
-    ...(apparmorProfile ? { apparmorProfile } : {}),
-    ...(selinux && (user || role || type || level) ? { selinuxLabel: label } : {}),
-  };
+  const selinuxLabel = input.selinux ? selinuxLabelOf(input.pod, input.container) : undefined;
+  return { ...(apparmorProfile ? { apparmorProfile } : {}), ...(selinuxLabel ? { selinuxLabel } : {}) };
 }
 
 /** Undefined: unconfined. */

@@ -99,8 +99,8 @@ export interface PodRuntime {
   readonly handler: string;
   /** The possible handlers of RuntimeClasses. Only after `prepare`. */
   readonly handlers: readonly string[];
-  /** The pod feature that this runtime does not support, for example `spec.hostUsers=false`. Such a pod is rejected. */
-  lacks(pod: Pod): string | undefined;
+  /** Why this runtime cannot run the pod, which is then rejected. */
+  refusal(pod: Pod): string | undefined;
   /** Must be called once before anything else. */
   prepare(): Promise<void>;
   /**

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { kernelSecurity } from '../../agent/runtime/kernel-security.ts';
 import { besideProgram, ensureRootOwns, installFile, installProgram } from '../../cluster/upgrade/cli.ts';
 import { type NodeKeys, type NodePaths, pathsOf } from '../../config/config.ts';
 import { installedConfig, loadStartableConfig } from '../../config/linux/load.ts';
@@ -219,6 +220,9 @@ async function installBinary(file: string): Promise<string> {
       rmSync(`${target}.starts`, { force: true });
       // A shell that runs the old file keeps reading it.
       await installProgram(file, target);
+    } else if (kernelSecurity.selinux) {
+      // A file that was moved here keeps its label, such as that of a home directory. A new one gets this directory's.
+      await installProgram(target, target);
     }
     // Earlier releases kept the owner of the file that was installed. A rollback runs `.old`.
     for (const program of [target, `${target}.old`]) await ensureRootOwns(program);

@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { NodePaths } from '../../config/config.ts';
+import { notifySystemd } from '../../host/linux/notify-systemd.ts';
 import { startedAgent } from '../client/agent-start.ts';
 
 const run = promisify(execFile);
@@ -23,15 +24,14 @@ export interface ServiceManager {
 export function takeNotifySocket(): ServiceManager {
   const socket = process.env.NOTIFY_SOCKET;
   delete process.env.NOTIFY_SOCKET;
-  // Node.js has no Unix datagram sockets. The message counts as this process's, because systemd-notify names its parent.
   const notify = async (what: string) => {
-    if (socket) await run('systemd-notify', [what], { env: { ...process.env, NOTIFY_SOCKET: socket } });
+    if (socket) await notifySystemd(socket, what);
   };
   return {
     async notifyReady(paths) {
       // A failing agent is restarted repeatedly; the daemon serves without it.
       if (socket) await startedAgent(paths).catch(() => undefined);
-      await notify('--ready');
+      await notify('READY=1');
     },
     extendStopTimeout: (ms) => notify(`EXTEND_TIMEOUT_USEC=${ms * 1_000}`),
     async restart() {

@@ -175,8 +175,8 @@ test('profiles of the kernel are those of the container, else of the pod', () =>
     return [apparmorProfile, selinuxLabel];
   };
   assert.equal(labels({}), ['pod', 'system_u:system_r:container_t:s0:c1']);
-  const own = { ...profile('own'), seLinuxOptions: { type: 'spc_t' } };
-  assert.equal(labels({ securityContext: own }), ['own', 'system_u:system_r:spc_t:s0']);
+  const own = { ...profile('own'), seLinuxOptions: { type: 'own_t' } };
+  assert.equal(labels({ securityContext: own }), ['own', 'system_u:system_r:own_t:s0']);
   const off = buildSpec({ ...specInput({ securityContext: own }, ofPod), selinux: false }).process;
   assert.is(off.selinuxLabel, undefined, 'where SELinux is off nobody knows labels');
 });

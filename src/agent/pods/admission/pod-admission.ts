@@ -27,7 +27,7 @@ export interface AdmissionParts {
   portHolderOf?(pod: Pod): PortHolder | undefined;
   userNamespaces: { refusal(pod: Pod): Promise<Refusal | undefined> };
   devices: Pick<DeviceManager, 'admit'>;
-  runtime: Pick<PodRuntime, 'lacks'>;
+  runtime: Pick<PodRuntime, 'refusal'>;
   /** This node's Node as last seen. */
   node(): Pick<Node, 'metadata' | 'spec'>;
   /** The node's huge pages and extended resources. */
@@ -53,10 +53,8 @@ export interface Newcomer {
  */
 export async function admitPod(newcomer: Newcomer, parts: AdmissionParts): Promise<Refusal | undefined> {
   const { pod, signal } = newcomer;
-  const lacking = parts.runtime.lacks(pod());
-  if (lacking) {
-    return { reason: 'UnsupportedOption', message: `${lacking} is not supported by this node's container runtime` };
-  }
+  const unsupported = parts.runtime.refusal(pod());
+  if (unsupported) return { reason: 'UnsupportedOption', message: unsupported };
   const unable = await parts.userNamespaces.refusal(pod());
   if (unable) return unable;
   for (;;) {

@@ -1,6 +1,5 @@
 /** The witness process: one thread that runs the parts of role.ts. enter.ts execs it in place of `kontiki up`, through start.ts. */
 
-import { execFile } from 'node:child_process';
 import { InstalledBinary, replacedCode } from '../../../cluster/upgrade/linux/own-program.ts';
 import { pathsOf } from '../../../config/paths.ts';
 import { FileLogStorage } from '../../../consensus/index.ts';
@@ -8,6 +7,7 @@ import { cloneRefusalHandler } from '../../../data-dir/clone-file.ts';
 import { readIdentity } from '../../../data-dir/identity.ts';
 import { releaseLock, takeLock } from '../../../data-dir/linux/lock.ts';
 import { linuxHost } from '../../../host/linux/index.ts';
+import { notifySystemd } from '../../../host/linux/notify-systemd.ts';
 import { isHostShuttingDown, keepStopOrder } from '../../../host/linux/shutdown.ts';
 import { createLogger } from '../../../lib/logging/logger.ts';
 import { peerAddress } from '../../../lib/net/addresses.ts';
@@ -53,8 +53,8 @@ async function stop(): Promise<void> {
 }
 
 function notify(message: string): void {
-  if (!process.env.NOTIFY_SOCKET) return;
-  execFile('systemd-notify', [message], (error) => error && logger.warn({ error }, 'failed to notify systemd'));
+  const socket = process.env.NOTIFY_SOCKET;
+  if (socket) notifySystemd(socket, message).catch((error) => logger.warn({ error }, 'failed to notify systemd'));
 }
 
 async function restart(reason: string): Promise<void> {
@@ -99,7 +99,7 @@ try {
   });
   peer = started.peer;
   logger.info({ peer: identity.id }, 'the witness is ready');
-  notify('--ready');
+  notify('READY=1');
 } catch (error) {
   // A start fails when the witness is closed meanwhile. The closing code exits the process.
   if (!closing) throw error;

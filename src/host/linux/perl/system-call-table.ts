@@ -28,6 +28,7 @@ export const systemCalls = {
   process_madvise: { x64: 440, arm64: 440 },
   recvmsg: { x64: 47, arm64: 212 },
   rt_sigprocmask: { x64: 14, arm64: 135 },
+  sendmsg: { x64: 46, arm64: 211 },
   setgroups: { x64: 116, arm64: 159 },
   sethostname: { x64: 170, arm64: 161 },
   setns: { x64: 308, arm64: 268 },

@@ -28,7 +28,7 @@ function fakeRuntime(agent: SimProcess): PodRuntime {
   return partial<PodRuntime>('runtime', {
     handler: 'crun',
     handlers: ['crun'],
-    lacks: () => undefined,
+    refusal: () => undefined,
     prepare: nothing,
     async create(options) {
       const { id, bundle } = options;

@@ -4,7 +4,8 @@ export PATH=/shared/bin:$PATH
 mkfifo /run/silent
 while true; do
   if [ -e /shared/script ]; then
-    mv /shared/script /run/script
+    # With SELinux, mv would try to keep the file's label.
+    cp /shared/script /run/script && rm /shared/script
     bash -e /run/script >/shared/output 2>&1
     echo $? >/shared/status
   fi

@@ -7,10 +7,10 @@ support=$(dirname "$0")
 mount -n -t ext4 /dev/ubda /mnt
 cd /mnt
 
-mkdir -p host shared checkout changes/upper changes/work usr/lib/modules
+mkdir -p host shared checkout changes/upper changes/work
 cp "$support/commands.service" etc/systemd/system
 cp "$support/ubuntu.conf" etc/sysctl.d
-mount -n --bind "$MODULES" usr/lib/modules
+[ -d "usr/lib/modules/$(uname -r)" ] || cp -r "$MODULES" usr/lib
 LIBMOUNT_FORCE_MOUNT2=always mount -n -t hostfs -o "$SHARED" shared shared
 
 insmod "$MODULES"/*/kernel/fs/overlayfs/overlay.ko

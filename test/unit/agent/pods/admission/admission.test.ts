@@ -78,7 +78,7 @@ test('a pod waits for the resources of a force-deleted pod that is still running
     ...{ ledger, hostPorts, client: {} as never, options: { nodeName: 'here', allowedUnsafeSysctls: [] } },
     ...{
       userNamespaces: { refusal: async () => undefined } as never,
-      runtime: { lacks: () => undefined },
+      runtime: { refusal: () => undefined },
       preempt: async () => 'no',
     },
     ...{ node: () => node, scalars: () => ({}), pressure: () => new Set<never>() },
