@@ -83,7 +83,6 @@ export const checklist: readonly Step[] = [
   { name: 'firewalls', command: long('firewalls') },
   { name: 'network-managers', command: long('network-managers') },
   { name: 'host-programs', command: long('host-programs') },
-  { name: 'apparmor', command: long('apparmor') },
   { name: 'aging', command: long('aging') },
   { name: 'log-shipper', command: long('log-shipper') },
   {
@@ -113,6 +112,8 @@ export const checklist: readonly Step[] = [
   { name: 'arm64', command: long('arm64') },
   ...inParts('install', long('package'), { 12: '--debian 12', 13: '--debian 13' }),
   { name: 'cgroup2', command: long('cgroup2') },
+  { name: 'readme', command: long('readme') },
+  { name: 'selinux', command: long('selinux') },
   { name: 'kernel', command: long('kernel') },
   ...inParts('vm', long('vm'), { 1: '--part 1/2', 2: '--part 2/2' }),
   { name: 'oldest-kernel', command: long('oldest-kernel') },

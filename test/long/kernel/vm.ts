@@ -26,7 +26,14 @@ export async function runInVm(
   symlinkSync(`/mnt${realpathSync(kubectl)}`, join(dir, 'kubectl'));
   const words = [
     ...['mem=3G', 'quiet', 'con=null', 'con0=null,fd:1', `uml_dir=${dir}`, `ubd0=${join(dir, 'changes')},${disk}`],
-    ...['root=/dev/ubda', 'rw', 'selinux=0', 'systemd.show_status=0', 'systemd.mask=getty.target'],
+    ...[
+      'root=/dev/ubda',
+      'rw',
+      'lsm=yama',
+      'sysctl.kernel.io_uring_disabled=2',
+      'systemd.show_status=0',
+      'systemd.mask=getty.target',
+    ],
     ...[`systemd.setenv=CHECKOUT=${process.cwd()}`, `systemd.setenv=TESTS=${dir}`],
   ];
   // The VM's memory is a file in TMPDIR.

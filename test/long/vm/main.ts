@@ -1,15 +1,15 @@
-/** `npm run test:long -- vm [--part 1/2] [PATH…]`: runs directories or files of test/system in the VM of test/system/vm. Default: agent. */
+/** `npm run test:long -- vm [--part 1/2] [PATH…]`: runs tests in the VM of test/system/vm, with Debian 13's programs. */
 import { globSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { Vm } from '../../system/vm/support/vm.ts';
+import { guestPackages, mainPaths, unsupported } from './selection.ts';
 
-/** These need two CPUs, and Linux 6.3 for an idmapped tmpfs. They run only if named. */
-const unsupported = ['test/system/agent/cpu-manager.test.ts', 'test/system/agent/user-namespaces.test.ts'];
-
+/** `path` is below test/system, or is `vm`, or a file of it, for this directory. */
 function filesAt(path: string): string[] {
-  const found = globSync(`test/system/${path.endsWith('.test.ts') ? path : `${path}/*.test.ts`}`).sort();
-  if (found.length === 0) throw new Error(`there are no tests at test/system/${path}`);
-  return found.filter((file) => file.endsWith(path) || !unsupported.includes(file));
+  const root = path.split('/')[0] === 'vm' ? 'test/long' : 'test/system';
+  const found = globSync(`${root}/${path.endsWith('.test.ts') ? path : `${path}/*.test.ts`}`).sort();
+  if (found.length === 0) throw new Error(`there are no tests at ${root}/${path}`);
+  return found.filter((file) => file.endsWith(path) || !unsupported.some((one) => file.endsWith(one)));
 }
 
 const { values, positionals: paths } = parseArgs({
@@ -17,10 +17,10 @@ const { values, positionals: paths } = parseArgs({
   options: { part: { type: 'string', default: '1/1' } },
 });
 const [part = 0, partCount = 0] = values.part.split('/').map(Number);
-const files = (paths.length > 0 ? paths : ['agent']).flatMap(filesAt).filter((_, index) => index % partCount === part - 1);
+const files = (paths.length > 0 ? paths : mainPaths).flatMap(filesAt).filter((_, index) => index % partCount === part - 1);
 if (files.length === 0) throw new Error(`--part ${values.part} selects no file; use a value such as 1/2`);
 
-const vm = new Vm();
+const vm = new Vm(guestPackages);
 let failed = 0;
 // The current file then fails, which ends the run and removes the VM's disk.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => void vm.cutPower());

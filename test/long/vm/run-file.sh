@@ -1,6 +1,7 @@
 #!/bin/bash
 # run-file.sh FILE: runs a test file in the VM. Its timeout is less than the VM's own, so that the next file still runs.
-export NODE_COMPILE_CACHE=/var/cache/node
+# Debian 13 has /tmp in memory, and tests need a disk.
+export NODE_COMPILE_CACHE=/var/cache/node TMPDIR=/var/tmp
 exec 3< <(exec timeout --kill-after 10 14m node --single-threaded-gc --disable-warning=ExperimentalWarning "$1" 2>&1)
 pid=$!
 

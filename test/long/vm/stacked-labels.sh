@@ -1,12 +1,6 @@
 #!/bin/bash
-# The first process of the VM. For each label, it writes a line of exit codes into $WORK/results.
-export PATH=/usr/sbin:/usr/bin
-mount -t proc proc /proc
-mount -t sysfs sysfs /sys
-mount -t securityfs security /sys/kernel/security
-mount -t hostfs -o "$WORK" work /mnt
-cd /mnt || exit
-sbin/apparmor_parser --config-file=/dev/null --base etc/apparmor.d --skip-cache --replace profiles
+# Loads the file `profiles`, and prints a line of exit codes for each label.
+apparmor_parser --skip-cache --replace profiles || exit
 
 # try REQUEST…: these requests to AppArmor make the label.
 try() {
@@ -21,10 +15,9 @@ try() {
     signal=$?
     readlink /proc/1/exe >/dev/null
     echo "$label trial=$trial signal-host=$signal inspect-host=$?"
-  ) >>results
+  )
 }
 
 try 'changeprofile kontiki-default'
 try 'stack kontiki-default'
 try 'changeprofile crun' 'stack kontiki-default'
-busybox poweroff -f
