@@ -12,7 +12,7 @@ import { mutex } from '../../lib/async/keyed-mutex.ts';
 import { ignoring } from '../../lib/errors.ts';
 import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { rawSuffix } from '../../machinery/volumes/local.ts';
-import { useDirectIo } from './direct-io.ts';
+import { limitPageCache } from './page-cache.ts';
 
 export interface RawDevicesOptions {
   /** The directory of the volumes' files. */
@@ -46,7 +46,7 @@ export class RawDevices {
       await writeFile(target, '');
       await executor.check('flock', [file, 'sh', '-c', attachScript, 'sh', file, target]);
     });
-    await useDirectIo(executor, file, logger);
+    await limitPageCache(executor, file, logger);
   }
 
   /** Releases the devices that no pod uses. */

@@ -15,9 +15,9 @@ import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
-import { useDirectIo, withDiskSectors } from './direct-io.ts';
 import { DiskGuard, isPaused } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
+import { limitPageCache, withDiskSectors } from './page-cache.ts';
 import { nextPollMs, pollIntervalMsMax, type SpaceConsumer, spaceShares } from './space-shares.ts';
 import { ignoreMissing } from './volume-files.ts';
 
@@ -92,7 +92,7 @@ export class ThinProvisioner {
       await convertToNocow(this.#options.executor, file, this.#logger);
       await this.#guard.start();
       await this.#check.around(file, isSparse(bytes) ? () => this.#mountSparse(file, flags, target) : mountPlain);
-      await useDirectIo(this.#options.executor, file, this.#logger);
+      await limitPageCache(this.#options.executor, file, this.#logger);
     });
   }
 

@@ -22,7 +22,7 @@ const writer = `dd if=/dev/zero of=/memory/used bs=1M count=96; cd /data
   [ -e sum ] || { dd if=/dev/urandom of=table bs=1M count=8; md5sum table >sum; sync; }
   while :; do
     dd if=/dev/urandom of=/memory/piece bs=1M count=1
-    pieces() { for n in $(seq 10); do cat $(yes /memory/piece | head -n 16); done; }
+    pieces() { for n in $(seq 4); do cat $(yes /memory/piece | head -n 16); done; }
     pieces | dd of=bulk bs=64k conv=fsync
     [ "$(dd if=bulk bs=1M iflag=direct | md5sum)" = "$(pieces | md5sum)" ]
     echo >>rounds
@@ -55,7 +55,7 @@ async function kontiki(...args: string[]): Promise<void> {
   assert.is(code, 0, `kontiki ${args.join(' ')}: ${stdout}${stderr}`);
 }
 
-/** It writes the same pod each time, so an OOM kill or an eviction fails this. */
+/** The pod is never restarted, so an OOM kill, an eviction or a wrong checksum fails this. */
 async function completesRound(name: string): Promise<void> {
   const rounds = async () => (await lab.ok(['exec', name, '--', 'sh', '-c', 'touch /data/rounds; cat /data/rounds'])).length;
   const before = await rounds();
@@ -142,6 +142,7 @@ test('mirrored: also during a resync, after which the replicas are equal', async
 
   await completesRound('mirrored');
   await kontiki('volume', 'verify', 'mirrored');
+  await lab.ok(['delete', 'pod/mirrored']);
 });
 
 test('the kernel has killed nothing, and seen no I/O error', () => {

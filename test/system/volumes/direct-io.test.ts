@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { attributeOf, devicesOf } from '../../../src/storage/capture/devices.ts';
-import { useDirectIo } from '../../../src/storage/local/direct-io.ts';
+import { limitPageCache } from '../../../src/storage/local/page-cache.ts';
 import { suite } from '../../support/uvu.ts';
 import { mebibyte, run, TestDisk } from './test-disk.ts';
 
@@ -99,7 +99,7 @@ test('a file with the checksums of btrfs keeps the cache', () =>
     const device = run('losetup', '--find', '--show', file).trim();
 
     try {
-      await useDirectIo(on.executor, file, silentLogger);
+      await limitPageCache(on.executor, file, silentLogger);
       assert.equal(modesOf(file), ['0']);
     } finally {
       run('losetup', '--detach', device);

@@ -1,9 +1,9 @@
 /**
- * Direct I/O for the loop devices of volumes. Without it, cgroup v2 charges the pod for a second cache of its writes, and the pod is
- * OOM-killed. docs/adr/0108-direct-io.md says where it is safe.
+ * Sets up the loop devices of volumes so that their page cache gets no pod OOM-killed. docs/adr/0108-direct-io.md has the
+ * experiments.
  */
 
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
@@ -41,7 +41,21 @@ export async function withDiskSectors(file: string): Promise<string[]> {
 }
 
 /** Call this while the device is held, or it may belong to another file by then. */
-export async function useDirectIo(executor: Pick<Executor, 'check' | 'run'>, file: string, logger: Logger): Promise<void> {
+export async function limitPageCache(executor: Pick<Executor, 'check' | 'run'>, file: string, logger: Logger): Promise<void> {
+  devicesOf(file).forEach(throttleWriters);
+  await useDirectIo(executor, file, logger);
+}
+
+/**
+ * The kernel then throttles by the device's own count of dirty pages. That of a cgroup can be seconds old, in which a writer fills
+ * its limit. Kernels before 6.2 lack the setting, and a node in a container may have a read-only /sys.
+ */
+function throttleWriters(device: string): void {
+  tolerating(['ENOENT', 'EROFS', 'EACCES'], () => writeFileSync(`/sys/block/${device}/bdi/strict_limit`, '1', { flag: 'r+' }));
+}
+
+/** Otherwise cgroup v2 charges the pod for a second cache of its writes. */
+async function useDirectIo(executor: Pick<Executor, 'check' | 'run'>, file: string, logger: Logger): Promise<void> {
   const devices = devicesOf(file).filter((device) => attributeOf(device, 'loop/dio') !== '1');
   if (devices.length === 0 || !(await isSafe(executor, file))) return;
 
