@@ -18,7 +18,7 @@ async function start(name: string, container: object, spec: object = {}): Promis
   return (await when(lab, pods, name, isReady, namespace))!.metadata.uid!;
 }
 
-const inPod = (name: string, script: string) => lab.ok(['exec', '-n', namespace, name, '--', 'sh', '-ec', script]);
+const inPod = (name: string, script: string) => lab.ok(['exec', '-n', namespace, name, '--', '/bin/sh', '-ec', script]);
 
 async function isExplained(name: string, wanted: CauseCode): Promise<void> {
   await lab.eventually(`${wanted} of ${name}`, async () => {
@@ -59,7 +59,7 @@ test('a pod cannot exceed its PID limit', async () => {
 
 /** These pods have the VM's programs, since an image of them would take minutes to import. */
 function startWithHostPrograms(name: string, script: string): Promise<string> {
-  const links = 'busybox ln -s usr/lib usr/lib64 usr/sbin /; export PATH=/usr/sbin:/usr/bin';
+  const links = '/bin/busybox ln -s usr/lib usr/lib64 usr/sbin /; export PATH=/usr/sbin:/usr/bin';
   const volumes = [
     { name: 'usr', hostPath: { path: '/usr' } },
     { name: 'run', emptyDir: { medium: 'Memory' } },
@@ -70,12 +70,16 @@ function startWithHostPrograms(name: string, script: string): Promise<string> {
     mountPath: `/${volume.name}`,
     readOnly: 'hostPath' in volume,
   }));
-  return start(name, { ...shell(`${links}; ${script}`), securityContext: { privileged: true }, volumeMounts }, { volumes });
+  return start(
+    name,
+    { command: ['/bin/sh', '-c', `${links}; ${script}`], securityContext: { privileged: true }, volumeMounts },
+    { volumes },
+  );
 }
 
 /** A privileged container sees the host's cgroups, as in Kubernetes. */
 const inOwnCgroups = (command: string) =>
-  `exec unshare --cgroup sh -c 'umount /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup && ${command}'`;
+  `exec /usr/bin/unshare --cgroup sh -c 'umount /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup && ${command}'`;
 
 test('systemd runs in a pod, and limits a service', async () => {
   await startWithHostPrograms('systemd', inOwnCgroups('container=oci exec /usr/lib/systemd/systemd --unit=basic.target'));
@@ -90,9 +94,8 @@ test('systemd runs in a pod, and limits a service', async () => {
 test('dockerd runs in a pod, and limits a container', async () => {
   await startWithHostPrograms('docker', 'exec dockerd --data-root /data --bridge none --iptables=false --ip6tables=false');
 
-  const docker = 'docker --host unix:///run/docker.sock';
-  await lab.eventually('an image', () => inPod('docker', `tar -c /bin | ${docker} import - inner`));
-  const limit = await inPod('docker', `${docker} run --rm --memory 32m inner /bin/cat /sys/fs/cgroup/memory.max`);
+  await lab.eventually('an image', () => inPod('docker', 'tar -c /bin | docker import - inner'));
+  const limit = await inPod('docker', 'docker run --rm --memory 32m inner /bin/cat /sys/fs/cgroup/memory.max');
   assert.is(limit, `${32 * 2 ** 20}\n`);
   await lab.ok(['delete', 'pod', '-n', namespace, 'docker']);
 });
