@@ -1,9 +1,9 @@
 /** Hardening hints for this node and its cluster. */
 import { existsSync } from 'node:fs';
-import { type KernelSecurity, kernelSecurity } from '../agent/runtime/kernel-security.ts';
 import { ruleAllowsResource } from '../api/access/rbac/rules.ts';
 import { domain } from '../api/admission/pod-security/policy.ts';
 import type { NodeConfig } from '../config/config.ts';
+import { type KernelSecurity, kernelSecurity } from '../host/kernel-security.ts';
 import { type AccessView, isClusterAdmin } from '../machinery/access/user-access.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import type { Namespace, PolicyRule, RoleBinding, Subject } from '../machinery/kinds/types.ts';

@@ -10,10 +10,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { isExecutorUnavailable } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
+import { kernelSecurity } from '../../host/kernel-security.ts';
 import { execFile } from '../../host/linux/processes/spawn.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
-import { kernelSecurity } from './kernel-security.ts';
 
 const profileName = 'kontiki-default';
 const defaultParser = '/sbin/apparmor_parser';

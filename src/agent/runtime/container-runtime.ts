@@ -7,6 +7,7 @@
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { HostError, OperationalError } from '../../host/errors.ts';
+import { isSelinuxEnforcing } from '../../host/kernel-security.ts';
 import { readOptional } from '../../host/linux/durable-file.ts';
 import { unmountBelow } from '../../host/linux/file-systems/mounts.ts';
 import { endProcesses } from '../../host/linux/processes/orphans.ts';
@@ -31,7 +32,6 @@ import { crunVariables } from './crun.ts';
 import { execIn } from './exec.ts';
 import { denyHostConsole } from './host-console.ts';
 import { type Home, InstalledRuntimes, type InstalledRuntimesOptions, lineOf } from './installed-runtimes.ts';
-import { isSelinuxEnforcing } from './kernel-security.ts';
 import { endMonitors, isMonitored, monitorArguments, parseSyncLine, pidFile, runtimeMessage } from './monitors.ts';
 import { selinuxRefusal } from './selinux.ts';
 import { limitResources } from './spec.ts';

@@ -37,9 +37,9 @@ test('a busy loop is throttled', async () => {
   await isExplained('throttled', 'cpu-throttled');
 });
 
-test('a child process above the memory limit is killed alone', async () => {
+test('a container is killed when a child process exceeds its memory limit', async () => {
   const script = 'dd if=/dev/zero of=/dev/null bs=200M count=1; exec sleep 9999';
-  await start('workers', { ...shell(script), resources: { limits: { memory: '16Mi' } } });
+  await create(lab, pod('workers', { ...shell(script), resources: { limits: { memory: '16Mi' } } }));
   await isExplained('workers', 'out-of-memory');
 });
 

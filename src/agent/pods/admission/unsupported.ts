@@ -3,8 +3,9 @@
  * having a device. What kubelets ignore is also ignored here: SELinux labels where SELinux is off, Windows fields, ports on an IP
  * family that pods do not have.
  */
+
+import { kernelSecurity } from '../../../host/kernel-security.ts';
 import type { PodSpec } from '../../../machinery/kinds/types.ts';
-import { kernelSecurity } from '../../runtime/kernel-security.ts';
 import { pauseSupported } from '../../runtime/pause-program.ts';
 import type { Refusal } from './refusal.ts';
 

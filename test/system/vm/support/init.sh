@@ -13,6 +13,8 @@ cp "$support/ubuntu.conf" etc/sysctl.d
 [ -d "usr/lib/modules/$(uname -r)" ] || cp -r "$MODULES" usr/lib
 LIBMOUNT_FORCE_MOUNT2=always mount -n -t hostfs -o "$SHARED" shared shared
 
+mount -n -t proc proc proc
+insmod "$MODULES"/*/kernel/drivers/net/interrupted-fork.ko "address=0x$(sed -n 's/ T flush_tlb_mm$//p' proc/kallsyms)"
 insmod "$MODULES"/*/kernel/fs/overlayfs/overlay.ko
 mount -n -t overlay -o "lowerdir=$CHECKOUT,upperdir=changes/upper,workdir=changes/work" overlay checkout
 

@@ -3,13 +3,13 @@
 # make, libc6-dev, flex, bison, bc, kmod, dpkg-dev, patchelf and xz-utils.
 set -euo pipefail
 cache=/var/cache/kontiki-emulator
-shim=$(realpath "$(dirname "$0")/whole-registers.c")
-target=$cache/user-mode-$(cat "$0" "$shim" | sha256sum | cut -c 1-12)
+here=$(realpath "$(dirname "$0")")
+target=$cache/user-mode-$(cat "$0" "$here"/*.c | sha256sum | cut -c 1-12)
 
 # The package leaves out nftables for IP and WireGuard, so these modules are built from its own source.
 options='NF_TABLES_INET=y NF_TABLES_IPV4=y NF_TABLES_IPV6=y NFT_NAT=m NFT_REJECT_IPV4=m NFT_REJECT_IPV6=m NFT_FIB_IPV4=m NFT_FIB_IPV6=m
   NFT_FIB_INET=m WIREGUARD=m DEBUG_INFO_NONE=y LOCALVERSION_AUTO=n'
-modules=(drivers/net/wireguard/wireguard lib/crypto/lib{chacha20poly1305,curve25519,curve25519-generic}
+modules=(drivers/net/interrupted-fork drivers/net/wireguard/wireguard lib/crypto/lib{chacha20poly1305,curve25519,curve25519-generic}
   net/ipv4/netfilter/nft_{fib,reject}_ipv4 net/ipv6/netfilter/nft_{fib,reject}_ipv6
   net/netfilter/{nf_nat,nf_tables} net/netfilter/nft_{chain_nat,fib,fib_inet,masq,nat,redir,reject_inet,socket,tproxy})
 
@@ -33,6 +33,8 @@ download() {
 
 build_modules() {
   dpkg-source --no-check --no-copy --extract linux_*.dsc source >log
+  cp "$here/interrupted-fork.c" source/drivers/net
+  echo 'obj-m += interrupted-fork.o' >>source/drivers/net/Makefile
   { zcat package/usr/share/doc/user-mode-linux/config.gz && printf 'CONFIG_%s\n' $options; } >source/.config
 
   # It warns about every symbol of the kernel, which is not built here.
@@ -57,7 +59,7 @@ build() {
   # The host's C library may be too old for it.
   mv package/usr/lib/x86_64-linux-gnu/{ld-linux-x86-64.so.2,libc.so.6} result
   patchelf --set-interpreter "$target/ld-linux-x86-64.so.2" --set-rpath "$target" result/linux
-  gcc -O2 -Wall -shared -fPIC -o result/whole-registers.so "$shim"
+  gcc -O2 -Wall -shared -fPIC -o result/whole-registers.so "$here/whole-registers.c"
   patchelf --add-needed whole-registers.so result/linux
 
   build_modules

@@ -1,6 +1,7 @@
 /** Builds the OCI bundle of a container's run. */
 import { chmod, chown, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { kernelSecurity } from '../../../../host/kernel-security.ts';
 import type { Image } from '../../../../images/index.ts';
 import { removeScratch } from '../../../../lib/removal.ts';
 import type { Container } from '../../../../machinery/kinds/types.ts';
@@ -19,7 +20,6 @@ import { containerCommand } from '../../../runtime/command.ts';
 import { applyEdits, type ContainerEdits, cdiDevicesOf, editedVariables } from '../../../runtime/container-edits.ts';
 import { containerEnvironment } from '../../../runtime/env.ts';
 import { usersSeen, withHome } from '../../../runtime/home.ts';
-import { kernelSecurity } from '../../../runtime/kernel-security.ts';
 import { lxcfsMounts } from '../../../runtime/lxcfs.ts';
 import { hasRawText, withStarter } from '../../../runtime/raw-text.ts';
 import { readInRoot } from '../../../runtime/root-path.ts';
