@@ -14,7 +14,7 @@ cp "$support/ubuntu.conf" etc/sysctl.d
 LIBMOUNT_FORCE_MOUNT2=always mount -n -t hostfs -o "$SHARED" shared shared
 
 mount -n -t proc proc proc
-insmod "$MODULES"/*/kernel/drivers/net/interrupted-fork.ko "address=0x$(sed -n 's/ T flush_tlb_mm$//p' proc/kallsyms)"
+insmod "$MODULES"/*/kernel/drivers/net/interrupted-fork.ko "address=0x$(sed -n 's/ [tT] flush_tlb_mm$//p' proc/kallsyms)"
 insmod "$MODULES"/*/kernel/fs/overlayfs/overlay.ko
 mount -n -t overlay -o "lowerdir=$CHECKOUT,upperdir=changes/upper,workdir=changes/work" overlay checkout
 
