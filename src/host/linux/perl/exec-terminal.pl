@@ -66,7 +66,10 @@ sub receive_terminal {
 }
 
 sub read_messages {
-  sysread(STDIN, $messages, $chunk_bytes, length $messages) or return undef $terminal;
+  if (!sysread STDIN, $messages, $chunk_bytes, length $messages) {
+    undef $terminal;
+    return;
+  }
 
   while (length $messages >= 4) {
     my ($rows, $second) = unpack 'nn', $messages;
