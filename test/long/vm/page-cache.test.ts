@@ -14,8 +14,8 @@ import { test } from '../../support/uvu.ts';
 const lab = new Lab();
 const image = 'busybox:1';
 const ballast = join(lab.dir, 'ballast');
-/** Eviction begins at 100 MiB. */
-const availableMiB = 250;
+/** Eviction begins at 100 MiB, and a command takes about as much. */
+const availableMiB = 300;
 
 /** The file `table` never changes. Each round writes `bulk` anew, reads it back from the disk, and adds a line to `rounds`. */
 const writer = `dd if=/dev/zero of=/memory/used bs=1M count=96; cd /data

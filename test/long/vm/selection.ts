@@ -13,7 +13,7 @@ const within = (directory: string, ...names: string[]) => names.map((name) => `$
 /** What depends most on the kernel, on cgroups and on the versions of the host's programs. */
 export const mainPaths = [
   'vm',
-  ...within('host', 'cgroups', 'trial-container'),
+  ...within('host', 'trial-container'),
   ...within('agent', 'pod-lifecycle', 'pod-configuration', 'pressure', 'resize', 'streams', 'devices', 'seccomp', 'adoption'),
   ...within('volumes', 'local-disk', 'direct-io', 'shared-space', 'mirror-process', 'raw-devices'),
   ...within('network', 'services', 'policies', 'firewall'),
