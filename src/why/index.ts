@@ -21,7 +21,7 @@ import type { Explanation, NodeFailure } from './explanation.ts';
 import { type EntryPoint, entryPoints } from './network/access-paths.ts';
 import { explainConnection } from './network/connection.ts';
 import { RecentAnswers } from './node-evidence.ts';
-import { objectAsked } from './question.ts';
+import { objectIn } from './question.ts';
 import { type Labelled, withReleasedState } from './released-states.ts';
 import { may } from './rights.ts';
 import { isApiFailure, unreadText } from './search-scope.ts';
@@ -187,8 +187,9 @@ async function accessPaths(namespace: string | undefined, sources: Sources): Pro
 const withLogs: readonly r.Resource[] = [r.pods, r.deployments, r.replicaSets, r.statefulSets, r.daemonSets, r.jobs, r.cronJobs];
 
 async function object(query: URLSearchParams, sources: Sources): Promise<Answer> {
-  const { resource, name, explain } = objectAsked(query.get('of') ?? '');
-  const namespace = resource.namespaced ? query.get('namespace') || 'default' : undefined;
+  const askedNamespace = query.get('namespace') || 'default';
+  const { resource, name, explain } = await objectIn(askedNamespace, query.get('of') ?? '', sources);
+  const namespace = resource.namespaced ? askedNamespace : undefined;
   const about = `${resource.kind} ${namespace ? `${namespace}/` : ''}${name}`;
   const recorded = async (of: Pick<KubeObject, 'metadata'>) =>
     (await sources.decisions(resource, of)).map((record) => ({ ...record, text: decisionText(record.decision) }));

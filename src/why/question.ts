@@ -87,6 +87,16 @@ const explained: readonly Explained[] = [
   kind(helmCharts, 'helmchart', explainHelmChart),
 ];
 
+/** Like `objectAsked`. Of Traefik's two groups, a type without a group means the one that has the object. */
+export async function objectIn(namespace: string, of: string, sources: Sources): Promise<Explained & { name: string }> {
+  const asked = objectAsked(of);
+  const [current, old] = ingressRoutes;
+  if (asked.resource !== current || of.slice(0, of.indexOf('/')).includes('.')) return asked;
+
+  const isOld = (await sources.lacks(current!, namespace, asked.name)) && !(await sources.lacks(old!, namespace, asked.name));
+  return isOld ? objectAsked(`${old!.resource}.${old!.group}/${asked.name}`) : asked;
+}
+
 /** Parses `pod/web` or `deployments.apps/web`. Throws StatusError 400 for an unknown kind. */
 export function objectAsked(of: string): Explained & { name: string } {
   const at = of.indexOf('/');

@@ -550,6 +550,9 @@ test('an IngressRoute shows what blocks its clients', async () => {
   const annotations = { 'kubernetes.io/ingress.class': 'traefik' };
   await add(ingressRoutes[0]!, { metadata: { ...named('theirs'), annotations }, spec: { routes } } as never);
   assert.is((await ask({ of: 'ingressroutes.traefik.io/theirs' })).state, 'not served here');
+
+  await add(ingressRoutes[1]!, { metadata: named('old'), spec: { routes } } as never);
+  assert.is((await ask({ of: 'ingressroute/old' })).state, 'not wholly served');
 });
 
 /** An Ingress of the cluster, and a service with a pod that answers. */
