@@ -33,6 +33,8 @@ if [ ! -e "$stamp" ] || [ package-lock.json -nt "$stamp" ]; then
     echo "== installing npm packages"
     npm ci --no-progress --loglevel=error
   fi
+  # Debian's npm 9 deletes this link together with the other architecture's package.
+  [ -e node_modules/.bin/node ] || ln -sfr node_modules/node-linux-*/bin/node node_modules/.bin/node
   # The checkout may belong to another user.
   [ ! -w node_modules ] || touch "$stamp"
 fi
