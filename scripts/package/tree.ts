@@ -48,7 +48,7 @@ export function makeTree(dir: string, architecture: Architecture, dist: string, 
     cpSync(dist, join(dir, 'dist'), { recursive: true });
     for (const file of ['kontiki', 'LICENSE']) copyFileSync(file, join(dir, file));
     // Drops checkout-only fields: npm would ask users to allow the package's scripts.
-    const { scripts, devDependencies, overrides, ...rest } = manifest;
+    const { scripts, devDependencies, ...rest } = manifest;
     writeFileSync(join(dir, 'package.json'), `${JSON.stringify({ ...rest, version }, undefined, 2)}\n`);
   } finally {
     rmSync(staging, { recursive: true });
