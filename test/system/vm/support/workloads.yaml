@@ -72,7 +72,8 @@ spec:
   containers:
     - name: main
       image: busybox:1
-      command: [sh, -ec, "dd if=/dev/zero of=/memory/used bs=1M count=96; dd if=/dev/zero of=/data/file bs=64k count=4800 conv=fsync"]
+      command:
+        [sh, -ec, "dd if=/dev/zero of=/memory/used bs=1M count=96; dd if=/dev/zero of=/data/file bs=64k count=4800 conv=fsync"]
       resources: { limits: { memory: 128Mi } }
       volumeMounts: [{ name: memory, mountPath: /memory }, { name: data, mountPath: /data }]
   volumes: [{ name: memory, emptyDir: { medium: Memory } }, { name: data, persistentVolumeClaim: { claimName: data } }]
