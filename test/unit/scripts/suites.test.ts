@@ -14,8 +14,8 @@ test('every test file of the repository is run exactly once, by a tier or by a l
     const [directory = '', pattern = ''] = command.slice(-2);
     run.push(...(await parse(directory, pattern)).suites.map(({ name }) => `${directory}/${name}`));
   }
-  // The only long test that runs test files.
-  run.push(...files.filter((file) => dirname(file) === 'test/long/kernel'));
+  // The long tests that run test files.
+  run.push(...files.filter((file) => ['test/long/kernel', 'test/long/vm'].includes(dirname(file))));
   assert.equal(run.sort(), files.sort());
 });
 

@@ -126,7 +126,7 @@ test('a node does not start without the disk of its data directory, unless its o
   assert.is(diskOf('/mnt/big disk/kontiki', mounted), '/mnt/big disk');
   assert.is(diskOf('/mnt/big', mounted), '/mnt');
   const config = nodeWith(memberAt('two', 1));
-  const note = { ...readMembershipFile(linuxFiles, config)!, disk: '/mnt/big disk' };
+  const note = { ...readMembershipFile(linuxFiles, config)!, disk: '/mnt/big disk', agentDisk: '/' };
   requireDataDisk(linuxFiles, config, note, undefined, mounted);
   requireDataDisk(linuxFiles, config, note, identity, table('/'));
   assert.throws(() => requireDataDisk(linuxFiles, config, note, undefined, table('/')), /nothing is mounted at \/mnt\/big disk/);
@@ -137,7 +137,7 @@ test("a node does not start without its agent's disk, until that is moved or aba
   const table = (...points: string[]) => points.map((point) => `1 1 8:1 / ${point} rw - ext4 /dev/sda rw`).join('\n');
   const config = nodeWith();
   const disk = join(root, 'disk');
-  const note = { ...readMembershipFile(linuxFiles, config)!, agentDisk: disk };
+  const note = { ...readMembershipFile(linuxFiles, config)!, disk: '/', agentDisk: disk };
   const { agent } = pathsOf(config.dataDir);
   symlinkSync(join(disk, 'agent'), agent);
   requireDataDisk(linuxFiles, config, note, identity, table('/', disk));
