@@ -36,7 +36,8 @@ test('a replica allocates and releases space', async () => {
   await copy.zero(0, mebibyte);
   assert.is((await copy.facts()).taken, mebibyte);
   assert.is(copy.size, 32 * mebibyte);
-  assert.is(await codeOf(copy.allocate(0, 2 ** 62)), 'EFBIG');
+  // tmpfs, which Debian 13 has at /tmp, has no largest file.
+  assert.match(String(await codeOf(copy.allocate(0, 2 ** 62))), /^(EFBIG|ENOSPC)$/);
 });
 
 test("a follower replica is dropped when it would use the disk's reserve, but not for overwrites", async () => {
