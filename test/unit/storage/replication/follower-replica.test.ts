@@ -36,8 +36,9 @@ test('a replica allocates and releases space', async () => {
   await copy.zero(0, mebibyte);
   assert.is((await copy.facts()).taken, mebibyte);
   assert.is(copy.size, 32 * mebibyte);
-  // tmpfs, which Debian 13 has at /tmp, has no largest file.
-  assert.match(String(await codeOf(copy.allocate(0, 2 ** 62))), /^(EFBIG|ENOSPC)$/);
+
+  // tmpfs, which Debian 13 has at /tmp, has no largest file: this would fill the host's memory.
+  if (statfsSync(dir).type !== tmpfsType) assert.is(await codeOf(copy.allocate(0, 2 ** 62)), 'EFBIG');
 });
 
 test("a follower replica is dropped when it would use the disk's reserve, but not for overwrites", async () => {
