@@ -38,12 +38,15 @@ async function assertIntact(on: TestDisk): Promise<void> {
   await on.unmountAll();
 }
 
-test('a clean volume is mounted by one command, also with a journal to replay', () =>
+test('a clean volume is mounted without a check, also with a journal to replay', () =>
   withVolume(async (on, file) => {
     debugfs(file, 'feature needs_recovery');
     on.commands.length = 0;
     await on.mount('db');
-    assert.is(on.commands.length, 1);
+    assert.equal(
+      on.commands.map(([program]) => program),
+      ['flock', 'losetup'],
+    );
   }));
 
 for (const size of [8, 400]) {
