@@ -149,6 +149,14 @@ export const changedDefaults = {
     // Scripts are not objects.
     affected: async () => [],
   },
+  'volume-sectors': {
+    release: '1.2.0',
+    change:
+      'on a disk with sectors of 4 KiB, local volumes get those sectors and direct I/O, so O_DIRECT must be aligned to them',
+    fix: 'on such a disk, set the block size of programs that use O_DIRECT to 4 KiB',
+    // Neither disks nor programs are objects.
+    affected: async () => [],
+  },
   'firewall-rules': {
     release: '1.0.0',
     change: "a host's firewall closes ClusterIPs and pod IPs to other hosts, and its deny rules apply to NodePorts",

@@ -14,6 +14,7 @@ import { sync } from '../../lib/files/sync.ts';
 import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
 import { isSparse, volumeFileName } from '../../machinery/volumes/local.ts';
 import { StorageError } from '../errors.ts';
@@ -42,6 +43,7 @@ export interface LocalDiskOptions {
   /** The directory of the file system templates, on the same disk. */
   blanks: string;
   executor: Executor;
+  pendingDefaults?: PendingDefaults | undefined;
   /** How many bytes of a disk with this capacity must stay free. */
   keepFree: (capacity: number) => number;
   /** If unset, no volume is replicated. */

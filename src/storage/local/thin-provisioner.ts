@@ -14,6 +14,7 @@ import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
+import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
 import { DiskGuard, isPaused } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
@@ -25,6 +26,7 @@ export interface ThinProvisionerOptions {
   /** The directory of the volumes' files. */
   dir: string;
   executor: Executor;
+  pendingDefaults?: PendingDefaults | undefined;
   /** See `free` below. */
   free: () => Promise<number>;
   logger?: Logger;
@@ -110,7 +112,8 @@ export class ThinProvisioner {
   }
 
   async #mountWith(file: string, command: readonly string[]): Promise<void> {
-    await this.#locked(file, [...(await withDiskSectors(file)), ...command]);
+    const sectors = this.#options.pendingDefaults?.includes('volume-sectors') ? [] : await withDiskSectors(file);
+    await this.#locked(file, [...sectors, ...command]);
   }
 
   /** Releases the devices of unused volumes. */

@@ -121,6 +121,7 @@ export function localVolumesPart(context: LocalVolumesContext, system = linuxRep
     mirrors,
     blanks: join(dataDir, 'blank-volumes'),
     executor,
+    pendingDefaults: options.pendingDefaults,
     keepFree,
     trash: {
       threshold: trashThreshold,

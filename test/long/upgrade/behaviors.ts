@@ -28,8 +28,15 @@ const asEditor = ['--as=editor', '--dry-run=server'];
 const composeLabels = { 'kontiki.io/compose-project': 'shop', 'kontiki.io/compose-service': 'web' };
 let podCount = 0;
 
-/** The first two have their own files and clusters. The others have unit tests that start from stored objects. */
-type Elsewhere = 'kernel-settings' | 'pod-encryption' | 'checked-routes' | 'external-ips' | 'one-address' | 'certificate-orders';
+/** The first two have their own files and clusters, and the third needs a disk of its own. The others have unit tests that start from stored objects. */
+type Elsewhere =
+  | 'kernel-settings'
+  | 'pod-encryption'
+  | 'volume-sectors'
+  | 'checked-routes'
+  | 'external-ips'
+  | 'one-address'
+  | 'certificate-orders';
 
 /** Each resolves with whether the new behavior applies, or with undefined if it cannot be observed on the running release. */
 const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise<boolean | undefined>> = {

@@ -92,6 +92,18 @@ test('on sectors of 4 KiB, a raw block volume keeps its sectors, and a volume wi
     { sectorBytes: 4_096 },
   ));
 
+test('without the default volume-sectors, O_DIRECT may still be aligned to 512 bytes on sectors of 4 KiB', () =>
+  TestDisk.with(
+    'ext4',
+    'defaults',
+    async (on) => assert.ok(write(await withVolume(on), randomBytes(512), 'oflag=direct', 'bs=512')),
+    {
+      mebibytes: 768,
+      sectorBytes: 4_096,
+      pendingDefaults: ['volume-sectors'],
+    },
+  ));
+
 test('a file with the checksums of btrfs keeps the cache', () =>
   TestDisk.with('btrfs', 'defaults', async (on) => {
     const file = join(on.root, 'older.raw');

@@ -38,6 +38,7 @@ const examples: Record<
     | 'kernel-settings'
     | 'migrate-import'
     | 'exec-output'
+    | 'volume-sectors'
     | 'certificate-orders'
   >,
   Example
