@@ -36,6 +36,8 @@ export interface RecoveryPoint {
   savedAt: string;
   /** The start of the cluster ID. */
   cluster: string;
+  /** The names of earlier states with later dates: a clock is or was wrong. */
+  supersedes?: string[];
   /** Of the stored file. Unknown if the record is missing. */
   state?: { bytes: number; sha256: string };
   volumes: PointVolume[];

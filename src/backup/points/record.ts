@@ -3,12 +3,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { imageDirOf } from '../image-archive.ts';
 import { imageChecksums } from '../image-checksums.ts';
 import type { Measure } from '../read-back.ts';
-import { backupOf } from '../state-names.ts';
+import { backupOf, isOfCluster } from '../state-names.ts';
 import type { BackupTarget } from '../target.ts';
 import { Contents } from './contents.ts';
 import { assignBackups } from './moments.ts';
 import { groupsOf, type NodeImage, type PointVolume, type RecoveryPoint } from './point.ts';
-import { writeRecord } from './record-file.ts';
+import { pointNames, writeRecord } from './record-file.ts';
 
 export interface PointDescription {
   name: string;
@@ -39,6 +39,8 @@ export async function recordPoint(target: BackupTarget, description: PointDescri
     (archive) => checksums.get(archive)?.map(({ bytes, sha256 }) => ({ archive, bytes, sha256 })) ?? [],
   );
 
+  const later = (await pointNames(target)).filter(isOfCluster(cluster)).filter((other) => other > name);
+
   const supported = description.volumes.filter(({ excluded }) => excluded !== 'Unsupported');
   const superseded = await contents.supersededBy(supported.flatMap(({ backup }) => backup ?? []));
   const currentVolumes = async () => {
@@ -58,6 +60,7 @@ export async function recordPoint(target: BackupTarget, description: PointDescri
   for (let writes = 1; ; writes++) {
     const keys = await contents.keysOf(volumes, recipient ? [recipient, ...images.keys] : images.keys);
     const point: RecoveryPoint = { name, savedAt, cluster, state, volumes, images: images.paths, keys };
+    if (later.length > 0) point.supersedes = later;
     if (copies.length > 0) point.imageChecksums = copies;
     if (imagesExcluded) point.imagesExcluded = true;
     if (images.unsaved.length > 0) point.unsavedImages = images.unsaved;
