@@ -105,7 +105,7 @@ export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api' 
     status: () => state.status(),
     // Revokes the admin kubeconfig on the removed node's disk.
     async onRemoved(nodeName, signal) {
-      const own = api.certificates.live().filter(({ node, purpose }) => node === nodeName && purpose === 'machine');
+      const own = api.certificates.list().filter(({ node, purpose }) => node === nodeName && purpose === 'machine');
       const ids = own.map(({ id }) => id);
       if (ids.length > 0) await api.certificates.revoke(ids, signal);
     },

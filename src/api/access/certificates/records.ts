@@ -79,11 +79,9 @@ export const isLive = ({ revokedMs, untilMs }: CertificateRecord, nowMs: number)
  */
 export const isTrusted = ({ purpose, knownMs }: CertificateRecord, lostMs: number) => purpose !== 'seen' || knownMs < lostMs;
 
-/** Whether the record can be deleted. A revoked certificate's record must outlive the certificate. */
+/** Whether the record no longer explains a rejection. That of a revoked certificate stays anyway, since a clock may be wrong. */
 export const isRecordExpired = ({ knownMs, untilMs }: CertificateRecord, nowMs: number) =>
   nowMs > untilMs + Math.min(retentionMsMax, Math.max(day, untilMs - knownMs));
-
-export const isMarkExpired = ({ beforeMs }: NameMark, nowMs: number) => nowMs > beforeMs + lifeMsMax + retentionMsMax;
 
 /** Total lifetime. For a certificate from an earlier release only the expiry is known. */
 export const lifeMs = ({ purpose, knownMs, untilMs }: CertificateRecord) => (purpose === 'seen' ? lifeMsMax : untilMs - knownMs);

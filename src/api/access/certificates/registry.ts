@@ -19,7 +19,6 @@ import {
   certificateKey,
   certificatePrefix,
   isLive,
-  isMarkExpired,
   isNodeCertificate,
   isRecordExpired,
   issuedAtMs,
@@ -55,7 +54,7 @@ export type CompromisedSince = (ca: string | undefined) => number | undefined;
 export class CertificateRegistry {
   readonly #store: ClusterStore;
   readonly #clock: Clock;
-  /** Deleting or skipping a record by a clock that is ahead would leave a certificate valid that was to be revoked. */
+  /** A certificate whose record is gone can be revoked only by its user's name. */
   readonly #settled: SettledClock;
   readonly #lostSinceMs: CompromisedSince;
   /** Keyed by fingerprint. */
@@ -99,7 +98,9 @@ export class CertificateRegistry {
 
   /** Includes recently expired certificates. */
   list(): KnownCertificate[] {
-    return [...this.#known].map(([id, { record }]) => ({ id, ...record }));
+    const nowMs = this.#clock.wallMs();
+    const all = [...this.#known].map(([id, { record }]) => ({ id, ...record }));
+    return all.filter((one) => one.revokedMs === undefined || !isRecordExpired(one, nowMs));
   }
 
   /** Currently valid certificates, optionally only those signed by one CA (`caId`). */
@@ -198,7 +199,10 @@ export class CertificateRegistry {
 
   /** Revokes all of a user's certificates, including unrecorded ones from earlier releases. Returns how many were known. */
   async revokeName(name: string, signal?: AbortSignal): Promise<number> {
-    const mark = put(markKey(name), { beforeMs: this.#clock.wallMs() });
+    // A clock that is behind must neither undo an earlier revocation nor miss the certificates that were issued since.
+    const earliestMs = Math.max(this.#clock.wallMs(), this.#marks.get(name)?.record.beforeMs ?? 0);
+    const beforeMs = this.list().reduce((latestMs, { knownMs }) => Math.max(latestMs, knownMs), earliestMs);
+    const mark = put(markKey(name), { beforeMs });
     await this.#store.write({ conditions: [], operations: [mark] }, signal);
     return this.#revokeWhere((one) => one.name === name, signal);
   }
@@ -211,8 +215,8 @@ export class CertificateRegistry {
   async #revokeWhere(isMeant: (one: KnownCertificate) => boolean, signal?: AbortSignal): Promise<number> {
     await this.#store.barrier(signal);
     const revokedMs = this.#clock.wallMs();
-    const settledMs = this.#settled.wallMs();
-    const meant = this.list().filter((one) => isLive(one, settledMs) && isMeant(one));
+    // Also those that have expired by this clock.
+    const meant = this.list().filter((one) => one.revokedMs === undefined && isMeant(one));
     const operations = meant.map(({ id, ...record }) => put(certificateKey(id), { ...record, revokedMs }));
     for (let from = 0; from < operations.length; from += batchSizeMax) {
       await this.#store.write({ conditions: [], operations: operations.slice(from, from + batchSizeMax) }, signal);
@@ -222,10 +226,8 @@ export class CertificateRegistry {
 
   #sweep(): Operation[] {
     const nowMs = this.#settled.wallMs();
-    const certificates = [...this.#known].filter(([, { record }]) => isRecordExpired(record, nowMs));
-    const marks = [...this.#marks].filter(([, { record }]) => isMarkExpired(record, nowMs));
-    const keys = [...certificates.map(([id]) => certificateKey(id)), ...marks.map(([name]) => markKey(name))];
-    return keys.slice(0, batchSizeMax).map((key) => ({ type: 'delete', key }));
+    const expired = this.list().filter((one) => one.revokedMs === undefined && isRecordExpired(one, nowMs));
+    return expired.slice(0, batchSizeMax).map(({ id }) => ({ type: 'delete', key: certificateKey(id) }));
   }
 
   #take(stored: StoreRecord, isGone = false): void {

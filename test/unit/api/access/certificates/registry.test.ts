@@ -172,6 +172,33 @@ test('a clock that is briefly years ahead does not make a revoked certificate va
   assert.ok(registry.refuses(ann.user));
 });
 
+test('revocations outlast a clock that is years ahead for days, or behind', async () => {
+  const { registry, clock, made, issued } = await setUp();
+  const [ann, bob, unrecorded] = [await issued('ann'), await issued('bob'), await made('eve')];
+  await clock.advance(hour);
+  await registry.revoke([ann.id]);
+  await registry.revokeName('eve');
+  clock.offMs = -400 * day;
+  await registry.revokeName('eve');
+
+  clock.offMs = 3_000 * day;
+  for (const name of ['one', 'two', 'three']) {
+    await clock.advance(day);
+    await registry.revoke(name === 'two' ? [bob.id] : []);
+    if (name === 'three') await issued(name);
+  }
+  assert.equal(
+    registry.list().map(({ name }) => name),
+    ['three'],
+  );
+
+  clock.offMs = 0;
+  assert.equal(
+    [ann, bob, unrecorded].map(({ user }) => registry.refuses(user)),
+    [true, true, true],
+  );
+});
+
 test('a node whose clock is ahead revokes the certificates that only it takes for expired', async () => {
   const { registry, clock, issued } = await setUp();
   const ann = await issued('ann');
