@@ -142,6 +142,8 @@ Annotations that Kontiki sets on volumes:
   backup-series: [PV, separates a restored volume's backups from the original's]
   backup-uid: [PV, the deleted PV whose backups it continues]
   backup-target: [PV, the repository of its latest backup]
+  backup-attempt: [PV, identifies the backups that were begun since its last successful one]
+  backup-hold: [PV, why its backups are not pruned]
   backup-target-missing: [PV, the backup target in which its node found no repository]
   backup-verified: [PV, when all data of its backups was last read]
   copies: [PV, "the replica record: writer, term and in-sync replicas"]

@@ -1,6 +1,4 @@
 /** The names of cluster state backups. Pure. */
-
-import { expiredBackups, type Retention } from './retention.ts';
 import { readTimedName, timedName } from './timed-name.ts';
 
 const kind = 'snapshot';
@@ -12,9 +10,3 @@ export const backupName = (savedMs: number, clusterId: string) => timedName(save
 export const backupOf = (name: string) => readTimedName(name, kind);
 
 export const isOfCluster = (clusterId: string) => (name: string) => backupOf(name)?.id === shortId(clusterId);
-
-export function oldBackups(names: readonly string[], clusterId: string, retention: Retention, nowMs: number): string[] {
-  const own = names.filter(isOfCluster(clusterId)).sort();
-  const backups = own.map((name) => ({ name, savedAt: backupOf(name)!.savedAt }));
-  return expiredBackups(backups, retention, nowMs).map(({ name }) => name);
-}

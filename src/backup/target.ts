@@ -65,6 +65,16 @@ export interface KnownUse {
 /** Work that has begun waits this long for a target that is down or hung. Then it fails, and the next attempt resumes it. */
 export const outageMsMax = 300_000;
 
+/** For each reason of a hold: the date until which `kontiki backup resume` has accepted such backups. */
+export type Acceptance = { Foreign?: number; Future?: number };
+
+/** What the cluster tells a task that prunes: see hold.ts. */
+export interface PruneGuard {
+  clusterId: string;
+  accepted?: Acceptance;
+  clocksDiffer?: true;
+}
+
 export interface BackupSettings {
   skipImages?: boolean;
   place: TargetSettings;
@@ -76,6 +86,8 @@ export interface BackupSettings {
   clusterId?: string;
   /** Set for the agent: when the recovery key last changed. */
   keySinceMs?: number;
+  /** Set for the agent. */
+  guard?: PruneGuard;
 }
 
 export const isBucket = (to: string) => to.startsWith('s3://');

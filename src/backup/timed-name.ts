@@ -11,3 +11,6 @@ export function readTimedName(name: string, kind: string): { savedAt: string; id
   const [, day, hours, minutes, seconds, id, found] = pattern.exec(name) ?? [];
   return id === undefined || found !== kind ? undefined : { savedAt: `${day}T${hours}:${minutes}:${seconds}Z`, id };
 }
+
+/** Of any kind of backup; empty for other files. */
+export const dateOf = (name: string): string => readTimedName(name, name.split('.')[1] ?? '')?.savedAt ?? '';

@@ -167,7 +167,7 @@ export const calls = {
   'POST /defaults/adopt': call<{ names: DefaultName[] }, Empty>(admins),
 
   // Backup
-  'POST /backup/resume': call<undefined, { wasPaused: boolean }>(admins),
+  'POST /backup/resume': call<undefined, { wasPaused: boolean; accepted?: BackupStatus['holds'] }>(admins),
   /** `awaited` changes how many nodes a full restore waits for. */
   'POST /restore/nodes': call<{ awaited?: number }, FormerNodes>({ ...localRoot, workerRoot: 'refuse' }),
   'POST /backup': call<undefined, LastBackup>(localRoot),

@@ -12,6 +12,7 @@ import { isZero } from '../../src/lib/files/file-bytes.ts';
 
 export interface ImageBackupOptions extends Partial<SeriesOptions> {
   keep?: number;
+  isHeld?: boolean;
   keepMonthly?: number;
   patches?: Extent[];
   about?: Partial<BackupOrigin>;
@@ -19,12 +20,16 @@ export interface ImageBackupOptions extends Partial<SeriesOptions> {
 }
 
 export async function backUpImage(target: BackupTarget, savedMs: number, image: Buffer, options: ImageBackupOptions = {}) {
-  const { namespace = 'a', claim = 'b', keep = 100, keepMonthly, patches = [] } = options;
+  const { namespace = 'a', claim = 'b', keep = 100, keepMonthly, isHeld, patches = [] } = options;
   const series: SeriesOptions = { namespace, claim, ids: ['01234567'], verifies: false, knownDamaged: [], ...options };
   const about = { namespace, claim, node: 'one', volumeMode: 'Block', ...options.about };
-  const group = { retention: { keep, keepMonthly }, volumes: [{ series, about, claim: { labels: { app: 'confidential' } } }] };
+  const group = {
+    retention: { keep, keepMonthly },
+    isHeld,
+    volumes: [{ series, about, claim: { labels: { app: 'confidential' } } }],
+  };
 
-  const { backups } = await backUpGroup(target, { wallMs: Date.now }, group, async (sinks) => {
+  const { backups } = await backUpGroup(target, group, async (sinks) => {
     const sink = sinks[0]!;
     for (let offset = 0; offset < image.length; offset += chunkBytes) {
       const data = image.subarray(offset, offset + chunkBytes);

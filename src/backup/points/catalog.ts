@@ -1,9 +1,8 @@
 /** Lists the recovery points in a target. Those without a usable record are rebuilt from the backups, without a key. */
-import { forEachConcurrently } from '../../lib/async/promises.ts';
+import { inOrder } from '../order.ts';
 import { backupOf, isOfCluster } from '../state-names.ts';
 import type { BackupTarget } from '../target.ts';
-import { type ListedVolumeBackup, listVolumeBackups } from '../volumes/catalog.ts';
-import { claimsAtOnce } from './check.ts';
+import { listVolumeBackups, type OrderedVolumeBackup, volumeBackupsInOrder } from '../volumes/catalog.ts';
 import { Contents } from './contents.ts';
 import { assignBackups } from './moments.ts';
 import { claimKey, groupsOf, type PointVolume, type RecoveryPoint } from './point.ts';
@@ -25,17 +24,17 @@ export async function listPoints(
   const contents = new Contents(target);
 
   const points: RecoveryPoint[] = [];
-  let listed: ListedVolumeBackup[] | undefined;
+  let listed: OrderedVolumeBackup[] | undefined;
   for (const name of names.sort()) {
     const recorded = await readRecord(target, name);
     if (recorded) {
       points.push(await completed(contents, await withLaterImages(contents, recorded)));
     } else {
-      listed ??= await listVolumeBackups(target);
+      listed ??= await volumeBackupsInOrder(target, await listVolumeBackups(target));
       points.push(await rebuilt(contents, name, listed));
     }
   }
-  return points;
+  return inOrder(points);
 }
 
 /** A node's next index can have the images that were not yet backed up when the point was recorded. Its damage is a loss. */
@@ -61,15 +60,16 @@ async function completed(contents: Contents, point: RecoveryPoint): Promise<Reco
 }
 
 /** Only the state knows which PVCs existed. So this has every PVC that the cluster had backed up by then. */
-async function rebuilt(contents: Contents, name: string, listed: readonly ListedVolumeBackup[]): Promise<RecoveryPoint> {
+async function rebuilt(contents: Contents, name: string, listed: readonly OrderedVolumeBackup[]): Promise<RecoveryPoint> {
   const { savedAt, id: cluster } = backupOf(name)!;
   const earlier = listed.filter((backup) => backup.savedAt <= savedAt);
+  const lastOfEachSeries = new Map(earlier.map((backup) => [`${claimKey(backup)}/${backup.series}`, backup]));
 
   const byClaim = new Map<string, PointVolume>();
-  for (const backup of await lastBackups(contents, earlier)) {
-    const { namespace, claim, series, path } = backup;
+  for (const backup of inOrder([...lastOfEachSeries.values()])) {
+    const { namespace, claim, series, path, about } = backup;
     if (!(await contents.mayBeOf(cluster, path))) continue;
-    const claims = (await contents.manifest(path)).about?.groupClaims?.split(',') ?? [claim];
+    const claims = about?.groupClaims?.split(',') ?? [claim];
     const group = `${namespace}/${claims.sort()}`;
     byClaim.set(claimKey(backup), { namespace, claim, series: [[series]], group });
     // The first backup after a pod's PVCs have changed may have failed between their manifests.
@@ -80,21 +80,4 @@ async function rebuilt(contents: Contents, name: string, listed: readonly Listed
   const images = await contents.images(cluster, savedAt);
   const keys = await contents.keysOf(volumes, [...images.keys, ...(await contents.keysOfFile(name))]);
   return { name, savedAt, cluster, volumes, images: images.paths, keys, rebuilt: true };
-}
-
-/** The last backup of each series, oldest first. */
-async function lastBackups(contents: Contents, listed: readonly ListedVolumeBackup[]): Promise<ListedVolumeBackup[]> {
-  const lastMoments = new Set(lastOfEachSeries(listed).map(({ savedAt }) => savedAt));
-  const recent = listed.filter(({ savedAt }) => lastMoments.has(savedAt)).map(({ path }) => path);
-  // This fills the cache.
-  await forEachConcurrently(recent, claimsAtOnce, (path) => contents.manifest(path));
-
-  // A backup that a wrong clock has dated after a newer one may name the PVCs that its pod had before.
-  const superseded = await contents.supersededBy(recent);
-  const last = lastOfEachSeries(listed.filter(({ path }) => !superseded.has(path)));
-  return last.sort((a, b) => a.savedAt.localeCompare(b.savedAt));
-}
-
-function lastOfEachSeries(listed: readonly ListedVolumeBackup[]): ListedVolumeBackup[] {
-  return [...new Map(listed.map((backup) => [`${claimKey(backup)}/${backup.series}`, backup])).values()];
 }

@@ -34,7 +34,7 @@ type Verdict = PointFault['reason'] | 'Unverified' | undefined;
 type Verdicts = Map<string, Verdict>;
 
 /** Each backup takes a few small requests, so latency decides how long a check takes. */
-export const claimsAtOnce = 8;
+const claimsAtOnce = 8;
 
 export async function checkPoints(
   target: BackupTarget,

@@ -1,19 +1,16 @@
 /** Finds the volume backups, images and keys of recovery points in a target. It caches what it has read. */
-import { dirname } from 'node:path';
 import { beginsEncrypted } from '../encryption.ts';
 import { currentIndexes, imageDirOf, imagesAt, indexesAt } from '../image-archive.ts';
 import type { BackupTarget } from '../target.ts';
 import { type ClaimName, type ListedVolumeBackup, listVolumeBackups } from '../volumes/catalog.ts';
 import { type BackupOrigin, readManifest } from '../volumes/manifest.ts';
-import { assignBackups, groupFaults, momentOf } from './moments.ts';
+import { assignBackups, groupFaults } from './moments.ts';
 import { claimKey, type NodeImage, type PointVolume, unknownKey } from './point.ts';
 import { ignoreUnreadable } from './record-file.ts';
 
 interface ManifestSummary {
   about?: BackupOrigin;
   keys: string[];
-  supersedes?: string[];
-  follows?: string;
 }
 
 interface ImageSelection {
@@ -55,39 +52,10 @@ export class Contents {
   async manifest(path: string): Promise<ManifestSummary> {
     if (!this.#manifests.has(path)) {
       const manifest = await readManifest(this.#target, path).catch(ignoreUnreadable);
-      const { recipient, supersedes, follows } = manifest?.format === 2 ? manifest : {};
-      this.#manifests.set(path, {
-        about: manifest?.about,
-        keys: manifest?.encrypted ? [recipient ?? unknownKey] : [],
-        supersedes,
-        follows,
-      });
+      const recipient = manifest?.format === 2 ? manifest.recipient : undefined;
+      this.#manifests.set(path, { about: manifest?.about, keys: manifest?.encrypted ? [recipient ?? unknownKey] : [] });
     }
     return this.#manifests.get(path)!;
-  }
-
-  /** The paths of the backups that were made before these, but have later dates. */
-  async supersededBy(backups: readonly string[]): Promise<Set<string>> {
-    const paths = new Set<string>();
-    for (const backup of backups) {
-      for (const name of (await this.manifest(backup)).supersedes ?? []) paths.add(`${dirname(backup)}/${name}`);
-    }
-    return paths;
-  }
-
-  /** The latest date among the backups that say they were made after those of the group, but at least `untilMs`. */
-  async lastSuccessorMs(group: readonly PointVolume[], untilMs: number): Promise<number> {
-    let lastMs = untilMs;
-    for (const volume of group) {
-      if (!volume.backup) continue;
-      const later = (await this.backupsOf([volume])).filter(({ path }) => momentOf(path) > lastMs);
-      for (const { path } of later) {
-        // Names have whole seconds.
-        const followsMs = Math.floor(Date.parse((await this.manifest(path)).follows ?? '') / 1_000) * 1_000;
-        if (followsMs === momentOf(volume.backup)) lastMs = Math.max(lastMs, momentOf(path));
-      }
-    }
-    return lastMs;
   }
 
   /** Whether that cluster may have written the backup. Format 1 does not say. */

@@ -3,15 +3,14 @@ import { attempts } from '../../lib/async/attempts.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { imageDirOf, pruneImages } from '../image-archive.ts';
 import { imageChecksums } from '../image-checksums.ts';
-import type { Retention } from '../retention.ts';
-import { isOfCluster, oldBackups } from '../state-names.ts';
+import { expiredBackups, type Retention } from '../retention.ts';
+import { isOfCluster } from '../state-names.ts';
 import type { BackupTarget } from '../target.ts';
 import { Audit } from '../volumes/audit.ts';
-import { newestFirst } from '../volumes/expiry.ts';
 import { listPoints } from './catalog.ts';
 import { checkPoints } from './check.ts';
-import { isIrreplaceable } from './expiry.ts';
-import { type CheckedPoint, isLoss, type PointFault, type RecoveryPoint } from './point.ts';
+import { type CheckedPoint, hasLoss, isLoss, type PointFault, type RecoveryPoint } from './point.ts';
+import { assertDeletable, nextStep, type PruneState, pointsAsKnown } from './prune-plan.ts';
 import { pointNameOf, pointNames, recordPath, recordsDir } from './record-file.ts';
 import { type ReadOptions, type ReadProgress, ReplacementCheck } from './replacement.ts';
 
@@ -22,6 +21,8 @@ export interface MaintenanceOptions extends ReadOptions {
   expected?: readonly string[];
   /** The paths of the manifests in whose data a verification has found damage. */
   damaged?: readonly string[];
+  /** It only checks and locks. */
+  isHeld?: boolean;
 }
 
 export interface Maintenance {
@@ -38,29 +39,34 @@ export interface Maintenance {
   unlocked?: string;
 }
 
-export async function maintainPoints(target: BackupTarget, options: MaintenanceOptions, nowMs: number): Promise<Maintenance> {
-  const { clusterId, retention, expected, damaged } = options;
+export async function maintainPoints(target: BackupTarget, options: MaintenanceOptions): Promise<Maintenance> {
+  const { clusterId, retention, expected, damaged, isHeld } = options;
   const stored = await pointNames(target);
-  const listed = newestFirst(await listPoints(target, { cluster: clusterId, expected }), nowMs);
-  const oldAmong = (names: readonly string[]) => oldBackups(names, clusterId, retention, nowMs);
-  const old = oldAmong(stored);
+  const listed = await listPoints(target, { cluster: clusterId, expected });
+  const present = listed.filter(({ name }) => stored.includes(name));
+  const oldAmong = (points: readonly RecoveryPoint[]) => expiredBackups(points, retention).map(({ name }) => name);
 
-  const points = await checkPoints(target, listed, { depth: 'names', damaged });
-  const { expired, progress } = await replaceableAmong(target, points, old, options);
-  // A point of which nothing is left expires too, but displaces no other.
-  const forgotten = oldAmong(points.map(({ name }) => name)).filter((name) => !stored.includes(name));
-  const remaining = points.filter(({ name }) => !expired.includes(name) && !forgotten.includes(name));
-  const outcome: Maintenance = {
-    removed: [],
-    kept: remaining.map(({ name }) => name).filter((name) => stored.includes(name)),
-    losses: remaining.flatMap(firstLoss),
-    progress,
+  const state: PruneState = {
+    points: await checkPoints(target, listed.toReversed(), { depth: 'names', damaged }),
+    old: isHeld ? [] : oldAmong(present),
+    sized: new Map(),
+    read: new Map(),
+    waiting: options.progress?.expired,
+    isUnfinished: false,
   };
+  const { expired, progress } = await readUntilDecided(target, state, options);
+
+  const points = pointsAsKnown(state);
+  // A point of which nothing is left expires too, but displaces no other.
+  const forgotten = oldAmong(listed).filter((name) => !stored.includes(name));
+  const remaining = points.filter(({ name }) => !expired.includes(name) && !forgotten.includes(name));
+  const kept = remaining.map(({ name }) => name).filter((name) => stored.includes(name));
+  const outcome: Maintenance = { removed: [], kept, losses: remaining.flatMap(firstLoss), progress };
 
   try {
-    await removePoints(target, clusterId, expired, outcome.removed);
+    if (!isHeld) await removePoints(target, clusterId, state, expired, outcome.removed);
     // Until the oldest point expires, older ones may only be missing.
-    if (expired.includes(stored.find(isOfCluster(clusterId)) ?? ''))
+    if (expired.includes(present[0]?.name ?? ''))
       await pruneImages(target, clusterId, new Set(remaining.flatMap(({ images }) => images)));
   } catch (error) {
     outcome.unremoved = errorMessage(error);
@@ -74,58 +80,30 @@ export async function maintainPoints(target: BackupTarget, options: MaintenanceO
   return outcome;
 }
 
-/** Those of `old` that may go. `points` are sorted, newest first, and get the faults that are found. */
-async function replaceableAmong(
-  target: BackupTarget,
-  points: readonly CheckedPoint[],
-  old: readonly string[],
-  { damaged, ...readOptions }: MaintenanceOptions,
-): Promise<{ expired: string[]; progress?: ReadProgress }> {
+/** Carries out the reads that the plan asks for, and adds their results to `state`. */
+async function readUntilDecided(target: BackupTarget, state: PruneState, { damaged, ...readOptions }: MaintenanceOptions) {
   const options = { depth: 'sizes', depthOf: { state: 'data' }, damaged } as const;
-  const unchecked = new Set(points);
-  const checkSizes = async (point: CheckedPoint) => {
-    if (!unchecked.delete(point)) return;
+  const withSizes = async (point: CheckedPoint): Promise<CheckedPoint> => {
     const [checked] = await checkPoints(target, [{ ...point, images: [], unsavedImages: [] }], options);
-    point.faults = [...checked!.faults, ...point.faults.filter(({ part }) => part === 'image')];
+    return { ...point, faults: [...checked!.faults, ...point.faults.filter(({ part }) => part === 'image')] };
   };
-  const spared = await irreplaceableAmong(points, checkSizes);
 
-  const expiring = points.filter((point) => old.includes(point.name) && !spared.includes(point) && !hasLoss(point));
-  const replacement = new ReplacementCheck(target, expiring, readOptions);
-  const replaced = expiring.filter((point) => replacement.expired.includes(point));
-  if (replaced.length > 0) {
-    // The next newer point has the least data to read, so it goes first.
-    const newer = points.slice(0, points.indexOf(replaced[0]!)).reverse();
-    const checkData = async (point: CheckedPoint) => {
-      await checkSizes(point);
-      const fault = hasLoss(point) ? undefined : await replacement.faultOf(point);
-      if (fault) point.faults.push(fault);
-    };
-    spared.push(...(await irreplaceableAmong([...newer.filter((point) => !hasLoss(point)), ...replaced], checkData)));
-    spared.push(...expiring.filter((point) => replacement.isUnfinished || !replaced.includes(point)));
+  let replacement: ReplacementCheck | undefined;
+  for (let step = nextStep(state); ; step = nextStep(state)) {
+    if (step.type === 'delete') return { expired: step.names, progress: state.isUnfinished ? replacement?.progress : undefined };
+
+    const point = state.sized.get(step.point.name) ?? (await withSizes(step.point));
+    if (step.type === 'checkSizes') {
+      state.sized.set(point.name, point);
+      continue;
+    }
+
+    replacement ??= new ReplacementCheck(target, step.replaced, readOptions);
+    const fault = hasLoss(point) ? undefined : await replacement.faultOf(point);
+    state.read.set(point.name, fault ? { ...point, faults: [...point.faults, fault] } : point);
+    state.isUnfinished = replacement.isUnfinished;
   }
-
-  // The files may be absent only for a time, and the oldest point may have stayed as the last complete one.
-  const candidates = points.every(hasLoss) ? old.slice(1) : old;
-  const expired = candidates.filter((name) => !spared.some((point) => point.name === name));
-  return { expired, progress: replacement.isUnfinished ? replacement.progress : undefined };
 }
-
-/** `check` adds faults to a point. Usually only the first point needs it. */
-async function irreplaceableAmong(
-  points: readonly CheckedPoint[],
-  check: (point: CheckedPoint) => Promise<void>,
-): Promise<CheckedPoint[]> {
-  const irreplaceable: CheckedPoint[] = [];
-  for (const point of points) {
-    if (!isIrreplaceable(point, irreplaceable)) continue;
-    await check(point);
-    if (isIrreplaceable(point, irreplaceable)) irreplaceable.push(point);
-  }
-  return irreplaceable;
-}
-
-const hasLoss = ({ faults }: CheckedPoint): boolean => faults.some(isLoss);
 
 function firstLoss({ name, faults }: CheckedPoint): Maintenance['losses'] {
   const loss = faults.find(isLoss);
@@ -133,7 +111,7 @@ function firstLoss({ name, faults }: CheckedPoint): Maintenance['losses'] {
 }
 
 /** Adds to `removed` as it goes. */
-async function removePoints(target: BackupTarget, clusterId: string, names: readonly string[], removed: string[]): Promise<void> {
+async function removePoints(target: BackupTarget, clusterId: string, state: PruneState, names: string[], removed: string[]) {
   const isOwn = isOfCluster(clusterId);
   const remove = async (name: string) => {
     // A record without its state would count as a loss.
@@ -147,7 +125,10 @@ async function removePoints(target: BackupTarget, clusterId: string, names: read
   await target.tidy('', (name) => isOwn(name) && name <= latest);
   await target.tidy(recordsDir, (name) => isOwn(pointNameOf(name)));
   const steps = attempts();
-  for (const name of names) await steps.attempt(remove(name));
+  for (const [index, name] of names.entries()) {
+    assertDeletable(state, name, names.slice(0, index));
+    await steps.attempt(remove(name));
+  }
   steps.end();
 }
 

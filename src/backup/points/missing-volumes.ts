@@ -3,7 +3,7 @@ import { basename, dirname } from 'node:path';
 import type { BackupTarget } from '../target.ts';
 import { sizesIn } from '../volumes/audit.ts';
 import type { ListedVolumeBackup } from '../volumes/catalog.ts';
-import { newestFirst } from '../volumes/expiry.ts';
+import { volumeBackupsInOrder } from '../volumes/catalog.ts';
 import { blobDirOf, firstReadable } from '../volumes/manifest.ts';
 import { markerPath } from '../volumes/markers.ts';
 import { deletionMarker } from './deletions.ts';
@@ -17,7 +17,6 @@ export async function missingVolumeBackups(
   target: BackupTarget,
   listed: readonly ListedVolumeBackup[],
   remembered: readonly string[],
-  nowMs: number,
 ): Promise<string[]> {
   const bySeries = Map.groupBy(listed, ({ path }) => blobDirOf(path));
   const candidates = remembered.filter(
@@ -26,8 +25,7 @@ export async function missingVolumeBackups(
 
   const present = new Set(listed.map(({ path }) => path));
   for (const [dir, backups] of bySeries) {
-    // After a clock was set back, the latest backup does not have the latest date.
-    const { retained = [] } = (await firstReadable(target, newestFirst(backups, nowMs).slice(0, 1))) ?? {};
+    const { retained = [] } = (await firstReadable(target, (await volumeBackupsInOrder(target, backups)).slice(-1))) ?? {};
     const absent = retained.filter((name) => !present.has(`${dirname(dir)}/${name}`));
     if (absent.length === 0) continue;
 

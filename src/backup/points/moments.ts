@@ -1,11 +1,11 @@
 /** Chooses the volume backups of a recovery point, so that the volumes of a pod are from one moment. Pure. */
 import { basename } from 'node:path';
-import { readTimedName } from '../timed-name.ts';
+import { type Dated, inOrder } from '../order.ts';
+import { dateOf } from '../timed-name.ts';
 import type { ListedVolumeBackup } from '../volumes/catalog.ts';
-import { manifestKind } from '../volumes/manifest.ts';
 import { claimKey, groupsOf, historyOf, type PointFault, type PointVolume } from './point.ts';
 
-export const momentOf = (manifest: string): number => Date.parse(readTimedName(basename(manifest), manifestKind)?.savedAt ?? '');
+export const momentOf = (manifest: string): number => Date.parse(dateOf(basename(manifest)));
 
 /**
  * Gives each group its last common moment until `untilMs`, or else its first one. A backup that a volume already names counts
@@ -13,15 +13,19 @@ export const momentOf = (manifest: string): number => Date.parse(readTimedName(b
  */
 export function assignBackups(
   volumes: readonly PointVolume[],
-  listed: readonly ListedVolumeBackup[],
-  untilMs: number,
+  listed: readonly (ListedVolumeBackup & Dated)[],
+  untilMs = Number.POSITIVE_INFINITY,
 ): PointVolume[] {
   const byClaim = Map.groupBy(listed, claimKey);
   return groupsOf(volumes).flatMap((group) => {
     const members = group.map((volume) => ({ volume, paths: pathsByMoment(volume, byClaim.get(claimKey(volume)) ?? []) }));
+    const named = group.flatMap(({ backup }) => (backup ? { savedAt: dateOf(basename(backup)) } : []));
+    const ofGroup = group.flatMap((volume) => historyOf(volume, byClaim.get(claimKey(volume)) ?? []));
+    const order = inOrder<Dated>([...ofGroup, ...named]).map(({ savedAt }) => Date.parse(savedAt));
     // The clock of the volumes' node may be ahead.
-    const limitMs = Math.max(untilMs, ...group.flatMap(({ backup }) => (backup ? momentOf(backup) : [])));
-    const choose = (moments: number[]) => moments.sort((a, b) => a - b).findLast((ms) => ms <= limitMs) ?? moments[0];
+    const limitMs = Math.max(untilMs, ...named.map(({ savedAt }) => Date.parse(savedAt)));
+    const choose = (moments: number[]) =>
+      order.findLast((ms) => moments.includes(ms) && ms <= limitMs) ?? order.find((ms) => moments.includes(ms));
 
     // A single requested backup of an excluded volume must not hold the others back.
     const hasScheduled = group.some(({ excluded }) => !excluded);

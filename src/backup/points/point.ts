@@ -77,6 +77,8 @@ export interface CheckedPoint extends RecoveryPoint {
 /** Whether the target has lost something that it had. */
 export const isLoss = ({ reason }: PointFault): boolean => reason === 'Missing' || reason === 'Damaged';
 
+export const hasLoss = ({ faults }: CheckedPoint): boolean => faults.some(isLoss);
+
 export const claimKey = ({ namespace, claim }: ClaimName): string => `${namespace}/${claim}`;
 
 export const groupsOf = (volumes: readonly PointVolume[]): PointVolume[][] => [

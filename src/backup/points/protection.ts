@@ -8,7 +8,7 @@ import { backupsAround } from './moments.ts';
 import { claimKey, groupsOf } from './point.ts';
 import { pointNames, readRecord } from './record-file.ts';
 
-/** The paths of one volume's backups that must stay, also of missing ones. `listed` has its backups, oldest first. */
+/** The paths of one volume's backups that must stay, also of missing ones. `listed` has its backups, by date. */
 export async function protectedBackups(target: BackupTarget, listed: readonly ListedVolumeBackup[]): Promise<Set<string>> {
   const claims = new Set(listed.map(claimKey));
   const contents = new Contents(target);

@@ -2,6 +2,7 @@
 import { ignoring } from '../../lib/errors.ts';
 import * as shape from '../../lib/files/shape.ts';
 import { parseDisposable } from '../../lib/files/stored-file.ts';
+import { type Dated, inOrder } from '../order.ts';
 import { backupOf } from '../state-names.ts';
 import { type BackupTarget, diskErrors } from '../target.ts';
 import { readAll, sha256, writeChecked } from '../volumes/blobs.ts';
@@ -36,11 +37,18 @@ export async function readRecord(target: BackupTarget, name: string): Promise<Re
   return isUsable ? file.point : undefined;
 }
 
-/** The points that have a state or a record, oldest first. */
+/** The points that have a state or a record, by date. */
 export async function pointNames(target: BackupTarget): Promise<string[]> {
   const states = (await target.list('')).map(({ name }) => name);
   const recorded = (await target.list(recordsDir)).map(({ name }) => pointNameOf(name));
   return [...new Set([...states, ...recorded])].filter(backupOf).sort();
+}
+
+/** Reads the records, and sorts the names of one cluster's states, oldest first. */
+export async function statesInOrder(target: BackupTarget, names: readonly string[]): Promise<string[]> {
+  const states: (Dated & { name: string })[] = [];
+  for (const name of names) states.push({ name, ...backupOf(name)!, supersedes: (await readRecord(target, name))?.supersedes });
+  return inOrder(states).map(({ name }) => name);
 }
 
 /** The records' copies of image checksums, for when a checksum file is lost. By the path of the archive. */

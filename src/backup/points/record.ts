@@ -5,9 +5,10 @@ import { imageChecksums } from '../image-checksums.ts';
 import type { Measure } from '../read-back.ts';
 import { backupOf, isOfCluster } from '../state-names.ts';
 import type { BackupTarget } from '../target.ts';
+import { volumeBackupsInOrder } from '../volumes/catalog.ts';
 import { Contents } from './contents.ts';
 import { assignBackups } from './moments.ts';
-import { groupsOf, type NodeImage, type PointVolume, type RecoveryPoint } from './point.ts';
+import type { NodeImage, PointVolume, RecoveryPoint } from './point.ts';
 import { pointNames, writeRecord } from './record-file.ts';
 
 export interface PointDescription {
@@ -21,10 +22,10 @@ export interface PointDescription {
   /** As the nodes have reported them. */
   images?: readonly NodeImage[];
   imagesExcluded?: boolean;
+  /** Another cluster writes under the same ID. */
+  isShared?: boolean;
 }
 
-/** A volume backup that is dated this long after the state has the time of a wrong clock. */
-const laterMsMax = 3_600_000;
 /** After this many, the record may name a backup that is being pruned. Its check then shows that. */
 const writesMax = 4;
 
@@ -42,17 +43,10 @@ export async function recordPoint(target: BackupTarget, description: PointDescri
   const later = (await pointNames(target)).filter(isOfCluster(cluster)).filter((other) => other > name);
 
   const supported = description.volumes.filter(({ excluded }) => excluded !== 'Unsupported');
-  const superseded = await contents.supersededBy(supported.flatMap(({ backup }) => backup ?? []));
   const currentVolumes = async () => {
-    const current = new Contents(target);
-    const listed = (await current.backupsOf(supported)).filter(({ path }) => !superseded.has(path));
-    const assigned: PointVolume[] = [];
-    for (const group of groupsOf(description.volumes)) {
-      // A successor counts whatever its date, since its node may prune the backup that the cluster remembers.
-      const untilMs = await current.lastSuccessorMs(group, Date.parse(savedAt) + laterMsMax);
-      assigned.push(...assignBackups(group, listed, untilMs));
-    }
-    return assigned;
+    // Newer backups may be foreign, and nothing is being pruned.
+    const usable = description.isShared ? supported.filter(({ backup }) => !backup) : supported;
+    return assignBackups(description.volumes, await volumeBackupsInOrder(target, await new Contents(target).backupsOf(usable)));
   };
 
   // A node adds a backup, then reads the records, then prunes. So either it sees this record, or the next listing shows its backup.

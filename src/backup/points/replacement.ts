@@ -36,12 +36,10 @@ export class ReplacementCheck {
   #bytesLeft: number;
 
   constructor(target: BackupTarget, expired: readonly RecoveryPoint[], { progress, readBytesMax = 1 << 30 }: ReadOptions) {
-    // Points that expire meanwhile wait for the next check. Otherwise each new backup would restart this one.
-    const waiting = expired.filter(({ name }) => progress?.expired.includes(name));
-    const resumes = progress !== undefined && waiting.length === progress.expired.length;
-    this.expired = resumes ? waiting : expired;
-    this.progress = resumes ? structuredClone(progress) : { expired: expired.map(({ name }) => name), done: {}, damaged: [] };
-
+    const names = expired.map(({ name }) => name);
+    this.expired = expired;
+    this.progress =
+      progress?.expired.join() === names.join() ? structuredClone(progress) : { expired: names, done: {}, damaged: [] };
     this.#target = target;
     this.#bytesLeft = readBytesMax;
   }

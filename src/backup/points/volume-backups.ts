@@ -1,5 +1,4 @@
 /** Makes and prunes volume backups, and spares those that recovery points need. */
-import type { Clock } from '../../lib/time/clock.ts';
 import type { Retention } from '../retention.ts';
 import type { BackupTarget } from '../target.ts';
 import type { SeriesName } from '../volumes/catalog.ts';
@@ -12,19 +11,20 @@ import { protectedBackups } from './protection.ts';
 /** The volumes of one pod, which are backed up as of one moment. */
 export interface BackupGroup {
   retention: Retention;
+  /** Nothing is pruned. */
+  isHeld?: boolean;
   volumes: { series: SeriesOptions; about: BackupOrigin; claim?: SavedClaim }[];
 }
 
 /** `capture` sends each volume to its sink, and returns the moment and the volumes' sizes. */
 export async function backUpGroup<Captured extends { savedMs: number; sizes: number[] }>(
   target: BackupTarget,
-  clock: Pick<Clock, 'wallMs'>,
   group: BackupGroup,
   capture: (sinks: VolumeSink[]) => Promise<Captured>,
 ): Promise<Captured & { backups: BackupOutcome[] }> {
-  const policy = { ...group.retention, protectedBackups };
+  const policy = { ...group.retention, isHeld: group.isHeld, protectedBackups };
   const volumes = group.volumes.map((volume) => ({ ...volume, series: new Series(target, volume.series, policy) }));
-  for (const { series } of volumes) await series.begin(clock.wallMs());
+  for (const { series } of volumes) await series.begin();
 
   let captured: Captured;
   try {
@@ -40,7 +40,7 @@ export async function backUpGroup<Captured extends { savedMs: number; sizes: num
   }
 
   const backups: BackupOutcome[] = [];
-  for (const { series } of volumes) backups.push(await series.prune(clock.wallMs()));
+  for (const { series } of volumes) backups.push(await series.prune());
   return { ...captured, backups };
 }
 
@@ -49,9 +49,8 @@ export async function pruneSeries(
   target: BackupTarget,
   series: SeriesName & { knownDamaged?: readonly string[] },
   retention: Retention,
-  nowMs: number,
 ): Promise<void> {
   const pruner = new Pruner(target, series, { ...retention, protectedBackups });
   await pruner.garbage.scan();
-  await pruner.prune(nowMs, { damaged: series.knownDamaged });
+  await pruner.prune({ damaged: series.knownDamaged });
 }

@@ -1,7 +1,9 @@
 /** Lists the volume backups in a target. */
+import { forEachConcurrently } from '../../lib/async/promises.ts';
+import { inOrder } from '../order.ts';
 import type { BackupTarget } from '../target.ts';
 import { readTimedName } from '../timed-name.ts';
-import { manifestKind } from './manifest.ts';
+import { firstReadable, type Manifest, manifestKind } from './manifest.ts';
 
 const backupsDir = 'volumes';
 
@@ -24,9 +26,11 @@ export interface ListedVolumeBackup extends ClaimName {
   series: string;
 }
 
+export type OrderedVolumeBackup = ListedVolumeBackup & Partial<Pick<Manifest, 'supersedes' | 'about' | 'attempt' | 'follows'>>;
+
 export const claimDir = ({ namespace, claim }: ClaimName): string => `${backupsDir}/${namespace}/${claim}`;
 
-/** The backups of one PVC name, or of all. Those of each name are sorted, oldest first. */
+/** The backups of one PVC name, or of all. Those of each name are sorted by date; order.ts says which is newer. */
 export async function listVolumeBackups(target: BackupTarget, of?: ClaimName): Promise<ListedVolumeBackup[]> {
   if (of) return backupsOf(target, of);
 
@@ -39,8 +43,19 @@ export async function listVolumeBackups(target: BackupTarget, of?: ClaimName): P
 }
 
 /** The backups of one volume, oldest first. */
-export async function listSeries(target: BackupTarget, name: SeriesName): Promise<ListedVolumeBackup[]> {
-  return (await backupsOf(target, name)).filter(({ series }) => name.ids.includes(series));
+export async function listSeries(target: BackupTarget, name: SeriesName): Promise<OrderedVolumeBackup[]> {
+  const listed = (await backupsOf(target, name)).filter(({ series }) => name.ids.includes(series));
+  return volumeBackupsInOrder(target, listed);
+}
+
+/** Reads the manifests, and sorts the backups of each PVC name, oldest first. To compare a pod's volumes, pass them to `inOrder`. */
+export async function volumeBackupsInOrder(target: BackupTarget, listed: readonly ListedVolumeBackup[]) {
+  const backups: OrderedVolumeBackup[] = listed.map((backup) => ({ ...backup }));
+  await forEachConcurrently(backups, 8, async (backup) => {
+    const { supersedes, about, attempt, follows } = (await firstReadable(target, [backup])) ?? {};
+    Object.assign(backup, { supersedes, about, attempt, follows });
+  });
+  return [...Map.groupBy(backups, claimDir).values()].flatMap(inOrder);
 }
 
 async function backupsOf(target: BackupTarget, { namespace, claim }: ClaimName): Promise<ListedVolumeBackup[]> {

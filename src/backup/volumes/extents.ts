@@ -1,6 +1,4 @@
 /** The content of a volume as extents. They come in any order, a later one overwrites an earlier one, and the rest is zeros. */
-import type { FileHandle } from 'node:fs/promises';
-import { writeAll } from '../../lib/files/file-bytes.ts';
 
 /** The unit of deduplication. A larger one uploads more after scattered writes, and a smaller one needs more memory. */
 export const chunkBytes = 256 << 10;
@@ -19,9 +17,4 @@ export interface VolumeSink {
   chunk(extent: Extent, fingerprint: string): Promise<void>;
   /** What was written after its chunk had been read. Patches do not overlap. */
   patch(extent: Extent): Promise<void>;
-}
-
-/** `file` must read as zeros. */
-export async function writeExtents(file: FileHandle, extents: AsyncIterable<Extent>): Promise<void> {
-  for await (const { offset, data } of extents) await writeAll(file, data, offset);
 }

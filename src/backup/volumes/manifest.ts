@@ -50,8 +50,10 @@ export interface Manifest {
   missing?: string[];
   /** The names of earlier backups with later dates: a clock is or was wrong. */
   supersedes?: string[];
-  /** The time of the backup that the cluster remembered as the last one. So this one is newer, whatever the clocks said. */
+  /** The time of the backup that the cluster remembered as the last one. */
   follows?: string;
+  /** A random value that the PV had before this backup began, by which its cluster knows it. Release 1.1 did not record it. */
+  attempt?: string;
   /** The public key that it is encrypted for. Release 1.0 did not record it. */
   recipient?: string;
   claim?: SavedClaim;

@@ -6,23 +6,30 @@ import type { Retention } from '../retention.ts';
 import { type BackupTarget, TargetError } from '../target.ts';
 import { Audit } from './audit.ts';
 import { writeChecked } from './blobs.ts';
-import { claimDir, type ListedVolumeBackup, listSeries, listVolumeBackups, type SeriesName } from './catalog.ts';
+import {
+  claimDir,
+  type ListedVolumeBackup,
+  listSeries,
+  listVolumeBackups,
+  type OrderedVolumeBackup,
+  type SeriesName,
+} from './catalog.ts';
 import { generationAfter, readCheckpointName } from './checkpoints.ts';
-import { neighborsOfMissing, newestFirst, retainedNames } from './expiry.ts';
+import { neighborsOfMissing, retainedNames } from './expiry.ts';
 import { Garbage } from './garbage.ts';
 import { firstReadable } from './manifest.ts';
 import { markedBackups, markerPath } from './markers.ts';
 
 export interface PrunePolicy extends Retention {
-  /** The paths of the volume's backups that stay anyway, listed or not. `listed` is sorted, oldest first. */
+  /** Nothing is removed: see hold.ts. */
+  isHeld?: boolean;
+  /** The paths of the volume's backups that stay anyway, listed or not. `listed` is sorted by date. */
   protectedBackups: (target: BackupTarget, listed: readonly ListedVolumeBackup[]) => Promise<Set<string>>;
 }
 
 export interface PruneOptions {
   /** The names of backups with damage that file sizes do not show. */
   damaged?: readonly string[];
-  /** The name of a backup that was just made. It stays, whatever its date. */
-  added?: string;
   /** The paths of checkpoints to give up. Those from before the latest backup go anyway. */
   checkpoints?: readonly string[];
   /** The paths of uploads to give up, which are in no checkpoint. */
@@ -59,10 +66,12 @@ export class Pruner {
   }
 
   /** Removal may fail by design: a stolen node cannot abuse append-only credentials. */
-  async prune(nowMs: number, options: PruneOptions = {}): Promise<void> {
+  async prune(options: PruneOptions = {}): Promise<void> {
+    if (this.#policy.isHeld) return;
+
     const { garbage } = this;
-    const backups = newestFirst(await listSeries(this.#target, this.#series), nowMs);
-    const plan = await this.#plan(backups, nowMs, options.added);
+    const backups = (await listSeries(this.#target, this.#series)).reverse();
+    const plan = await this.#plan(backups);
 
     const generation = generationAfter(backups[0]?.name);
     const outdated = [...garbage.checkpoints].filter((path) => readCheckpointName(path).generation !== generation);
@@ -75,9 +84,9 @@ export class Pruner {
     await this.#removeMarkers(plan);
   }
 
-  async #plan(backups: readonly ListedVolumeBackup[], nowMs: number, added?: string): Promise<Plan> {
-    const unexpired = (names: readonly string[]) => retainedNames(names, this.#policy, nowMs);
-    const listed = backups.map(({ name }) => name).sort();
+  async #plan(backups: readonly OrderedVolumeBackup[]): Promise<Plan> {
+    const unexpired = (names: readonly string[]) => retainedNames(names, backups, this.#policy);
+    const listed = backups.map(({ name }) => name).reverse();
     const retained = (await firstReadable(this.#target, backups))?.retained ?? [];
     const pruned = markedBackups(this.garbage.markers, 'pruned');
     const expected = unexpired([...listed, ...retained.filter((name) => !pruned.includes(name))]);
@@ -85,25 +94,26 @@ export class Pruner {
     // Each was either never committed, or has lost its manifest. So it keeps its data, but displaces no other backup.
     const pending = markedBackups(this.garbage.markers, 'pending').filter((name) => !listed.includes(name));
     const plan: Plan = { listed, kept: [], expired: [...listed, ...pending], retained };
-    spare(plan, [added, ...unexpired(listed), ...pending.filter((name) => unexpired([...listed, name]).includes(name))]);
-    spare(plan, neighborsOfMissing(listed, expected));
+    spare(plan, [...unexpired(listed), ...pending.filter((name) => unexpired([...listed, name]).includes(name))]);
+    spare(plan, neighborsOfMissing(listed, expected, backups));
     if (plan.expired.length === 0) return plan;
 
-    const oldestFirst = backups.toSorted((a, b) => Date.parse(a.savedAt) - Date.parse(b.savedAt));
-    const inPoints = [...(await this.#policy.protectedBackups(this.#target, oldestFirst))].map((path) => basename(path));
-    spare(plan, [...inPoints, ...neighborsOfMissing(listed, inPoints)]);
+    // A point without a record finds its backups by their dates.
+    const byDate = backups.toSorted((a, b) => Date.parse(a.savedAt) - Date.parse(b.savedAt));
+    const inPoints = [...(await this.#policy.protectedBackups(this.#target, byDate))].map((path) => basename(path));
+    spare(plan, [...inPoints, ...neighborsOfMissing(listed, inPoints, backups)]);
     return plan;
   }
 
   /** Spares the expired backups that damage makes valuable. Returns the audit of all that stay. */
-  async #spareNeeded(plan: Plan, backups: readonly ListedVolumeBackup[], damaged: readonly string[]): Promise<Audit> {
+  async #spareNeeded(plan: Plan, backups: readonly OrderedVolumeBackup[], damaged: readonly string[]): Promise<Audit> {
     if (plan.expired.length > 0) {
       const audit = await this.#audit(plan, plan.listed);
       const among = (paths: ReadonlySet<string>) => backups.filter(({ path }) => paths.has(path)).map(({ name }) => name);
       const unreadable = among(audit.unreadable);
       const readable = plan.listed.filter((name) => !unreadable.includes(name));
       const keptUnreadable = plan.kept.filter((name) => unreadable.includes(name));
-      spare(plan, [...among(audit.newer), ...neighborsOfMissing(readable, keptUnreadable)]);
+      spare(plan, [...among(audit.newer), ...neighborsOfMissing(readable, keptUnreadable, backups)]);
 
       const intact = backups.filter(({ path, name }) => audit.intact.has(path) && !damaged.includes(name));
       spare(plan, [intact[0]?.name, await this.#latestWithGroup(intact)]);
@@ -112,10 +122,10 @@ export class Pruner {
   }
 
   /** A backup of a pod can fail between the manifests of its volumes. They must still have a moment in common. */
-  async #latestWithGroup(backups: readonly ListedVolumeBackup[]): Promise<string | undefined> {
+  async #latestWithGroup(backups: readonly OrderedVolumeBackup[]): Promise<string | undefined> {
     const times = new Map<string, string[]>();
     for (const backup of backups) {
-      const claims = (await firstReadable(this.#target, [backup]))?.about.groupClaims?.split(',') ?? [];
+      const claims = backup.about?.groupClaims?.split(',') ?? [];
       for (const claim of claims.filter((each) => !times.has(each))) {
         const others = await listVolumeBackups(this.#target, { namespace: backup.namespace, claim });
         const savedTimes = others.map(({ savedAt }) => savedAt);

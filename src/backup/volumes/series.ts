@@ -5,9 +5,16 @@ import type { BackupTarget } from '../target.ts';
 import { timedName } from '../timed-name.ts';
 import { Audit } from './audit.ts';
 import { writeChecked } from './blobs.ts';
-import { claimDir, type ListedVolumeBackup, listSeries, listVolumeBackups, type SeriesName } from './catalog.ts';
+import {
+  claimDir,
+  type ListedVolumeBackup,
+  listSeries,
+  listVolumeBackups,
+  type OrderedVolumeBackup,
+  type SeriesName,
+} from './catalog.ts';
 import { Checkpoints, generationAfter, type ResumablePack, type Upload } from './checkpoints.ts';
-import { newestFirst, retainedNames } from './expiry.ts';
+import { retainedNames } from './expiry.ts';
 import type { Garbage } from './garbage.ts';
 import { firstReadable, manifestKind } from './manifest.ts';
 import { markedBackups, markerPath } from './markers.ts';
@@ -25,6 +32,8 @@ export interface SeriesOptions extends SeriesName {
   knownDamaged: readonly string[];
   /** The time of the volume's last backup in this target, as the cluster remembers it. */
   lastSavedAt?: string;
+  /** Recorded in the manifest. */
+  attempt?: string;
 }
 
 export interface BackupOutcome {
@@ -57,13 +66,13 @@ export class Series {
   #checkpoints!: Checkpoints;
   /** The names of the backups that should exist, listed or not. */
   #expected: string[] = [];
-  #listed: string[] = [];
+  /** Newest first. */
+  #listed: OrderedVolumeBackup[] = [];
   #missing: string[] = [];
   #vanished: string[] = [];
   #damaged: ListedVolumeBackup[] = [];
   #isCommitted = false;
   #blobBytes = 0;
-  #beganMs = 0;
   #name = '';
 
   constructor(target: BackupTarget, options: SeriesOptions, policy: PrunePolicy) {
@@ -82,20 +91,19 @@ export class Series {
   }
 
   /** Call it before using `writer`. */
-  async begin(nowMs: number): Promise<void> {
-    this.#beganMs = nowMs;
+  async begin(): Promise<void> {
     this.#blobBytes = await this.#garbage.scan();
 
-    const backups = newestFirst(await listSeries(this.#target, this.#options), nowMs);
-    this.#listed = namesOf(backups);
+    const backups = (await listSeries(this.#target, this.#options)).reverse();
+    this.#listed = backups;
     this.#damaged = await this.#damagedAmong(backups.toReversed(), this.#audit);
-    await this.#findMissing(backups, nowMs);
+    await this.#findMissing(backups);
 
     const { dir, checkpoints } = this.#garbage;
     this.#checkpoints = new Checkpoints(this.#target, dir, generationAfter(backups[0]?.name), checkpoints);
     const { packs, superseded } = await this.#checkpoints.load();
     // This frees space for the backup. `prune` tries again, and reports the error.
-    await this.#pruner.prune(nowMs, { damaged: namesOf(this.#damaged), checkpoints: superseded }).catch(() => undefined);
+    await this.#pruner.prune({ damaged: namesOf(this.#damaged), checkpoints: superseded }).catch(() => undefined);
 
     const usable = backups.filter(({ series, name }) => series === this.#options.ids[0] && !this.#knownDamaged.includes(name));
     const base = await firstReadable(this.#target, usable);
@@ -105,12 +113,17 @@ export class Series {
 
   async commit(savedMs: number, description: BackupDescription): Promise<void> {
     this.#name = timedName(savedMs, this.#options.ids[0], manifestKind);
-    const retained = retainedNames([...this.#expected, this.#name], this.#retention, savedMs);
-    const missing = this.#missing.length > 0 ? this.#missing : undefined;
-    const later = this.#listed.filter((name) => name > this.#name);
+    const earlier = new Set([...namesOf(this.#listed), ...this.#expected, ...markedBackups(this.#garbage.markers, 'pending')]);
+    const later = [...earlier].filter((name) => name > this.#name);
     const supersedes = later.length > 0 ? later : undefined;
-    const follows = this.#options.lastSavedAt;
-    const manifest = await this.writer.finish(description, { retained, missing, supersedes, follows });
+    const retained = retainedNames(
+      [...this.#expected, this.#name],
+      [...this.#listed, { name: this.#name, supersedes }],
+      this.#retention,
+    );
+    const missing = this.#missing.length > 0 ? this.#missing : undefined;
+    const { lastSavedAt: follows, attempt } = this.#options;
+    const manifest = await this.writer.finish(description, { retained, missing, supersedes, follows, attempt });
     await this.#checkpoints.save();
 
     await writeChecked(this.#target, this.#pendingPath(), manifest);
@@ -127,7 +140,7 @@ export class Series {
 
     const { dir, checkpoints, markers } = this.#garbage;
     if (markers.has(this.#pendingPath())) await this.#garbage.remove(this.#pendingPath());
-    await this.#pruner.prune(this.#beganMs, {
+    await this.#pruner.prune({
       damaged: namesOf(this.#damaged),
       checkpoints: [...checkpoints],
       uploads: this.#checkpoints.unsaved.filter(({ isNew }) => isNew).map(({ name }) => `${dir}/${name}`),
@@ -136,7 +149,7 @@ export class Series {
   }
 
   /** Call it after `commit`. It also extends object locks. The backup exists, so failures are only reported. */
-  async prune(nowMs: number): Promise<BackupOutcome> {
+  async prune(): Promise<BackupOutcome> {
     const outcome: BackupOutcome = { name: this.#name, storedBytes: this.writer.storedBytes };
     await this.#target.extendLocks?.(this.writer.neededPaths(), this.#manifestPath()).catch((error: unknown) => {
       outcome.unlocked = errorMessage(error);
@@ -147,7 +160,7 @@ export class Series {
       // The new backup may have replaced a damaged file with an intact one of the same name.
       this.#damaged = await this.#damagedAmong(this.#damaged, new Audit(this.#target, { reads: (path) => suspects.has(path) }));
       const checkpoints = [...this.#garbage.checkpoints];
-      await this.#pruner.prune(nowMs, { damaged: namesOf(this.#damaged), added: this.#name, checkpoints });
+      await this.#pruner.prune({ damaged: namesOf(this.#damaged), checkpoints });
     } catch (error) {
       outcome.unremoved = errorMessage(error);
     }
@@ -168,13 +181,13 @@ export class Series {
     return damaged;
   }
 
-  async #findMissing(backups: readonly ListedVolumeBackup[], nowMs: number): Promise<void> {
-    const listed = this.#listed;
+  async #findMissing(backups: readonly OrderedVolumeBackup[]): Promise<void> {
+    const listed = namesOf(backups);
     const { retained = [], missing: reported = [] } = (await firstReadable(this.#target, backups)) ?? {};
     const pruned = markedBackups(this.#garbage.markers, 'pruned');
     const recorded = [...retained, ...(await this.#lastIfMissing())].filter((name) => !pruned.includes(name));
 
-    this.#expected = retainedNames([...listed, ...recorded], this.#retention, nowMs);
+    this.#expected = retainedNames([...listed, ...recorded], backups, this.#retention);
     this.#missing = this.#expected.filter((name) => !listed.includes(name));
     // Users are told to delete damaged backups.
     this.#vanished = this.#missing.filter((name) => !reported.includes(name) && !this.#options.knownDamaged.includes(name));

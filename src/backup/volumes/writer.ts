@@ -107,7 +107,7 @@ export class BackupWriter implements VolumeSink {
   /** Uploads the rest, and returns the content of the manifest. */
   async finish(
     { bytes, about, claim }: BackupDescription,
-    others: Pick<Manifest, 'retained' | 'missing' | 'supersedes' | 'follows'>,
+    others: Pick<Manifest, 'retained' | 'missing' | 'supersedes' | 'follows' | 'attempt'>,
   ): Promise<Buffer> {
     const { encryption } = this.#options;
     await this.flush();

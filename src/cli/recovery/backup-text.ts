@@ -1,6 +1,6 @@
 /** The output for scheduled backups. Pure. */
 
-import { isKeyMissing } from '../../cluster/backup/cli.ts';
+import { holdText, isKeyMissing } from '../../cluster/backup/cli.ts';
 import type { BackupStatus, OverdueVolume } from '../../rpc/messages/backup.ts';
 
 const volumesShown = 10;
@@ -8,7 +8,12 @@ const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 16).replac
 
 export function backupLines(status: BackupStatus): string[] {
   if (status.isPaused) return ['backups: PAUSED since the restore; if this cluster replaces the original: kontiki backup resume'];
-  return [...stateLines(status), ...volumeLines(status.overdueVolumes ?? []), ...coverageLines(status)];
+  return [...stateLines(status), ...holdLines(status), ...volumeLines(status.overdueVolumes ?? []), ...coverageLines(status)];
+}
+
+function holdLines({ holds = [], clocksDiffer }: BackupStatus): string[] {
+  const lines = holds.map(holdText).flatMap(({ cause, fix }) => [`  NOT PRUNED: ${cause}`, `    ${fix}`]);
+  return clocksDiffer ? [...lines, "  NOT PRUNED: the nodes' clocks differ; see kontiki alert list"] : lines;
 }
 
 function coverageLines({ volumesWithoutBackup = [], damagedVolumes = [] }: BackupStatus): string[] {

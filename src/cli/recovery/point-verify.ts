@@ -3,15 +3,15 @@ import type { Secrets } from '../../backup/encryption.ts';
 import { listPoints } from '../../backup/points/catalog.ts';
 import { checkPoints } from '../../backup/points/check.ts';
 import type { CheckedPoint } from '../../backup/points/point.ts';
-import { pointNames } from '../../backup/points/record-file.ts';
+import { pointNames, statesInOrder } from '../../backup/points/record-file.ts';
 import { repositoryIds } from '../../backup/repository.ts';
-import { backupOf, oldBackups } from '../../backup/state-names.ts';
+import { expiredBackups } from '../../backup/retention.ts';
+import { backupOf, isOfCluster } from '../../backup/state-names.ts';
 import { type BackupTarget, TargetError } from '../../backup/target.ts';
 import { loadSnapshotFiles, RecoveryError } from '../../cluster/backup/cli.ts';
 import { knownBackup } from '../../cluster/settings/cli.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
-import { systemClock } from '../../lib/time/clock.ts';
 import type { BackupStatus } from '../../rpc/messages/backup.ts';
 import { callDaemon } from '../client/control-client.ts';
 
@@ -50,7 +50,9 @@ async function expectedPoints(target: BackupTarget, config: NodeConfig): Promise
   if (!last) return stored;
 
   const all = [...new Set([...stored, last.name, ...(last.points?.kept ?? []), ...(last.points?.damaged ?? [])])];
-  const expired = oldBackups(all, backupOf(last.name)?.id ?? '', knownBackup(linuxFiles, config), systemClock.wallMs());
+  const own = await statesInOrder(target, all.filter(isOfCluster(backupOf(last.name)?.id ?? '')));
+  const states = own.map((name) => ({ name, ...backupOf(name)! }));
+  const expired = expiredBackups(states, knownBackup(linuxFiles, config)).map(({ name }) => name);
   return all.filter((name) => stored.includes(name) || !expired.includes(name));
 }
 

@@ -88,7 +88,8 @@ export function addRecoveryCommands(program: Command): { restore: Command } {
     .option(...discardSecrets)
     .option('--yes', 'do not ask')
     .addHelpText('after', sourceHelp);
-  const resuming = 'resume scheduled backups after a restore. Run it only if this cluster replaces the original';
+  const resuming =
+    'resume scheduled backups after a restore, or their pruning after an alert. Run it only if this cluster replaces the original, or owns the target';
   withAccess(command('resume', resuming)).action(resume);
   const initializing =
     'accept an empty backup target in place of an earlier one, such as a new disk. TARGET is a directory or s3://BUCKET/PREFIX; the default is backup.to';
@@ -179,8 +180,12 @@ function show(snapshot: VerifiedSnapshot | EncryptedSnapshot, what: string, isJs
 }
 
 async function resume(options: AccessOptions): Promise<void> {
-  const { wasPaused } = await callCluster(options, 'POST /backup/resume');
-  say(wasPaused ? 'backups are resumed' : 'backups were not paused');
+  const { wasPaused, accepted = [] } = await callCluster(options, 'POST /backup/resume');
+  if (wasPaused || accepted.length === 0) say(wasPaused ? 'backups are resumed' : 'backups were not paused');
+  if (accepted.length > 0)
+    say(
+      "pruning is resumed, also of the backups that stopped it. To make this cluster's data the latest: kontiki backup create --volumes",
+    );
 }
 
 export async function restoreState(named: string, options: StateRestoreOptions): Promise<void> {

@@ -11,7 +11,6 @@ import { claimDir, type ListedVolumeBackup, listVolumeBackups } from '../../back
 import { inventoryOf } from '../../cluster/backup/cli.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { errorMessage, ignoring } from '../../lib/errors.ts';
-import { systemClock } from '../../lib/time/clock.ts';
 import { persistentVolumes } from '../../machinery/resources/resources.ts';
 import { seriesHistoryOf } from '../../machinery/volumes/backup-series.ts';
 import {
@@ -62,7 +61,7 @@ export async function verifyTarget(named: string | undefined, options: VerifyOpt
   // Users end the alert for a damaged backup by deleting it.
   const deleted = memory?.damaged.filter((path) => !listed.some((backup) => backup.path === path)) ?? [];
   for (const path of deleted) await markDeleted(target, path).catch(warning(`cannot record that ${path} was deleted`));
-  const missing = await missingVolumeBackups(target, listed, memory?.latest ?? [], systemClock.wallMs());
+  const missing = await missingVolumeBackups(target, listed, memory?.latest ?? []);
 
   const backups = await verifyVolumes({ to, target }, listed, secrets, report);
   for (const path of missing) report(`MISSING: ${to}/${path}`);

@@ -7,6 +7,7 @@ import { membersIn } from '../../records/recorded-members.ts';
 import { alertCodec } from '../../rpc/codecs.ts';
 import type { Alert } from '../../rpc/messages/alerts.ts';
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
+import { alertsIn } from '../alert-record.ts';
 import type { HealthTable } from '../membership/health-table.ts';
 import type { PartContext } from '../part.ts';
 import type { ProblemFinder } from '../problems/index.ts';
@@ -18,7 +19,6 @@ import { explained } from './explained.ts';
 import { AlertReconciler } from './leader.ts';
 import { QuorumNotifier } from './quorum-notifier.ts';
 import { heartbeatOf, type ReceiverIo, receiversOf } from './receivers.ts';
-import { alertsIn } from './record.ts';
 
 export { activeAlerts } from './active.ts';
 

@@ -6,11 +6,11 @@ import type { Clock } from '../../lib/time/clock.ts';
 import { watchRecords } from '../../records/watch-records.ts';
 import type { Alert, AlertRecord, Waiting } from '../../rpc/messages/alerts.ts';
 import type { ClusterStore } from '../../store/types.ts';
+import { alertsIn, writeAlerts } from '../alert-record.ts';
 import { Reconciler } from '../part.ts';
 import { isNewlyCutOff, nodePrefix } from '../problems/index.ts';
 import { AlertTracker, type Findings, unsentAlerts, withDelivered } from './plan.ts';
 import type { NamedReceiver, Ping } from './receivers.ts';
-import { alertsIn, writeAlerts } from './record.ts';
 
 export interface AlertReconcilerOptions {
   nodeName: string;

@@ -1,6 +1,7 @@
 /** What the CLI may import from here. It loads with the command, so keep it light. */
 export type { ArchivedImage } from '../../backup/image-archive.ts';
 export { backupOf } from '../../backup/state-names.ts';
+export { holdText } from './holds.ts';
 export { inventoryOf, pointVolumes } from './inventory.ts';
 export { isKeyMissing } from './plan.ts';
 export { RecoveryError } from './recovery/errors.ts';

@@ -27,8 +27,10 @@ import { backupReport, readBackupInventory } from './report.ts';
 import { backupSettings, savesVolumes } from './settings.ts';
 import { SnapshotSource } from './snapshot-source.ts';
 
+export { holdText } from './holds.ts';
 export { backupKeyRoute } from './key.ts';
 export { isKeyMissing } from './plan.ts';
+export { clocksDifferId } from './record.ts';
 export { formerNodesPart } from './recovery/former-nodes-part.ts';
 export {
   agentSettings,
@@ -83,7 +85,7 @@ export function backupPart(
       await images?.now(signal);
       return backups.now();
     },
-    'POST /backup/resume': (_body, signal) => resumeBackups(state.cluster, signal),
+    'POST /backup/resume': (_body, signal) => resumeBackups(state.cluster, { report, clock }, signal),
     'POST /snapshot': ({ encrypted }) => snapshots.open({ mustBeEncrypted: encrypted === true }),
     'GET /backup-settings': async () => {
       const backupState = backupStateIn(state.local);

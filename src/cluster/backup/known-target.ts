@@ -1,6 +1,6 @@
 /** What the cluster remembers of a backup target. Pure. */
 import { locationOf, withUse } from '../../backup/repository.ts';
-import type { BackupSettings, TargetSettings } from '../../backup/target.ts';
+import type { BackupSettings, PruneGuard, TargetSettings } from '../../backup/target.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { BackupState } from '../../rpc/messages/backup.ts';
 
@@ -21,6 +21,12 @@ export function knownTarget(
   return pending.includes('backup-repository') ? { ...known, mayBeEmpty: true } : known;
 }
 
+export const guardOf = (clusterId: string, { accepted, clocksDiffer }: BackupState): PruneGuard => ({
+  clusterId,
+  accepted,
+  clocksDiffer,
+});
+
 /** The settings for a node's volume backups. */
 export function agentSettings(
   own: BackupSettings,
@@ -34,5 +40,6 @@ export function agentSettings(
     clusterId,
     place: knownTarget(own.place, state, nodeName, pending),
     keySinceMs: state.key?.sinceMs,
+    guard: guardOf(clusterId, state),
   };
 }

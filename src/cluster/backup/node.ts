@@ -20,7 +20,8 @@ import type { BackupInventory, BackupNode, BackupState, LastBackup } from '../..
 import { Reconciler } from '../part.ts';
 import { AttemptTimeout } from './attempt-timeout.ts';
 import type { ReadInventory } from './calls.ts';
-import { knownTarget } from './known-target.ts';
+import { stateMemory } from './foreign-states.ts';
+import { guardOf, knownTarget } from './known-target.ts';
 import { BackupLease } from './lease.ts';
 import type { BackupTask, SavedBackup } from './linux/tasks.ts';
 import { refuseRehearsal } from './pause.ts';
@@ -289,6 +290,7 @@ export class BackupScheduler {
     const nowMs = clock.wallMs();
     const newName = backupName(nowMs, base.clusterId);
     const task: BackupTask = { ...base, name: newName, place: knownTarget(base.place, state, nodeName, pendingDefaults()) };
+    task.check = { guard: guardOf(base.clusterId, state), memory: stateMemory(state.last) };
     if (!key) task.isUndecided = true;
     if (origin && !origin.pause) task.origin = origin;
 
@@ -300,7 +302,16 @@ export class BackupScheduler {
     const { bytes, sha256, encrypted, repository, resumed } = await run<SavedBackup>(task, await snapshot(signal), signal);
     const name = resumed?.name ?? newName;
     const savedMs = resumed ? Date.parse(backupOf(name)!.savedAt) : nowMs;
-    const saved: LastBackup = { name, to: task.place.to, nodeName, savedMs, bytes, encrypted, repositoryId: repository?.id };
+    const saved: LastBackup = {
+      name,
+      to: task.place.to,
+      nodeName,
+      savedMs,
+      bytes,
+      sha256,
+      encrypted,
+      repositoryId: repository?.id,
+    };
     if (state.last?.repositoryId === saved.repositoryId) saved.points = state.last?.points;
     await records.setLast(saved, signal);
     await this.#remember(repository, signal);
@@ -325,9 +336,11 @@ export class BackupScheduler {
 
   async #updatePoints(task: BackupTask, update: PointUpdate, signal: AbortSignal): Promise<void> {
     const { nodeName, run, records } = this.#options;
-    const { last } = await records.read(signal);
+    const state = await records.read(signal);
+    const { last } = state;
+    const check = { guard: guardOf(task.clusterId, state), memory: stateMemory(last, !update.added) };
     const content = oneChunk(Buffer.from(JSON.stringify({ ...update, last, progress: this.#progress })));
-    const { status, problem, progress } = await run<UpdatedPoints>(task, content, signal);
+    const { status, problem, progress } = await run<UpdatedPoints>({ ...task, check }, content, signal);
     this.#progress = progress;
 
     // A worker may write only its own records.

@@ -1,4 +1,5 @@
 /** What follows each attempt to back up the state: records its point, and compares the target with the cluster's memory. */
+import type { Hold } from '../../backup/hold.ts';
 import { maintainPoints } from '../../backup/points/maintain.ts';
 import { type PointDescription, recordPoint } from '../../backup/points/record.ts';
 import type { ReadProgress } from '../../backup/points/replacement.ts';
@@ -29,7 +30,7 @@ export interface UpdatedPoints {
 export async function updatePoints(
   target: BackupTarget,
   { clusterId, retention, added, inventory, last, progress: earlier }: PointUpdate & { clusterId: string; retention: Retention },
-  nowMs: number,
+  { hold, clocksDiffer }: { hold?: Hold; clocksDiffer?: true } = {},
 ): Promise<UpdatedPoints> {
   const ids = await repositoryIds(target);
   const isHere = (memory?: { repositoryId?: string }) => ids.includes(memory?.repositoryId ?? '');
@@ -40,7 +41,8 @@ export async function updatePoints(
     const volumes = inventory.volumes.map(({ lastBackup, ...volume }) =>
       isHere(lastBackup) && !volume.excluded ? { ...volume, backup: lastBackup?.path } : volume,
     );
-    return recordPoint(target, { ...added, volumes, nodes: inventory.nodes, images: inventory.images }).then(
+    const isShared = hold?.reason === 'Foreign';
+    return recordPoint(target, { ...added, isShared, volumes, nodes: inventory.nodes, images: inventory.images }).then(
       () => undefined,
       (error: unknown) => `failed to record the recovery point: ${errorMessage(error)}`,
     );
@@ -51,11 +53,14 @@ export async function updatePoints(
   const remembered = isHere(last) ? last?.points : undefined;
   const expected = remembered && [...remembered.kept, ...(added ? [] : remembered.damaged)];
   const options = { clusterId, retention, expected, damaged: inventory?.damaged, progress: earlier };
-  const { kept, losses, unremoved, unlocked, progress } = await maintainPoints(target, options, nowMs);
+  const { kept, losses, unremoved, unlocked, progress } = await maintainPoints(target, {
+    ...options,
+    isHeld: !!hold || clocksDiffer,
+  });
   // A full target may have space now.
   if (unrecorded) unrecorded = await record();
 
-  const status = { kept, damaged: losses.map(({ point }) => point), loss: losses[0] && faultText(losses[0]), unlocked };
+  const status = { kept, damaged: losses.map(({ point }) => point), loss: losses[0] && faultText(losses[0]), unlocked, hold };
   const problem = unrecorded ?? (unremoved && `failed to delete old backups: ${unremoved}`);
   return { status: added || isHere(last) ? status : undefined, problem, progress };
 }

@@ -1,6 +1,7 @@
 /** The replicated records of backups. One node at a time holds the lease, so a partitioned node neither creates nor deletes backups. */
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeImage } from '../../backup/points/point.ts';
+import type { Acceptance } from '../../backup/target.ts';
 import { RecordSet, TypedRecord } from '../../records/record.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type {
@@ -12,6 +13,7 @@ import type {
   LastBackup,
 } from '../../rpc/messages/backup.ts';
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
+import { alertsIn } from '../alert-record.ts';
 import { backupKeyRecord } from './key.ts';
 
 /** The calls of a node that makes backups. Workers make them through a control-plane node. */
@@ -28,9 +30,13 @@ export interface BackupRecords {
 export const originRecord = new TypedRecord<ClusterOrigin>('/kontiki/backups/origin');
 export const leaseRecord = new TypedRecord<BackupLeaseRecord>('/kontiki/backups/turn');
 export const lastRecord = new TypedRecord<LastBackup>('/kontiki/backups/last');
+export const acceptedRecord = new TypedRecord<Acceptance>('/kontiki/backups/accepted');
 export const makerRecords = new RecordSet<BackupNode>('/kontiki/backups/makers/');
 /** Not in `makerRecords`, which every node polls. */
 const imageRecords = new RecordSet<ImageReport>('/kontiki/backups/images/');
+
+/** The leader measures the clocks. This alert tells all nodes not to prune. */
+export const clocksDifferId = 'clocks/all/pruning';
 
 export function backupStateIn(store: StoreReader): BackupState {
   const [turn, last, key] = [leaseRecord.get(store), lastRecord.get(store), backupKeyRecord.get(store)];
@@ -38,7 +44,10 @@ export function backupStateIn(store: StoreReader): BackupState {
   // The record of a removed node stays behind.
   const makers = makerRecords.list(store).filter(({ nodeName }) => members.has(nodeName));
   const origin = originRecord.get(store);
-  return { makers, ...(origin && { origin }), ...(turn && { turn }), ...(last && { last }), ...(key && { key }) };
+  const accepted = acceptedRecord.get(store);
+  const clocksDiffer = alertsIn(store).alerts.some(({ id, endedMs }) => id === clocksDifferId && endedMs === undefined);
+  const pruning = { ...(accepted && { accepted }), ...(clocksDiffer && { clocksDiffer }) };
+  return { makers, ...pruning, ...(origin && { origin }), ...(turn && { turn }), ...(last && { last }), ...(key && { key }) };
 }
 
 /** The images that belong into a recovery point. */

@@ -7,6 +7,7 @@ import { clusterSettings, nodes, persistentVolumeClaims, persistentVolumes, pods
 import { checkSettings } from '../../machinery/settings/cluster-settings.ts';
 import type { BackupInventory, BackupStatus } from '../../rpc/messages/backup.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { openHolds } from './holds.ts';
 import { inventoryOf } from './inventory.ts';
 import { backupStatus, overdueVolumes, volumeCoverage } from './plan.ts';
 import { backupStateIn } from './record.ts';
@@ -20,7 +21,9 @@ export async function backupReport(store: StoreReader, client: Client, clock: Cl
   const { backup } = checkSettings(settings.items[0]?.spec ?? {}).value as Pick<NodeConfig, 'backup'>;
   const nowMs = clock.wallMs();
   const overdue = overdueVolumes(items, backupState.makers, nowMs, backupSettings({ backup })?.everyMs);
-  return { ...backupStatus(backupState, nowMs), overdueVolumes: overdue, ...volumeCoverage(items) };
+  const holds = openHolds(backupState, items, nowMs);
+  const pruning = { ...(holds.length > 0 && { holds }), ...(backupState.clocksDiffer && { clocksDiffer: true as const }) };
+  return { ...backupStatus(backupState, nowMs), ...pruning, overdueVolumes: overdue, ...volumeCoverage(items) };
 }
 
 export async function readBackupInventory(

@@ -55,6 +55,26 @@ export const backupUid = 'kontiki.io/backup-uid';
 export const backupTarget = 'kontiki.io/backup-target';
 /** The target in which the volume's node found no repository at its last attempt. */
 export const backupTargetMissing = 'kontiki.io/backup-target-missing';
+/** A random value that is set before a backup, and removed when one has succeeded. The backup records it. */
+export const backupAttempt = 'kontiki.io/backup-attempt';
+/** Why its backups are not pruned, as JSON: a Hold of src/backup. */
+export const backupHold = 'kontiki.io/backup-hold';
+
+/** By which a cluster tells its own backups of a volume from those of a copy of itself. */
+export interface BackupMemory {
+  volumeUid?: string;
+  savedAt?: string;
+  attempt?: string;
+  hold?: { reason: 'Foreign' | 'Future'; file: string };
+}
+
+export const backupHoldOf = ({ metadata }: PersistentVolume): BackupMemory['hold'] =>
+  parseDisposable(metadata.annotations?.[backupHold], shape.object({ reason: shape.string, file: shape.string }));
+
+export function backupMemoryOf(volume: PersistentVolume): BackupMemory {
+  const { uid, annotations = {} } = volume.metadata;
+  return { volumeUid: uid, savedAt: annotations[backedUp], attempt: annotations[backupAttempt], hold: backupHoldOf(volume) };
+}
 
 /** A RepositoryUse of src/backup, with the node and the key. */
 export interface VolumeBackupTarget {

@@ -1,5 +1,7 @@
 /** Messages about backups. */
+import type { Hold } from '../../backup/hold.ts';
 import type { NodeImage, PointVolume } from '../../backup/points/point.ts';
+import type { Acceptance } from '../../backup/target.ts';
 import type { BackupKey, VolumeBackupTarget } from '../../machinery/volumes/backups.ts';
 
 /** A read or write of the backup records by a worker. */
@@ -39,6 +41,8 @@ export interface LastBackup {
   /** Wall time of its content. */
   savedMs: number;
   bytes: number;
+  /** Release 1.1 does not record it. */
+  sha256?: string;
   /** It is encrypted for the recovery key. */
   encrypted?: boolean;
   repositoryId?: string;
@@ -54,6 +58,8 @@ export interface PointStatus {
   loss?: string;
   /** Why object locks were not extended. */
   unlocked?: string;
+  /** Why none was pruned. */
+  hold?: Hold;
 }
 
 /** What belongs into a recovery point now. */
@@ -100,6 +106,9 @@ export interface FormerNodes {
 
 export interface BackupState {
   origin?: ClusterOrigin;
+  accepted?: Acceptance;
+  /** Nothing is pruned, because the nodes' clocks are far apart. */
+  clocksDiffer?: true;
   makers: BackupNode[];
   turn?: BackupLeaseRecord;
   last?: LastBackup;
@@ -129,6 +138,9 @@ export interface DamagedVolume {
 export interface BackupStatus {
   /** Scheduled backups wait for `kontiki backup resume`. */
   isPaused?: true;
+  /** Why backups are not pruned. */
+  holds?: Hold[];
+  clocksDiffer?: true;
   /** Missing if it was not checked. */
   overdueVolumes?: OverdueVolume[];
   /** The bound PVCs that have no scheduled backups, or not yet their first one, as NAMESPACE/CLAIM. */

@@ -1,32 +1,39 @@
 /** What the capture process does with volumes: back them up, prune their backups, copy one to a file, or stream one. */
 import { truncateSync } from 'node:fs';
+import type { Hold } from '../../backup/hold.ts';
 import { type BackupGroup, backUpGroup, pruneSeries } from '../../backup/points/volume-backups.ts';
 import type { Retention } from '../../backup/retention.ts';
-import type { RepositoryUse } from '../../backup/target.ts';
+import type { BackupTarget, PruneGuard, RepositoryUse } from '../../backup/target.ts';
 import { openRepository, openTarget, type TargetSettings } from '../../backup/targets/index.ts';
 import { endFrame, extentFrame, failureFrame, streamMagic } from '../../backup/volumes/extent-stream.ts';
 import type { Extent, VolumeSink } from '../../backup/volumes/extents.ts';
 import type { BackupOutcome, SeriesOptions } from '../../backup/volumes/series.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { systemClock } from '../../lib/time/clock.ts';
-import { StorageError } from '../errors.ts';
+import type { BackupMemory } from '../../machinery/volumes/backups.ts';
+import { volumeHold } from './backup-holds.ts';
 import { type Captured, type CaptureOptions, capture } from './capture.ts';
 import { ImageFile } from './image-file.ts';
 import type { SpoolSpace } from './spool.ts';
 import type { VolumeSource } from './volume-reader.ts';
 
+interface Guarded {
+  /** A daemon of an earlier release passes none. */
+  guard?: PruneGuard;
+  /** One for each volume. */
+  memories?: (BackupMemory & { repositoryId?: string })[];
+}
+
 /** It has one volume for each source. */
-export interface BackupTask extends BackupGroup {
+export interface BackupTask extends BackupGroup, Guarded {
   type: 'backup';
   place: TargetSettings;
   /** The operator has not yet chosen whether backups are encrypted. */
   isUndecided: boolean;
-  /** For each volume, its last backup as the cluster remembers it. */
-  lastBackups?: { repositoryId?: string; savedAt?: string }[];
 }
 
 /** It has no sources. */
-export interface PruneTask {
+export interface PruneTask extends Guarded {
   type: 'prune';
   place: TargetSettings;
   retention: Retention;
@@ -51,6 +58,10 @@ export interface CaptureResult extends Captured {
   /** Of a backup: one for each source. */
   backups?: BackupOutcome[];
   repository?: RepositoryUse;
+  /** For each volume of a backup or a pruning: why nothing was pruned. */
+  holds?: (Hold | null)[];
+  /** Why volumes could not be pruned. */
+  failures?: string[];
   /** What the process has read from the node's disk, and its peak memory. */
   usage?: { readBytes: number; memoryBytes: number };
 }
@@ -70,30 +81,40 @@ async function backUp(task: BackupTask, sources: VolumeSource[], options: Captur
 
   // A backup on another of the rotated disks has not vanished.
   const volumes = task.volumes.map((volume, index) => {
-    const last = task.lastBackups?.[index];
+    const last = task.memories?.[index];
     const isHere = repository.id !== undefined && last?.repositoryId === repository.id;
     return isHere ? { ...volume, series: { ...volume.series, lastSavedAt: last.savedAt } } : volume;
   });
 
-  const result = await backUpGroup(target, systemClock, { ...task, volumes }, (sinks) => {
+  const holds: (Hold | null)[] = [];
+  for (const [index, { series }] of volumes.entries()) holds.push(await holdOf(target, task, series, index));
+  const isHeld = task.guard?.clocksDiffer || holds.some(Boolean);
+
+  const result = await backUpGroup(target, { ...task, volumes, isHeld }, (sinks) => {
     const withSinks = sinks.map((sink, index) => ({ ...sources[index]!, sink }));
     return capture(withSinks, options);
   });
-  return { ...result, repository };
+  return { ...result, repository, holds };
+}
+
+async function holdOf(target: BackupTarget, { guard, memories }: Guarded, series: SeriesOptions, index: number) {
+  return (guard && (await volumeHold(target, guard, { series, memory: memories?.[index] ?? {} }, systemClock.wallMs()))) ?? null;
 }
 
 /** A failure of one volume does not stop the others. */
-async function prune({ place, retention, volumes }: PruneTask): Promise<Captured> {
-  const target = await openTarget(place, systemClock);
+async function prune(task: PruneTask): Promise<CaptureResult> {
+  const target = await openTarget(task.place, systemClock);
+  const holds = task.volumes.map((_, index) => task.memories?.[index]?.hold ?? null);
   const failures: string[] = [];
-  for (const series of volumes) {
-    await pruneSeries(target, series, retention, systemClock.wallMs()).catch((error: unknown) => {
+  for (const [index, series] of task.volumes.entries()) {
+    try {
+      holds[index] = await holdOf(target, task, series, index);
+      if (!holds[index] && !task.guard?.clocksDiffer) await pruneSeries(target, series, task.retention);
+    } catch (error) {
       failures.push(`${series.namespace}/${series.claim}: ${errorMessage(error)}`);
-    });
+    }
   }
-
-  if (failures.length > 0) throw new StorageError('Volume', failures.join('; '));
-  return { savedMs: systemClock.wallMs(), sizes: [], pauseMs: 0, spooledBytes: 0, retries: [] };
+  return { savedMs: systemClock.wallMs(), sizes: [], pauseMs: 0, spooledBytes: 0, retries: [], holds, failures };
 }
 
 const sinkOf = (write: (extent: Extent) => Promise<void>): VolumeSink => ({ fingerprintKey: '', chunk: write, patch: write });

@@ -1,4 +1,5 @@
 /** Decides which volumes are backed up together, and what each backup records. Pure. */
+import { isOpen } from '../../backup/hold.ts';
 import { locationOf, withUse } from '../../backup/repository.ts';
 import type { BackupSettings, TargetSettings } from '../../backup/target.ts';
 import type { SavedClaim } from '../../backup/volumes/manifest.ts';
@@ -9,6 +10,7 @@ import type { Pod } from '../../machinery/kinds/types.ts';
 import { seriesHistoryOf } from '../../machinery/volumes/backup-series.ts';
 import {
   backedUpMs,
+  backupHoldOf,
   backupRequest,
   backupTargetMissing,
   backupTargetOf,
@@ -45,9 +47,13 @@ export function groupOf(
 }
 
 /** A new target or recovery key makes a backup due at once: the earlier ones are of no use with it. */
-export function isDue(volume: PersistentVolume, { place, everyMs, keySinceMs }: BackupSettings, nowMs: number): boolean {
+export function isDue(volume: PersistentVolume, { place, everyMs, keySinceMs, guard }: BackupSettings, nowMs: number): boolean {
   const savedMs = backedUpMs(volume) ?? 0;
   if (periodLeftMs(savedMs, everyMs, nowMs) <= 0 || volume.metadata.annotations?.[backupTargetMissing]) return true;
+
+  // After `kontiki backup resume`, a foreign backup must not remain the latest.
+  const hold = backupHoldOf(volume);
+  if (hold?.reason === 'Foreign' && !isOpen(hold, guard?.accepted, nowMs)) return true;
 
   const last = backupTargetOf(volume);
   if (!last) return savedMs < (keySinceMs ?? 0);

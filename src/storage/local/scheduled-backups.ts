@@ -8,7 +8,6 @@ import { mutex } from '../../lib/async/keyed-mutex.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { destroy } from '../../lib/removal.ts';
 import { delayUnlessAborted } from '../../lib/time/clock.ts';
-import type { Client } from '../../machinery/client/client.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import { persistentVolumeClaims, pods } from '../../machinery/resources/resources.ts';
@@ -17,7 +16,10 @@ import {
   type BackupAnswer,
   backedUp,
   backupAnswer,
+  backupAttempt,
   backupDamage,
+  backupHold,
+  backupMemoryOf,
   backupProgress,
   backupSalt,
   backupTarget,
@@ -36,7 +38,7 @@ import type { BackupTask } from '../capture/tasks.ts';
 import { StorageError } from '../errors.ts';
 import { BackupJobs, preempted, targetChanged } from './backup-jobs.ts';
 import { groupOf, isDue, placeFor, savedClaim, seriesOf } from './backup-plan.ts';
-import { BackupPruning, type BackupPruningOptions } from './backup-pruning.ts';
+import { BackupPruning, type BackupPruningOptions, currentVolume } from './backup-pruning.ts';
 import type { ReadRecipient } from './node-queries.ts';
 
 type Annotations = Record<string, string | null>;
@@ -44,10 +46,7 @@ type Annotations = Record<string, string | null>;
 export interface ScheduledBackupsOptions extends BackupPruningOptions {
   recipient: ReadRecipient;
   nodeName: string;
-  client: Client;
   volumes: Informer<PersistentVolume>;
-  /** Succeeds whatever else has changed in the volume. */
-  annotate: (volume: PersistentVolume, annotations: Annotations) => Promise<void>;
   warn: (volume: PersistentVolume, reason: string, message: string) => void;
 }
 
@@ -183,7 +182,8 @@ export class ScheduledBackups {
   async #backUp(group: PersistentVolume[], settings: BackupSettings, signal: AbortSignal): Promise<void> {
     const { disk, logger, nodeName: node } = this.#options;
     const task = await this.#taskFor(group, settings, signal);
-    for (const volume of group) await this.#annotate(volume, { [backupProgress]: '0%' });
+    for (const [index, volume] of group.entries())
+      await this.#annotate(volume, { [backupProgress]: '0%', [backupAttempt]: task.volumes[index]!.series.attempt! });
 
     const onProgress = ({ volume, doneBytes, totalBytes }: CaptureProgress) => {
       const percent = Math.floor((100 * doneBytes) / Math.max(1, totalBytes));
@@ -196,6 +196,7 @@ export class ScheduledBackups {
     const {
       backups = [],
       repository,
+      holds = [],
       ...captured
     } = await destroy(`expired backups of ${handles.join(', ')}`, removal, () =>
       disk.snapshots.capture(handles, task, signal, { onProgress }),
@@ -212,6 +213,8 @@ export class ScheduledBackups {
         [backedUp]: savedAt,
         [backupTarget]: target ? JSON.stringify(target) : null,
         [backupTargetMissing]: null,
+        [backupAttempt]: null,
+        [backupHold]: holds[index] ? JSON.stringify(holds[index]) : null,
         [backupProgress]: null,
         [backupDamage]: outcome.damaged ? damageText(outcome.damaged) : null,
         ...(task.volumes[index]?.series.verifies && { [backupVerified]: savedAt }),
@@ -221,15 +224,21 @@ export class ScheduledBackups {
   }
 
   async #taskFor(group: PersistentVolume[], settings: BackupSettings, signal: AbortSignal): Promise<BackupTask> {
-    const { nodeName: node, clock } = this.#options;
-    const { clusterId, keep, calendar } = settings;
+    const { nodeName: node, client, clock } = this.#options;
+    const { clusterId, keep, calendar, guard } = settings;
     const place = placeFor(settings, this.#options.volumes.list(), node);
     const recipient = await this.#options.recipient(signal);
     const shared = { node, clusterId, group: randomUUID(), groupClaims: group.map(({ spec }) => spec?.claimRef?.name).join() };
 
     const volumes: BackupTask['volumes'] = [];
-    for (const volume of group) {
-      const series = seriesOf(volume, settings, clock.wallMs());
+    const memories: BackupTask['memories'] = [];
+    for (const cached of group) {
+      const volume = await currentVolume(client, cached, signal);
+      const memory = backupMemoryOf(volume);
+      memories.push({ ...memory, repositoryId: backupTargetOf(volume)?.id });
+
+      // An attempt that has failed may still have left a backup, so its value stays in use.
+      const series = { ...seriesOf(volume, settings, clock.wallMs()), attempt: memory.attempt ?? randomUUID() };
       if (recipient) series.encryption = { recipient, salt: await this.#saltOf(volume) };
 
       const { namespace, claim } = series;
@@ -238,17 +247,14 @@ export class ScheduledBackups {
       volumes.push({ series, about, claim: await this.#claimOf(volume, signal) });
     }
 
-    const lastBackups = group.map((volume) => ({
-      repositoryId: backupTargetOf(volume)?.id,
-      savedAt: volume.metadata.annotations?.[backedUp],
-    }));
     return {
       type: 'backup',
       place,
       isUndecided: recipient === undefined,
       retention: { keep, ...calendar },
       volumes,
-      lastBackups,
+      guard,
+      memories,
     };
   }
 

@@ -49,8 +49,8 @@ export const backupGuards: GuardedFile[] = [
     ['unit/backup/volumes/failing-target', 'unit/backup/volumes/series'],
     [
       ['a backup with an unreadable manifest loses its packs', 'needed.isComplete || isFull', 'true'],
-      ['a missing manifest loses the packs that it shares', 'neighborsOfMissing(listed, expected)', '[]'],
-      ['an unreadable manifest loses the packs that it shares', '...neighborsOfMissing(readable, keptUnreadable)', ''],
+      ['a missing manifest loses the packs that it shares', 'neighborsOfMissing(listed, expected, backups)', '[]'],
+      ['an unreadable manifest loses the packs that it shares', '...neighborsOfMissing(readable, keptUnreadable, backups)', ''],
       ['a pending manifest protects nothing', 'unexpired([...listed, name]).includes(name)', 'false'],
       ['the backup of a recovery point expires', '...inPoints,', ''],
       ['the last intact backup expires', 'intact[0]?.name,', ''],
@@ -70,21 +70,68 @@ export const backupGuards: GuardedFile[] = [
     'backup/retention.ts',
     ['unit/backup/retention'],
     [
-      ['the last backup expires', '...side.slice(-Math.max(1, keep)),', '...side.slice(0, keep),'],
-      ['backups dated in the future displace new ones', 'Date.parse(savedAt) > nowMs', 'false'],
+      ['the last backup expires', '...backups.slice(-Math.max(1, keep)),', '...backups.slice(0, keep),'],
       ['monthly backups expire', '...lastOfEach(monthOf, keepMonthly),', ''],
+    ],
+  ),
+  guarded(
+    'backup/points/prune-plan.ts',
+    ['unit/backup/points/points', 'unit/backup/points/prune-plan'],
+    [
+      ['the last complete point expires', '[...newest, ...replacements,', '[...replacements,'],
+      ['a point expires although its replacement is corrupt', '...replacements, ...expiring', '...expiring'],
+      ['the last complete point expires while its files are absent', 'old.slice(1)', 'old'],
+      ['a point that was read in part replaces the last complete one', 'isUnfinished || !replaced', '!replaced'],
+      ['the assertion accepts an unread replacement', 'checked.some(holds)', 'remaining.some(holds)'],
     ],
   ),
   guarded(
     'backup/points/maintain.ts',
     ['unit/backup/points/points'],
     [
-      ['the last complete point expires', 'point.name === name', 'false'],
-      ['a point with a corrupt pack replaces the last complete one', 'if (fault) point.faults.push(fault);', ''],
-      ['the last complete point expires while its files are absent', 'old.slice(1)', 'old'],
-      ['a point that was read in part replaces the last complete one', 'replacement.isUnfinished || ', ''],
-      ['a vanished point displaces another', 'oldAmong(stored)', 'oldAmong(listed.map(({ name }) => name))'],
+      ['a point with a corrupt pack replaces the last complete one', '[...point.faults, fault]', 'point.faults'],
+      ['a vanished point displaces another', 'oldAmong(present)', 'oldAmong(listed)'],
     ],
+  ),
+  guarded(
+    'backup/order.ts',
+    ['unit/backup/order'],
+    [['a misdated backup counts as the newest', 'superseded.get(other)!.has(backup.savedAt)', 'false']],
+  ),
+  guarded(
+    'backup/hold.ts',
+    ['unit/backup/hold'],
+    [
+      ['a conflict marker stops no pruning', 'foreign ?? marked ??', 'foreign ??'],
+      ['a backup from the future stops no pruning', '[...states, ...found.all]', '[]'],
+      ['a full target forgets a foreign backup', '[found.earlier.file]', '[]'],
+    ],
+  ),
+  guarded(
+    'storage/capture/backup-holds.ts',
+    ['unit/backup/hold'],
+    [
+      ["a copy's volume backup counts as the cluster's own", 'attempt === memory.attempt', 'true'],
+      ["an earlier release's foreign backup counts as the cluster's own", 'follows === memory.savedAt', 'true'],
+    ],
+  ),
+  guarded(
+    'cluster/backup/foreign-states.ts',
+    ['unit/backup/hold'],
+    [
+      ["a copy's state counts as the cluster's own", 'later.includes(name)', 'true'],
+      ['a copy overwrites a state unnoticed', 'sha256 === (last.sha256 ?? sha256)', 'true'],
+    ],
+  ),
+  guarded(
+    'storage/capture/tasks.ts',
+    ['unit/backup/hold'],
+    [['a volume is pruned while the clocks differ', '&& !task.guard?.clocksDiffer', '']],
+  ),
+  guarded(
+    'api/access/certificates/registry.ts',
+    ['unit/api/access/certificates/registry'],
+    [['a clock that is ahead deletes a revocation', 'record.revokedMs === undefined && isRecordExpired', 'isRecordExpired']],
   ),
   guarded(
     'backup/points/replacement.ts',
@@ -109,7 +156,7 @@ export const backupGuards: GuardedFile[] = [
     ['unit/backup/points/points'],
     [
       ['a record names a backup that is being pruned', 'isDeepStrictEqual(volumes, point.volumes)', 'true'],
-      ['a record skips the new backup of a node whose clock is ahead', 'lastSuccessorMs(group,', 'lastSuccessorMs([],'],
+      ['a record names a backup that a copy has made', 'description.isShared ?', 'false ?'],
     ],
   ),
   guarded(

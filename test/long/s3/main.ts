@@ -37,7 +37,7 @@ async function keepsBackups(backupTarget: BackupTarget): Promise<void> {
     () => assert.unreachable('it broke off'),
     ({ message }) => assert.is(message, 'broken off'),
   );
-  const { removed } = await maintainPoints(backupTarget, { clusterId: '01234567', retention: { keep: 2 } }, Date.now());
+  const { removed } = await maintainPoints(backupTarget, { clusterId: '01234567', retention: { keep: 2 } });
   assert.equal(removed, [names[0]]);
   assert.equal(
     (await backupTarget.list('')).map(({ name }) => name),

@@ -2,6 +2,7 @@
 import { basename } from 'node:path';
 import { oneChunk } from '../../../src/backup/chunks.ts';
 import { encrypted, type RecoveryKey } from '../../../src/backup/encryption.ts';
+import { type Hold, isOpen } from '../../../src/backup/hold.ts';
 import type { ImportedImage } from '../../../src/backup/image-archive.ts';
 import { saveImages } from '../../../src/backup/points/image-backups.ts';
 import { maintainPoints } from '../../../src/backup/points/maintain.ts';
@@ -12,12 +13,16 @@ import { backUpGroup, pruneSeries } from '../../../src/backup/points/volume-back
 import { sameBytes } from '../../../src/backup/read-back.ts';
 import type { Retention } from '../../../src/backup/retention.ts';
 import { backupName } from '../../../src/backup/state-names.ts';
-import { type BackupTarget, TargetError } from '../../../src/backup/target.ts';
+import { type Acceptance, type BackupTarget, type PruneGuard, TargetError } from '../../../src/backup/target.ts';
 import { timedName } from '../../../src/backup/timed-name.ts';
 import { readAll, sha256 } from '../../../src/backup/volumes/blobs.ts';
 import { chunkBytes } from '../../../src/backup/volumes/extents.ts';
 import type { SeriesOptions } from '../../../src/backup/volumes/series.ts';
+import { stateHold, stateMemory } from '../../../src/cluster/backup/foreign-states.ts';
+import { acceptanceOf } from '../../../src/cluster/backup/holds.ts';
 import type { Random } from '../../../src/lib/random.ts';
+import type { PointStatus } from '../../../src/rpc/messages/backup.ts';
+import { volumeHold } from '../../../src/storage/capture/backup-holds.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 export const clusterId = 'c1c1c1c1-0000';
@@ -40,6 +45,8 @@ export interface Volume {
   content: Map<number, string>;
   last?: { path: string; savedAt: string };
   knownDamaged: string[];
+  attempt?: string;
+  hold?: Hold;
 }
 
 export interface Task {
@@ -74,6 +81,10 @@ export class Cluster {
   /** The points that the cluster remembers. */
   expected: string[] = [];
   lastPoint = '';
+  /** The leader has noticed that the clocks differ. */
+  clocksDiffer: true | undefined;
+  #accepted: Acceptance | undefined;
+  #last: { name: string; sha256: string; points?: PointStatus } | undefined;
   #images: ImportedImage[] = [];
   #progress: ReadProgress | undefined;
   #serial = 0;
@@ -122,7 +133,7 @@ export class Cluster {
         (volume): Task => ({
           name: `prune ${volume.claim}`,
           node: volume.pod,
-          run: (target) => pruneSeries(target, this.#seriesOf(volume), this.retention, this.nowMs(volume.pod)),
+          run: (target) => this.#pruneVolume(target, volume),
         }),
       ),
     ];
@@ -146,28 +157,78 @@ export class Cluster {
     }
   }
 
+  /** The causes of the alert BackupPruningPaused. */
+  holds(): Hold[] {
+    const reported = [this.#last?.points?.hold, ...this.volumes.map(({ hold }) => hold)].filter((hold) => hold !== undefined);
+    return reported.filter((hold) => isOpen(hold, this.#accepted, this.nowMs(leader)));
+  }
+
+  /** `kontiki backup resume`. */
+  resume(): void {
+    this.#accepted = acceptanceOf(this.holds(), this.#accepted, this.nowMs(leader));
+  }
+
+  get #guard(): PruneGuard {
+    return { clusterId, accepted: this.#accepted };
+  }
+
+  #holdOf(target: BackupTarget, volume: Volume): Promise<Hold | undefined> {
+    const { id, last, attempt, hold, pod } = volume;
+    const memory = { volumeUid: id, savedAt: last?.savedAt, attempt, hold };
+    return volumeHold(target, this.#guard, { series: this.#seriesOf(volume), memory }, this.nowMs(pod));
+  }
+
+  async #pruneVolume(target: BackupTarget, volume: Volume): Promise<void> {
+    volume.hold = await this.#holdOf(target, volume);
+    if (!volume.hold && !this.clocksDiffer) await pruneSeries(target, this.#seriesOf(volume), this.retention);
+  }
+
   get #recipient(): string | undefined {
     return this.keys.at(-1)?.recipient;
   }
 
-  #seriesOf({ claim, id, knownDamaged, last }: Volume): SeriesOptions {
+  #seriesOf({ claim, id, knownDamaged, last, attempt }: Volume): SeriesOptions {
     const encryption = this.#recipient ? { recipient: this.#recipient, salt: 'salt' } : undefined;
-    return { namespace, claim, ids: [id], encryption, verifies: this.verifies, knownDamaged, lastSavedAt: last?.savedAt };
+    return {
+      namespace,
+      claim,
+      ids: [id],
+      encryption,
+      verifies: this.verifies,
+      knownDamaged,
+      lastSavedAt: last?.savedAt,
+      attempt,
+    };
   }
 
   async #saveVolumes(target: BackupTarget, pod: string): Promise<void> {
     const members = this.volumes.filter((volume) => volume.pod === pod);
     const moment = this.#serial++;
+    const holds: (Hold | undefined)[] = [];
+    for (const volume of members) {
+      volume.attempt ??= String(moment);
+      holds.push(await this.#holdOf(target, volume));
+    }
+
     const groupClaims = members.map(({ claim }) => claim).join();
     const volumes = members.map((volume) => ({
       series: this.#seriesOf(volume),
-      about: { namespace, claim: volume.claim, node: pod, volumeMode: 'Block', clusterId, group: String(moment), groupClaims },
+      about: {
+        namespace,
+        claim: volume.claim,
+        node: pod,
+        volumeMode: 'Block',
+        clusterId,
+        volumeUid: volume.id,
+        group: String(moment),
+        groupClaims,
+      },
     }));
     const pathOf = (volume: Volume, savedMs: number) => `${dirOf(volume)}/${timedName(savedMs, volume.id, 'volume')}`;
-    const clock = { wallMs: () => this.nowMs(pod) };
+    const group = { retention: this.retention, volumes, isHeld: this.clocksDiffer || holds.some(Boolean) };
 
-    const { savedMs, backups } = await backUpGroup(target, clock, { retention: this.retention, volumes }, async (sinks) => {
-      const savedMs = clock.wallMs();
+    const { savedMs, backups } = await backUpGroup(target, group, async (sinks) => {
+      const savedMs = this.nowMs(pod);
       for (const [index, volume] of members.entries()) {
         const sink = sinks[index]!;
         for (const [offset, text] of volume.content)
@@ -187,6 +248,8 @@ export class Cluster {
     for (const [index, volume] of members.entries()) {
       volume.last = { path: pathOf(volume, savedMs), savedAt: new Date(savedMs).toISOString() };
       volume.knownDamaged = backups[index]!.damaged ?? [];
+      volume.attempt = undefined;
+      volume.hold = holds[index];
     }
   }
 
@@ -196,6 +259,8 @@ export class Cluster {
   }
 
   async #saveState(target: BackupTarget): Promise<void> {
+    await stateHold(target, this.#guard, stateMemory(this.#last), this.nowMs(leader));
+
     const recipient = this.#recipient;
     const name = backupName(this.nowMs(leader), clusterId);
     const text = sealed(`state ${this.#serial++}`);
@@ -205,7 +270,12 @@ export class Cluster {
 
     const plain = oneChunk(Buffer.from(text));
     const { passed, check } = sameBytes(recipient ? encrypted(plain, recipient) : plain);
-    await recordPoint(target, { name, state: await target.write(name, passed, check), recipient, volumes, images });
+    const state = await target.write(name, passed, check);
+    await reportTo(target);
+    this.#last = { name, sha256: state.sha256, points: this.#last?.points };
+
+    const hold = await stateHold(target, this.#guard, stateMemory(this.#last, false), this.nowMs(leader));
+    await recordPoint(target, { name, state, recipient, volumes, images, isShared: hold?.reason === 'Foreign' });
 
     await reportTo(target);
     this.expected.push(name);
@@ -216,14 +286,13 @@ export class Cluster {
     const { retention, expected } = this;
     const damaged = this.volumes.flatMap((volume) => volume.knownDamaged.map((name) => `${dirOf(volume)}/${name}`));
     const reading = { progress: this.#progress, readBytesMax };
-    const { kept, progress } = await maintainPoints(
-      target,
-      { clusterId, retention, expected, damaged, ...reading },
-      this.nowMs(leader),
-    );
+    const hold = await stateHold(target, this.#guard, stateMemory(this.#last), this.nowMs(leader));
+    const isHeld = this.clocksDiffer || hold !== undefined;
+    const { kept, progress } = await maintainPoints(target, { clusterId, retention, expected, damaged, isHeld, ...reading });
 
     await reportTo(target);
     this.expected = kept;
+    if (this.#last) this.#last.points = { kept, damaged: [], hold };
     this.#progress = progress;
     if (progress) await this.#prunePoints(target);
   }

@@ -17,6 +17,7 @@ import { type Disk, MemoryTarget } from './target.ts';
 export class Invariants {
   /** How often a point was complete, and how many points faults have destroyed. */
   readonly counts = { completePoints: 0, lostPoints: 0, unrecordedLosses: 0 };
+  hadWrongClock = false;
   readonly #cluster: Cluster;
   readonly #disk: Disk;
   readonly #target: MemoryTarget;
@@ -40,6 +41,8 @@ export class Invariants {
       const flaw = await this.#oracle.flaw(point);
       assert.ok(!flaw, `the tasks have destroyed ${point.name}: ${flaw}`);
     }
+
+    if (!this.hadWrongClock) assert.deepEqual(this.#cluster.holds(), [], 'pruning has stopped without a cause');
 
     const last = this.#restorable.at(-1);
     await this.#findRestorable();

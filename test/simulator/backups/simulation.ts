@@ -82,6 +82,8 @@ class Simulation {
     if (faults.has('clock')) {
       const errorMs = this.#pick([-400, -9, -0.1, 0.1, 9, 400]) * dayMs + random.int(hourMs);
       for (const node of [leader, ...pods]) if (random.int(2) === 0) cluster.clockErrorsMs.set(node, errorMs);
+      cluster.clocksDiffer = random.int(4) === 0 || undefined;
+      this.#invariants.hadWrongClock = true;
     }
 
     for (let rounds = 1 + random.int(6); rounds > 0; rounds--) {
@@ -98,6 +100,7 @@ class Simulation {
     this.#faults = new Set();
     this.#disk.blocksMax = Number.POSITIVE_INFINITY;
     this.#cluster.clockErrorsMs.clear();
+    this.#cluster.clocksDiffer = undefined;
 
     // A resumed backup checks only the sizes of its earlier uploads, so their damage shows after it.
     if (hadDamage) {
@@ -106,6 +109,13 @@ class Simulation {
     }
     await this.#round();
     await this.#invariants.checkRecovered();
+    if (this.#random.int(4) > 0) this.#answerAlert();
+  }
+
+  #answerAlert(): void {
+    const holds = this.#cluster.holds();
+    for (const { reason, file } of holds) this.#note(`holds (${reason})`, file);
+    if (holds.length > 0) this.#cluster.resume();
   }
 
   /** `kontiki backup verify` tells the user to delete damaged image files. */
@@ -115,10 +125,13 @@ class Simulation {
     await this.#invariants.afterDamage();
   }
 
-  /** A lower retention must free a full target, with nobody's help. */
+  /** A lower retention must free a full target, once no alert stops the pruning. */
   async #expireAll(): Promise<void> {
     this.#cluster.retention = { keep: 12 };
-    for (let round = 0; round < 8; round++) await this.#round();
+    for (let round = 0; round < 8; round++) {
+      this.#answerAlert();
+      await this.#round();
+    }
 
     this.#cluster.retention = { keep: 1 };
     this.#disk.blocksMax = this.#disk.blocks;

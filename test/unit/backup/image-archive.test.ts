@@ -53,10 +53,10 @@ test('nodes share encrypted archives, which stay while a backup of the state nee
     // Nor do missing backups of the state.
     await save('two', 90_000);
     writeFileSync(`${dir}/${backupName(100_000, clusterId)}`, '');
-    await maintainPoints(target, { clusterId, retention: { keep: 1 } }, 100_000);
+    await maintainPoints(target, { clusterId, retention: { keep: 1 } });
     assert.is((await target.list(`images/${clusterId}`)).length, 2);
     writeFileSync(`${dir}/${backupName(80_000, clusterId)}`, '');
-    await maintainPoints(target, { clusterId, retention: { keep: 1 } }, 100_000);
+    await maintainPoints(target, { clusterId, retention: { keep: 1 } });
     assert.is((await target.list(`images/${clusterId}`)).length, 1);
   }));
 
@@ -117,7 +117,7 @@ test('the last point with intact images stays, although the damage of a newer ar
     }
     writeFileSync(`${dir}/${(await imagesAt(target, clusterId, 'one', 30_000))![0]!.path}`, 'naw');
 
-    const { removed, losses } = await maintainPoints(target, { clusterId, retention: { keep: 1 } }, 40_000);
+    const { removed, losses } = await maintainPoints(target, { clusterId, retention: { keep: 1 } });
     assert.equal([removed, losses.map(({ part }) => part)], [[], ['image']]);
   }));
 

@@ -7,7 +7,7 @@ function kept(retention: Retention): string[] {
   let backups: { savedAt: string }[] = [];
   for (let nowMs = Date.UTC(2030, 0, 1); nowMs < Date.UTC(2030, 2, 14); nowMs += 12 * 3_600_000) {
     backups.push({ savedAt: new Date(nowMs).toISOString() });
-    const expired = expiredBackups(backups, retention, nowMs);
+    const expired = expiredBackups(backups, retention);
     backups = backups.filter((backup) => !expired.includes(backup));
   }
   return backups.map(({ savedAt }) => savedAt.slice(5, 13));
@@ -22,12 +22,12 @@ test('each rule keeps the last backup of its periods', () => {
 
 test('periods without a backup do not count, so an outage expires nothing', () => {
   const backups = ['2020-01-01', '2020-01-02', '2030-01-01'].map((savedAt) => ({ savedAt }));
-  assert.equal(expiredBackups(backups, { keep: 1, keepDaily: 3 }, Date.UTC(2030, 0, 2)), []);
+  assert.equal(expiredBackups(backups, { keep: 1, keepDaily: 3 }), []);
 });
 
-test('a backup dated in the future does not displace a new one', () => {
-  const backups = ['2030-01-01', '2099-01-01'].map((savedAt) => ({ savedAt }));
-  assert.equal(expiredBackups(backups, { keep: 1 }, Date.UTC(2030, 0, 2)), []);
+test('the last backup stays, whatever its date', () => {
+  const backups = ['2099-01-01', '2030-01-01'].map((savedAt) => ({ savedAt }));
+  assert.equal(expiredBackups(backups, { keep: 0 }), [backups[0]]);
 });
 
 test.run();

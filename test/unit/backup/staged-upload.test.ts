@@ -81,7 +81,7 @@ async function setUp(kind: 'bucket' | 'directory') {
 test('a bucket gets only the parts that it lacks, also after pruning', async () => {
   await using on = await setUp('bucket');
   await on.interrupt();
-  await maintainPoints(on.target, { clusterId, retention: { keep: 1 } }, 0);
+  await maintainPoints(on.target, { clusterId, retention: { keep: 1 } });
   on.server.uploads.get(on.partials()[0]!)!.parts.delete(2);
   on.server.requests.length = 0;
 

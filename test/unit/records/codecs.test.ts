@@ -1,7 +1,7 @@
 /** Records keep the keys of earlier releases in the store. */
 import * as assert from 'uvu/assert';
 import { put } from '../../../src/api/access/certificates/records.ts';
-import { alertsIn, writeAlerts } from '../../../src/cluster/alerts/record.ts';
+import { alertsIn, writeAlerts } from '../../../src/cluster/alert-record.ts';
 import { inventoryRecord } from '../../../src/cluster/gitops/applied-sources.ts';
 import { upgradeRecord } from '../../../src/cluster/upgrade/record.ts';
 import { decodeJson } from '../../../src/lib/text/bytes.ts';

@@ -226,8 +226,8 @@ export class CertificateRegistry {
 
   #sweep(): Operation[] {
     const nowMs = this.#settled.wallMs();
-    const expired = this.list().filter((one) => one.revokedMs === undefined && isRecordExpired(one, nowMs));
-    return expired.slice(0, batchSizeMax).map(({ id }) => ({ type: 'delete', key: certificateKey(id) }));
+    const expired = [...this.#known].filter(([, { record }]) => record.revokedMs === undefined && isRecordExpired(record, nowMs));
+    return expired.slice(0, batchSizeMax).map(([id]) => ({ type: 'delete', key: certificateKey(id) }));
   }
 
   #take(stored: StoreRecord, isGone = false): void {

@@ -6,11 +6,12 @@ import { type Measure, measured, sameBytes } from '../../../backup/read-back.ts'
 import type { CalendarRetention } from '../../../backup/retention.ts';
 import { type StagedFile, StagedUpload, type StagingOptions } from '../../../backup/staged-upload.ts';
 import { isOfCluster } from '../../../backup/state-names.ts';
-import type { RepositoryUse, Resumption } from '../../../backup/target.ts';
+import type { PruneGuard, RepositoryUse, Resumption } from '../../../backup/target.ts';
 import { type BackupTarget, openRepository, openTarget, type TargetSettings } from '../../../backup/targets/index.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { systemClock } from '../../../lib/time/clock.ts';
 import type { ClusterOrigin } from '../../../rpc/messages/backup.ts';
+import { type StateMemory, stateHold } from '../foreign-states.ts';
 import { type PointUpdate, updatePoints } from '../point-update.ts';
 import { verifySnapshot } from '../recovery/linux/snapshot-files.ts';
 import { recordSuccession } from '../succession.ts';
@@ -26,18 +27,24 @@ export interface BackupTask {
   isUndecided?: true;
   /** Recorded in the target with the backup. */
   origin?: ClusterOrigin;
+  /** To look for backups that stop the pruning. */
+  check?: { guard: PruneGuard; memory: StateMemory };
   /** With `mayResume`, an interrupted upload is finished instead of saving the content. */
   staging?: StagingOptions & { note: string; mayResume: boolean };
 }
 
 export async function runTask(task: BackupTask, content: AsyncIterable<Uint8Array>) {
-  const { place, clusterId, name, keep } = task;
+  const { place, clusterId, name, keep, check } = task;
+  const holdIn = async (target: BackupTarget) => check && stateHold(target, check.guard, check.memory, systemClock.wallMs());
   if (name === undefined) {
     const update = { ...((await json(content)) as PointUpdate), clusterId, retention: { keep, ...task.calendar } };
-    return updatePoints(await openTarget(place, systemClock), update, systemClock.wallMs());
+    const target = await openTarget(place, systemClock);
+    return updatePoints(target, update, { hold: await holdIn(target), clocksDiffer: check?.guard.clocksDiffer });
   }
 
   const { target, repository } = await openRepository(task, systemClock);
+  // It leaves a marker for the pruning, to which this backup hides the foreign ones.
+  await holdIn(target);
   const saved = await saveOrResume(target, name, content, task.staging).catch(async (error: unknown) => {
     // Pruning spares the partial uploads that may still resume.
     if (errorCode(error) === 'Full') await target.tidy('', isOfCluster(clusterId));

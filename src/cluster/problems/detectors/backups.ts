@@ -3,7 +3,7 @@
 import { type Problem, problemObject } from '../../../machinery/diagnosis/problems.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import type { BackupStatus, DamagedVolume } from '../../../rpc/messages/backup.ts';
-import { isKeyMissing } from '../../backup/index.ts';
+import { holdText, isKeyMissing } from '../../backup/index.ts';
 import type { Detector } from '../detector.ts';
 import { missingRepositories } from './backup-repository.ts';
 import { pointProblems } from './recovery-points.ts';
@@ -19,6 +19,7 @@ export const backupDetector: Detector = {
       ...lateBackups(status),
       ...damagedBackups(status.damagedVolumes),
       ...pointProblems(status),
+      ...heldPruning(status),
       ...unencryptedBackups(status),
     ];
   },
@@ -51,6 +52,18 @@ export function lateBackups({ isPaused, isOverdue, makers, last, overdueVolumes 
       fix: isUnconfigured ? 'set backup.to: kubectl edit clustersettings' : 'see kubectl describe pvc for the cause',
     })),
   ];
+}
+
+function heldPruning({ holds = [] }: BackupStatus): Problem[] {
+  return holds.map((hold) => ({
+    id: `backups/hold/${hold.reason}`,
+    name: 'BackupPruningPaused',
+    severity: hold.reason === 'Foreign' ? 'critical' : 'warning',
+    about: 'the cluster',
+    cause: `old backups are not pruned, because ${holdText(hold).cause}`,
+    fix: holdText(hold).fix,
+    afterMs: 0,
+  }));
 }
 
 /** The time to create the key after setting up backups. */

@@ -1,6 +1,7 @@
 /** Nodes whose clock differs from the others'. */
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Problem } from '../../../machinery/diagnosis/problems.ts';
+import { clocksDifferId } from '../../backup/index.ts';
 import type { Detector } from '../detector.ts';
 import type { Facts } from '../facts.ts';
 
@@ -10,11 +11,28 @@ export const clockDetector: Detector = {
   resources: [],
   async detect(facts) {
     const hasOthers = (await liveNodes(facts)).length > 1;
-    return hasOthers ? wrongClocks(await facts.slow(clockOffsets)) : [];
+    if (!hasOthers) return [];
+
+    const ahead = await facts.slow(clockOffsets);
+    const isFarApart = Math.max(...ahead.values()) - Math.min(...ahead.values()) > pruningApartMsMax;
+    const hasBackups = isFarApart && (await facts.node.backups()).makers.length > 0;
+    return [...wrongClocks(ahead), ...(hasBackups ? [pruningPaused] : [])];
   },
 };
 
 const askMs = 5_000;
+/** Beyond this, no node prunes backups: with two nodes, nobody knows which clock is right. */
+const pruningApartMsMax = 5 * 60_000;
+
+const pruningPaused: Problem = {
+  id: clocksDifferId,
+  name: 'BackupPruningPaused',
+  severity: 'warning',
+  about: 'the cluster',
+  cause: "old backups are not pruned, because the nodes' clocks differ by over 5 minutes",
+  fix: 'correct the clock that the alert ClockWrong names',
+  afterMs: 0,
+};
 
 async function liveNodes(facts: Facts): Promise<string[]> {
   return (await facts.members()).filter(({ verdict, witness }) => verdict === 'alive' && !witness).map(({ name }) => name);

@@ -38,7 +38,6 @@ import { withDir } from '../../cluster/backup/recovery/cluster-files.ts';
 
 const clusterId = 'aaaaaaaa';
 const hourMs = 3_600_000;
-const nowMs = 100 * hourMs;
 const nameAt = (hour: number) => backupName(hour * hourMs, clusterId);
 const volume = (claim: string, more: Partial<PointVolume> = {}): PointVolume => ({
   namespace: 'a',
@@ -108,7 +107,7 @@ function repository(dir: string) {
     hours: async () =>
       (await listPoints(target)).map(({ volumes }) => volumes.map(({ backup }) => backup && momentOf(backup) / hourMs)),
     maintain: (keep: number, more?: Partial<MaintenanceOptions>) =>
-      maintainPoints(target, { clusterId, retention: { keep }, ...more }, nowMs),
+      maintainPoints(target, { clusterId, retention: { keep }, ...more }),
   };
 }
 
@@ -172,7 +171,7 @@ testPoints(
     const [first] = await repo.backUpPod(1);
     await repo.backUpPod(2);
     const [data, wal] = await repo.backUpPod(3);
-    const missing = async () => missingVolumeBackups(repo.target, await listVolumeBackups(repo.target), [data, wal], nowMs);
+    const missing = async () => missingVolumeBackups(repo.target, await listVolumeBackups(repo.target), [data, wal]);
     assert.equal(await missing(), []);
 
     for (const path of [first, data, 'volumes/a/wal']) rmSync(`${repo.dir}/${path}`, { recursive: true });
@@ -438,18 +437,31 @@ testPoints('a point has the last volume backups, not earlier ones that a wrong c
 for (const keep of [2, 1]) {
   testPoints(`a point has the new backups of a node whose clock is ahead (keep: ${keep})`, async (repo) => {
     const [data, wal] = await repo.backUpPod(1);
-    await repo.backUpPod(50, { keep, lastSavedAt: new Date(hourMs + 300).toISOString() });
+    await repo.backUpPod(50, { keep });
     await repo.record(2, [volume('data', { backup: data }), volume('wal', { backup: wal })]);
     assert.equal(await repo.hours(), [[50, 50]]);
   });
 }
 
-testPoints('an older backup that is dated in the future does not hide the loss of the last one', async (repo) => {
-  await repo.backUpPod(50);
+testPoints('beside a copy of the cluster, a point names the backups that the cluster remembers', async (repo) => {
   const [data, wal] = await repo.backUpPod(1);
-  for (const manifest of [data, wal]) rmSync(`${repo.dir}/${manifest}`);
-  await repo.record(2, [volume('data', { backup: data }), volume('wal', { backup: wal })]);
+  await repo.backUpPod(2);
+  const volumes = [volume('data', { backup: data }), volume('wal', { backup: wal })];
+  await recordPoint(repo.target, { name: nameAt(3), state: { bytes: 0, sha256: '' }, volumes, isShared: true });
   assert.equal(await repo.hours(), [[1, 1]]);
+});
+
+testPoints('a misdated point is the oldest once a later backup supersedes it, and expires first', async (repo) => {
+  for (const hour of [50, 1, 2]) await repo.record(hour, []);
+  assert.equal((await repo.maintain(1, { isHeld: true })).removed, []);
+  assert.equal((await repo.maintain(2)).removed, [nameAt(50)]);
+});
+
+testPoints("another cluster's states and a person's files are never removed, nor the last state", async (repo) => {
+  const others = [backupName(0, 'abcdef01'), 'monday.snapshot', `${nameAt(1)}.old`];
+  for (const name of others) writeFileSync(`${repo.dir}/${name}`, 'state');
+  for (const hour of [1, 2]) await repo.record(hour, []);
+  assert.equal((await repo.maintain(0)).removed, [nameAt(1)]);
 });
 
 testPoints('a rebuilt point has one moment of a pod whose first backup with another PVC has failed halfway', async (repo) => {

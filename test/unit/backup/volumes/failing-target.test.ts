@@ -79,7 +79,7 @@ const imageOf = (letters: string) => Buffer.concat([...letters].map(chunkOf));
 const distinct = (length: number, first = 0) => String.fromCharCode(...Array.from({ length }, (_, at) => 256 + first + at));
 const backUp = (days: number, letters: string, options?: ImageBackupOptions) =>
   backUpImage(target, days * day, imageOf(letters), options);
-const prune = (keep: number) => pruneSeries(target, { namespace: 'a', claim: 'b', ids: ['01234567'] }, { keep }, Date.now());
+const prune = (keep: number) => pruneSeries(target, { namespace: 'a', claim: 'b', ids: ['01234567'] }, { keep });
 const interrupt = () => Promise.reject(new TargetError('Server', 'interrupted'));
 
 async function assertRestores(path: string, letters: string): Promise<void> {

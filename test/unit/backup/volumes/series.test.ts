@@ -253,15 +253,14 @@ test('an intact pack is not written again, since a failed write may remove it', 
   assert.is(inChunks((await next(1)).storedBytes), 0);
 });
 
-test("retention keeps a new backup beside one dated in the future, a user's file, and another node's upload", async () => {
+test("retention keeps the last backup whatever the dates, a user's file, and another node's upload", async () => {
   const future = await backUp(400_000, 'a');
   const old = await backUp(0, 'b');
   const [notes = '', upload = ''] = ['notes.txt', 'f'.repeat(64)].map((name) => join(root, 'volumes/a/b/01234567', name));
   writeFileSync(notes, 'mine');
 
   await assertRestores(await backUp(1, 'c', { keep: 1, beforeCommit: () => writeFileSync(upload, '') }), 'c');
-  await assertRestores(future, 'a');
-  assert.equal([notes, upload, join(root, old.path)].map(existsSync), [true, true, false]);
+  assert.equal([notes, upload, join(root, old.path), join(root, future.path)].map(existsSync), [true, true, false, false]);
 });
 
 test('backups that release 9fdb4c3e wrote, plain and encrypted, are restored, verified and pruned', async () => {

@@ -3,7 +3,7 @@
 import { json } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
-import { backupName, backupOf, oldBackups } from '../../../../src/backup/state-names.ts';
+import { backupName, backupOf } from '../../../../src/backup/state-names.ts';
 import { statusText } from '../../../../src/cli/nodes/status-text.ts';
 import { backupLines } from '../../../../src/cli/recovery/backup-text.ts';
 import { recordHandlers, remoteBackupRecords } from '../../../../src/cluster/backup/calls.ts';
@@ -402,22 +402,9 @@ test('volumes without a backup are reported, with the reason if their node makes
   ]);
 });
 
-test('names sort by time; what another cluster or a person has made is never removed, nor the last one', () => {
-  const made = [3, 1, 2].map((day) => backupName(Date.UTC(2030, 0, day), '01234567-89'));
-  const nowMs = Date.UTC(2030, 0, 3);
-  const others = [backupName(0, 'abcdef01-23'), 'monday.snapshot', `${made[1]}.old`];
-  assert.is(made[0], '2030-01-03T000000Z-01234567.snapshot');
-  assert.is(backupOf(made[0]!)?.savedAt, '2030-01-03T00:00:00Z');
-  assert.equal(oldBackups([...others, ...made], '01234567-89', { keep: 2 }, nowMs), [made[1]]);
-  assert.equal(oldBackups([...others, ...made], '01234567-89', { keep: 0 }, nowMs), [made[1], made[2]]);
-  assert.equal(oldBackups(others, '01234567-89', { keep: 1 }, nowMs), []);
-});
-
-test('after a wrong clock, retention deletes neither the backup just made nor the earlier ones', () => {
-  const named = (year: number, days: number[]) => days.map((day) => backupName(Date.UTC(year, 0, day), '01234567'));
-  const [ahead, behind] = [named(2030, [1, 2]), named(1970, [1, 2, 3])];
-  assert.equal(oldBackups([...ahead, ...behind], '01234567', { keep: 2 }, Date.UTC(1970, 0, 3)), [behind[0]]);
-  assert.equal(oldBackups([...ahead, ...behind], '01234567', { keep: 2 }, Date.UTC(2030, 0, 2)), behind);
+test('a name has the time and the cluster', () => {
+  const name = backupName(Date.UTC(2030, 0, 3), '01234567-89');
+  assert.equal([name, backupOf(name)?.savedAt], ['2030-01-03T000000Z-01234567.snapshot', '2030-01-03T00:00:00Z']);
 });
 
 test('a node that cannot confirm its lease removes nothing, although the lease has not expired yet', async () => {

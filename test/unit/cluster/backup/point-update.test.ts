@@ -59,7 +59,7 @@ test('what the cluster has written to this repository counts as lost if it is go
       };
       const inventory = inventoryOf({ volumes: [volume('data', memory)], pods: [] });
       const update = { added: { name, state: await measured(target.read(name)) }, inventory, last: { repositoryId, points } };
-      points = (await updatePoints(target, { clusterId, retention: { keep: 9 }, ...update }, 60_000)).status;
+      points = (await updatePoints(target, { clusterId, retention: { keep: 9 }, ...update })).status;
       return points?.damaged;
     };
 

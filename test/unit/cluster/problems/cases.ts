@@ -319,6 +319,7 @@ export const cases: Case[] = [
     problem: 'BackupsNotEncrypted',
     state: backups({ makers: [{ nodeName: 'a', to: '/nas', everyMs: day, sinceMs: 0 }] }),
   },
+  { detector: 'backups', problem: 'BackupPruningPaused', state: backups({ holds: [{ reason: 'Foreign', file: 'x' }] }) },
   ...Object.entries({
     RecoveryPointDamaged: { damaged: ['x'], loss: 'a file is missing' },
     RecoveryPointNotLocked: { unlocked: 'denied' },

@@ -1,7 +1,9 @@
 /** When a node backs up its local volumes, as their PVCs request. The disk and the backup target are recording fakes. */
 
 import * as assert from 'uvu/assert';
+import type { Hold } from '../../../../src/backup/hold.ts';
 import { type BackupSettings, TargetError } from '../../../../src/backup/target.ts';
+import { timedName } from '../../../../src/backup/timed-name.ts';
 import { claimDir } from '../../../../src/backup/volumes/catalog.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
@@ -15,6 +17,7 @@ import {
   backedUp,
   backupAnswerOf,
   backupChange,
+  backupHoldOf,
   backupProgress,
   backupRequest,
   backupSeries,
@@ -51,6 +54,7 @@ interface Failures {
   isUnmounted?: boolean;
   removing?: string;
   damaged?: string[];
+  hold?: Hold;
 }
 
 async function createBound(client: Client, volume: ReturnType<typeof volumeOf>): Promise<void> {
@@ -87,7 +91,7 @@ async function node(
     const savedMs = clock.wallMs();
     if (task.type === 'prune') {
       prunings.push(task);
-      return { savedMs, sizes: [], pauseMs: 0, spooledBytes: 0, retries: [] };
+      return { savedMs, sizes: [], pauseMs: 0, spooledBytes: 0, retries: [], holds: [fail.hold ?? null] };
     }
 
     const { ids, encryption, ...claim } = task.volumes[0]!.series;
@@ -110,6 +114,7 @@ async function node(
       spooledBytes: 0,
       retries: [],
       backups,
+      holds: [fail.hold ?? null],
       repository: { location: task.place.to, id: 'first' },
     };
   };
@@ -370,6 +375,31 @@ test('backups are pruned when the retention changes and while backups fail, but 
     assert.equal(await keptAfter(2.5 * hour), [2]);
     fail.hung = '/nas';
     assert.equal(await keptAfter(3 * hour), []);
+  });
+});
+
+test('failed backups share an attempt that the PV has beforehand; a hold is reported, and its acceptance starts a backup', async () => {
+  const settings: Partial<BackupSettings> & { everyMs: number } = { everyMs: 24 * hour };
+  await node(settings, async ({ client, clock, tasks, saved, fail }) => {
+    const hold = async () => backupHoldOf(await client.get<PersistentVolume>(persistentVolumes, 'a'));
+    fail.with = 'killed';
+    await createBound(client, volumeOf('a', 'one', { [backupWanted]: 'true' }));
+    await clock.until(() => tasks.length === 2, 'the second attempt', hour);
+    fail.with = undefined;
+    fail.hold = { reason: 'Foreign', file: timedName(clock.wallMs(), '01234567', 'volume') };
+    await clock.advance(hour);
+    assert.equal([saved.length, await hold()], [1, fail.hold]);
+
+    fail.hold = undefined;
+    settings.guard = { clusterId: '', accepted: { Foreign: clock.wallMs() } };
+    await clock.advance(hour);
+    assert.equal([saved.length, await hold()], [2, undefined]);
+
+    const [first, second, third] = tasks.map(({ volumes }) => volumes[0]!.series.attempt);
+    assert.equal(
+      [second, third === first, tasks.map(({ memories }) => memories?.[0]?.attempt)],
+      [first, false, [undefined, first, undefined]],
+    );
   });
 });
 

@@ -1,8 +1,8 @@
 /** The alerts are replicated, so that a new leader neither repeats nor forgets them. */
-import { jsonWithKeys, TypedRecord } from '../../records/record.ts';
-import { alertRecordCodec } from '../../rpc/codecs.ts';
-import type { AlertRecord } from '../../rpc/messages/alerts.ts';
-import type { ClusterStore, StoreReader } from '../../store/types.ts';
+import { jsonWithKeys, TypedRecord } from '../records/record.ts';
+import { alertRecordCodec } from '../rpc/codecs.ts';
+import type { AlertRecord } from '../rpc/messages/alerts.ts';
+import type { ClusterStore, StoreReader } from '../store/types.ts';
 
 const record = new TypedRecord<AlertRecord>('/kontiki/alerts', jsonWithKeys(alertRecordCodec));
 
