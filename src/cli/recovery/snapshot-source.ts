@@ -2,6 +2,7 @@
 
 import { statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { conflictMarkers } from '../../backup/hold.ts';
 import { type BackupTarget, isBucket, openTarget } from '../../backup/targets/index.ts';
 import { backupOf, loadSuccession, targetAt } from '../../cluster/backup/cli.ts';
 import { knownBackup } from '../../cluster/settings/cli.ts';
@@ -61,7 +62,10 @@ async function latestAt(asked: string | undefined, config: NodeConfig): Promise<
   const { to, target, stored } = await backupsAt(asked, config);
   const candidates = await (await loadSuccession()).latestOfEachCluster(target);
   const latest = candidates.length > 1 ? await ofRunningCluster(candidates, config) : candidates[0];
-  if (latest) return one(to, latest, config);
+  if (latest) {
+    await refuseShared(target, backupOf(latest)!.id, 'kontiki backup list');
+    return one(to, latest, config);
+  }
 
   if (candidates.length > 1) {
     const choices = candidates.map((name) => `\n  ${to}/${name}`).join('');
@@ -71,6 +75,15 @@ async function latestAt(asked: string | undefined, config: NodeConfig): Promise<
   const others =
     stored.length > 0 ? `; pass one of its files: ${stored.map(({ name }) => name).join(', ')}` : '; is its disk mounted?';
   throw commandFailed(`no backups in ${to}${isBucket(to) && stored.length === 0 ? '' : others}`);
+}
+
+/** For `latest`. `listing` is the command that shows the names. */
+export async function refuseShared(target: BackupTarget, clusterId: string, listing: string): Promise<void> {
+  const [marker] = await conflictMarkers(target, clusterId);
+  if (!marker) return;
+
+  const problem = `a cluster and a copy of it have both made backups (${marker}), so the latest may be the copy's`;
+  throw new CliError('AmbiguousBackup', `${problem}: pass a name from ${listing}`);
 }
 
 async function ofRunningCluster(names: readonly string[], { dataDir }: NodeConfig): Promise<string | undefined> {

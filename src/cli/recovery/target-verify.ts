@@ -1,6 +1,7 @@
 /** `kontiki backup verify` for a whole target: reads all backups, finds the missing ones, and has the cluster replace what is damaged. */
 import { randomUUID } from 'node:crypto';
 import type { Secrets } from '../../backup/encryption.ts';
+import { conflictMarkers } from '../../backup/hold.ts';
 import { markDeleted } from '../../backup/points/deletions.ts';
 import { missingVolumeBackups } from '../../backup/points/missing-volumes.ts';
 import type { PointFault, RecoveryPoint } from '../../backup/points/point.ts';
@@ -8,7 +9,7 @@ import { repositoryIds } from '../../backup/repository.ts';
 import type { BackupTarget } from '../../backup/target.ts';
 import { Audit } from '../../backup/volumes/audit.ts';
 import { claimDir, type ListedVolumeBackup, listVolumeBackups } from '../../backup/volumes/catalog.ts';
-import { inventoryOf } from '../../cluster/backup/cli.ts';
+import { holdText, inventoryOf } from '../../cluster/backup/cli.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { errorMessage, ignoring } from '../../lib/errors.ts';
 import { persistentVolumes } from '../../machinery/resources/resources.ts';
@@ -83,13 +84,18 @@ export async function verifyTarget(named: string | undefined, options: VerifyOpt
   const overdue = await neverBackedUp(target, config);
   for (const claim of overdue) report(`NO BACKUP: the first backup of PVC ${claim} is overdue; see: kontiki status`);
 
+  // The marker of a cluster that has since been replaced has nobody to remove it.
+  const conflicts = points.length > 0 ? await conflictMarkers(target, points.at(-1)!.cluster) : [];
+  for (const { cause, fix } of conflicts.map((file) => holdText({ reason: 'Foreign', file })))
+    report(`CONFLICT: ${cause}; ${fix}`);
+
   const hasFailedPoint = points.some(({ faults }) => faults.some(({ reason }) => failures.includes(reason)));
   const valid =
     !hasFailedPoint &&
     !lacksVolumes &&
-    missing.length + overdue.length === 0 &&
+    missing.length + overdue.length + conflicts.length === 0 &&
     backups.every((backup) => backup.valid && !backup.otherKey);
-  if (isJson) print({ to, valid, backups, missing, neverBackedUp: overdue, points: points.map(shownPoint) });
+  if (isJson) print({ to, valid, backups, missing, conflicts, neverBackedUp: overdue, points: points.map(shownPoint) });
   if (!valid) process.exitCode = 1;
 }
 

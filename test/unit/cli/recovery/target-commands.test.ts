@@ -10,7 +10,11 @@ import { measured } from '../../../../src/backup/read-back.ts';
 import { claimRepository } from '../../../../src/backup/repository.ts';
 import { backupName } from '../../../../src/backup/state-names.ts';
 import { DirectoryTarget } from '../../../../src/backup/targets/directory.ts';
+import { snapshotSource } from '../../../../src/cli/recovery/snapshot-source.ts';
+import { stateHold } from '../../../../src/cluster/backup/foreign-states.ts';
+import { loadConfig } from '../../../../src/config/linux/load.ts';
 import { pathsOf } from '../../../../src/config/paths.ts';
+import { errorCode } from '../../../../src/lib/errors.ts';
 import { test } from '../../../support/uvu.ts';
 import { withDir } from '../../cluster/backup/recovery/cluster-files.ts';
 import { printed } from '../printed.ts';
@@ -65,6 +69,18 @@ test('verify fails if the cluster has a PVC whose first backup is overdue', () =
     overdueVolumes.push({ claim: 'a/never' });
     const { json, code } = await run(dir, 'verify', '--volumes');
     assert.equal([json.neverBackedUp, code], [['a/never'], 1]);
+  }));
+
+test('beside a copy of the cluster, verify fails and the latest state is refused', () =>
+  withDir(async (dir) => {
+    const target = new DirectoryTarget({ dir, onRootDisk: true });
+    writeFileSync(`${dir}/${name}`, state);
+    await recordPoint(target, { name, state: await measured(target.read(name)), volumes: [] });
+    await stateHold(target, { clusterId: 'aaaaaaaa' }, { later: [] }, 0);
+
+    const { json, code } = await run(dir, 'verify', '--volumes');
+    assert.equal([json.conflicts.length, code], [1, 1]);
+    assert.is(await snapshotSource(dir, loadConfig(`${dir}/config.yaml`)).catch(errorCode), 'AmbiguousBackup');
   }));
 
 test('list shows the backups even if it cannot check them', () =>
