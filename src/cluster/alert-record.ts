@@ -8,6 +8,10 @@ const record = new TypedRecord<AlertRecord>('/kontiki/alerts', jsonWithKeys(aler
 
 export const alertsIn = (store: StoreReader): AlertRecord => record.get(store) ?? { alerts: [], receivers: [], by: '' };
 
+/** Of two nodes, the alert may name the wrong one. So it counts for all. */
+export const hasWrongClock = (store: StoreReader): boolean =>
+  alertsIn(store).alerts.some(({ name, endedMs }) => name === 'ClockWrong' && endedMs === undefined);
+
 /** False if another node has changed the record meanwhile, and so is the leader now. */
 export async function writeAlerts(store: ClusterStore, alerts: AlertRecord, signal: AbortSignal): Promise<boolean> {
   const { value, unchanged } = record.read(store);

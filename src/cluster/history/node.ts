@@ -26,6 +26,7 @@ import { isWitness } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { HistoryReach } from '../../rpc/messages/history.ts';
 import type { Store } from '../../store/store.ts';
+import { hasWrongClock } from '../alert-record.ts';
 import { Reconciler } from '../part.ts';
 
 const intervalMs = 10_000;
@@ -224,7 +225,8 @@ export class HistoryReconciler {
     if (!this.#settings) return undefined;
     const { keepMs, bytesMax: most } = this.#settings;
     const bytesMax = Math.min(most, totalBytes * diskPart, (freeBytes + archive.bytes) * freePart);
-    return { sinceMs: this.#settled.wallMs() - keepMs, bytesMax };
+    const settledMs = this.#settled.wallMs();
+    return { sinceMs: hasWrongClock(this.#options.store) ? Number.NEGATIVE_INFINITY : settledMs - keepMs, bytesMax };
   }
 
   /** What no node can provide now is requested again, and is missing until then. */

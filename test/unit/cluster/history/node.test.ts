@@ -101,6 +101,24 @@ test('locally corrupt history is fetched from another node during a read', async
   assert.equal(await values(), ['missing']);
 });
 
+test("nothing is dropped by its age while the nodes' clocks differ", async () => {
+  const { store, archive, clock, reconciler } = await node('a', noOther);
+  const oldest = `state-1-1-${clock.wallMs()}-${clock.wallMs()}`;
+  for (const name of [oldest, oldest.replace('1-1', '2-2')]) await archive.add(name, [Buffer.from('a state')]);
+  const hasOldest = async (endedMs?: number) => {
+    for (let hours = 0; hours < 3; hours++) {
+      write(store, [put('/kontiki/alerts', JSON.stringify({ alerts: [{ name: 'ClockWrong', endedMs }], receivers: [] }))]);
+      await clock.advance(3_600_000);
+      reconciler.start();
+      await reconciler.close();
+    }
+    return archive.files.some(({ name }) => name === oldest);
+  };
+
+  clock.offMs = 30 * 86_400_000;
+  assert.equal([await hasOldest(), await hasOldest(1)], [true, false]);
+});
+
 test('a clock that is ahead for some seconds drops nothing; what is old goes', async () => {
   const { archive, clock, reconciler } = await node('a', noOther);
   const day = 86_400_000;
