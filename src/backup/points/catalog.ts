@@ -5,7 +5,7 @@ import type { BackupTarget } from '../target.ts';
 import { listVolumeBackups, type OrderedVolumeBackup, volumeBackupsInOrder } from '../volumes/catalog.ts';
 import { Contents } from './contents.ts';
 import { assignBackups } from './moments.ts';
-import { claimKey, groupsOf, type PointVolume, type RecoveryPoint } from './point.ts';
+import { claimKey, groupsOf, mayBeOf, type PointVolume, type RecoveryPoint } from './point.ts';
 import { pointNames, readRecord } from './record-file.ts';
 
 export interface PointSelection {
@@ -67,8 +67,8 @@ async function rebuilt(contents: Contents, name: string, listed: readonly Ordere
 
   const byClaim = new Map<string, PointVolume>();
   for (const backup of inOrder([...lastOfEachSeries.values()])) {
-    const { namespace, claim, series, path, about } = backup;
-    if (!(await contents.mayBeOf(cluster, path))) continue;
+    const { namespace, claim, series, about } = backup;
+    if (!mayBeOf(cluster, backup)) continue;
     const claims = about?.groupClaims?.split(',') ?? [claim];
     const group = `${namespace}/${claims.sort()}`;
     byClaim.set(claimKey(backup), { namespace, claim, series: [[series]], group });

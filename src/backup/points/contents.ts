@@ -3,15 +3,10 @@ import { beginsEncrypted } from '../encryption.ts';
 import { currentIndexes, imageDirOf, imagesAt, indexesAt } from '../image-archive.ts';
 import type { BackupTarget } from '../target.ts';
 import { type ClaimName, type ListedVolumeBackup, listVolumeBackups } from '../volumes/catalog.ts';
-import { type BackupOrigin, readManifest } from '../volumes/manifest.ts';
+import { readManifest } from '../volumes/manifest.ts';
 import { assignBackups, groupFaults } from './moments.ts';
 import { claimKey, type NodeImage, type PointVolume, unknownKey } from './point.ts';
 import { ignoreUnreadable } from './record-file.ts';
-
-interface ManifestSummary {
-  about?: BackupOrigin;
-  keys: string[];
-}
 
 interface ImageSelection {
   /** By default, all. */
@@ -26,7 +21,6 @@ interface ImageSelection {
 export class Contents {
   readonly #target: BackupTarget;
   readonly #listings = new Map<string, ListedVolumeBackup[]>();
-  readonly #manifests = new Map<string, ManifestSummary>();
   readonly #fileKeys = new Map<string, string[]>();
 
   constructor(target: BackupTarget) {
@@ -49,24 +43,17 @@ export class Contents {
     return groupFaults(later).length === 0 ? later : group;
   }
 
-  async manifest(path: string): Promise<ManifestSummary> {
-    if (!this.#manifests.has(path)) {
-      const manifest = await readManifest(this.#target, path).catch(ignoreUnreadable);
-      const recipient = manifest?.format === 2 ? manifest.recipient : undefined;
-      this.#manifests.set(path, { about: manifest?.about, keys: manifest?.encrypted ? [recipient ?? unknownKey] : [] });
-    }
-    return this.#manifests.get(path)!;
-  }
-
-  /** Whether that cluster may have written the backup. Format 1 does not say. */
-  async mayBeOf(cluster: string, path: string): Promise<boolean> {
-    return (await this.manifest(path)).about?.clusterId?.startsWith(cluster) ?? true;
-  }
-
   /** The keys of these volumes' backups, together with `others`. */
   async keysOf(volumes: readonly PointVolume[], others: readonly string[]): Promise<string[]> {
     const keys = [...others];
-    for (const { backup } of volumes) if (backup) keys.push(...(await this.manifest(backup)).keys);
+    for (const path of volumes.flatMap(({ backup }) => backup ?? [])) {
+      if (!this.#fileKeys.has(path)) {
+        const manifest = await readManifest(this.#target, path).catch(ignoreUnreadable);
+        const recipient = manifest?.format === 2 ? manifest.recipient : undefined;
+        this.#fileKeys.set(path, manifest?.encrypted ? [recipient ?? unknownKey] : []);
+      }
+      keys.push(...this.#fileKeys.get(path)!);
+    }
     return [...new Set(keys)].sort();
   }
 

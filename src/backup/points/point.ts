@@ -1,5 +1,5 @@
 /** A recovery point: one backup of the cluster state, with the volume backups and images that belong to it (ADR 94). Pure. */
-import type { ClaimName, ListedVolumeBackup } from '../volumes/catalog.ts';
+import type { ClaimName, ListedVolumeBackup, OrderedVolumeBackup } from '../volumes/catalog.ts';
 
 /** Why a volume has no scheduled backups. `Unsupported`: snapshots, hostPath, NFS and CSI. */
 export type Exclusion = 'OptedOut' | 'Ephemeral' | 'NotSelected' | 'Unsupported';
@@ -80,6 +80,10 @@ export const isLoss = ({ reason }: PointFault): boolean => reason === 'Missing' 
 export const hasLoss = ({ faults }: CheckedPoint): boolean => faults.some(isLoss);
 
 export const claimKey = ({ namespace, claim }: ClaimName): string => `${namespace}/${claim}`;
+
+/** Whether that cluster may have written the backup. Format 1 does not say. */
+export const mayBeOf = (cluster: string, { about }: OrderedVolumeBackup): boolean =>
+  about?.clusterId?.startsWith(cluster) ?? true;
 
 export const groupsOf = (volumes: readonly PointVolume[]): PointVolume[][] => [
   ...Map.groupBy(volumes, ({ group }) => group).values(),

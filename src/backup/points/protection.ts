@@ -1,15 +1,15 @@
 /** The volume backups that recovery points need. A point protects them for as long as its state or its record exists. */
 import { backupOf } from '../state-names.ts';
 import type { BackupTarget } from '../target.ts';
-import type { ListedVolumeBackup } from '../volumes/catalog.ts';
+import type { OrderedVolumeBackup } from '../volumes/catalog.ts';
 import { blobDirOf } from '../volumes/manifest.ts';
 import { Contents } from './contents.ts';
 import { backupsAround } from './moments.ts';
-import { claimKey, groupsOf } from './point.ts';
+import { claimKey, groupsOf, mayBeOf } from './point.ts';
 import { pointNames, readRecord } from './record-file.ts';
 
 /** The paths of one volume's backups that must stay, also of missing ones. `listed` has its backups, by date. */
-export async function protectedBackups(target: BackupTarget, listed: readonly ListedVolumeBackup[]): Promise<Set<string>> {
+export async function protectedBackups(target: BackupTarget, listed: readonly OrderedVolumeBackup[]): Promise<Set<string>> {
   const claims = new Set(listed.map(claimKey));
   const contents = new Contents(target);
 
@@ -18,7 +18,7 @@ export async function protectedBackups(target: BackupTarget, listed: readonly Li
     const { savedAt, id: cluster } = backupOf(name)!;
     const point = await readRecord(target, name);
     if (!point) {
-      for (const { path } of backupsAround(listed, savedAt)) if (await contents.mayBeOf(cluster, path)) needed.add(path);
+      for (const backup of backupsAround(listed, savedAt)) if (mayBeOf(cluster, backup)) needed.add(backup.path);
       continue;
     }
 

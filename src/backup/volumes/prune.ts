@@ -6,14 +6,7 @@ import type { Retention } from '../retention.ts';
 import { type BackupTarget, TargetError } from '../target.ts';
 import { Audit } from './audit.ts';
 import { writeChecked } from './blobs.ts';
-import {
-  claimDir,
-  type ListedVolumeBackup,
-  listSeries,
-  listVolumeBackups,
-  type OrderedVolumeBackup,
-  type SeriesName,
-} from './catalog.ts';
+import { claimDir, listSeries, listVolumeBackups, type OrderedVolumeBackup, type SeriesName } from './catalog.ts';
 import { generationAfter, readCheckpointName } from './checkpoints.ts';
 import { neighborsOfMissing, retainedNames } from './expiry.ts';
 import { Garbage } from './garbage.ts';
@@ -24,7 +17,7 @@ export interface PrunePolicy extends Retention {
   /** Nothing is removed: see hold.ts. */
   isHeld?: boolean;
   /** The paths of the volume's backups that stay anyway, listed or not. `listed` is sorted by date. */
-  protectedBackups: (target: BackupTarget, listed: readonly ListedVolumeBackup[]) => Promise<Set<string>>;
+  protectedBackups: (target: BackupTarget, listed: readonly OrderedVolumeBackup[]) => Promise<Set<string>>;
 }
 
 export interface PruneOptions {
