@@ -1,4 +1,5 @@
 /** Checks, prunes and locks the recovery points of one cluster. It needs no new backup and no free space. */
+import { BrokenInvariant } from '../../lib/assert.ts';
 import { attempts } from '../../lib/async/attempts.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { imageDirOf, pruneImages } from '../image-archive.ts';
@@ -69,6 +70,7 @@ export async function maintainPoints(target: BackupTarget, options: MaintenanceO
     if (expired.includes(present[0]?.name ?? ''))
       await pruneImages(target, clusterId, new Set(remaining.flatMap(({ images }) => images)));
   } catch (error) {
+    if (error instanceof BrokenInvariant) throw error;
     outcome.unremoved = errorMessage(error);
   }
 

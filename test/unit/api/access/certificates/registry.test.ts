@@ -182,14 +182,14 @@ test('revocations outlast a clock that is years ahead for days, or behind', asyn
   await registry.revokeName('eve');
 
   clock.offMs = 3_000 * day;
+  await registry.revoke([bob.id]);
   for (const name of ['one', 'two', 'three']) {
     await clock.advance(day);
-    await registry.revoke(name === 'two' ? [bob.id] : []);
-    if (name === 'three') await issued(name);
+    await issued(name);
   }
   assert.equal(
     registry.list().map(({ name }) => name),
-    ['three'],
+    ['one', 'two', 'three'],
   );
 
   clock.offMs = 0;
