@@ -109,8 +109,9 @@ agent:
     #enabled: true
     # Total bandwidth limit for serving images to other nodes. Lower it on a slow network.
     #megabytesPerSecond: 60
-  # Disk usage at which image garbage collection starts deleting unused images, least recently used first. Pinned images
-  # (kontiki image pin) are never deleted. 100: never.
+  # Disk usage at which image garbage collection starts deleting unused images, least recently used first. Pulled images go
+  # earlier if volumes or a pull need the space. Pinned images (kontiki image pin), and imported ones that a workload names,
+  # are never deleted. 100: never.
   #imageGCHighThresholdPercent: 85
   # Disk usage at which image garbage collection stops.
   #imageGCLowThresholdPercent: 80

@@ -155,6 +155,7 @@ Annotations that Kontiki sets on volumes:
   evacuation-blocked: [PV, why its evacuation cannot continue]
   fills-up: [PV or Node, an interval that ends when the volume or disk is predicted to be full]
   from-trash: [PV, the handle of the trashed file that it is restored from]
+  full-disk: [Node, "the largest users of its disk while that is full, as JSON"]
   io-fault: [PV, "`ReadOnly/NODE` or `Stalled/NODE`, while that fault lasts"]
   kept-differences:
     [PV, "where nodes keep [data that a resync has overwritten](../user/replicas.md#overwritten-differences), as JSON"]

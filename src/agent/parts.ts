@@ -20,7 +20,9 @@ import { csiPart, ioMonitorPart, localVolumesPart, replicationPart } from '../st
 import { runtimePart } from './composition/containers.ts';
 import type { AgentContext } from './composition/context.ts';
 import { type DeviceParts, devicesPart, deviceUsersPart } from './composition/devices.ts';
+import { diskReclaimPart, diskSharesPart } from './composition/disk.ts';
 import { fencingPart, leasePart } from './composition/fencing.ts';
+import { fullDiskPart } from './composition/full-disk.ts';
 import { kubeletFilesPart } from './composition/kubelet-files.ts';
 import { layoutPart } from './composition/layout.ts';
 import { mountWatchPart } from './composition/mount-watch.ts';
@@ -28,12 +30,13 @@ import { containerCheckPart, exitWatchPart, kernelDefaultsPart, nodePart } from 
 import { nodeStatusPart } from './composition/node-status.ts';
 import { cpuManagerPart, evictionPart, type PodParts, podNamespacesPart, podsPart } from './composition/pods.ts';
 import { servingPart } from './composition/serving.ts';
-import { diskLimitsPart, volumeUsersPart } from './composition/volumes.ts';
+import { volumeUsersPart } from './composition/volumes.ts';
 
 /** What the callbacks of earlier parts may read from `later`. */
 type Later = Pick<DeviceParts, 'deviceRegistry'> &
   Pick<PodParts, 'manager' | 'arePodsAdopted'> &
   Pick<ReturnType<typeof volumeUsersPart>, 'volumeUsers'> &
+  ReturnType<typeof imageCollectorPart> &
   Pick<ReturnType<typeof ingressPart>, 'ports'> &
   Pick<ReturnType<typeof dataPathPart>, 'endpointsSynced'> &
   Pick<ReturnType<typeof servingPart>, 'kubeletPort'> &
@@ -54,11 +57,12 @@ export const agentParts = new Role<AgentContext, Later>()
   .add(announcementsPart)
   .add(dnsPart)
   .add(hostNetworkPart)
-  .add(diskLimitsPart)
+  .add(diskSharesPart)
   .add(localVolumesPart)
   .add(ioMonitorPart)
   .add(csiPart)
   .add(layoutPart)
+  .add(diskReclaimPart)
   .add(devicesPart)
   .add(leasePart)
 
@@ -76,9 +80,10 @@ export const agentParts = new Role<AgentContext, Later>()
   .add(ingressPart)
   .add(dataPathPart)
   .add(nodeStatusPart)
-  .add(evictionPart)
-  // After the pods, or their images would look unused.
+  // After the pods, or their images would look unused. Before eviction, which has images removed first.
   .add(imageCollectorPart)
+  .add(evictionPart)
+  .add(fullDiskPart)
   // Stops before eviction and image removal, which may take long: the lease of a stopping daemon could expire meanwhile.
   .add(fencingPart)
 

@@ -2,6 +2,7 @@
  * Imported images in a backup target. `images/CLUSTER/` has one OCI archive for each, which all nodes share. `images/CLUSTER/NODE/`
  * has an index for each change of that node's images. Image names are only in the archives, which are encrypted.
  */
+
 import { createHash } from 'node:crypto';
 import { tryParse } from '../lib/collections/json.ts';
 import { ignoring } from '../lib/errors.ts';

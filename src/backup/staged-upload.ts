@@ -31,6 +31,8 @@ export interface StagingOptions {
   dir: string;
   /** An upload is resumed only in the same context. */
   context: string;
+  /** The free space that staging leaves on a disk of this capacity. */
+  keepFree?: (capacityBytes: number) => number;
   /** For tests. */
   limits?: { bytesMin: number; bytesMax: number };
 }
@@ -42,8 +44,6 @@ const recordShape = shape.object({ name: shape.string, bytes: shape.integer, upl
 const chunkBytes = 1 << 20;
 /** A smaller file is one request to S3. */
 const stagedBytesMin = 16 << 20;
-/** Staging must not cause disk pressure. */
-const freeShareMin = 0.15;
 const stagedMsMax = 3 * 86_400_000;
 
 const contentFile = (dir: string) => join(dir, 'content');
@@ -117,8 +117,11 @@ export class StagedUpload {
 
   /** `held` was read, but not staged. */
   async #stage(chunks: AsyncIterator<Uint8Array>): Promise<{ staged: Measure; held: Uint8Array[] }> {
-    const { dir, limits } = this.#options;
-    const { bytesMin, bytesMax } = limits ?? { bytesMin: stagedBytesMin, bytesMax: await spareBytes(dir).catch(() => 0) };
+    const { dir, keepFree = () => 0, limits } = this.#options;
+    const { bytesMin, bytesMax } = limits ?? {
+      bytesMin: stagedBytesMin,
+      bytesMax: await spareBytes(dir, keepFree).catch(() => 0),
+    };
     const hash = createHash('sha256');
     const held: Uint8Array[] = [];
     let [readBytes, bytes] = [0, 0];
@@ -176,9 +179,9 @@ export async function expireStaged(dir: string, nowMs: number): Promise<void> {
 }
 
 /** The state and an image may be staged at once, so each gets half. */
-async function spareBytes(dir: string): Promise<number> {
+async function spareBytes(dir: string, keepFree: (capacityBytes: number) => number): Promise<number> {
   const { bavail, blocks, bsize } = await statfs(dirname(dir));
-  return ((bavail - blocks * freeShareMin) * bsize) / 2;
+  return (bavail * bsize - keepFree(blocks * bsize)) / 2;
 }
 
 /** A network file system reports an outage with various system errors. */

@@ -1,5 +1,6 @@
 /** Checks the configuration's `agent.eviction` and translates it for the agent. Pure. */
 
+import type { DiskPolicy } from '../machinery/nodes/disk-shares.ts';
 import { type Amount, type EvictionSettings, type Signal, signals, type Threshold } from '../machinery/settings/eviction.ts';
 import { quantityValue } from '../machinery/values/quantity.ts';
 
@@ -50,6 +51,10 @@ export function evictionSettings(config: EvictionConfig): EvictionSettings {
     maxPodGraceSeconds: config.maxPodGracePeriodSeconds,
     pollIntervalMs,
   };
+}
+
+export function diskPolicyOf(agent: { eviction: EvictionConfig; imageGCHighThresholdPercent: number }): DiskPolicy {
+  return { eviction: evictionSettings(agent.eviction), imageGarbage: { highPercent: agent.imageGCHighThresholdPercent } };
 }
 
 function amountOf(text: string): Amount {

@@ -6,6 +6,7 @@ import type { PartContext } from '../cluster/part.ts';
 import type { Encryption } from '../cluster/state/encryption.ts';
 import { DecisionJournal, StateReplica, watchDiskSpace } from '../cluster/state/index.ts';
 import type { DiskSpace } from '../data-dir/disk-space.ts';
+import { errorMessage } from '../lib/errors.ts';
 import { commonPeerOptions } from '../peer/peer-options.ts';
 import type { PeerRunner } from '../peer/peer-protocol.ts';
 import type { Store, StoreOptions } from '../store/index.ts';
@@ -22,7 +23,9 @@ export interface StateNeeds {
 type Node<Needs extends keyof StateNeeds> = PartContext & Pick<StateNeeds, Needs>;
 
 export async function storePart(node: Node<'openStore'>) {
-  const local = await node.openStore(node, { onFailure: (error) => node.onFatal(error.message) });
+  const local = await node.openStore(node, {
+    onFailure: (error) => node.onFatal(error.cause ? `${error.message}: ${errorMessage(error.cause)}` : error.message),
+  });
   return {
     local,
     health: new HealthTable((nodeName, lastIncarnation) => plannedRestartOf(local, nodeName, node.clock, lastIncarnation)),

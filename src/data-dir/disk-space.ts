@@ -3,10 +3,8 @@
  * leaving the rest for deletions and membership changes. A reserve file is released when images, pods or other processes fill the
  * disk anyway, so that the log and the state can continue for a while and clean up.
  */
-import { lowBytesOf } from '../lib/files/low-disk.ts';
+import { recoveredFactor, shareDisk } from '../machinery/nodes/disk-shares.ts';
 
-/** The disk recovers at this multiple of the threshold, so that the state does not flap. */
-export const recoveredFactor = 1.25;
 /**
  * The reserve is as large as the threshold, up to this size. It is released below a quarter of the threshold, and recreated when
  * there is space.
@@ -27,7 +25,7 @@ export interface DiskPlan {
 
 /** Pure. `wasLow` and `reserveBytes` describe the current state; the reserve is not part of the free space. */
 export function planDisk({ totalBytes, freeBytes }: DiskFigures, wasLow: boolean, reserveBytes: number): DiskPlan {
-  const lowBytes = lowBytesOf(totalBytes);
+  const lowBytes = shareDisk(totalBytes).daemon;
   const low = freeBytes < (wasLow ? lowBytes * recoveredFactor : lowBytes);
   const fullReserve = Math.min(reserveBytesMax, lowBytes);
   if (freeBytes < lowBytes / 4) return { low, reserveBytes: 0 };

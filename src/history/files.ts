@@ -12,7 +12,7 @@ const kinds = {
   thinned: 'changes',
   /** Values whose changes are not in the history. `toMs` is a serial number. */
   values: 'values',
-  /** Empty. History was deleted early at `toMs`, when its limit was `to` bytes. */
+  /** Empty. History was deleted early at `toMs`, when its limit was `to` bytes; 0 while a full disk allows none. */
   truncated: 'marker',
 } as const;
 

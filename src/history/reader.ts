@@ -55,6 +55,15 @@ export class HistoryReader {
     return first && { revision: first.from, atMs: first.fromMs };
   }
 
+  /** Until when changes were deleted before they had expired; Infinity while none are recorded. Undefined: none were. */
+  get truncatedUntilMs(): number | undefined {
+    const { truncation } = this.#archive;
+    if (!truncation) return undefined;
+    const { first } = this;
+    if (!first) return Number.POSITIVE_INFINITY;
+    return first.atMs <= truncation.atMs || truncation.bytesMax === 0 ? first.atMs : undefined;
+  }
+
   /** The last revision at or before this time. Throws StoreError 'Compacted' when the history begins later. */
   momentAt(atMs: number): Promise<Moment> {
     return this.#again(() => this.#momentAt(atMs));

@@ -28,6 +28,8 @@ export interface HistorySource {
   /** The last revision at or before this time. */
   momentAt(atMs: number): Promise<Moment>;
   timeOf(revision: number): Promise<number>;
+  /** See HistoryReader. */
+  truncatedUntilMs(): number | undefined;
   /** The read-only, decrypted state at a revision. */
   stateAt(revision: number): Promise<ClusterStore>;
   /** All changes, newest first, at least back to `sinceMs`. Values are as stored: some are encrypted. */
@@ -42,6 +44,7 @@ export function historySource(reader: HistoryReader, clusterKeys: ClusterKeys): 
   return {
     momentAt: (atMs) => reader.momentAt(atMs),
     timeOf: (revision) => reader.timeOf(revision),
+    truncatedUntilMs: () => reader.truncatedUntilMs,
     changesSince: (sinceMs) => reader.changesSince(sinceMs),
     latest: (wanted) => reader.latest(wanted),
     async stateAt(revision) {

@@ -3,6 +3,7 @@ import type { Clock } from '../lib/time/clock.ts';
 import type { ImageMarks } from './image-marks.ts';
 import type { ImageRecord, ImageRecords, ProvenDigest } from './image-records.ts';
 import type { ImageRetention } from './image-retention.ts';
+import type { ImageSpace } from './image-space.ts';
 import type { LayerStore, PackedLayer } from './layers/layer-store.ts';
 import type { ParsedConfig } from './manifest.ts';
 import type { Image } from './types.ts';
@@ -12,6 +13,7 @@ export interface AdmissionOptions {
   layers: LayerStore;
   keeping: ImageRetention;
   marks: ImageMarks;
+  space?: ImageSpace | undefined;
   clock: Clock;
 }
 
@@ -50,7 +52,7 @@ export class Admission {
     fetch: (layer: number, signal: AbortSignal) => Promise<PackedLayer>,
     authorize?: () => Promise<void>,
   ): Promise<Image> {
-    const { records, layers, keeping, marks, clock } = this.#options;
+    const { records, layers, keeping, marks, space, clock } = this.#options;
     const unpin = layers.pin(diffIds);
     const release = keeping.claim(id);
     try {
@@ -60,6 +62,9 @@ export class Admission {
       const stopOthers = (error: unknown) => giveUp.abort(error);
       await Promise.all(diffIds.map((diffId, at) => layers.ensure(diffId, both, (work) => fetch(at, work)).catch(stopOthers)));
       both.throwIfAborted();
+      // The last layers may have been unpacked since the disk was last measured.
+      await space?.check();
+      signal.throwIfAborted();
       await authorize?.();
 
       // Even if no layer was missing: a pull that failed may have unpacked them.

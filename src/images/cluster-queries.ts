@@ -1,7 +1,14 @@
 /** Asks the API server what the cluster knows about an image. */
 import { text as textOf } from 'node:stream/consumers';
 import { socketGet } from '../machinery/client/socket-get.ts';
-import { type CachedTag, cachedTagPath, type ImageNodes, imageNodesPath } from '../machinery/pods/tag-digests.ts';
+import {
+  type CachedTag,
+  cachedTagPath,
+  type ImageNodes,
+  imageNodesPath,
+  type NamedImage,
+  namedImagePath,
+} from '../machinery/pods/tag-digests.ts';
 
 /** The `repository@sha256:…` that a registry resolved this tag to for the cluster. Takes normalized names. */
 export type ReadTag = (image: string, signal: AbortSignal) => Promise<string | undefined>;
@@ -21,4 +28,15 @@ export const imageNodesReader =
   async (image, signal) => {
     const answer = await socketGet(apiSocket, `${imageNodesPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
     return (JSON.parse(await textOf(answer)) as ImageNodes).nodes;
+  };
+
+/** Whether any workload of the cluster names the image by one of these normalized names. */
+export type IsImageNamed = (names: readonly string[], signal: AbortSignal) => Promise<boolean>;
+
+export const namedImageReader =
+  (apiSocket: string): IsImageNamed =>
+  async (names, signal) => {
+    const query = new URLSearchParams(names.map((name): [string, string] => ['image', name]));
+    const answer = await socketGet(apiSocket, `${namedImagePath}?${query}`, 'the API server', signal);
+    return (JSON.parse(await textOf(answer)) as NamedImage).isNamed;
   };

@@ -12,6 +12,8 @@ export type ImageErrorCode =
   | 'ImageExport'
   /** The disk was full and not enough images could be removed. */
   | 'ImageCollection'
+  /** A pull or an import does not fit on the disk. */
+  | 'ImageSpace'
   /** The image is pinned, so it cannot be removed. */
   | 'ImagePinned'
   | 'ImageNotFound'

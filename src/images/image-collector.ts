@@ -1,6 +1,7 @@
 /**
- * Removes unused images every five minutes when the disk fills up or the images get too old. garbage.ts chooses them. Failures become
- * events of the Node, with the kubelet's messages.
+ * Removes unused images every five minutes when the disk fills up or the images get too old, and whenever others need their space.
+ * garbage.ts chooses them. An imported image that a workload names always stays. Failures become events of the Node, with the kubelet's
+ * messages.
  */
 
 import { statfs } from 'node:fs/promises';
@@ -9,16 +10,18 @@ import { RepeatingTask } from '../lib/async/repeating-task.ts';
 import { errorMessage, ignoring } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import { destroy, type RemovalReason } from '../lib/removal.ts';
-import type { Clock } from '../lib/time/clock.ts';
+import { type Clock, timeoutSignal } from '../lib/time/clock.ts';
+import type { IsImageNamed } from './cluster-queries.ts';
 import { ImageError, isImageError } from './errors.ts';
 import { bytesToFree, type DiskUsage, type GarbagePolicy, outlived, removable, usedPercent } from './garbage.ts';
 import type { ImageRemoval, ImageStore, ImageUse } from './types.ts';
 
 export interface ImageCollectorOptions {
-  images: Pick<ImageStore, 'uses' | 'remove' | 'saveUses'>;
+  images: Pick<ImageStore, 'uses' | 'remove' | 'saveUses' | 'removeLeftovers'>;
   policy: GarbagePolicy;
   /** The file system with the images. */
   disk: () => Promise<DiskUsage>;
+  isNamed: IsImageNamed;
   /** Records a Node event. */
   warn: (reason: string, message: string) => void;
   onRemoved: () => void;
@@ -27,12 +30,17 @@ export interface ImageCollectorOptions {
 }
 
 const intervalMs = 5 * 60_000;
+/** Evictions wait for the answer whether an image is named. Without one, it stays. */
+const namedTimeoutMs = 5_000;
+const forSpace: RemovalReason = { type: 'disk-pressure' };
 
 export class ImageCollector {
   readonly #options: ImageCollectorOptions;
   readonly #task: RepeatingTask;
   readonly #sinceMs: number;
   #failed = false;
+  /** Before the start, the node's pods are not known, so all images look unused. */
+  #hasStarted = false;
 
   constructor(options: ImageCollectorOptions) {
     this.#options = options;
@@ -49,6 +57,7 @@ export class ImageCollector {
   }
 
   start(): void {
+    this.#hasStarted = true;
     this.#task.start();
   }
 
@@ -77,23 +86,80 @@ export class ImageCollector {
     }
   }
 
+  /** At most this much is freed by `freeUp`. */
+  cacheBytes(): number {
+    return this.#cache().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  }
+
+  /**
+   * Removes images that can be pulled again, until `bytes` more fit above the floor of the disk with `dir`. It removes none for a
+   * request that would not fit anyway. Returns whether it freed anything.
+   */
+  async freeUp(dir: string, floorOf: (capacityBytes: number) => number, bytes: number): Promise<boolean> {
+    const { images, disk } = this.#options;
+    const { capacityBytes, availableBytes } = await diskUsage(dir);
+    const lackingBytes = floorOf(capacityBytes) - availableBytes;
+    if (lackingBytes + bytes <= 0) return false;
+    // The images may have a disk of their own.
+    if ((await disk()).capacityBytes !== capacityBytes) return false;
+
+    let freedBytes = (await images.removeLeftovers?.()) ?? 0;
+    const wantedBytes = lackingBytes + (bytes <= freedBytes + this.cacheBytes() - lackingBytes ? bytes : 0);
+    for (const use of this.#cache()) {
+      if (freedBytes >= wantedBytes) break;
+      freedBytes += (await this.#remove(use, forSpace))?.freedBytes ?? 0;
+    }
+    return freedBytes > 0;
+  }
+
+  /** For disk pressure, which may also be a lack of inodes. Only an import keeps its minimum age: its workload may follow. */
+  async removeUnused(signal: AbortSignal): Promise<void> {
+    const { images } = this.#options;
+    await images.removeLeftovers?.();
+    const pulled = images.uses().filter(({ usedBy, pinned, isImported }) => usedBy.length === 0 && !pinned && !isImported);
+    for await (const use of this.#unnamed([...pulled, ...this.#removable().filter((use) => use.isImported)], signal))
+      await this.#remove(use, forSpace);
+  }
+
+  #cache(): ImageUse[] {
+    if (!this.#hasStarted || this.#options.policy.highPercent >= 100) return [];
+    return this.#removable().filter((use) => !use.isImported);
+  }
+
+  /** Leaves out the imported images that a workload names, or of which that is unknown. */
+  async *#unnamed(uses: readonly ImageUse[], signal: AbortSignal): AsyncGenerator<ImageUse> {
+    const { isNamed, clock, logger } = this.#options;
+    let isApiAway = false;
+    const keep = (error: unknown) => {
+      signal.throwIfAborted();
+      logger.info({ error }, 'keeping imported images, since the API does not say which of them workloads name');
+      isApiAway = true;
+      return true;
+    };
+    const isKept = async ({ id, references, digests }: ImageUse) =>
+      isApiAway || isNamed([id, ...references, ...digests], timeoutSignal(clock, namedTimeoutMs, signal)).catch(keep);
+
+    for (const use of uses) {
+      signal.throwIfAborted();
+      if (!use.isImported || !(await isKept(use))) yield use;
+    }
+  }
+
   async #removeOutlived(signal: AbortSignal): Promise<void> {
     const { policy, clock } = this.#options;
     const nowMs = clock.wallMs();
-    for (const use of outlived(this.#removable(), policy, nowMs, this.#sinceMs)) {
-      signal.throwIfAborted();
+    for await (const use of this.#unnamed(outlived(this.#removable(), policy, nowMs, this.#sinceMs), signal)) {
       await this.#remove(use, { type: 'retention', setting: 'agent.imageMaximumGCAgeSeconds' });
     }
   }
 
   async #free(wantedBytes: number, percent: number, signal: AbortSignal): Promise<void> {
-    const { logger, policy, warn } = this.#options;
+    const { images, logger, policy, warn } = this.#options;
     logger.info({ percent, wantedBytes, ...policy }, 'disk usage is above the high threshold: removing images');
-    let freedBytes = 0;
-    for (const use of this.#removable()) {
+    let freedBytes = (await images.removeLeftovers?.()) ?? 0;
+    for await (const use of this.#unnamed(this.#removable(), signal)) {
       if (freedBytes >= wantedBytes) return;
-      signal.throwIfAborted();
-      freedBytes += (await this.#remove(use, { type: 'disk-pressure' }))?.freedBytes ?? 0;
+      freedBytes += (await this.#remove(use, forSpace))?.freedBytes ?? 0;
     }
     if (freedBytes >= wantedBytes) return;
     const message =

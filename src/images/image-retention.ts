@@ -69,6 +69,7 @@ export class ImageRetention {
         sizeBytes: [...new Set(diffIds)].reduce((sum, diffId) => sum + layers.sizeBytes(diffId), 0),
         usedBy,
         pinned: marks.isPinned(this.#namesOf(id)),
+        isImported: marks.marksOf(id) === undefined || records.digestsOf(id).length === 0,
         ...marks.times(id),
       };
     });
@@ -127,7 +128,7 @@ export class ImageRetention {
 
   prune(all: boolean): Promise<ImageRemoval> {
     return this.#serially(async () => {
-      const sum: ImageRemoval = { untagged: [], deleted: [], freedBytes: 0 };
+      const sum: ImageRemoval = { untagged: [], deleted: [], freedBytes: await this.#removeUnusedLayers() };
       for (const { id } of this.uses().filter((use) => all || use.references.length === 0)) {
         // It may have been removed, pinned or used during the previous deletions.
         const record = this.#options.records.get(id);
@@ -141,14 +142,23 @@ export class ImageRetention {
     });
   }
 
+  /** Removes the layers of failed pulls and imports. Returns the freed bytes. */
+  removeLeftovers(): Promise<number> {
+    return this.#serially(() => this.#removeUnusedLayers());
+  }
+
   async #delete({ id }: ImageRecord): Promise<ImageRemoval> {
-    const { records, roots, layers, marks } = this.#options;
+    const { records, marks } = this.#options;
     const names = this.#namesOf(id);
     await records.remove(id);
     await marks.forget(id, names);
-    const used = new Set([...records.all(), ...roots.records.values()].flatMap(({ diffIds }) => diffIds));
-    const freedBytes = await layers.removeExcept(used);
+    const freedBytes = await this.#removeUnusedLayers();
     return { untagged: names.filter((name) => name !== id), deleted: [id], freedBytes };
+  }
+
+  #removeUnusedLayers(): Promise<number> {
+    const { records, roots, layers } = this.#options;
+    return layers.removeExcept(new Set([...records.all(), ...roots.records.values()].flatMap(({ diffIds }) => diffIds)));
   }
 
   #usersByImage(): Map<string, string[]> {

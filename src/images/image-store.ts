@@ -17,6 +17,7 @@ import { exportImage } from './image-export.ts';
 import { ImageMarks } from './image-marks.ts';
 import { ImageRecords } from './image-records.ts';
 import { ImageRetention } from './image-retention.ts';
+import type { ImageSpace } from './image-space.ts';
 import type { LoopbackRegistry } from './imported/loopback-registry.ts';
 import { LayerStore, type PackedLayer } from './layers/layer-store.ts';
 import { resolveName } from './names.ts';
@@ -44,6 +45,8 @@ export interface ImageStoreOptions extends RegistrySettings {
   peerClient?: ImagePeerClient;
   /** The source of images that were imported through the API. */
   loopback?: LoopbackRegistry;
+  /** Unset: pulls may fill the disk. */
+  space?: ImageSpace;
   logger: Logger;
   clock: Clock;
 }
@@ -56,6 +59,7 @@ export interface OwnImageStore extends ImageStore {
   /** The images that other nodes may pull. */
   readonly lent: ServedImages;
   mountRoot(containerId: string, image: Image, options?: RootOptions): Promise<string>;
+  removeLeftovers(): Promise<number>;
 }
 
 /** Opens the store and removes layers that no image needs. */
@@ -88,7 +92,7 @@ class Store implements OwnImageStore {
     const stores = { records: this.#records, layers: this.#layers, marks: this.#marks };
     this.#keeping = new ImageRetention({ ...stores, roots: this.#roots, clock: options.clock });
     const parts = { ...stores, keeping: this.#keeping };
-    this.#admission = new Admission({ ...parts, clock: options.clock });
+    this.#admission = new Admission({ ...parts, space: options.space, clock: options.clock });
     this.#pulls = new Pulls({ ...options, ...parts, admission: this.#admission });
     this.lent = new ServedImages(parts);
   }
@@ -186,12 +190,21 @@ class Store implements OwnImageStore {
     return this.#keeping.prune(all);
   }
 
+  async removeLeftovers(): Promise<number> {
+    await this.#layers.abandonedEnded();
+    return this.#keeping.removeLeftovers();
+  }
+
   setPinned(reference: string, pinned: boolean): Promise<void> {
     return this.#keeping.setPinned(reference, pinned);
   }
 
   uses(): ImageUse[] {
     return this.#keeping.uses();
+  }
+
+  totalBytes(): number {
+    return this.#layers.all().reduce((sum, diffId) => sum + this.#layers.sizeBytes(diffId), 0);
   }
 
   missing(reference: string): ImageError {

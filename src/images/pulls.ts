@@ -13,6 +13,7 @@ import { anonymousMark, holdersOf, type ImageMarks } from './image-marks.ts';
 import type { ImageRecords } from './image-records.ts';
 import type { ImageRetention } from './image-retention.ts';
 import { type FoundImage, ImageSearch, tagOrDigestOf } from './image-search.ts';
+import type { ImageSpace } from './image-space.ts';
 import type { LoopbackRegistry } from './imported/loopback-registry.ts';
 import { layersOpenTo, repositoryGrant } from './layer-access.ts';
 import type { LayerStore, PackedLayer } from './layers/layer-store.ts';
@@ -30,6 +31,7 @@ export interface PullsOptions extends RegistrySettings {
   marks: ImageMarks;
   keeping: ImageRetention;
   admission: Admission;
+  space?: ImageSpace | undefined;
   /** Unset: images are not shared. */
   peerClient?: ImagePeerClient;
   loopback?: LoopbackRegistry;
@@ -161,7 +163,7 @@ export class Pulls {
       this.#received.set(name, (this.#received.get(name) ?? 0) + bytes);
     };
 
-    try {
+    const admit = (signal: AbortSignal) => {
       const download = this.#layerSource(name, registry, { ...found, isVouched }, origin, progress, signal);
       const fetch: FetchLayer = async (at, fetchSignal) => ({ ...(await download(at, fetchSignal)), grants });
       const authorize = async () => {
@@ -169,8 +171,11 @@ export class Pulls {
         // Write the mark before the image: after a crash an unmarked image would count as imported.
         if (found.marks) await marks.pulledBy(config.id, found.marks, records.get(config.id) === undefined);
       };
+      return admission.admit(config, { references, ...(proven && { proven }) }, signal, fetch, authorize);
+    };
 
-      const image = await admission.admit(config, { references, ...(proven && { proven }) }, signal, fetch, authorize);
+    try {
+      const image = await this.#withinSpace(found, signal, admit);
       const tookMs = Math.round(clock.monotonicMs() - startMs);
       const nodes = [...origin.nodes].sort();
       const receivedBytes = this.#received.get(name) ?? 0;
@@ -180,6 +185,21 @@ export class Pulls {
     } finally {
       this.#received.delete(name);
     }
+  }
+
+  /** An image whose layers are all here needs no space, so its pods start on a full disk too. */
+  #withinSpace(
+    { config, known }: FoundImage,
+    signal: AbortSignal,
+    admit: (signal: AbortSignal) => Promise<Image>,
+  ): Promise<Image> {
+    const { layers, space } = this.#options;
+    const sizes = new Map(config.diffIds.map((diffId, at) => [diffId, known?.manifest.layers[at]?.sizeBytes ?? 0]));
+    const missing = [...sizes].filter(([diffId]) => !layers.has(diffId));
+    if (!space || missing.length === 0) return admit(signal);
+
+    const compressedBytes = missing.reduce((sum, [, sizeBytes]) => sum + sizeBytes, 0);
+    return space.guard(compressedBytes, signal, admit);
   }
 
   /** Downloads the layers again that this node has only from the private images of others. */

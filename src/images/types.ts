@@ -91,6 +91,8 @@ export interface ImageUse extends Omit<Image, 'config' | 'layers'> {
   usedBy: string[];
   /** One of its names or its id is pinned. */
   pinned: boolean;
+  /** No pull is known to have brought it, so this may be its only copy. */
+  isImported?: boolean;
   /** When a container last used it (wall time); 0: unknown. */
   usedAtMs: number;
   /** When it was added (wall time); 0: unknown. */
@@ -124,7 +126,7 @@ export interface ImageStore {
   find(reference: string): Promise<Image | undefined>;
   /**
    * Pulls from other nodes and over HTTPS, or HTTP for insecure registries. Concurrent pulls of a reference share the work.
-   * ImageError 'ImagePull' | 'InvalidImageName'.
+   * ImageError 'ImagePull' | 'ImageSpace' | 'InvalidImageName'.
    */
   pull(reference: string, credentials: Keyring | undefined, signal: AbortSignal, options?: PullOptions): Promise<PulledImage>;
   /** The digest to which the tag points now, as `repository@sha256:…`. ImageError 'ImagePull' | 'InvalidImageName'. */
@@ -153,10 +155,14 @@ export interface ImageStore {
   remove(reference: string, options?: { force?: boolean }): Promise<ImageRemoval>;
   /** Removes images that are neither used nor pinned: those without a tag, with `all` also tagged ones. */
   prune(options: { all: boolean }): Promise<ImageRemoval>;
+  /** Removes the layers of failed pulls and imports, and returns the freed bytes. Missing if the runtime does that itself. */
+  removeLeftovers?(): Promise<number>;
   /** A pinned name or id keeps its image from being collected, pruned or removed. ImageError 'ImageNotFound'. Idempotent. */
   setPinned(reference: string, pinned: boolean): Promise<void>;
   /** All images with their usage. */
   uses(): ImageUse[];
+  /** What all layers take of the disk. Missing if the runtime stores them. */
+  totalBytes?(): number;
   /** Saves the last-used times, which a crash would otherwise lose. */
   saveUses(): Promise<void>;
   /** The error for a missing image, with a suggestion if there is a similar name. */

@@ -135,7 +135,12 @@ function sharedClaimFixes(refusals: readonly Refusal[]): string[] | undefined {
 function wordsOf({ filter, reason, cause, count, short, taint, holders, devices }: Refusal): Words {
   if (taint) {
     const text = taintText(taint);
-    return { why: `${count === 1 ? 'has' : 'have'} the taint ${text}`, fix: `tolerate the taint ${text}` };
+    // A toleration would only take the pod to a node that rejects it.
+    const fix =
+      taint.key === 'node.kubernetes.io/disk-pressure'
+        ? 'free disk space on that node, and wait until DiskPressure ends; kontiki why node/NAME shows how'
+        : `tolerate the taint ${text}`;
+    return { why: `${count === 1 ? 'has' : 'have'} the taint ${text}`, fix };
   }
   if (short) return shortWords(short, count);
   if (devices) return deviceShortageMessage(devices, count);

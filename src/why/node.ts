@@ -5,6 +5,7 @@ import { findingOn } from '../machinery/diagnosis/findings.ts';
 import type { PodDisruptionBudget } from '../machinery/kinds/kind-types.ts';
 import type { Node, Pod } from '../machinery/kinds/types.ts';
 import { currentProbeCondition, networkFix } from '../machinery/network/network-probe.ts';
+import { fullDiskOf, fullDiskText } from '../machinery/nodes/full-disk.ts';
 import { conditionOf } from '../machinery/objects/conditions.ts';
 import { labelSelectorMatches } from '../machinery/objects/selectors.ts';
 import * as r from '../machinery/resources/resources.ts';
@@ -47,6 +48,12 @@ export async function explainNode(node: Node, sources: Sources): Promise<Explana
   for (const { type, message } of conditions.filter(({ type, status }) => type !== 'Ready' && status === 'True')) {
     why.push(`${type}: ${withoutPeriod(message ?? '')}`);
   }
+  const full = fullDiskOf(node, sources.nowMs);
+  if (full) {
+    const text = fullDiskText(full);
+    why.push(`its disk ${text.why}`);
+    fixes.push(...text.fixes);
+  }
   const network = currentProbeCondition(node);
   if (network?.reason === 'PeerUnreachable') why.push(withoutPeriod(network.message ?? ''));
   if (network && network.reason !== 'PodNetworkReady') fixes.push(networkFix(network.reason));
@@ -68,7 +75,7 @@ export async function explainNode(node: Node, sources: Sources): Promise<Explana
       pod ? `${pod} uses its device ${device} (${resource})` : `its device ${device} (${resource}) is missing or unhealthy`,
     );
   const fullMs = fullInMs(node, sources.nowMs);
-  if (fullMs !== undefined) {
+  if (fullMs !== undefined && !full) {
     why.push(`its disk ${fullText(fullMs)}`);
     fixes.push('free up space (kontiki image prune, kontiki volume list), or enlarge the disk');
   }

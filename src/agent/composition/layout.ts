@@ -1,4 +1,5 @@
 /** Composes what add-ons see of the node's files. */
+import type { DiskShares } from '../../machinery/nodes/disk-shares.ts';
 import type { CsiParts } from '../../storage/index.ts';
 import { NodeLayout } from '../layout/node-layout.ts';
 import type { NodeContext } from './node.ts';
@@ -7,9 +8,10 @@ export interface LayoutParts {
   layout: NodeLayout;
 }
 
-export function layoutPart(context: NodeContext & CsiParts & { trashThreshold(capacity: number): number }): LayoutParts {
+export function layoutPart(context: NodeContext & CsiParts & { diskShares(capacity: number): DiskShares }): LayoutParts {
   const { dataDir, nodeName, hostDirs } = context.options;
-  const layout = new NodeLayout({ ...context, dataDir, nodeName, hostDirs });
+  const trashThreshold = (capacity: number) => context.diskShares(capacity).trash;
+  const layout = new NodeLayout({ ...context, trashThreshold, dataDir, nodeName, hostDirs });
   context.run(layout);
   return { layout };
 }

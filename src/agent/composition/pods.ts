@@ -26,6 +26,7 @@ import { serviceLinks } from '../pods/service-links.ts';
 import { namespacesOf } from '../runtime/sandboxes.ts';
 import { findPod } from '../server/targets.ts';
 import type { DeviceParts } from './devices.ts';
+import type { DiskReclaimParts } from './disk.ts';
 import type { LeaseParts } from './fencing.ts';
 import type { LayoutParts } from './layout.ts';
 import type { NodeContext } from './node.ts';
@@ -35,7 +36,15 @@ export const linuxPods = { withSystemParts: withLinuxParts, nodeFacts, awaitEndp
 
 export type PodParts = Awaited<ReturnType<typeof podsPart>>;
 
-interface Needs extends NodeContext, ServiceParts, LocalVolumeParts, CsiParts, DeviceParts, LayoutParts, LeaseParts {
+interface Needs
+  extends NodeContext,
+    ServiceParts,
+    LocalVolumeParts,
+    CsiParts,
+    DeviceParts,
+    LayoutParts,
+    LeaseParts,
+    DiskReclaimParts {
   exits: ExitWatch;
   dns: ClusterDns;
   later: { ports: PortOwners; endpointsSynced(revision: number, signal: AbortSignal): Promise<void> };
@@ -44,9 +53,8 @@ interface Needs extends NodeContext, ServiceParts, LocalVolumeParts, CsiParts, D
 /** Its start adopts the pods of the previous agent. */
 export async function podsPart(context: Needs, system = linuxPods) {
   const { options, hostInfo, events, executor, cgroups, images, clock, random, logger, later, run, onStart } = context;
-  const { containers, statusUpdater, node, services, slices, dns, localDisk, devices, claims, leaseGate } = context;
+  const { containers, statusUpdater, node, services, slices, dns, devices, claims, leaseGate } = context;
   const { dataDir, leaseSocket } = options;
-  const { retainedLogs } = context.layout;
 
   /** Resolves once all live nodes route by the EndpointSlices as of this revision. */
   async function awaitEndpointSync(revision: number, signal: AbortSignal): Promise<void> {
@@ -56,19 +64,14 @@ export async function podsPart(context: Needs, system = linuxPods) {
     ]);
   }
 
-  async function reclaimDisk(): Promise<void> {
-    await retainedLogs.clear();
-    await images.prune({ all: true });
-  }
-
   const diskMeter = new DiskMeter({ executor, logger, isolate: withoutNestedMounts });
   const meter = new PodMeter({ cgroups, images, disk: diskMeter });
   const pressure = new PressureRelief({
     settings: context.eviction,
     readSignals: context.readSignals ?? (() => readSignals(dataDir)),
     usage: (pod, resource, signal) => meter.usage(pod, resource, signal),
-    yieldTrash: async () => (await retainedLogs.expire()) || localDisk.trash.freeUp(),
-    ...(options.imageGarbage && { reclaimDisk }),
+    enforceFloors: context.enforceFloors,
+    reclaimDisk: context.reclaimDisk,
     events,
     node,
     clock,
@@ -117,7 +120,7 @@ export async function podsPart(context: Needs, system = linuxPods) {
     arePodsAdopted = true;
   });
 
-  return { cpuManager, diskMeter, pressure, switchOff, signing, manager, arePodsAdopted: () => arePodsAdopted };
+  return { cpuManager, diskMeter, meter, pressure, switchOff, signing, manager, arePodsAdopted: () => arePodsAdopted };
 }
 
 /** What the network's parts need to know of pods. */

@@ -4,7 +4,6 @@ import { BlobStore } from '../../images/index.ts';
 import type { ConnectionResult, ConnectionTest } from '../../machinery/network/network-probe.ts';
 import type { ClusterDns, IngressServer } from '../../network/index.ts';
 import type { CsiParts, LocalVolumeParts } from '../../storage/index.ts';
-import { relievedDiskBytes } from '../eviction/decide.ts';
 import { kubeletConfiguration } from '../kubelet-port/configuration.ts';
 import { KubeletPort } from '../kubelet-port/kubelet-port.ts';
 import { StreamsServer } from '../server/server.ts';
@@ -12,11 +11,12 @@ import type { VolumeSources } from '../server/volumes.ts';
 import { UsageStats } from '../stats/usage-stats.ts';
 import { usageMeter } from '../usage-history/meter.ts';
 import { UsageHistory } from '../usage-history/usage-history.ts';
+import type { DiskParts } from './disk.ts';
 import type { LayoutParts } from './layout.ts';
 import type { NodeContext } from './node.ts';
 import type { PodParts } from './pods.ts';
 
-export interface ServingContext extends NodeContext, LocalVolumeParts, CsiParts, LayoutParts, PodParts {
+export interface ServingContext extends NodeContext, LocalVolumeParts, CsiParts, LayoutParts, PodParts, DiskParts {
   dns: ClusterDns;
   ingress: IngressServer;
   endpointsSynced(revision: number, signal: AbortSignal): Promise<void>;
@@ -45,7 +45,7 @@ export function servingPart(context: ServingContext): { kubeletPort: KubeletPort
   const measure = usageMeter(stats, cgroups);
   const history = new UsageHistory({ nodeName, dir: join(dataDir, 'usage'), measure, clock, logger });
 
-  const evictionBytes = (capacity: number) => relievedDiskBytes(context.eviction, capacity);
+  const keepFree = (capacity: number) => context.diskShares(capacity).volumes;
   const server = new StreamsServer({
     socketPath: options.agentSocket,
     dataDir,
@@ -56,7 +56,8 @@ export function servingPart(context: ServingContext): { kubeletPort: KubeletPort
     network: context.network,
     executor,
     images,
-    imageBlobs: new BlobStore({ dataDir, evictionBytes, logger }),
+    imageSpace: context.imageSpace,
+    imageBlobs: new BlobStore({ dataDir, keepFree, logger }),
     cri: context.cri,
     drivers,
     driverVolumes,

@@ -2,7 +2,14 @@
  * Computes node-pressure conditions and whether an eviction is due. Pure. Source: Kubernetes documentation, "Node-pressure
  * Eviction" (grace periods, minimum reclaim, transition period).
  */
-import { type Amount, type EvictionSettings, type Signal, signals, type Threshold } from '../../machinery/settings/eviction.ts';
+import {
+  type EvictionSettings,
+  relievedUnits,
+  type Signal,
+  signals,
+  type Threshold,
+  unitsOf,
+} from '../../machinery/settings/eviction.ts';
 import { conditionOf, type Observation, type Observations, type PressureCondition } from './types.ts';
 
 export interface PressureState {
@@ -19,10 +26,6 @@ export interface Verdict {
   conditions: ReadonlySet<PressureCondition>;
   /** The threshold that requires an eviction now, if any. */
   due: Threshold | undefined;
-}
-
-export function unitsOf(amount: Amount, capacity: number): number {
-  return 'units' in amount ? amount.units : Math.floor(amount.share * capacity);
 }
 
 export function evaluatePressure(before: PressureState, settings: EvictionSettings, seen: Observations, nowMs: number): Verdict {
@@ -51,21 +54,7 @@ function isMet({ value, reclaim }: Threshold, { available, capacity }: Observati
   return available < unitsOf(value, capacity) + more;
 }
 
-/** True when the signal exceeds all its thresholds by their minimum reclaim. */
-export function isRelieved(signal: Signal, settings: EvictionSettings, seen: Observations): boolean {
-  const observation = seen[signal];
-  if (!observation) return false;
-  return !settings.thresholds.some((threshold) => threshold.signal === signal && isMet(threshold, observation, true));
-}
-
-/** The free bytes that satisfy every disk space threshold, including its minimum reclaim. */
-export function relievedDiskBytes({ thresholds }: Pick<EvictionSettings, 'thresholds'>, capacity: number): number {
-  const disks = thresholds.filter(({ signal }) => signal === 'nodefs.available' || signal === 'imagefs.available');
-  return Math.max(0, ...disks.map(({ value, reclaim }) => unitsOf(value, capacity) + (reclaim ? unitsOf(reclaim, capacity) : 0)));
-}
-
-/** The bytes that must stay free to avoid disk-pressure evictions. */
-export function keptFreeOnDisk({ thresholds }: Pick<EvictionSettings, 'thresholds'>, capacity: number): number {
-  const disks = thresholds.filter(({ signal }) => signal === 'nodefs.available');
-  return Math.max(0, ...disks.map(({ value }) => unitsOf(value, capacity)));
+/** How much the signal lacks to exceed all its thresholds by their minimum reclaim; 0 or less once it does. */
+export function shortageOf(signal: Signal, { thresholds }: EvictionSettings, { available, capacity }: Observation): number {
+  return relievedUnits(thresholds, signal, capacity) - available;
 }

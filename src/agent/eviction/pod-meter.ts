@@ -44,7 +44,7 @@ export class PodMeter {
     if (!disk) return undefined;
     const total = [...disk.volumes.values(), ...disk.containers.values()].reduce((sum, units) => sum + units, 0);
     const containers = new Map([...disk.containers].map(([name, units]) => [name, { ...none, [resource]: units }]));
-    return { ...none, [resource]: total, containers };
+    return { ...none, [resource]: total, kept: disk.logs, containers };
   }
 
   /** Writable layers, `VOLUME`s and logs by container, emptyDirs on disk by volume. */
@@ -58,6 +58,7 @@ export class PodMeter {
     return {
       volumes: new Map([...dirs.volumes].map(([name, path]) => [name, sum([path])])),
       containers: new Map([...dirs.containers].map(([name, paths]) => [name, sum(paths)])),
+      logs: sum([...dirs.containers.values()].map(([logs]) => logs!)),
     };
   }
 
@@ -75,7 +76,7 @@ export class PodMeter {
   }
 }
 
-/** The directories that hold a pod's data. Pure. */
+/** The directories that hold a pod's data. Each container's first is that of its logs. Pure. */
 export function diskDirs(
   { pod, record, paths }: Pick<PodLocation, 'pod' | 'record' | 'paths'>,
   images: PodMeterOptions['images'],

@@ -1,14 +1,14 @@
 /**
  * Ranks pods for eviction and writes the message for their status. Pure. The order is Kubernetes': pods above their requests first, then by
- * priority, then by how far they exceed their requests. Critical pods are never evicted.
+ * priority, then by how far they exceed their requests. On a disk, a pod that grows goes before others of its priority. Critical pods are
+ * never evicted.
  */
 
 import type { Container, Pod } from '../../machinery/kinds/types.ts';
 import { claimsToBeStatic, isMirrorPod } from '../../machinery/pods/mirror-pods.ts';
-import type { Threshold } from '../../machinery/settings/eviction.ts';
+import { type Threshold, unitsOf } from '../../machinery/settings/eviction.ts';
 import { formatBytes, quantityValue } from '../../machinery/values/quantity.ts';
 import { podRequests } from '../pod-facts/needs.ts';
-import { unitsOf } from './decide.ts';
 import { type Observation, resourceOf, type ScarceResource } from './types.ts';
 
 /**
@@ -22,6 +22,8 @@ export interface PodUsage {
   'ephemeral-storage': number;
   inodes: number;
   pids: number;
+  /** The part of the disk usage that an eviction does not free: logs stay until the pod is deleted. */
+  kept?: number;
   /** Keyed by container name. */
   containers: ReadonlyMap<string, { memory: number; 'ephemeral-storage': number; inodes: number }>;
 }
@@ -30,6 +32,39 @@ export interface Candidate {
   pod: Pod;
   /** Undefined: could not be measured. */
   usage: PodUsage | undefined;
+  /** How much more of the disk it takes than when the shortage began. */
+  growth?: number;
+}
+
+type DiskResource = 'ephemeral-storage' | 'inodes';
+
+/** A pod with less on the disk frees nothing that matters. On a small disk, the limit is this part of the threshold. */
+const negligibleMax = { 'ephemeral-storage': 16 * 2 ** 20, inodes: 1_000 };
+const negligiblePart = 1 / 20;
+
+export const freedBy = (usage: PodUsage, resource: DiskResource): number => usage[resource] - (usage.kept ?? 0);
+
+/**
+ * The pods whose eviction helps a disk: all that take space, if together they can end the shortage, and otherwise those that
+ * grow. Less growth than is negligible is not passed on.
+ */
+export function worthEvicting<T extends Candidate>(
+  candidates: readonly T[],
+  resource: DiskResource,
+  { threshold, shortage }: { threshold: number; shortage: number },
+): T[] {
+  const negligible = Math.min(negligibleMax[resource], threshold * negligiblePart);
+  const evictable = candidates.filter(({ pod }) => !isCritical(pod));
+  const freed = ({ usage }: T) => (usage ? freedBy(usage, resource) : 0);
+  const users = evictable
+    .filter((each) => freed(each) > negligible)
+    .map((each) => ({ ...each, growth: (each.growth ?? 0) > negligible ? each.growth : 0 }));
+
+  if (users.reduce((sum, each) => sum + freed(each), 0) >= shortage) return users;
+  const growing = users.filter(({ growth }) => growth);
+  // A pod whose scan times out has very many files. If no scan works, that says nothing about any pod.
+  const unmeasured = candidates.some(({ usage }) => usage) ? evictable.filter(({ usage }) => !usage) : [];
+  return growing.length > 0 ? growing : unmeasured;
 }
 
 /** Static pods, and those with a critical priority. */
@@ -52,6 +87,7 @@ export function rankPods<T extends Candidate>(candidates: readonly T[], resource
     (a, b) =>
       Number(b.exceeds) - Number(a.exceeds) ||
       a.priority - b.priority ||
+      (b.candidate.growth ?? 0) - (a.candidate.growth ?? 0) ||
       (a.above === b.above ? 0 : b.above - a.above) ||
       byName(a.candidate.pod, b.candidate.pod),
   );

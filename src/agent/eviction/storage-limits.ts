@@ -23,6 +23,8 @@ export interface StorageLimits {
 export interface DiskUsage {
   volumes: ReadonlyMap<string, number>;
   containers: ReadonlyMap<string, number>;
+  /** The part of the containers' that is logs. */
+  logs?: number;
 }
 
 /** Memory-backed emptyDirs are not measured: the size of their tmpfs enforces the limit. */

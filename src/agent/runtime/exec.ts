@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { isHostError } from '../../host/errors.ts';
+import { HostError, isHostError } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
 import { perlProgram } from '../../host/linux/perl/programs.ts';
 import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
@@ -61,7 +61,12 @@ export async function prepareExec(
   const base = join(target.bundle, `${ours}${randomUUID()}`);
   const description = `${base}.json`;
   const pidFile = `${base}.pid`;
-  await writeFile(description, JSON.stringify(process_), { mode: 0o600 });
+  await writeFile(description, JSON.stringify(process_), { mode: 0o600 }).catch(async (error: unknown) => {
+    await rm(description, { force: true });
+    if (!['ENOSPC', 'EDQUOT'].includes(errorCode(error) ?? '')) throw error;
+    const fix = 'free space on it; kontiki why node/NAME names the largest users';
+    throw new HostError('CommandFailed', `cannot start the command, because the node's disk is full: ${fix}`, {}, error);
+  });
 
   const socket = `${base}.sock`;
   const flags = ['--process', description, '--pid-file', pidFile];

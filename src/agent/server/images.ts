@@ -5,9 +5,10 @@ import { mkdir, rm } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
+import { finished, pipeline } from 'node:stream/promises';
 import { OperationalError } from '../../host/errors.ts';
-import { type Image, type ImageRemoval, type ImageStore, removePruned } from '../../images/index.ts';
+import { type Image, type ImageRemoval, type ImageSpace, type ImageStore, removePruned } from '../../images/index.ts';
+import { succeeds } from '../../lib/async/promises.ts';
 import { badRequest, failure } from '../../machinery/values/status.ts';
 import { bodyOf } from './body.ts';
 
@@ -17,18 +18,20 @@ const namesBytesMax = 1024 * 1024;
 export interface ImageRoutesOptions {
   dataDir: string;
   images: ImageStore;
+  imageSpace?: ImageSpace | undefined;
   onImagesChanged: () => void;
 }
 
 /** Returns the response's JSON; undefined when the response was already sent. StatusError. */
 export async function serveImages(
-  { dataDir, images, onImagesChanged }: ImageRoutesOptions,
+  options: ImageRoutesOptions,
   request: IncomingMessage,
   response: ServerResponse,
   action: string | undefined,
   query: URLSearchParams,
   signal: AbortSignal,
 ): Promise<unknown> {
+  const { images, onImagesChanged } = options;
   const name = () => {
     const given = query.get('name');
     if (!given) throw badRequest('an image name is required');
@@ -42,7 +45,7 @@ export async function serveImages(
     case 'GET':
       return listImages(images);
     case 'POST':
-      return changed(await refused(() => importImages(dataDir, images, request, signal, query.get('name') ?? undefined)));
+      return changed(await refused(() => importImages(options, request, signal, query.get('name') ?? undefined)));
     case 'DELETE':
       return changed(await refused(() => removeImage(images, name(), query.get('force') === 'true')));
     case 'POST prune':
@@ -76,8 +79,7 @@ async function listImages(images: ImageStore) {
 
 /** The archive is first written to a file, because the image store reads it twice. */
 async function importImages(
-  dataDir: string,
-  images: ImageStore,
+  { dataDir, images, imageSpace }: ImageRoutesOptions,
   request: IncomingMessage,
   signal: AbortSignal,
   name: string | undefined,
@@ -85,11 +87,24 @@ async function importImages(
   const dir = join(dataDir, 'incoming');
   const file = join(dir, `${randomUUID()}.tar`);
   await mkdir(dir, { recursive: true, mode: 0o700 });
+
+  const receive = async (signal: AbortSignal) => {
+    const output = createWriteStream(file, { mode: 0o600 });
+    try {
+      // A pipeline would close the connection on a failure, before the answer.
+      await finished(request.pipe(output), { signal });
+      return await images.importArchive(file, signal, name);
+    } finally {
+      request.unpipe(output);
+      await succeeds(finished(output.destroy()));
+      await rm(file, { force: true });
+    }
+  };
+
   try {
-    await pipeline(request, createWriteStream(file, { mode: 0o600 }), { signal });
-    return await images.importArchive(file, signal, name);
+    return await (imageSpace?.guard(Number(request.headers['content-length'] ?? 0), signal, receive) ?? receive(signal));
   } finally {
-    await rm(file, { force: true });
+    request.resume();
   }
 }
 
@@ -108,6 +123,8 @@ async function refused<T>(work: () => Promise<T>): Promise<T> {
     if (error.code === 'ImageNotFound') throw failure(404, 'NotFound', error.message);
     if (error.code === 'ImageInUse' || error.code === 'ImagePinned') throw failure(409, 'Conflict', error.message);
     if (error.code === 'ImageImport' || error.code === 'InvalidImageName') throw badRequest(error.message);
+    if (error.code === 'ImageSpace')
+      throw failure(507, 'ServiceUnavailable', `${error.message}; kontiki why node/NAME shows its users`);
     throw error;
   }
 }

@@ -10,7 +10,7 @@ import type { Duplex } from 'node:stream';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { Executor } from '../../host/executor.ts';
-import type { BlobStore, ImageStore } from '../../images/index.ts';
+import type { BlobStore, ImageSpace, ImageStore } from '../../images/index.ts';
 import { tryParse } from '../../lib/collections/json.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -55,6 +55,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
   sandboxes: Pick<Sandboxes, 'notConnected'>;
   executor: Executor;
   images: ImageStore;
+  imageSpace?: ImageSpace | undefined;
   imageBlobs: BlobStore;
   stats: UsageStats;
   history: UsageHistory;

@@ -18,6 +18,8 @@ export interface ClaimUsage {
   /** The volume's directory in the pod. */
   dir: string;
   fs: ClaimFsStats;
+  /** The part of its size that the node's disk has no space for. */
+  deniedBytes?: number;
 }
 
 /** CSI volumes, whose usage may be queried only through their drivers. */
@@ -51,25 +53,27 @@ export async function claimUsages(
   const far = networkMounts(readFileSync('/proc/self/mountinfo', 'utf8'));
   const held = await withheld.heldBack();
   const near = found.filter(({ dir }) => !far.has(dir));
-  const measure = async (dir: string) => {
+  const measure = async (dir: string): Promise<Partial<ClaimUsage> | undefined> => {
     const target = await linkAt(dir);
-    return target !== undefined && drivers.owns(target) ? drivers.usageAt(target) : unlessHung(usageOf(dir, held));
+    return target !== undefined && drivers.owns(target) ? { fs: await drivers.usageAt(target) } : unlessHung(spaceOf(dir, held));
   };
-  const usages = await Promise.all(near.map(async (each) => ({ ...each, fs: await measure(each.dir) })));
+  const usages = await Promise.all(near.map(async (each) => ({ ...each, ...(await measure(each.dir)) })));
   return usages.filter((usage): usage is ClaimUsage => usage.fs !== undefined);
 }
 
 /** Undefined if there is no such directory, as for a raw block volume. */
-export async function usageOf(
+export const usageOf = async (dir: string): Promise<ClaimFsStats | undefined> => (await spaceOf(dir, new Map()))?.fs;
+
+async function spaceOf(
   dir: string,
-  heldBack: Awaited<ReturnType<WithheldSpace['heldBack']>> = new Map(),
-): Promise<ClaimFsStats | undefined> {
+  heldBack: Awaited<ReturnType<WithheldSpace['heldBack']>>,
+): Promise<Pick<ClaimUsage, 'fs' | 'deniedBytes'> | undefined> {
   const found = await userFiles.stat(dir).catch(ignoring('ENOENT'));
   const withheld = found?.isDirectory() ? await userFiles.statfs(dir).catch(ignoring('ENOENT')) : undefined;
   if (!found || !withheld) return undefined;
   const { held, more } = heldBack.get(found.dev) ?? { held: 0, more: 0 };
   const { bavail, bfree, blocks, bsize, ffree, files } = withheld;
-  return {
+  const fs = {
     availableBytes: bavail * bsize + more,
     capacityBytes: blocks * bsize,
     usedBytes: (blocks - bfree) * bsize - held,
@@ -77,6 +81,7 @@ export async function usageOf(
     inodes: files,
     inodesUsed: files - ffree,
   };
+  return { fs, ...(held > more && { deniedBytes: held - more }) };
 }
 
 const metrics: [metric: Metric, value: keyof ClaimFsStats][] = [

@@ -1,5 +1,4 @@
 /** Finds the pods that have hit a limit, for `kontiki why`. */
-import type { ClaimFsStats } from '../../host/linux/file-systems/usage-types.ts';
 import type { FullVolume, PodCounters } from '../../machinery/diagnosis/counters.ts';
 import { type ClaimUsage, usageOf } from './claim-usage.ts';
 import type { CounterHistory } from './counter-history.ts';
@@ -16,7 +15,7 @@ export async function podCounters(
   history: CounterHistory,
   claims: readonly ClaimUsage[],
 ): Promise<PodCounters[]> {
-  const byDir = new Map(claims.map(({ dir, fs }) => [dir, fs]));
+  const byDir = new Map(claims.map((claim) => [claim.dir, claim]));
   const all = sample.pods.map(async ({ statsPod, usage, containers }) => {
     const { namespace = '', name } = statsPod.pod().metadata;
     const limit = usage?.details.threadsMax;
@@ -34,18 +33,19 @@ export async function podCounters(
   return (await Promise.all(all)).filter((pod) => pod.containers.length > 0 || pod.pidLimit || pod.fullVolumes.length > 0);
 }
 
-async function fullVolumes(statsPod: StatsPod, claims: ReadonlyMap<string, ClaimFsStats>): Promise<FullVolume[]> {
+async function fullVolumes(statsPod: StatsPod, claims: ReadonlyMap<string, ClaimUsage>): Promise<FullVolume[]> {
   const volumes = (statsPod.pod().spec?.volumes ?? []).map(async ({ name, emptyDir }) => {
     const dir = volumeDir(statsPod, name);
-    return ifFull(name, emptyDir?.medium === 'Memory' ? await unlessHung(usageOf(dir)) : claims.get(dir));
+    return ifFull(name, emptyDir?.medium === 'Memory' ? { fs: await unlessHung(usageOf(dir)) } : claims.get(dir));
   });
-  const shm = unlessHung(usageOf(statsPod.paths.shm)).then((fs) => ifFull(undefined, fs));
+  const shm = unlessHung(usageOf(statsPod.paths.shm)).then((fs) => ifFull(undefined, { fs }));
   return (await Promise.all([...volumes, shm])).flat();
 }
 
-function ifFull(name: string | undefined, fs: ClaimFsStats | undefined): FullVolume[] {
+function ifFull(name: string | undefined, { fs, deniedBytes = 0 }: Partial<ClaimUsage> = {}): FullVolume[] {
   if (!fs) return [];
   const { availableBytes, capacityBytes, inodes, inodesFree } = fs;
-  if (availableBytes < Math.min(freeBytesMin, capacityBytes * freeShareMin)) return [{ name, capacityBytes, lacks: 'space' }];
+  const least = Math.min(freeBytesMin, capacityBytes * freeShareMin);
+  if (availableBytes < least) return [{ name, capacityBytes, lacks: 'space', ...(deniedBytes > least && { isDiskFull: true }) }];
   return inodes > 0 && inodesFree === 0 ? [{ name, capacityBytes, lacks: 'inodes' }] : [];
 }

@@ -76,6 +76,10 @@ export async function objectHistory(
     const first = changeOf(later, undefined, withStatus);
     if (first) changes.push(first);
   }
+  // A lack of space may have erased changes in the period, unless the object was created later.
+  const untilMs = source.truncatedUntilMs();
+  if (!more && !later?.atMs && untilMs !== undefined && untilMs > sinceMs)
+    missing.push(shown({ fromMs: sinceMs, toMs: untilMs }));
   if (!isKnown) {
     const where = namespace ? ` in namespace ${namespace}` : '';
     const [part] = missing;

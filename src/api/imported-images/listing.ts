@@ -13,7 +13,7 @@ import { platformName } from './documents.ts';
 import { holdersOf, type Inventories } from './placement.ts';
 
 /** ReplicaSets and ControllerRevisions hold the versions to which a workload can roll back. */
-const workloads = [
+export const workloads = [
   ...['pods', 'podtemplates', 'replicationcontrollers'].map((name) => `core/${name}`),
   ...['deployments', 'replicasets', 'statefulsets', 'daemonsets', 'controllerrevisions'].map((name) => `apps/${name}`),
   ...['jobs', 'cronjobs'].map((name) => `batch/${name}`),

@@ -1,5 +1,6 @@
 /** The paths for imported images. Every user reaches them, so each handler authorizes the request for its namespace. */
 import { type ImageVersion, importedImagesResource, importPaths } from '../../machinery/pods/imported-images.ts';
+import { type NamedImage, namedImagePath } from '../../machinery/pods/tag-digests.ts';
 import { failure } from '../../machinery/values/status.ts';
 import { type Authorizer, nodeNameOf, requireAccess } from '../requests/authorization.ts';
 import type { GetHandler, OwnPath, OwnPaths, PostHandler } from '../requests/types.ts';
@@ -9,6 +10,7 @@ import { imageContent } from './content.ts';
 import type { ImagesContext, NamespaceContext } from './context.ts';
 import { checked } from './inputs.ts';
 import { describeVersions } from './listing.ts';
+import { isImageNamed } from './named-images.ts';
 import { pruneBuilds, pruneImages, removeImage } from './removals.ts';
 import { beginImport, commitImport, receiveChunk } from './uploads.ts';
 
@@ -55,7 +57,13 @@ export function importedImageRoutes(context: ImagesContext, authorizer: Authoriz
     return imageContent({ ...context, namespace: namespaceIn(query), signal }, nodeName, query);
   };
 
+  const named: GetHandler = async (_user, query, signal): Promise<NamedImage> => {
+    await store.barrier(signal);
+    return { isNamed: isImageNamed(store, query.getAll('image')) };
+  };
+
   return new Map<string, OwnPath>([
+    [namedImagePath, { get: named }],
     [importPaths.list, { get: list }],
     [importPaths.platforms, { get: platforms }],
     [importPaths.content, { get: content }],

@@ -6,7 +6,7 @@ import type { PolicyRule } from '../../machinery/kinds/types.ts';
 import type { FieldRequirement } from '../../machinery/objects/selectors.ts';
 import { importPaths } from '../../machinery/pods/imported-images.ts';
 import { retainedLogsPath, retainedTextPath } from '../../machinery/pods/retained-logs.ts';
-import { cachedTagPath, imageNodesPath } from '../../machinery/pods/tag-digests.ts';
+import { cachedTagPath, imageNodesPath, namedImagePath } from '../../machinery/pods/tag-digests.ts';
 import { failure, forbidden, type StatusError } from '../../machinery/values/status.ts';
 import { backupKeyPath } from '../../machinery/volumes/backups.ts';
 import type { User } from './user.ts';
@@ -33,7 +33,7 @@ export const isOpenToAll = ({ verb, path }: Pick<PathAttributes, 'verb' | 'path'
       path.startsWith(`${historyPath}/`)));
 
 /** Paths for agents only. */
-const agentPaths = new Set([cachedTagPath, imageNodesPath]);
+const agentPaths = new Set([cachedTagPath, imageNodesPath, namedImagePath]);
 
 export const isOpenToAgents = ({ user, verb, path }: PathAttributes): boolean =>
   verb === 'get' && agentPaths.has(path) && user.groups.includes(nodesGroup);

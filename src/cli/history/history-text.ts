@@ -6,11 +6,15 @@ const valueLengthMax = 120;
 const fieldsMax = 20;
 
 export function historyText({ object, changes, more, missing = [] }: ObjectHistory): string {
-  const gaps = missing.map(
-    ({ from, to }) =>
-      `Changes from ${timeText(from)} ${to ? `to ${timeText(to)}` : 'until now'} are missing: this part of the history is corrupt or was never recorded\n`,
-  );
-  if (changes.length === 0) return `${object} has not changed in this period.\n${gaps.join('')}`;
+  const gaps = missing.map(({ from, to }) => {
+    const start = Date.parse(from) > 0 ? `from ${timeText(from)} ${to ? 'to ' : ''}` : to ? 'before ' : '';
+    const why = 'this part of the history is corrupt, was never recorded, or was erased for lack of space';
+    return `Changes ${start}${to ? timeText(to) : 'until now'} are missing: ${why}\n`;
+  });
+  if (changes.length === 0)
+    return gaps.length > 0
+      ? `${object} has no recorded change in this period.\n${gaps.join('')}`
+      : `${object} has not changed in this period.\n`;
   const lines = changes.map((change) => linesText([headOf(change)]) + fieldLines(change.fields));
   return `${lines.join('')}${gaps.join('')}${more ? 'For older changes, raise --limit or pass an earlier --since\n' : ''}`;
 }

@@ -11,7 +11,7 @@ import { AttemptTimeout } from './attempt-timeout.ts';
 import { knownTarget } from './known-target.ts';
 import type { BackupScheduler, BackupSchedulerOptions } from './node.ts';
 
-interface Options extends Pick<BackupSchedulerOptions, 'nodeName' | 'records' | 'clusterId' | 'clock' | 'logger'> {
+interface Options extends Pick<BackupSchedulerOptions, 'nodeName' | 'records' | 'clusterId' | 'diskPolicy' | 'clock' | 'logger'> {
   source: ImageSource;
   agentSocket: string;
   stagingDir: string;
@@ -76,6 +76,7 @@ export function imageBackups(options: Options) {
         place: knownTarget(place, state, nodeName, pendingDefaults()),
         agentSocket,
         stagingDir: options.stagingDir,
+        diskPolicy: options.diskPolicy,
         nodeName,
         recipient,
         clusterId: await clusterId(signal),

@@ -3,6 +3,7 @@
 import type { Api } from '../../api/types.ts';
 import type { ImageSource } from '../../backup/image-archive.ts';
 import type { NodeConfig } from '../../config/config.ts';
+import { diskPolicyOf } from '../../config/eviction-settings.ts';
 import { pathsOf } from '../../config/paths.ts';
 import { unlessDamaged } from '../../lib/files/stored-file.ts';
 import type { SettingsRecord } from '../../records/cluster-records.ts';
@@ -140,6 +141,7 @@ function startImageBackups(node: Node, cluster: Pick<BackupSchedulerOptions, 're
     pendingDefaults,
     agentSocket,
     stagingDir: imageUpload,
+    diskPolicy: diskPolicyOf(config.agent),
     scheduler: backups,
     nodeName: config.nodeName,
     clock,
@@ -173,6 +175,7 @@ function scheduler(
     settings: backupSettings({ backup }),
     pendingDefaults: () => defaults.pending,
     stagingDir: expireStagedUpload && pathsOf(config.dataDir).stateUpload,
+    diskPolicy: diskPolicyOf(config.agent),
     run: (task, content, signal) => runner.run(task, content, signal),
     clock,
     random: host.random,

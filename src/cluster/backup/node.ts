@@ -16,6 +16,7 @@ import type { Random } from '../../lib/random.ts';
 import { destroy } from '../../lib/removal.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
+import type { DiskPolicy } from '../../machinery/nodes/disk-shares.ts';
 import type { BackupInventory, BackupNode, BackupState, LastBackup } from '../../rpc/messages/backup.ts';
 import { Reconciler } from '../part.ts';
 import { AttemptTimeout } from './attempt-timeout.ts';
@@ -40,6 +41,7 @@ export interface BackupSchedulerOptions {
   pendingDefaults: () => PendingDefaults;
   /** If unset, uploads do not resume. */
   stagingDir?: string;
+  diskPolicy?: DiskPolicy;
   run: <T>(task: BackupTask, content: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal) => Promise<T>;
   clock: Clock;
   random: Random;
@@ -297,7 +299,7 @@ export class BackupScheduler {
     // A later backup, another key or a restore makes an interrupted upload obsolete.
     const context = digestOf(locationOf(base.place), base.clusterId, state.last?.name, key, origin);
     const note = digestOf(inventory);
-    if (stagingDir) task.staging = { dir: stagingDir, context, note, mayResume };
+    if (stagingDir) task.staging = { dir: stagingDir, diskPolicy: this.#options.diskPolicy, context, note, mayResume };
 
     const { bytes, sha256, encrypted, repository, resumed } = await run<SavedBackup>(task, await snapshot(signal), signal);
     const name = resumed?.name ?? newName;

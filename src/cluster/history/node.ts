@@ -22,6 +22,7 @@ import { NodeError } from '../../lib/node-error.ts';
 import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { type Clock, timeoutSignal } from '../../lib/time/clock.ts';
 import { SettledClock } from '../../lib/time/settled-clock.ts';
+import { shareDisk } from '../../machinery/nodes/disk-shares.ts';
 import { isWitness } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { HistoryReach } from '../../rpc/messages/history.ts';
@@ -30,8 +31,7 @@ import { hasWrongClock } from '../alert-record.ts';
 import { Reconciler } from '../part.ts';
 
 const intervalMs = 10_000;
-/** The history takes at most this fraction of the disk, and this fraction of the free space: it shrinks long before the disk is low. */
-const diskPart = 1 / 20;
+/** The history takes at most this fraction of the free space: it shrinks long before the disk is low. */
 const freePart = 1 / 10;
 /** How long a reader waits for other nodes to replace a damaged file. */
 const repairTimeoutMs = 10_000;
@@ -129,7 +129,7 @@ export class HistoryReconciler {
     const sinceMs = this.reader.first?.atMs;
     const wantedMs = clock.wallMs() - keepMs;
     const isShort = truncation !== undefined && Math.min(truncation.atMs, sinceMs ?? truncation.atMs) > wantedMs;
-    const isTruncated = this.#wasErased || (isShort && bytesMax < raisedFactor * truncation.bytesMax);
+    const isTruncated = this.#isErased || (isShort && bytesMax < raisedFactor * truncation.bytesMax);
     const limitedBy = bytesMax < this.#settings.bytesMax ? 'disk' : 'setting';
     return { sinceMs, keepMs, bytes, bytesMax, limitedBy, isTruncated, isStateTooLarge: this.#compactor.isStateTooLarge };
   }
@@ -193,7 +193,7 @@ export class HistoryReconciler {
 
     const limits = this.#limits();
     if (!limits) return;
-    if (this.#wasErased) await archive.markTruncated(limits.bytesMax, clock.wallMs());
+    if (this.#isErased) await archive.markTruncated(limits.bytesMax, clock.wallMs());
     this.#wasErased = false;
 
     // The backfill comes first, since it brings values that would otherwise be copied from the store as well.
@@ -201,10 +201,15 @@ export class HistoryReconciler {
     await this.#serially(() => this.#compactor.run(limits, clock.wallMs(), signal));
   }
 
+  /** A marker without a limit outlasts a restart. It gets one when the disk has space again. */
+  get #isErased(): boolean {
+    return this.#wasErased || this.#options.archive.truncation?.bytesMax === 0;
+  }
+
   async #erase(): Promise<void> {
-    const { archive, disk, logger } = this.#options;
+    const { archive, disk, clock, logger } = this.#options;
     const { low } = disk.state;
-    const files = archive.all;
+    const files = archive.all.filter(({ kind }) => !low || kind !== 'marker');
     this.#wasErased = low;
     this.#toAsk = undefined;
     if (files.length === 0) return;
@@ -212,9 +217,12 @@ export class HistoryReconciler {
     await destroy(`${files.length} history files`, { reason: low ? { type: 'disk-pressure' } : retention, logger }, async () => {
       // Checkpoints go first, so that none outlives its values.
       for (const file of files.filter(isCheckpoint)) await archive.remove(file);
-      for (const file of archive.all) await archive.remove(file);
+      for (const file of archive.all) if (!low || file.kind !== 'marker') await archive.remove(file);
     });
-    if (low) logger.warn({ files: files.length }, 'the disk is full: dropped the history');
+    if (!low) return;
+
+    logger.warn({ files: files.length }, 'the disk is full: dropped the history');
+    await archive.markTruncated(0, clock.wallMs());
   }
 
   /** Undefined until the limits are set. */
@@ -224,7 +232,7 @@ export class HistoryReconciler {
     if (low) return { sinceMs: this.#settled.wallMs(), bytesMax: 0 };
     if (!this.#settings) return undefined;
     const { keepMs, bytesMax: most } = this.#settings;
-    const bytesMax = Math.min(most, totalBytes * diskPart, (freeBytes + archive.bytes) * freePart);
+    const bytesMax = Math.min(most, shareDisk(totalBytes).historyBytesMax, (freeBytes + archive.bytes) * freePart);
     const settledMs = this.#settled.wallMs();
     return { sinceMs: hasWrongClock(this.#options.store) ? Number.NEGATIVE_INFINITY : settledMs - keepMs, bytesMax };
   }

@@ -1,15 +1,28 @@
 /** Measures the disk of the data directory, and keeps its reserve file. */
 
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmSync, statfsSync, statSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { purgeRetainedLogs } from '../../agent/layout/retained-logs.ts';
 import { purgeOldLogs } from '../../agent/pod-facts/linux/log-rotation.ts';
-import { type DiskFigures, type DiskSpace, type DiskState, planDisk, recoveredFactor } from '../../data-dir/disk-space.ts';
+import { type DiskFigures, type DiskSpace, type DiskState, planDisk } from '../../data-dir/disk-space.ts';
+import { nameOf } from '../../history/files.ts';
 import { spawnSync } from '../../host/linux/processes/spawn.ts';
-import { errorMessage } from '../../lib/errors.ts';
+import { errorMessage, tolerating } from '../../lib/errors.ts';
 import { lowBytesMin, lowBytesOf } from '../../lib/files/low-disk.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { removeDataSync } from '../../lib/removal.ts';
+import { recoveredFactor } from '../../machinery/nodes/disk-shares.ts';
 import { volumesDir, yieldTrashSync } from '../../storage/index.ts';
 
 export class LinuxDiskSpace implements DiskSpace {
@@ -34,12 +47,25 @@ export class LinuxDiskSpace implements DiskSpace {
 
   /** The object history is deleted first. */
   #purgeLogs(): void {
-    removeDataSync(join(this.#dataDir, 'past'), { reason: { type: 'disk-pressure' }, logger: this.#logger });
+    this.#eraseHistory();
     const agentDir = join(this.#dataDir, 'agent');
     const freedBytes = purgeRetainedLogs(agentDir, this.#logger) + purgeOldLogs(agentDir);
     if (freedBytes === 0) return;
     this.#logger.warn({ freedBytes }, 'the disk is full: deleted old container logs so that the daemon can start');
     this.check();
+  }
+
+  /** The marker makes the loss an alert. It is empty, so it needs no block. */
+  #eraseHistory(): void {
+    const dir = join(this.#dataDir, 'past');
+    if (!existsSync(dir)) return;
+
+    removeDataSync(dir, { reason: { type: 'disk-pressure' }, logger: this.#logger });
+    // If even that fails, the disk is still low, which the history reports too.
+    tolerating(['ENOSPC', 'EDQUOT'], () => {
+      mkdirSync(dir, { mode: 0o700 });
+      writeFileSync(join(dir, nameOf('truncated', { from: 0, to: 0, fromMs: 0, toMs: Date.now() })), '', { mode: 0o600 });
+    });
   }
 
   get state(): DiskState {

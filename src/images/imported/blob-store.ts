@@ -17,8 +17,8 @@ import { diskUsage } from '../image-collector.ts';
 
 export interface BlobStoreOptions {
   dataDir: string;
-  /** The free space below which the node evicts pods. */
-  evictionBytes: (capacityBytes: number) => number;
+  /** The free space that writes leave. */
+  keepFree: (capacityBytes: number) => number;
   logger: Logger;
 }
 
@@ -29,8 +29,6 @@ export interface BlobWrite {
   offsetBytes: number;
 }
 
-/** Writes are refused this far above the eviction threshold. */
-const marginBytes = 512 * 1024 * 1024;
 const readBytes = 512 * 1024;
 
 export class BlobStore {
@@ -126,7 +124,7 @@ export class BlobStore {
 
   async #freeBytes(): Promise<number> {
     const { capacityBytes, availableBytes } = await diskUsage(this.#options.dataDir);
-    return availableBytes - this.#options.evictionBytes(capacityBytes) - marginBytes;
+    return availableBytes - this.#options.keepFree(capacityBytes);
   }
 
   async #names(): Promise<string[]> {

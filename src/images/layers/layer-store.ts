@@ -53,6 +53,8 @@ export class LayerStore {
   readonly #grants = new Map<string, readonly string[]>();
   readonly #removing = new Map<string, Promise<void>>();
   readonly #work = new SharedWork<void>();
+  /** Downloads and unpacks in progress, with their signals. */
+  readonly #running = new Map<Promise<void>, AbortSignal>();
   readonly #slots = new Semaphore(unpacksAtOnce);
   #temporaries = 0;
   /** The number of layers that were unpacked, and of those that were flushed since. */
@@ -135,11 +137,22 @@ export class LayerStore {
    */
   async ensure(diffId: string, signal: AbortSignal, fetch: (signal: AbortSignal) => Promise<PackedLayer>): Promise<void> {
     if (this.has(diffId) && !this.#removing.has(diffId)) return;
-    await this.#work.run(diffId, signal, async (workSignal) => {
+
+    const add = async (workSignal: AbortSignal) => {
       await this.#removing.get(diffId);
       if (this.has(diffId)) return;
       await this.#consume(diffId, await fetch(workSignal), workSignal);
+    };
+    await this.#work.run(diffId, signal, (workSignal) => {
+      const work: Promise<void> = add(workSignal).finally(() => this.#running.delete(work));
+      this.#running.set(work, workSignal);
+      return work;
     });
+  }
+
+  /** Resolves when the work that all its callers have given up has removed its files. */
+  async abandonedEnded(): Promise<void> {
+    await Promise.allSettled([...this.#running].flatMap(([work, signal]) => (signal.aborted ? [work] : [])));
   }
 
   /** After `ensure`: unless the layer came with one of these grants, `fetch` must provide the same content. Fails like `ensure`. */

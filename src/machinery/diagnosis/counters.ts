@@ -33,6 +33,8 @@ export interface FullVolume {
   name?: string;
   capacityBytes: number;
   lacks: 'space' | 'inodes';
+  /** It is not the volume's size that is used up, but its node's disk. */
+  isDiskFull?: true;
 }
 
 export type RequestFailure =

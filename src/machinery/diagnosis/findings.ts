@@ -28,8 +28,8 @@ export type Finding =
   | { type: 'probe-gave-up'; probe: ProbeKind; container: string }
   /** The container restarts this long after its last exit. */
   | { type: 'restart-delayed'; container: string; seconds: number }
-  /** `isAway`: the registry is unavailable; it has not refused. */
-  | { type: 'image-not-pulled'; image: string; why: string; isAway?: boolean }
+  /** `isAway`: the registry is unavailable; it has not refused. `lacksSpace`: the image does not fit on the node's disk. */
+  | { type: 'image-not-pulled'; image: string; why: string; isAway?: boolean; lacksSpace?: true }
   /** The API refused an object that a controller needs. */
   | { type: 'not-created'; why: string; check?: AdmissionCheck }
   | { type: 'port-taken'; why: string }

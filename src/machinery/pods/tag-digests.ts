@@ -17,6 +17,13 @@ export interface ImageNodes {
   nodes: string[];
 }
 
+/** The API path that says whether a workload names an image, with each normalized name as an `image`. Returns a NamedImage. */
+export const namedImagePath = '/kontiki/named-image';
+
+export interface NamedImage {
+  isNamed: boolean;
+}
+
 /** An image that a pod runs by its tag. */
 export interface TaggedImage {
   /** The image as in the pod spec. */

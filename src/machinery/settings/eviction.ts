@@ -33,3 +33,13 @@ export interface EvictionSettings {
   maxPodGraceSeconds: number;
   pollIntervalMs: number;
 }
+
+export function unitsOf(amount: Amount, capacity: number): number {
+  return 'units' in amount ? amount.units : Math.floor(amount.share * capacity);
+}
+
+/** What must be available to satisfy every threshold of the signal, including its minimum reclaim. */
+export function relievedUnits(thresholds: readonly Threshold[], signal: Signal, capacity: number): number {
+  const own = thresholds.filter((threshold) => threshold.signal === signal);
+  return Math.max(0, ...own.map(({ value, reclaim }) => unitsOf(value, capacity) + (reclaim ? unitsOf(reclaim, capacity) : 0)));
+}

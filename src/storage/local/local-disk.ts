@@ -15,6 +15,7 @@ import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
+import { type DiskShares, shareDisk } from '../../machinery/nodes/disk-shares.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
 import { isSparse, volumeFileName } from '../../machinery/volumes/local.ts';
 import { StorageError } from '../errors.ts';
@@ -46,9 +47,13 @@ export interface LocalDiskOptions {
   pendingDefaults?: PendingDefaults | undefined;
   /** How many bytes of a disk with this capacity must stay free. */
   keepFree: (capacity: number) => number;
+  /** Default: `keepFree` is the only limit. */
+  diskShares?: (capacity: number) => Pick<DiskShares, 'pressure' | 'volumeBytesMax'>;
+  /** Removes unused images until `bytes` more fit on the disk. */
+  freeImageCache?: (bytes: number) => Promise<unknown>;
   /** If unset, no volume is replicated. */
   mirrors?: Pick<Mirrors, 'copyFile' | 'using' | 'has' | 'replicaKind' | 'remove'>;
-  /** The default threshold is `keepFree`. */
+  /** The default threshold is that of a node without eviction thresholds. */
   trash?: Partial<Pick<VolumeTrashOptions, 'threshold' | 'onYield'>>;
   clock?: Clock;
   logger?: Logger;
@@ -115,10 +120,10 @@ export class LocalDisk {
     const extend = (file: string, bytes: number) => this.#serialized(() => this.#extend(file, bytes));
     const fileOf = (handle: string) => this.#file(handle);
     const checkFreeSpace = (bytes: number) => this.#checkFreeSpace(bytes);
-    this.space = new ThinProvisioner({ ...options, free: () => this.#free() });
+    this.space = new ThinProvisioner({ ...options, free: () => this.#free(), abovePressure: () => this.#abovePressure() });
     this.trash = new VolumeTrash({
       ...options,
-      threshold: keepFree,
+      threshold: (capacity) => Math.max(keepFree(capacity), shareDisk(capacity).trash),
       ...trash,
       volumesInUse: () => this.space.list(),
       clock,
@@ -214,7 +219,7 @@ export class LocalDisk {
         await writeFile(unfinishedGrowth(file), '');
         await this.#extend(file, size);
         // A mounted volume needs the added space at once.
-        if (this.space.list().some((used) => used.file === file)) await this.trash.freeUp(size - before);
+        if (this.space.list().some((used) => used.file === file)) await this.#freeUp(size - before);
       } catch (error) {
         // Rolls back the extension. The file system has not grown yet.
         await executor.check('truncate', ['--size', String(before), file]);
@@ -230,7 +235,7 @@ export class LocalDisk {
     return this.#using(handle, async () => {
       const file = await this.#ready(handle, options.includes('ro'));
       const { size } = await stat(file);
-      await this.trash.freeUp(initialAllocation(size));
+      await this.#freeUp(initialAllocation(size));
       await this.space.mount(file, size, target, options).catch((error) => {
         throw fullDisk(error);
       });
@@ -311,10 +316,20 @@ export class LocalDisk {
     return exitCode === 0;
   }
 
-  /** Frees trash space for this node's replica of a volume, which will take `bytes` in all. */
+  /** Frees space for this node's replica of a volume, which will take `bytes` in all. */
   async freeSpaceForReplica(handle: string, bytes: number): Promise<void> {
-    const replica = await stat(this.#options.mirrors?.copyFile(handle) ?? this.#file(handle)).catch(ignoreMissing);
-    await this.trash.freeUp(Math.max(0, bytes - (replica?.blocks ?? 0) * 512));
+    await this.#freeUp(Math.max(0, bytes - (await this.allocatedBytes(handle))));
+  }
+
+  /** What the volume, or this node's replica of it, takes of the disk. */
+  async allocatedBytes(handle: string): Promise<number> {
+    const file = await stat(this.#options.mirrors?.copyFile(handle) ?? this.#file(handle)).catch(ignoreMissing);
+    return (file?.blocks ?? 0) * 512;
+  }
+
+  /** At most this much returns to the disk when others need it: the trash, and what volumes have not written yet. */
+  reclaimableBytes(): number {
+    return this.space.list().reduce((sum, { spare }) => sum + spare, this.trash.bytes());
   }
 
   /** The used bytes of each mounted volume. */
@@ -390,6 +405,19 @@ export class LocalDisk {
     return Math.floor(bavail * bsize - this.#options.keepFree(blocks * bsize));
   }
 
+  /** The free bytes above the point at which the node has disk pressure. */
+  async #abovePressure(): Promise<number> {
+    const { bavail, blocks, bsize } = await this.#space();
+    const shares = this.#options.diskShares?.(blocks * bsize);
+    return shares ? bavail * bsize - shares.pressure : 0;
+  }
+
+  async #freeUp(bytes: number): Promise<void> {
+    await this.trash.freeUp(bytes);
+    // The volume may fit without that, so a container runtime that is down must not fail it.
+    await this.#options.freeImageCache?.(bytes).catch((error) => this.#logger.warn({ error }, 'failed to remove unused images'));
+  }
+
   /** Creates the directory first: a node that never had a volume has none. */
   async #space() {
     const { dir } = this.#options;
@@ -398,7 +426,7 @@ export class LocalDisk {
   }
 
   async #checkFreeSpace(bytes: number): Promise<void> {
-    await this.trash.freeUp(bytes);
+    await this.#freeUp(bytes);
     const free = Math.max(0, await this.#free());
     if (bytes <= free) return;
     throw new StorageError('Volume', `the disk has only ${formatBytes(free)} free, but ${formatBytes(bytes)} are needed`);
@@ -407,7 +435,9 @@ export class LocalDisk {
   /** A volume may exceed the free space, but not the disk's capacity. */
   async #checkSize(bytes: number): Promise<void> {
     const { blocks, bsize } = await this.#space();
-    const most = Math.floor(blocks * bsize - this.#options.keepFree(blocks * bsize));
+    const { diskShares, keepFree } = this.#options;
+    const capacity = blocks * bsize;
+    const most = Math.floor(diskShares?.(capacity).volumeBytesMax ?? capacity - keepFree(capacity));
     if (bytes <= most) return;
     throw new StorageError(
       'Volume',

@@ -33,6 +33,15 @@ export function spaceShares(free: number, users: readonly SpaceConsumer[]): (num
   });
 }
 
+/**
+ * The spare bytes with which a volume is mounted. On a full disk it still gets some, so that its pod can start. But a writer that
+ * is replaced again and again must not cause disk pressure that way.
+ */
+export function firstSpare(free: number, abovePressure: number): number {
+  const least = abovePressure > 0 ? Math.min(spareMin, abovePressure / 4) : spareMin;
+  return Math.max(least, free / 4);
+}
+
 const enough = (before: number, after: number) => (Math.abs(after - before) < changeMin ? undefined : Math.floor(after));
 
 export const pollIntervalMsMax = 1_000;

@@ -19,7 +19,7 @@ import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
 import { DiskGuard, isPaused } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
 import { limitPageCache, withDiskSectors } from './page-cache.ts';
-import { nextPollMs, pollIntervalMsMax, type SpaceConsumer, spaceShares } from './space-shares.ts';
+import { firstSpare, nextPollMs, pollIntervalMsMax, type SpaceConsumer, spaceShares } from './space-shares.ts';
 import { ignoreMissing } from './volume-files.ts';
 
 export interface ThinProvisionerOptions {
@@ -29,6 +29,8 @@ export interface ThinProvisionerOptions {
   pendingDefaults?: PendingDefaults | undefined;
   /** See `free` below. */
   free: () => Promise<number>;
+  /** The free bytes above the point at which the node has disk pressure. */
+  abovePressure?: () => Promise<number>;
   logger?: Logger;
 }
 
@@ -100,7 +102,7 @@ export class ThinProvisioner {
 
   async #mountSparse(file: string, flags: string, target: string): Promise<void> {
     await mkdir(this.#held, { recursive: true, mode: 0o700 });
-    const spare = Math.max(sparseMin, (await this.#unpromised()) / 4);
+    const spare = firstSpare(await this.#unpromised(), (await this.#options.abovePressure?.()) ?? 0);
     const allocation = { file, bytes: spare };
     this.#pendingAllocations.add(allocation);
     try {

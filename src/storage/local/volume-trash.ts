@@ -253,7 +253,8 @@ export class VolumeTrash {
     const { dir, keepFree, threshold, volumesInUse } = this.#options;
     const { bavail, blocks, bsize, type } = await statfs(dir);
     const [free, capacity] = [bavail * bsize, blocks * bsize];
-    return { spare: free - trashFloor(capacity, threshold(capacity), volumesInUse()), usable: free - keepFree(capacity), type };
+    const floors = { trash: threshold(capacity), volumes: keepFree(capacity) };
+    return { spare: free - trashFloor(capacity, floors, volumesInUse()), usable: free - floors.volumes, type };
   }
 
   #fileOf(handle: string): string {

@@ -5,6 +5,7 @@ import { readLoopDevices } from '../../host/linux/file-systems/loop-devices.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
 import { type Clock, includingSuspend } from '../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
+import type { DiskShares } from '../../machinery/nodes/disk-shares.ts';
 import { mirrorPort } from '../../machinery/volumes/replica-status.ts';
 import { pausedVolumes } from '../local/disk-guard.ts';
 import { IoMonitor } from '../local/io-monitor.ts';
@@ -38,10 +39,9 @@ export interface VolumeUsers {
 }
 
 export interface LocalVolumesContext extends StorageContext {
-  /** The bytes that volumes leave free on a disk of this capacity. */
-  keepFree(capacity: number): number;
-  /** With fewer free bytes, the trash is purged. */
-  trashThreshold(capacity: number): number;
+  diskShares(capacityBytes: number): DiskShares;
+  /** Removes unused images until `bytes` more fit on the disk. */
+  freeImageCache(bytes: number): Promise<unknown>;
   later: { volumeUsers: VolumeUsers };
 }
 
@@ -68,7 +68,7 @@ const linuxReplication = ({ options, executor, clock }: StorageContext): Replica
 /** Pods can mount replicated volumes once this has started. `replicationPart` reconciles them. */
 export function localVolumesPart(context: LocalVolumesContext, system = linuxReplication(context)): LocalVolumeParts {
   const { options, client, events, executor, clock, random, logger, signal, runInBackground } = context;
-  const { warnNode, keepFree, trashThreshold, later } = context;
+  const { warnNode, diskShares, freeImageCache, later } = context;
   const { launcher, files, bootClock } = system;
   const { nodeName, dataDir } = options;
   const dir = join(dataDir, volumesDir);
@@ -84,7 +84,7 @@ export function localVolumesPart(context: LocalVolumesContext, system = linuxRep
   const process = new MirrorProcess({
     warnNode,
     leases: replicaLeases,
-    keepFree,
+    keepFree: (capacity) => diskShares(capacity).replicas,
     nodeName,
     address: options.nodeIp,
     port: mirrorPort,
@@ -122,9 +122,11 @@ export function localVolumesPart(context: LocalVolumesContext, system = linuxRep
     blanks: join(dataDir, 'blank-volumes'),
     executor,
     pendingDefaults: options.pendingDefaults,
-    keepFree,
+    keepFree: (capacity) => diskShares(capacity).volumes,
+    diskShares,
+    freeImageCache,
     trash: {
-      threshold: trashThreshold,
+      threshold: (capacity) => diskShares(capacity).trash,
       onYield: ({ handle, record }) =>
         warnNode('VolumeTrashErased', `Low disk space: purged deleted volume ${record?.claim ?? handle} from the trash`),
     },

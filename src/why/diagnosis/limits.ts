@@ -40,12 +40,18 @@ export const pidLimitCause = (why: string): Cause =>
 
 export const shmCause = cause('volume-full', '/dev/shm is full', 'mount an emptyDir with medium: Memory at /dev/shm');
 
-export function fullVolumeCause(pod: Pod, { name, capacityBytes, lacks }: FullVolume): Cause {
+export function fullVolumeCause(pod: Pod, { name, capacityBytes, lacks, isDiskFull }: FullVolume): Cause {
   const volume = pod.spec?.volumes?.find((one) => one.name === name);
   if (!volume) return shmCause;
 
   const claim = claimNameOf(pod, volume);
   const what = claim ? `PVC ${claim}` : `the volume ${name}`;
+  if (isDiskFull) {
+    const node = pod.spec?.nodeName;
+    const fix = `delete files in it, or free other space on the node; kontiki why node/${node} names the largest users`;
+    return cause('volume-full', `${what} cannot grow, because the disk of ${node} is full`, fix);
+  }
+
   const state = lacks === 'inodes' ? 'has no free inodes' : `is full (${amountText('memory', capacityBytes)})`;
   const enlarge = claim ? 'expand the PVC (spec.resources.requests.storage)' : 'raise its sizeLimit';
   return cause('volume-full', `${what} ${state}`, `delete files in it, or ${enlarge}`);

@@ -15,6 +15,10 @@ export function imageFix(
   if (reason === 'ErrImageNeverPull') {
     return { code: 'image-not-imported', fix: 'import the image (kontiki image import), or remove imagePullPolicy: Never' };
   }
+  if (failure?.lacksSpace) {
+    const fix = 'free disk space on its node (kontiki image list, kontiki volume list), or use a smaller image or a larger disk';
+    return { code: 'image-not-pulled', fix };
+  }
   if (failure?.isAway) {
     const fix = 'make its registry reachable from the node, or import the image (kontiki image import)';
     return { code: 'registry-unreachable', fix };

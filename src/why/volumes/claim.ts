@@ -4,6 +4,7 @@ import { readiness } from '../../controllers/node-lifecycle/plan.ts';
 import { whyNotLocal } from '../../controllers/persistent-volume/local-volume.ts';
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kinds/kind-types.ts';
 import type { Event } from '../../machinery/kinds/types.ts';
+import { fullDiskOf, fullDiskText } from '../../machinery/nodes/full-disk.ts';
 import { storageClassOf, waitsForPod } from '../../machinery/objects/storage-classes.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { listed, withoutPeriod } from '../../machinery/values/words.ts';
@@ -54,10 +55,12 @@ export async function inspectClaim(
     const used = users.length > 0 ? `used by ${listed(users)}` : unused;
     const fullMs = volume && fullInMs(volume, sources.nowMs);
     const fault = volume && ioFaultOf(volume);
+    const disk = await fullDiskBelow(volume, sources);
     return {
       state,
       why: [
         ...(fault ? [`its volume ${ioFaultText(fault)}`] : []),
+        ...(disk ? [disk.why] : []),
         ...(fullMs === undefined ? [] : [`its volume ${fullText(fullMs)}`]),
         `it is bound to PV ${spec?.volumeName}`,
         ...(replicas?.why ?? []),
@@ -66,6 +69,7 @@ export async function inspectClaim(
       ],
       fixes: [
         ...(fault ? [ioFaultFix(fault)] : []),
+        ...(disk?.fixes ?? []),
         ...(fullMs === undefined ? [] : ['free up space, or expand the PVC (spec.resources.requests.storage)']),
         ...(replicas?.fixes ?? []),
       ],
@@ -190,6 +194,17 @@ async function replicasOfVolume(volume: PersistentVolume | undefined, sources: S
   const ready = new Set(nodes.filter((node) => readiness(node) === 'True').map((node) => node.metadata.name));
   if (isMissing(volume)) ready.delete(localVolumeOf(volume)?.node ?? '');
   return describeReplicas(volume, (name) => ready.has(name), sources.nowMs);
+}
+
+/** Also undefined if the caller may not read the node. */
+async function fullDiskBelow(volume: PersistentVolume | undefined, sources: Sources) {
+  const name = volume && localVolumeOf(volume)?.node;
+  const node = name ? await sources.find(r.nodes, undefined, name) : undefined;
+  const report = node && fullDiskOf(node, sources.nowMs);
+  if (!report || report.state === 'recovering') return undefined;
+
+  const { why, fixes } = fullDiskText(report);
+  return { why: `the disk of ${name} ${why}`, fixes };
 }
 
 async function volumeOf({ spec }: PersistentVolumeClaim, sources: Sources): Promise<PersistentVolume | undefined> {

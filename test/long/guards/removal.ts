@@ -197,6 +197,18 @@ export const removalGuards: GuardedFile[] = [
     ],
   ),
   guarded(
+    'images/image-collector.ts',
+    ['unit/images/image-collector'],
+    [
+      [
+        'an imported image that a workload names is collected',
+        'if (!use.isImported || !(await isKept(use))) yield use',
+        'yield use',
+      ],
+      ['an imported image is collected while the API is away', 'isApiAway = true;\n      return true;', 'return false;'],
+    ],
+  ),
+  guarded(
     'history/compactor.ts',
     ['unit/history/compactor'],
     [['an unchanged value expires with its change', ' && !pinned.has(id)', '']],

@@ -166,6 +166,7 @@ test('on a small disk that is nearly full the least recently used images go, aft
     images: store,
     policy: installedAgentOptions().imageGarbage!,
     disk: () => diskUsage(dir),
+    isNamed: async () => false,
     warn: (reason, message) => assert.unreachable(`${reason}: ${message}`),
     onRemoved: () => removed++,
     clock,

@@ -1,6 +1,6 @@
 /** When disk space counts as low, what is reserved, and when the cluster therefore accepts nothing new. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -119,11 +119,14 @@ asRoot(test)('on a disk that logs have filled to the last byte, the daemon makes
     for (const name of ['loud', 'quiet']) mkdirSync(dirname(log(name)), { recursive: true });
     writeFileSync(log('quiet'), 'a line\n');
     writeFileSync(rotatedNameOf(log('loud')), Buffer.alloc(12 * mib));
+    mkdirSync(join(dir, 'past'));
+    writeFileSync(join(dir, 'past', 'changes-1-1-0-0'), 'a change');
     const fill = () => writeFileSync(log('loud'), Buffer.alloc(24 * mib));
     assert.throws(fill, /ENOSPC/);
     const { freeBytes } = new LinuxDiskSpace(dir, silentLogger).state;
     assert.ok(freeBytes > 15 * mib, `${freeBytes} bytes are free`);
     assert.is(readFileSync(log('quiet'), 'utf8'), 'a line\n');
+    assert.match(readdirSync(join(dir, 'past')).join(), /^truncated-0-0-0-\d+$/, 'the erased history leaves its marker');
   } finally {
     execFileSync('umount', [dir]);
     rmSync(dir, { recursive: true });

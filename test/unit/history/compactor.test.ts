@@ -114,6 +114,26 @@ test('an early deletion is reported, also after a restart, until the history rea
   }
 });
 
+test('a history that a full disk has erased counts as truncated after a restart, and says until when', async () => {
+  const node = await new RecordingNode(1e9).start();
+  node.write('key', 'before');
+  await node.maintain();
+  assert.is(node.history.reader.truncatedUntilMs, undefined);
+
+  node.disk.state.low = true;
+  await node.maintain();
+  assert.is(node.history.reader.truncatedUntilMs, Number.POSITIVE_INFINITY);
+  node.write('key', 'unrecorded');
+
+  node.disk.state.low = false;
+  await node.start();
+  for (let round = 0; round < 2; round++) {
+    assert.is(node.history.reach?.isTruncated, true);
+    assert.is(node.history.reader.truncatedUntilMs, node.history.reader.first!.atMs);
+    await node.maintain();
+  }
+});
+
 test('a query holds a limited size of large values, and reads the others where compaction has moved them', async () => {
   const node = await new RecordingNode(1e9).start();
   const keys = Array.from({ length: 40 }, (_, index) => `large-${index}`);

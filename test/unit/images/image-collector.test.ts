@@ -26,6 +26,7 @@ function node(change: Partial<GarbagePolicy> = {}) {
     seen: [] as string[],
     saved: 0,
     isFull: false,
+    isNamed: async (_id: string) => false,
     add(id: string, sizeBytes: number, more: Partial<ImageUse> = {}) {
       const nowMs = clock.wallMs();
       state.images.push({
@@ -61,6 +62,7 @@ function node(change: Partial<GarbagePolicy> = {}) {
       const usedBytes = state.images.reduce((sum, { sizeBytes }) => sum + sizeBytes, state.otherBytes);
       return { capacityBytes: state.capacityBytes, availableBytes: state.capacityBytes - usedBytes };
     },
+    isNamed: ([id]) => state.isNamed(id!),
     warn: (reason, message) => state.seen.push(`${reason}: ${message}`),
     onRemoved: () => state.seen.push('removed'),
     clock,
@@ -176,6 +178,32 @@ test('it runs every five minutes, emits ImageGCFailed from the second consecutiv
   assert.is(here.saved, 4);
   await here.collector.stop();
   assert.is(here.saved, 5);
+});
+
+test('an imported image stays if a workload names it, or if that is unknown', async () => {
+  for (const free of ['round', 'removeUnused'] as const) {
+    const here = node();
+    const run = () => (free === 'round' ? fails(here.round()) : here.collector.removeUnused(never));
+    for (const id of ['named', 'forgotten']) here.add(id, 1_000, { isImported: true });
+    here.add('pulled', 1_000);
+    here.otherBytes = 95_000;
+    await here.clock.advance(2 * minuteMs);
+
+    here.isNamed = () => Promise.reject(new Error('no quorum'));
+    await run();
+    assert.is(here.ids(), 'named forgotten');
+    here.isNamed = async (id) => id === 'named';
+    await run();
+    assert.is(here.ids(), 'named');
+  }
+});
+
+test('disk pressure leaves an image that was just imported', async () => {
+  const here = node();
+  here.add('imported', 1_000, { isImported: true });
+  here.add('pulled', 1_000);
+  await here.collector.removeUnused(never);
+  assert.is(here.ids(), 'imported');
 });
 
 test('a full disk does not fail the stop', async () => {

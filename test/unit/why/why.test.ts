@@ -7,6 +7,7 @@ import { type Finding, findingAnnotation } from '../../../src/machinery/diagnosi
 import type { KubeObject, Node, Pod } from '../../../src/machinery/kinds/types.ts';
 import type { UsageAnswer } from '../../../src/machinery/metrics/usage.ts';
 import { networkAttachmentDefinitions } from '../../../src/machinery/network/network-attachments.ts';
+import { type FullDisk, fullDiskAnnotation } from '../../../src/machinery/nodes/full-disk.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { forbidden } from '../../../src/machinery/values/status.ts';
 import { fillsUpAnnotation, fillsUpValue } from '../../../src/machinery/volumes/filling-up.ts';
@@ -982,6 +983,45 @@ test('a PVC and a node show when their free space will run out', async () => {
   await add(r.persistentVolumeClaims, claim as never);
   assert.is((await ask({ of: 'pvc/db' })).why[0], 'its volume will be full in about 9 hours');
   assert.ok((await ask({ of: 'node/a' })).why.includes('its disk will be full in about 9 hours'));
+});
+
+test('a node and its PVCs name the largest users of a full disk, each with its way out', async () => {
+  const explained = async (state: FullDisk['state'], atMs = nowMs) => {
+    const { ask, add } = await world();
+    const users = [
+      { type: 'volume', name: 'web/media', bytes: 6 * 2 ** 30 } as const,
+      { type: 'images', bytes: 2 ** 30 } as const,
+    ];
+    const report: FullDisk = { atMs, state, freeBytes: 2 ** 30, capacityBytes: 8 * 2 ** 30, users };
+    await add(r.nodes, {
+      ...nodeNamed('a'),
+      metadata: { name: 'a', annotations: { [fullDiskAnnotation]: JSON.stringify(report) } },
+    });
+    await add(r.persistentVolumes, { metadata: { name: 'pv' }, spec: { csi: localSource('pv', 'a') } } as never);
+    const claim = { metadata: { name: 'db', namespace: 'default' }, spec: { volumeName: 'pv' }, status: { phase: 'Bound' } };
+    await add(r.persistentVolumeClaims, claim as never);
+    const text = async (of: string) => JSON.stringify(await ask({ of }));
+    return { node: await text('node/a'), claim: await text('pvc/db') };
+  };
+
+  for (const text of Object.values(await explained('full'))) {
+    assert.match(text, 'PVC web/media (6 GiB) and images (1 GiB)');
+    assert.match(text, /delete files in PVC web\/media.*kontiki image prune/);
+    assert.not.match(text, 'tolerates');
+  }
+  assert.match((await explained('pressure')).node, 'tolerates node.kubernetes.io/disk-pressure');
+  assert.match((await explained('recovering')).node, 'pressureTransitionSeconds');
+  assert.not.match((await explained('full', nowMs - 3_600_000)).node, 'web/media', 'a stale report is ignored');
+});
+
+test('a pod that DiskPressure keeps off a node is not advised to tolerate it', () => {
+  const taint = { key: 'node.kubernetes.io/disk-pressure', effect: 'NoSchedule' };
+  const { fixes } = placementMessage({
+    type: 'unplaced',
+    nodes: 1,
+    refusals: [{ filter: 'TaintToleration', count: 1, taint }],
+  } as never);
+  assert.match(fixes[0]!, /^free disk space/);
 });
 
 test('node DNS: it answers, unless a policy blocks egress to it', async () => {

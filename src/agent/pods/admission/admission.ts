@@ -6,6 +6,7 @@ import { matchesRequired } from '../../../machinery/pods/node-affinity.ts';
 import { qosClassOf } from '../../../machinery/pods/qos.ts';
 import { forbiddenSysctl } from '../../../machinery/pods/sysctls.ts';
 import { toleratesAll } from '../../../machinery/pods/tolerations.ts';
+import { claimNamesOf } from '../../../machinery/volumes/pod-claims.ts';
 import type { HostPorts } from '../../../network/index.ts';
 import { isCritical } from '../../eviction/rank.ts';
 import type { PressureCondition } from '../../eviction/types.ts';
@@ -82,9 +83,15 @@ function isRepelled({ spec }: Pod, node: AdmissionContext['node']): boolean {
   return (node.spec?.taints ?? []).some((taint) => taint.effect === 'NoExecute' && !toleratesAll(spec?.tolerations, taint));
 }
 
-/** Memory pressure rejects only pods without requests; any other pressure rejects all but critical pods. */
+/**
+ * Memory pressure rejects only pods without requests; any other pressure rejects all but critical pods. Unlike the kubelet, disk
+ * pressure admits a pod that tolerates it and mounts a PVC: only such a pod can delete the files that fill the disk.
+ */
 function refusedUnderPressure(pod: Pod, pressure: ReadonlySet<PressureCondition>): Refusal | undefined {
   if (pressure.size === 0 || isCritical(pod)) return undefined;
+  if (pressure.size === 1 && pressure.has('DiskPressure') && claimNamesOf(pod).length > 0) {
+    if (toleratesAll(pod.spec?.tolerations, { key: 'node.kubernetes.io/disk-pressure', effect: 'NoSchedule' })) return undefined;
+  }
   if (pressure.size === 1 && pressure.has('MemoryPressure')) {
     if (qosClassOf(pod.spec!) !== 'BestEffort') return undefined;
     if (toleratesAll(pod.spec?.tolerations, { key: 'node.kubernetes.io/memory-pressure', effect: 'NoSchedule' }))

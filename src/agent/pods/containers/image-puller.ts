@@ -182,7 +182,8 @@ export class ImagePuller {
     const reason = reasons.pull;
     const message = errorMessage(error);
     const isAway = isImageError(error, 'ImagePull') && error.fields.isAway === true;
-    const finding = { type: 'image-not-pulled', image: reference, why: message, isAway } as const;
+    const space = isImageError(error, 'ImageSpace') && { lacksSpace: true as const };
+    const finding = { type: 'image-not-pulled', image: reference, why: message, isAway, ...space } as const;
     events.record(pod, 'Warning', 'Failed', `Failed to pull image "${reference}": ${message}`, fieldPath, finding);
     events.record(pod, 'Warning', 'Failed', `Error: ${reason}`, fieldPath);
     const before = this.#failures.get(reference) ?? {};

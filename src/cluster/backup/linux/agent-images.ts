@@ -1,4 +1,5 @@
 /** Reads imported images from this node's agent. */
+
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
@@ -8,6 +9,7 @@ import { StagedUpload } from '../../../backup/staged-upload.ts';
 import { openRepository } from '../../../backup/targets/index.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { systemClock } from '../../../lib/time/clock.ts';
+import { type DiskPolicy, shareDisk } from '../../../machinery/nodes/disk-shares.ts';
 import { agentBlobsPath, isBlobId, isImportedName } from '../../../machinery/pods/imported-images.ts';
 
 async function ask(socketPath: string, path: string, signal?: AbortSignal): Promise<IncomingMessage> {
@@ -34,15 +36,17 @@ export async function runImageTask({
   agentSocket,
   isUndecided,
   stagingDir,
+  diskPolicy,
   ...node
-}: ImageTask): Promise<{ images: number }> {
+}: ImageTask & { diskPolicy?: DiskPolicy }): Promise<{ images: number }> {
   const { target, repository } = await openRepository({ place, isUndecided }, systemClock);
 
   async function* exported(id: string): AsyncGenerator<Uint8Array> {
     yield* await ask(agentSocket, isBlobId(id) ? `${agentBlobsPath}/content?id=${id}` : `/images/export?name=${id}`);
   }
   const images = await importedImages(agentSocket, AbortSignal.timeout(60_000));
-  const staged = await StagedUpload.open(target, { dir: stagingDir, context: repository.location });
+  const keepFree = (capacityBytes: number) => shareDisk(capacityBytes, diskPolicy).trash;
+  const staged = await StagedUpload.open(target, { dir: stagingDir, keepFree, context: repository.location });
   await saveImages(target, { ...node, images }, exported, systemClock.wallMs(), staged);
   return { images: images.length };
 }

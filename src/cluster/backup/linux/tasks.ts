@@ -10,6 +10,7 @@ import type { PruneGuard, RepositoryUse, Resumption } from '../../../backup/targ
 import { type BackupTarget, openRepository, openTarget, type TargetSettings } from '../../../backup/targets/index.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { systemClock } from '../../../lib/time/clock.ts';
+import { type DiskPolicy, shareDisk } from '../../../machinery/nodes/disk-shares.ts';
 import type { ClusterOrigin } from '../../../rpc/messages/backup.ts';
 import { type StateMemory, stateHold } from '../foreign-states.ts';
 import { type PointUpdate, updatePoints } from '../point-update.ts';
@@ -30,7 +31,7 @@ export interface BackupTask {
   /** To look for backups that stop the pruning. */
   check?: { guard: PruneGuard; memory: StateMemory };
   /** With `mayResume`, an interrupted upload is finished instead of saving the content. */
-  staging?: StagingOptions & { note: string; mayResume: boolean };
+  staging?: StagingOptions & { diskPolicy?: DiskPolicy; note: string; mayResume: boolean };
 }
 
 export async function runTask(task: BackupTask, content: AsyncIterable<Uint8Array>) {
@@ -69,7 +70,8 @@ async function saveOrResume(
 ): Promise<SavedBackup> {
   if (!staging) return saveBackup(target, name, content);
 
-  const staged = await StagedUpload.open(target, staging);
+  const keepFree = (capacityBytes: number) => shareDisk(capacityBytes, staging.diskPolicy).trash;
+  const staged = await StagedUpload.open(target, { ...staging, keepFree });
   if (!staging.mayResume) await staged.discard();
   const resumed = staged.pending;
   if (!resumed)

@@ -2,6 +2,7 @@
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { type Problem, problemObject } from '../../../machinery/diagnosis/problems.ts';
+import { type FullDisk, fullDiskOf, fullDiskText } from '../../../machinery/nodes/full-disk.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import { fullInMs, fullText } from '../../../machinery/volumes/filling-up.ts';
 import type { Detector } from '../detector.ts';
@@ -12,15 +13,26 @@ export const diskDetector: Detector = {
   resources: [r.persistentVolumeClaims],
   async detect({ node: { api, health, clock } }) {
     const low = health.list().flatMap(({ nodeName, diskLow }) => (diskLow ? [nodeName] : []));
-    return fullDisks(await fillingUp(api.client(), clock), low);
+    const client = api.client();
+    const reports = (await client.list(r.nodes, inMemory)).items.flatMap((node): [string, FullDisk][] => {
+      const report = fullDiskOf(node, clock.wallMs());
+      return report && report.state !== 'recovering' ? [[node.metadata.name, report]] : [];
+    });
+    return fullDisks(await fillingUp(client, clock), low, new Map(reports));
   },
 };
 
+/** Such a list needs no quorum. */
+const inMemory = { resourceVersion: '0' };
 /** What fills up later than this fires no alert yet. */
 const soonMs = 24 * 3_600_000;
 
-/** `low`: the nodes whose disk is nearly full. */
-export function fullDisks(filling: readonly Filling[], low: readonly string[]): Problem[] {
+/** `low`: the nodes whose disk is nearly full for the daemon. `reports`: by node, those that are full for volumes. */
+export function fullDisks(
+  filling: readonly Filling[],
+  low: readonly string[],
+  reports: ReadonlyMap<string, FullDisk> = new Map(),
+): Problem[] {
   const problem = ({ what, name }: Pick<Filling, 'what' | 'name'>, cause: string): Problem => {
     const about = what === 'disk' ? `disk of ${name}` : `volume ${name}`;
     const fix =
@@ -31,7 +43,12 @@ export function fullDisks(filling: readonly Filling[], low: readonly string[]): 
     return { id: `disks/${about}`, name: 'DiskFillsUp', severity: 'warning', about, object, cause, fix, afterMs: 0 };
   };
 
-  const full = low.map((name) => problem({ what: 'disk', name }, `the disk of ${name} is nearly full`));
+  const full = [...new Set([...low, ...reports.keys()])].map((name) => {
+    const report = reports.get(name);
+    if (!report) return problem({ what: 'disk', name }, `the disk of ${name} is nearly full`);
+    const { why, fixes } = fullDiskText(report);
+    return { ...problem({ what: 'disk', name }, `the disk of ${name} ${why}`), fix: fixes.join('; or ') };
+  });
   const soon = filling.map((each) => ({ ...problem(each, fillingText(each)), afterMs: each.inMs <= soonMs ? 0 : undefined }));
   return [...full, ...soon.filter(({ id }) => !full.some((each) => each.id === id))];
 }
@@ -44,8 +61,6 @@ export interface Filling {
 }
 
 export async function fillingUp(client: Client, clock: Clock): Promise<Filling[]> {
-  // This needs no quorum.
-  const inMemory = { resourceVersion: '0' };
   const [hosts, volumes] = [await client.list(r.nodes, inMemory), await client.list(r.persistentVolumes, inMemory)];
   const nowMs = clock.wallMs();
   const disks = hosts.items.flatMap((node): Filling[] => {

@@ -8,6 +8,7 @@ import { runtimePart } from '../../../../src/agent/composition/containers.ts';
 import type { AgentContext } from '../../../../src/agent/composition/context.ts';
 import { type DeviceParts, devicesPart } from '../../../../src/agent/composition/devices.ts';
 import { type LeaseSystem, leasePart } from '../../../../src/agent/composition/fencing.ts';
+import { fullDiskPart } from '../../../../src/agent/composition/full-disk.ts';
 import { kubeletFilesPart } from '../../../../src/agent/composition/kubelet-files.ts';
 import { layoutPart } from '../../../../src/agent/composition/layout.ts';
 import { mountWatchPart } from '../../../../src/agent/composition/mount-watch.ts';
@@ -82,8 +83,13 @@ function contextOf(agent: SimProcess, options: AgentOptions, exiting: AbortSigna
     options: { ...options, imageGarbage: undefined },
     eviction: options.eviction!,
     events: new EventRecorder({ client, component: 'kubelet', host: options.nodeName, clock, logger, signal: exiting }),
-    // Only `du` is run, for evictions.
-    executor: partial<Executor>('executor', { run: async () => ({ exitCode: 0, signal: undefined, stdout: '', stderr: '' }) }),
+    // Only `du` is run, for evictions. Every pod is large enough that its eviction helps.
+    executor: partial<Executor>('executor', {
+      async run(_command, args) {
+        const stdout = args.map((dir) => `${computer.disk.totalBytes}\t${dir}\n`).join('');
+        return { exitCode: 0, signal: undefined, stdout, stderr: '' };
+      },
+    }),
     cgroups: fakeCgroups(agent),
     images: fakeImages(agent),
     network: fakeNetwork(agent, options.dataDir),
@@ -154,6 +160,7 @@ const simulatedParts = agentParts
   .replace(hostNetworkPart, noHostNetwork)
   .replace(ingressPart, noIngress)
   .replace(ioMonitorPart, () => undefined)
+  .replace(fullDiskPart, () => undefined)
   .replace(mountWatchPart, () => undefined)
   .replace(csiPart, noCsi)
   .replace(layoutPart, noLayout)

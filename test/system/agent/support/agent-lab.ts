@@ -132,6 +132,8 @@ export class AgentLab {
       network: withNetDevices({ network: this.#network(), executor, dataDir: options.dataDir, logger: this.#logger }),
       hostInfo: await readHostInfo({ dataDir: options.dataDir, podsMax: options.podsMax, capacity: options.capacity }),
       ...(this.#disk ? { disk: this.#disk } : {}),
+      // The in-memory API has no paths below /kontiki.
+      isImageNamed: async () => false,
       clock: systemClock,
       random: systemRandom,
       logger: this.#logger,

@@ -1,7 +1,7 @@
 /** Which pod is evicted, when, and with which message: table tests of the pure parts, and the loop on fake measurements. */
 
 import * as assert from 'uvu/assert';
-import { evaluatePressure, isRelieved, noPressure, type PressureState } from '../../../../src/agent/eviction/decide.ts';
+import { evaluatePressure, noPressure, type PressureState, shortageOf } from '../../../../src/agent/eviction/decide.ts';
 import { parseCounts } from '../../../../src/agent/eviction/disk-meter.ts';
 import { diskSignals, memoryOf, pidsOf, readSignals } from '../../../../src/agent/eviction/linux/signals.ts';
 import { diskDirs } from '../../../../src/agent/eviction/pod-meter.ts';
@@ -83,8 +83,7 @@ test('a threshold that was met stays so until what it wants reclaimed is free to
   const free = (available: number): Observations => ({ 'nodefs.available': { available, capacity: 100 } });
   const seen = play(settings(disk), [0, free(12)], [1, free(9)], [2, free(12)], [3, free(15)]);
   assert.equal(seen, ['-', 'hard nodefs.available DiskPressure', 'hard nodefs.available DiskPressure', '- DiskPressure']);
-  assert.not(isRelieved('nodefs.available', settings(disk), free(12)));
-  assert.ok(isRelieved('nodefs.available', settings(disk), free(15)));
+  assert.is(shortageOf('nodefs.available', settings(disk), { available: 12, capacity: 100 }), 3);
 });
 
 test('memory comes first; a signal that cannot be measured evicts nothing', () => {
@@ -242,6 +241,15 @@ test('under node pressure new pods are rejected: BestEffort ones for memory, all
   }
   assert.is(take(burstable, 'PIDPressure', 'MemoryPressure'), 'The node had condition: [MemoryPressure PIDPressure]. ');
   assert.is(take(critical, 'DiskPressure', 'PIDPressure'), undefined);
+
+  const tolerations = [{ key: 'node.kubernetes.io/disk-pressure', operator: 'Exists' as const }];
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
+  const isAdmitted = (spec: Partial<PodSpec>) => take(podOf('e', {}, spec), 'DiskPressure') === undefined;
+  assert.equal(
+    [{ tolerations, volumes }, { tolerations }, { volumes }].map(isAdmitted),
+    [true, false, false],
+    'it can delete files',
+  );
 });
 
 /** The loop on a manual clock, with pods that exit on demand. */
@@ -253,7 +261,7 @@ function node(of: EvictionSettings, pods: EvictablePod[], reclaimDisk?: () => Pr
     settings: of,
     readSignals: async () => seen.now,
     usage: async () => usage({ memory: mi, 'ephemeral-storage': mi }),
-    ...(reclaimDisk ? { reclaimDisk } : {}),
+    ...(reclaimDisk ? { reclaimDisk: [reclaimDisk] } : {}),
     events: { record: (_about, type, reason, message) => void events.push(`${type} ${reason} ${message}`) },
     node: () => ({ metadata: { name: 'one', uid: 'u' } }) as never,
     clock,
@@ -339,6 +347,65 @@ test('what can be given back without a pod is given back first', async () => {
   await clock.advance(10);
   assert.equal([...manager.conditions], ['DiskPressure']);
   assert.is(a.evictions.length, 0);
+  await manager.stop();
+});
+
+/** A disk of 10,000 MiB whose threshold is 1,000 MiB. Each pod takes what its function returns for the second since the start. */
+async function evictedOnDisk(freeMib: number, pods: Record<string, (second: number) => Partial<PodUsage> | undefined>) {
+  const clock = new ManualClock();
+  const startMs = clock.monotonicMs();
+  const victims = Object.keys(pods).map((name) => victim(name));
+  const evicted = () => victims.filter(({ evictions }) => evictions.length > 0).map(({ pod }) => pod.uid);
+  const relief = new PressureRelief({
+    settings: settings({ ...disk, reclaim: undefined }),
+    readSignals: async () => ({
+      'nodefs.available': { available: (evicted().length > 0 ? 5_000 : freeMib) * mi, capacity: 10_000 * mi },
+    }),
+    async usage({ uid }) {
+      const found = pods[uid]!((clock.monotonicMs() - startMs) / 1_000);
+      return found && usage(found);
+    },
+    events: { record() {} },
+    node: () => ({ metadata: { name: 'one' } }),
+    clock,
+    logger: silentLogger,
+    onChange() {},
+  });
+
+  relief.start(() => victims.map(({ pod }) => pod));
+  await clock.advance(120_000);
+  await relief.stop();
+  return evicted();
+}
+
+const taking = (mib: number) => ({ 'ephemeral-storage': mib * mi });
+
+test('no pod is evicted whose eviction frees nothing, or could not end the shortage', async () => {
+  assert.equal(await evictedOnDisk(999, { idle: () => taking(2) }), []);
+  assert.equal(await evictedOnDisk(990, { logs: () => ({ ...taking(50), kept: 50 * mi }) }), []);
+  assert.equal(await evictedOnDisk(500, { cache: () => taking(100), idle: () => taking(0) }), []);
+  assert.equal(await evictedOnDisk(950, { cache: () => taking(100), idle: () => taking(0) }), ['cache']);
+});
+
+test('a pod that grows is evicted before a larger one, and also if it alone cannot end the shortage', async () => {
+  assert.equal(await evictedOnDisk(900, { cache: () => taking(800), writer: (second) => taking(200 + 50 * second) }), ['writer']);
+  assert.equal(await evictedOnDisk(100, { cache: () => taking(100), writer: (second) => taking(second) }), ['writer']);
+});
+
+test('a pod that cannot be scanned is evicted only if no other explains the shortage, and the scans of others work', async () => {
+  assert.equal(await evictedOnDisk(900, { a: () => undefined, b: () => undefined }), []);
+  assert.equal(await evictedOnDisk(900, { a: () => undefined, b: () => taking(200) }), ['b']);
+  assert.equal(await evictedOnDisk(900, { a: () => undefined, b: () => taking(0) }), ['a']);
+});
+
+test('a disk that a fast writer could fill within the interval is measured sooner', async () => {
+  const { clock, seen, manager, start } = node(settings(disk), []);
+  seen.now = { 'nodefs.available': { available: 1_000 * mi, capacity: 2_000 * mi } };
+  start();
+  await clock.advance(10);
+  seen.now = { 'nodefs.available': { available: 100 * mi, capacity: 2_000 * mi } };
+  await clock.advance(2_000);
+  assert.equal([[...manager.conditions], manager.isDiskShort], [['DiskPressure'], true]);
   await manager.stop();
 });
 

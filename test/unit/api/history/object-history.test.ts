@@ -14,8 +14,11 @@ const made = (revision: number, data?: object): ObjectVersion => ({
 });
 const gap: ObjectVersion = { ...made(20), user: '', missing: { fromMs: 10_000, toMs: 21_000 } };
 
-function reportFor(...versions: ObjectVersion[]) {
+const reportFor = (...versions: ObjectVersion[]) => reportWith(undefined, versions);
+
+function reportWith(truncatedUntilMs: number | undefined, versions: ObjectVersion[]) {
   const source = {
+    truncatedUntilMs: () => truncatedUntilMs,
     async *versionsOf() {
       yield* versions;
     },
@@ -40,6 +43,13 @@ test('an object of which nothing else is known is missed by name', async () => {
   const refusal = await reportFor(gap).then(String, (error: Error) => error.message);
   const part = 'from 1970-01-01T00:00:10.000Z to 1970-01-01T00:00:21.000Z';
   assert.is(refusal, `no history found for configmaps/a in namespace shop; the history has a gap ${part}`);
+});
+
+test('an object is not called unchanged if a full disk has erased the history', async () => {
+  const first = { ...made(10, { x: '1' }), atMs: 0 };
+  assert.match(historyText(await reportWith(undefined, [first])), 'has not changed');
+  assert.match(historyText(await reportWith(20_000, [first])), /no recorded change.*\nChanges before 19.* are missing/);
+  assert.is((await reportWith(20_000, [made(30, { x: '1' })])).missing, undefined, 'it was created later');
 });
 
 test.run();

@@ -15,6 +15,7 @@ export async function recordedHistory(store: MemoryCluster): Promise<HistorySour
   return {
     momentAt: (atMs) => reader.momentAt(atMs),
     timeOf: (revision) => reader.timeOf(revision),
+    truncatedUntilMs: () => reader.truncatedUntilMs,
     latest: (wanted) => reader.latest(wanted),
     stateAt: (revision) => reader.stateAt(revision),
     versionsOf: (key, sinceMs) => reader.versionsOf(key, sinceMs),

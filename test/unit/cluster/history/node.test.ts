@@ -153,7 +153,10 @@ test('a full disk drops the history, which restarts when there is free space', a
   disk.state.low = true;
   reconciler.start();
   await reconciler.close();
-  assert.is(dir.files.size, 0);
+  assert.equal(
+    [...dir.files.keys()].map((name) => name.split('-')[0]),
+    ['truncated'],
+  );
   write(store, [put('a', '2')]);
   disk.state.low = false;
   reconciler.start();

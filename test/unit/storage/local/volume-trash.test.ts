@@ -16,6 +16,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { LinuxDiskSpace } from '../../../../src/daemon/linux/disk-space.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import { shareDisk } from '../../../../src/machinery/nodes/disk-shares.ts';
 import { storedVolumes } from '../../../../src/storage/local/stored-volumes.ts';
 import { trashFloor } from '../../../../src/storage/local/trash-space.ts';
 import { VolumeTrash } from '../../../../src/storage/local/volume-trash.ts';
@@ -49,7 +50,7 @@ function started(dir: string, wall = { ms: 0 }) {
     return { exitCode: status, stderr };
   };
   const executor = { run, check: run } as never;
-  const none = { keepFree: () => 0, threshold: () => 0, volumesInUse: () => [] };
+  const none = { keepFree: () => 0, threshold: (capacity: number) => shareDisk(capacity).trash, volumesInUse: () => [] };
   const trash = new VolumeTrash({ dir, executor, ...none, clock, logger: silentLogger });
   return {
     trash,
@@ -141,7 +142,8 @@ asRoot(test)(
 );
 
 test('the floor leaves a margin above the thresholds, and a burst for each volume that can still grow', () => {
-  const floor = (...volumes: { spare: number; held: number }[]) => trashFloor(4_000 * mib, 600 * mib, volumes) / mib;
+  const floor = (...volumes: { spare: number; held: number }[]) =>
+    trashFloor(4_000 * mib, { trash: 800 * mib, volumes: 600 * mib }, volumes) / mib;
   assert.equal([floor(), floor({ spare: 64 * mib, held: 0 }), floor({ spare: 64 * mib, held: 900 * mib })], [800, 800, 1_048]);
 });
 

@@ -1,0 +1,27 @@
+/** Tells a node whether a workload names an image that was imported there, which it must then keep. */
+import { asBuffer } from '../../lib/text/bytes.ts';
+import type { StoreReader } from '../../store/types.ts';
+import { workloads } from './listing.ts';
+
+/** Any field counts: an operator may have the name in a variable. `names` are normalized. */
+export function isImageNamed(store: Pick<StoreReader, 'list'>, names: readonly string[]): boolean {
+  const spellings = names.map(spellingsOf);
+  // A byte search is far faster than parsing every pod.
+  const namesImage = (json: Buffer) => spellings.some(({ part, whole }) => json.includes(part) && whole.test(json.toString()));
+  return workloads.some((resource) =>
+    store.list(`/registry/${resource}/`).records.some(({ value }) => namesImage(asBuffer(value))),
+  );
+}
+
+/** `whole` matches each way to write the name, as a JSON string or after an `=`. All contain `part`. */
+function spellingsOf(name: string): { part: string; whole: RegExp } {
+  const digest = /sha256:([a-f0-9]{64})$/.exec(name)?.[1];
+  if (digest) return { part: digest, whole: new RegExp(digest) };
+
+  const [, hub, library, repository = name, tag = 'latest'] = /^(docker\.io\/(library\/)?)?(.+):([^:/]+)$/.exec(name) ?? [];
+  const prefix = `${hub ? '((index\\.)?docker\\.io/)?' : ''}${library ? '(library/)?' : ''}`;
+  const suffix = `(:${literal(tag)})${tag === 'latest' ? '?' : ''}`;
+  return { part: repository, whole: new RegExp(`["=]${prefix}${literal(repository)}${suffix}["@]`) };
+}
+
+const literal = (text: string): string => text.replace(/\W/g, '\\$&');

@@ -1,0 +1,67 @@
+/** Shares out a node's disk. Every limit on its users comes from here, so none contradicts another: see docs/adr/0109-disk-shares.md. Pure. */
+import { lowBytesOf } from '../../lib/files/low-disk.ts';
+import { type EvictionSettings, relievedUnits } from '../settings/eviction.ts';
+
+/** The node's settings that concern its disk. */
+export interface DiskPolicy {
+  eviction?: Pick<EvictionSettings, 'thresholds'> | undefined;
+  imageGarbage?: { highPercent: number } | undefined;
+  /** Set if the images have a disk of their own: which of the two this is. */
+  only?: 'nodefs' | 'imagefs' | undefined;
+}
+
+/** The free bytes that each user of the disk leaves, from the first to give way to the last. */
+export interface DiskFloors {
+  /** Trashed volumes and the logs of deleted pods are erased below it. Staged backups stay above it. */
+  trash: number;
+  /** Unused images that can be pulled again are removed below it. */
+  imageCache: number;
+  /** Volumes, and the stored images of namespaces, stop growing here. */
+  volumes: number;
+  /** Lower than that of volumes, so that a neighbor that fills the disk does not cost a replica at once. */
+  replicas: number;
+  /** Lower still, so that a pod that deletes files can get its image. */
+  pulls: number;
+  /** Below it the node has DiskPressure, or the daemon is short of space. Only what no limit stops gets here, such as emptyDirs. */
+  pressure: number;
+  /** Below it the history is erased, and the node counts as low on space for the cluster's writes. */
+  daemon: number;
+}
+
+export interface DiskShares extends DiskFloors {
+  volumeBytesMax: number;
+  historyBytesMax: number;
+}
+
+/** A disk that was low for the daemon recovers at this multiple of its floor, so that the state does not flap. */
+export const recoveredFactor = 1.25;
+/** Volumes leave this margin for logs, emptyDirs and container layers: a part of the pressure floor, up to a limit. */
+const marginPart = 1 / 5;
+const marginBytesMax = 4 * 2 ** 30;
+/** The trash leaves this part of the disk on top, up to the same limit, so that nobody has to wait until it is erased. */
+const trashPart = 1 / 20;
+const historyPart = 1 / 20;
+
+export function shareDisk(capacityBytes: number, { eviction, imageGarbage, only }: DiskPolicy = {}): DiskShares {
+  const thresholds = eviction?.thresholds ?? [];
+  const nodefs = only === 'imagefs' ? 0 : relievedUnits(thresholds, 'nodefs.available', capacityBytes);
+  const imagefs = only === 'nodefs' ? 0 : relievedUnits(thresholds, 'imagefs.available', capacityBytes);
+  const daemon = lowBytesOf(capacityBytes);
+  const pressure = Math.ceil(Math.max(nodefs, imagefs, daemon * recoveredFactor));
+
+  const margin = Math.min(pressure * marginPart, marginBytesMax);
+  const above = (margins: number) => pressure + Math.ceil(margins * margin);
+  const imageCache = above(1.5);
+
+  const collection = (capacityBytes * (100 - (imageGarbage?.highPercent ?? 100))) / 100;
+  // The daemon needs its reserve file on top of its floor.
+  const firstNeed = Math.max(pressure, collection, daemon * (1 + recoveredFactor));
+  const trash = Math.max(imageCache, Math.ceil(firstNeed + Math.min(capacityBytes * trashPart, marginBytesMax)));
+
+  // A volume's size promises no space, so it may exceed what the floor of volumes leaves.
+  const limits = thresholds.map(({ reclaim: _, ...threshold }) => threshold);
+  const volumeBytesMax = capacityBytes - relievedUnits(limits, 'nodefs.available', capacityBytes);
+
+  const floors = { trash, imageCache, volumes: above(1), replicas: above(0.75), pulls: above(0.25), pressure, daemon };
+  return { ...floors, volumeBytesMax, historyBytesMax: capacityBytes * historyPart };
+}
