@@ -1,11 +1,13 @@
 /** Deleted PVCs and namespaces come back with their data on a cluster of three nodes, and the trash yields before a pod is evicted. */
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
+import type { Node } from '../../../src/machinery/kinds/types.ts';
+import { fullDiskOf } from '../../../src/machinery/nodes/full-disk.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources/resources.ts';
 import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { openBrowser, signInLink } from '../../support/browser.ts';
@@ -72,7 +74,7 @@ async function deleted(name: string, node: string, script: string, spec = claimS
 
 test.before(async () => {
   const { eviction } = installedConfig().agent;
-  await lab.up(3, { agent: { eviction } }, diskMiB);
+  await lab.up(3, { agent: { eviction, imageMinimumGCAgeSeconds: 0 } }, diskMiB);
   const archive = join(lab.dir, 'image.tar');
   writeImageArchive(archive, busyboxImage('busybox:test'));
   await lab.dev('image', 'import', archive);
@@ -233,6 +235,54 @@ test('the trash yields, oldest first, before a pod is evicted or a PVC refused',
   );
   assert.ok(reasons.includes('VolumeTrashErased'));
   rmSync(filler);
+});
+
+test('a volume that fills the disk stops only its writer, and a new pod can delete its files', async () => {
+  await apply(claim('media', claimSpec('local', '600Mi')), pod('media', 'peer-2'));
+  const volumeCause = async () => JSON.parse((await run('why', 'pod/media', '-o', 'json')).stdout).causes?.[0];
+  const report = async () => fullDiskOf(JSON.parse(await lab.ok(['get', 'node', 'peer-2', '-o', 'json'])), Date.now());
+
+  // A fast writer may outrun its share, so it goes on until the node reports the disk.
+  const { state, users } = await lab.eventually('a full disk', async () => {
+    await shell('media', 'cat /dev/zero >>/data/file; true');
+    const found = await report();
+    return found?.users[0]?.name === 'default/media' ? found : undefined;
+  });
+  assert.equal([state, users[0]!.type], ['full', 'volume']);
+  assert.match((await lab.eventually('a cause', volumeCause)).why, 'the disk of peer-2 is full');
+
+  await lab.ok(['delete', 'pod/media']);
+  await apply(pod('media', 'peer-2'));
+  await shell('media', 'rm /data/file');
+  await lab.eventually('space again', async () => ((await report()) ? undefined : true));
+  const reasons = await lab.ok(['get', 'events', '-A', '-o', 'jsonpath={.items[*].reason}']);
+  assert.not.match(reasons, /Evicted|NodeHasDiskPressure/);
+});
+
+test('other files that fill the disk evict no pod, and cost no imported image that a workload names', async () => {
+  const container = { name: 'c', image: 'named:1' };
+  const template = { spec: { containers: [container] } };
+  await apply({ apiVersion: 'v1', kind: 'PodTemplate', metadata: { name: 'named' }, template });
+  for (const name of ['named:1', 'forgotten:1']) {
+    const archive = join(lab.dir, 'image.tar');
+    writeImageArchive(archive, busyboxImage(name, { cmd: [name] }));
+    await lab.dev('image', 'import', archive);
+  }
+  const node = async () => JSON.parse(await lab.ok(['get', 'node', 'peer-2', '-o', 'json'])) as Node;
+  const has = ({ status }: Node, name: string) =>
+    status?.images?.some(({ names }) => names?.includes(`docker.io/library/${name}`));
+  await lab.eventually('both images', async () => (has(await node(), 'forgotten:1') ? true : undefined));
+
+  // The volumes give back their shares meanwhile.
+  const filler = join(peerOf(lab.state, '2').dataDir, 'filler');
+  const pressed = await lab.eventually('a removed image', async () => {
+    const { bavail, blocks, bsize } = statfsSync(volumesDirectory('2'));
+    appendFileSync(filler, Buffer.alloc(Math.max(0, Math.floor((bavail - blocks * 0.1) * bsize))));
+    const found = await node();
+    return fullDiskOf(found, Date.now())?.state === 'pressure' && !has(found, 'forgotten:1') ? found : undefined;
+  });
+  assert.ok(has(pressed, 'named:1'));
+  assert.is(await lab.ok(['get', 'pod', 'bystander', '-o', 'jsonpath={.status.phase}']), 'Running');
 });
 
 test.run();

@@ -25,8 +25,8 @@ export const overrides: Override[] = [
     installedIn: [ordinary, 'test/system/lab/volume-trash.test.ts', 'test/unit/agent/eviction/eviction.test.ts'],
   },
   {
-    why: 'For the same reason they collect no images. One test of AgentLab does, without the minimum age',
-    config: ['agent.imageGCHighThresholdPercent'],
+    why: 'For the same reason they collect no images. Two tests do, without the minimum age',
+    config: ['agent.imageGCHighThresholdPercent', 'agent.imageMinimumGCAgeSeconds'],
     agent: ['imageGarbage'],
     installedIn: ['test/system/images/image-retention.test.ts', 'test/unit/images/image-collector.test.ts'],
   },
