@@ -1,7 +1,7 @@
 /** Backups that are newer than what a restore brings back. Pure. */
 
 export interface Unusable {
-  reason: 'Damaged' | 'WrongKey' | 'NewerFormat';
+  reason: 'Damaged' | 'WrongKey' | 'NewerFormat' | 'MayBeForeign';
   /** The first of its files that is missing or corrupt. */
   file?: string;
 }
@@ -24,6 +24,7 @@ export function whyLeftOut({ reason, path, file = path }: Pick<LeftOut, 'reason'
     Missing: `${path} is missing from the target`,
     WrongKey: 'it needs another recovery key; put both keys into the key file',
     NewerFormat: 'it needs a newer release of Kontiki',
+    MayBeForeign: 'a copy of the cluster may have made it, and the recovery point does not name it',
     Later: 'it is later than --at',
     OtherMoment: 'its pod would get volumes of different moments, which needs --allow-mixed',
     NotInState: 'its volume is newer than the cluster state',

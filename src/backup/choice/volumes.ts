@@ -15,6 +15,8 @@ export interface ChoiceOptions extends ChoiceRules {
   secrets: Secrets;
   /** Checks data files by their size, without reading them. */
   isQuick?: boolean;
+  /** Two clusters have written under this ID, so only the backups that the volumes name are usable. */
+  isShared?: boolean;
 }
 
 const volumesAtOnce = 4;
@@ -27,6 +29,8 @@ export async function chooseVolumeBackups(
 ): Promise<VolumeChoice[]> {
   const listed = await listVolumeBackups(target);
   const inspections = new Map<string, Inspection>();
+  for (const { path } of listed.filter(({ path }) => options.isShared && !volumes.some(({ backup }) => backup === path)))
+    inspections.set(path, { savedWith: [], unusable: { reason: 'MayBeForeign' } });
   // One for each volume, whose backups share most files.
   const audits = volumes.map(() => new Audit(target, { reads: () => !options.isQuick, secrets: options.secrets }));
   const slots = new Semaphore(volumesAtOnce);

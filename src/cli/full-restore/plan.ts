@@ -5,6 +5,7 @@ import { ImageChoice } from '../../backup/choice/images.ts';
 import { type LeftOut, whyLeftOut } from '../../backup/choice/left-out.ts';
 import { mayBeEmpty, type VolumeChoice } from '../../backup/choice/moments.ts';
 import { backupsOutsideState, type ChoiceOptions, chooseVolumeBackups } from '../../backup/choice/volumes.ts';
+import { conflictMarkers } from '../../backup/hold.ts';
 import type { PointVolume, RecoveryPoint } from '../../backup/points/point.ts';
 import { readRecord } from '../../backup/points/record-file.ts';
 import { backupOf } from '../../backup/state-names.ts';
@@ -65,6 +66,8 @@ export interface RestorePlan {
 const claimOf = ({ metadata, spec }: PersistentVolume) =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
 
+const hasConflict = async (target: BackupTarget, clusterId: string) => (await conflictMarkers(target, clusterId)).length > 0;
+
 export async function planRestore(
   target: BackupTarget,
   inventory: Inventory,
@@ -79,8 +82,9 @@ export async function planRestore(
 
   const points = pointVolumes({ ...inventory, volumes: local });
   const record = backupOf(basename(known.source)) && (await readRecord(target, basename(known.source)));
-  if (record) addRecordedBackups(points, record, options);
-  const choices = await chooseVolumeBackups(target, points, options);
+  const isShared = await hasConflict(target, clusterId);
+  if (record) addRecordedBackups(points, record, { ...options, isShared });
+  const choices = await chooseVolumeBackups(target, points, { ...options, isShared });
   const chosen = new Map(points.map((point, index) => [point.name, plannedChoice(point, choices[index]!)]));
 
   const volumes = local.map(
@@ -107,8 +111,8 @@ export async function planRestore(
 }
 
 /** So the time of a recovery point selects all of that point. */
-function addRecordedBackups(points: PointVolume[], record: RecoveryPoint, { atMs }: ChoiceOptions): void {
-  if (atMs === undefined || Date.parse(record.savedAt) > atMs) return;
+function addRecordedBackups(points: PointVolume[], record: RecoveryPoint, { atMs, isShared }: ChoiceOptions): void {
+  if (!isShared && (atMs === undefined || Date.parse(record.savedAt) > atMs)) return;
 
   const recorded = new Map(record.volumes.map(({ name, backup }) => [name, backup]));
   for (const point of points) point.backup = recorded.get(point.name);
@@ -121,7 +125,8 @@ export async function replanWithheld(target: BackupTarget, plan: RestorePlan, op
 
   const settled = plan.volumes.filter(({ backup }) => backup);
   const points = withheld.map(({ point }) => point!);
-  const choices = await chooseVolumeBackups(target, points, { ...options, atMs: plan.at?.ms });
+  const isShared = await hasConflict(target, plan.clusterId);
+  const choices = await chooseVolumeBackups(target, points, { ...options, atMs: plan.at?.ms, isShared });
   for (const [index, volume] of withheld.entries()) {
     const choice = plannedChoice(points[index]!, choices[index]!);
     const partners = settled.filter(({ point }) => point?.group === volume.point!.group);

@@ -20,6 +20,7 @@ import { commandFailed } from '../terminal/errors.ts';
 import { backupsOfVolume, latestOfCluster } from './backup-choice.ts';
 import { volumeFile } from './volume-file.ts';
 import { imageOf, largeTemporaryDir } from './volume-image.ts';
+import { refuseForeign, runningClusterId } from './volume-latest.ts';
 
 export interface VolumeBackup {
   /** NAMESPACE/CLAIM. */
@@ -80,6 +81,7 @@ export async function volumeContent(
     const fix = 'see kontiki volume backup list; select the backed-up PVC with --of';
     throw commandFailed(`${to} has no such backup of PVC ${of.claim} in namespace ${of.namespace}: ${fix}`);
   }
+  if (named === 'latest') await refuseForeign(target, found, of.volume, await runningClusterId(config));
   return { ...(await backupContent(target, found.path, secrets)), name: `${to}/${found.path}` };
 }
 

@@ -1,6 +1,5 @@
 /** Compares what verification, pruning and the choice of a restore do with what the oracle finds. */
 import assert from 'node:assert/strict';
-import { basename } from 'node:path';
 import { chooseVolumeBackups } from '../../../src/backup/choice/volumes.ts';
 import { imageDirOf } from '../../../src/backup/image-archive.ts';
 import { imageChecksums } from '../../../src/backup/image-checksums.ts';
@@ -96,26 +95,26 @@ export class Invariants {
 
   /** A restore gives each pod the newest moment at which all its volumes restore. */
   async checkChoice(): Promise<void> {
-    const { volumes, keys } = this.#cluster;
+    const { volumes, keys, savedVolumes } = this.#cluster;
     const secrets = async () => keys.map(({ secret }) => secret).reverse();
     const choices = await chooseVolumeBackups(this.#target, this.#cluster.pointVolumes(), { secrets });
     const intact = await this.#oracle.volumes();
-    const timeOf = (path: string) => basename(path).split('Z')[0];
+    const momentOf = (path: string) => savedVolumes.get(path)!.moment;
 
     for (const pod of pods) {
       const members = volumes.filter((volume) => volume.pod === pod);
-      const times = members.map((volume) => intact.filter((path) => path.startsWith(`${dirOf(volume)}/`)).map(timeOf));
-      const newest = times[0]!.sort().findLast((time) => times.every((others) => others.includes(time)));
+      const moments = members.map((volume) => intact.filter((path) => path.startsWith(`${dirOf(volume)}/`)).map(momentOf));
+      const common = moments[0]!.filter((moment) => moments.every((others) => others.includes(moment)));
       const chosen = members.flatMap((volume) => choices[volumes.indexOf(volume)]!.backup?.path ?? []);
 
       for (const path of chosen) assert.ok(intact.includes(path), `a restore chooses the damaged ${path}`);
-      assert.ok(new Set(chosen.map(timeOf)).size <= 1, `a restore mixes ${chosen}`);
-      if (newest)
-        assert.deepEqual(
-          chosen.map(timeOf),
-          members.map(() => newest),
-          `a restore chooses ${chosen}, not ${newest}`,
-        );
+      assert.ok(new Set(chosen.map(momentOf)).size <= 1, `a restore mixes ${chosen}`);
+      if (common.length === 0) continue;
+
+      assert.equal(chosen.length, members.length, `a restore chooses only ${chosen}`);
+      // Only a manifest says that it is newer than a misdated backup.
+      const isOrderKnown = !this.hadWrongClock;
+      assert.ok(!isOrderKnown || momentOf(chosen[0]!) === Math.max(...common), `a restore chooses the older ${chosen}`);
     }
   }
 

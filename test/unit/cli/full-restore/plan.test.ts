@@ -6,6 +6,7 @@ import * as assert from 'uvu/assert';
 import type { ChoiceOptions } from '../../../../src/backup/choice/volumes.ts';
 import { oneChunk } from '../../../../src/backup/chunks.ts';
 import { newRecoveryKey, noSecrets } from '../../../../src/backup/encryption.ts';
+import { findHold } from '../../../../src/backup/hold.ts';
 import { saveImages } from '../../../../src/backup/points/image-backups.ts';
 import { recordPoint } from '../../../../src/backup/points/record.ts';
 import { backupName } from '../../../../src/backup/state-names.ts';
@@ -290,6 +291,17 @@ test('a quick check finds missing files, but not corrupt ones of the right size'
 
   files.forEach(lose);
   assert.equal(await outcome(true), { data: 1, imageProblems: 1 });
+});
+
+test('beside a copy of the cluster, a volume gets the backup that its point names, and later ones are reported', async () => {
+  const [own = ''] = await backUp(1, [data]);
+  const volumes = [{ namespace: 'a', claim: 'data', name: 'data', series: seriesHistoryOf(data), group: 'data' }];
+  await recordPoint(target, { name: stateName, state: { bytes: 0, sha256: '' }, volumes });
+  await findHold(target, { clusterId }, { all: [], foreign: await backUp(20, [data]) }, 30_000);
+
+  const [planned] = (await plan([data])).volumes;
+  const leftOut = planned?.leftOut?.map(({ reason, isIntended }) => [reason, isIntended]);
+  assert.equal([planned?.backup?.path, leftOut], [own, [['MayBeForeign', false]]]);
 });
 
 test.run();
