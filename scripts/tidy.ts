@@ -33,7 +33,7 @@ const allowedImports: Record<string, string[]> = {
   protocols: ['lib', 'machinery'],
   routing: ['lib', 'machinery'],
   cel: ['lib', 'machinery'],
-  api: ['lib', 'machinery', 'protocols', 'routing', 'cel', 'store', 'history'],
+  api: ['lib', 'machinery', 'protocols', 'routing', 'cel', 'store', 'history', 'backup'],
   scheduler: ['lib', 'machinery', 'cel'],
   controllers: ['lib', 'machinery', 'protocols', 'routing'],
   network: ['lib', 'host', 'machinery', 'protocols', 'routing'],

@@ -68,7 +68,7 @@ export async function planRestore(
 
   const states = { table, earlier, present, mayRead };
   const scope = new RestoreScope(states, { kind: resolved.kind, object: objectOf(record) });
-  const remarks: Remarks = { notes: [...notes, ...scope.notes], clashes: [], withoutData: [], skipped: [] };
+  const remarks: Remarks = { notes: [...notes, ...scope.notes], clashes: [], withoutData: [], backups: [], skipped: [] };
   const wanted = selected(scope.members, except, remarks);
   const formerData = await findData(wanted.filter(isClaim).map(({ object }) => object as PersistentVolumeClaim));
   const context = { ...states, members: byUid(wanted), formerData, remarks };

@@ -1,7 +1,9 @@
 /** Plans the restore of a PVC and its volume. Pure. */
 import type { Restoration, RestoreStep } from '../../history/client/restore-plan.ts';
+import { backupText } from '../../history/client/restore-text.ts';
 import { asNew } from '../../history/restore/restored-object.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kinds/kind-types.ts';
+import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { persistentVolumes } from '../../machinery/resources/resources.ts';
 import { dataSourceOf } from '../../machinery/volumes/snapshots.ts';
 import { storedObject } from '../objects/lookups.ts';
@@ -9,7 +11,7 @@ import type { Member, ScopeContext } from './restore-scope.ts';
 import { type FormerData, isSameVolume } from './trashed-volumes.ts';
 
 /** The parts of a plan other than its steps. */
-export type Remarks = Required<Pick<Restoration, 'notes' | 'clashes' | 'withoutData' | 'skipped'>>;
+export type Remarks = Required<Pick<Restoration, 'notes' | 'clashes' | 'withoutData' | 'backups' | 'skipped'>>;
 
 export interface ClaimContext extends ScopeContext {
   /** Both are keyed by former uid. */
@@ -28,8 +30,21 @@ export function reportReplacedClaim({ object, held }: Member, { formerData, rema
   const fate = data?.state === 'trashed' ? `stays in the trash of ${data.node}` : 'is not restored';
   const fix = data?.state === 'gone' ? '' : ': stop its pods, delete it, and restore again with the same --at';
   remarks.notes.push(`PVC ${name} is now bound to another volume, so its old data ${fate}${fix}`);
-  remarks.withoutData.push(name);
+  reportMissingData(object.metadata, data, remarks);
   return true;
+}
+
+function reportMissingData(
+  { name: claim, namespace }: KubeObject['metadata'],
+  data: FormerData | undefined,
+  remarks: Remarks,
+): void {
+  remarks.withoutData.push(claim);
+  const name = data && 'backup' in data ? data.backup : undefined;
+  if (name === undefined) return;
+
+  remarks.backups.push({ namespace, claim, name });
+  remarks.notes.push(backupText({ namespace, claim, name }));
 }
 
 /** The PVC to create, and the step that prepares its volume. */
@@ -68,7 +83,7 @@ export function restoredClaim(
     const source = dataSourceOf(former);
     const replacement = source ? `a new one, filled from the current ${source.kind} ${source.name}` : 'a new, empty one';
     remarks.notes.push(`the volume of PVC ${name} ${lossText(data, volume)}: it gets ${replacement}`);
-    remarks.withoutData.push(name);
+    reportMissingData(former.metadata, data, remarks);
   }
   return { claim: unbound };
 }

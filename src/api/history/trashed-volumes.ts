@@ -1,5 +1,6 @@
 /** Finds the data of deleted PVCs in the nodes' trash, and plans the PersistentVolumes that bring it back. See src/machinery/volumes/trash.ts. */
 import { randomUUID } from 'node:crypto';
+import { timedName } from '../../backup/timed-name.ts';
 import type { HistorySource } from '../../history/source.ts';
 import { poll } from '../../lib/async/poll.ts';
 import type { Clock } from '../../lib/time/clock.ts';
@@ -7,7 +8,8 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/ki
 import { compareQuantities } from '../../machinery/values/quantity.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import { isReason } from '../../machinery/values/status.ts';
-import { backupSalt, backupSeries, backupUid } from '../../machinery/volumes/backups.ts';
+import { seriesHistoryOf } from '../../machinery/volumes/backup-series.ts';
+import { backedUpMs, backupSalt, backupSeries, backupUid } from '../../machinery/volumes/backups.ts';
 import { boundByController } from '../../machinery/volumes/binding.ts';
 import type { DeletedVolumes, TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
 import {
@@ -37,8 +39,9 @@ export type FormerData =
   /** These nodes are unreachable or have not finished the deletion. */
   | { state: 'unavailable'; nodes: readonly string[] }
   /** The files were kept outside the trash: by the reclaim policy, or because replicas were in conflict. */
-  | { state: 'left-behind' }
-  | { state: 'gone' };
+  | { state: 'left-behind'; backup?: string }
+  /** `backup`: the name of the volume's last backup. */
+  | { state: 'gone'; backup?: string };
 
 export interface TrashContext {
   source: HistorySource;
@@ -138,7 +141,9 @@ async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext)
   const { namespace, name: holder } = last?.spec?.claimRef ?? {};
   if (!local || namespace !== claim.metadata.namespace || holder !== claim.metadata.name) return undefined;
   const record = replicaRecordOf(last);
-  if (last.spec?.persistentVolumeReclaimPolicy !== 'Delete' || (record && isOnHold(record))) return { state: 'left-behind' };
+  const backup = lastBackupName(last);
+  if (last.spec?.persistentVolumeReclaimPolicy !== 'Delete' || (record && isOnHold(record)))
+    return { state: 'left-behind', backup };
   // A restore that was rolled back early left the file under its earlier handle.
   const handles = [local.handle, ...(isProvisioned(last) ? [] : [last.metadata.annotations?.[fromTrash]])];
   const nodes = (record?.current ?? [local.node]).filter((node) => present.get(nodePrefix + node));
@@ -150,7 +155,12 @@ async function formerDataOf(claim: PersistentVolumeClaim, context: TrashContext)
     if (entry)
       return { state: 'trashed', node, deletedAt: entry.deletedAt, volume: restoredVolume(last, claim, node, entry.handle) };
   }
-  return unreachable.length > 0 ? { state: 'unavailable', nodes: unreachable } : { state: 'gone' };
+  return unreachable.length > 0 ? { state: 'unavailable', nodes: unreachable } : { state: 'gone', backup };
+}
+
+function lastBackupName(volume: PersistentVolume): string | undefined {
+  const savedMs = backedUpMs(volume);
+  return savedMs ? timedName(savedMs, seriesHistoryOf(volume)[0][0], 'volume') : undefined;
 }
 
 const identityOf = ({ metadata }: PersistentVolume) => metadata.annotations?.[originalUid] ?? metadata.uid ?? '';

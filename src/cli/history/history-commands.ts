@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import type { Difference, DryRunResult, HistoryMoment, ObjectHistory } from '../../history/client/responses.ts';
 import type { Restoration } from '../../history/client/restore-plan.ts';
 import { awaitRestore } from '../../history/client/restore-progress.ts';
-import { failureText, type RestorationRun, runText } from '../../history/client/restore-text.ts';
+import { backupText, failureText, type RestorationRun, runText } from '../../history/client/restore-text.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { isReason, StatusError } from '../../machinery/values/status.ts';
 import { type AccessOptions, type Api, type Source, sourceOf, withAccess, withApi, withNamespace } from '../client/api-access.ts';
@@ -103,7 +103,7 @@ async function restore(
   await withApi(options, async (api) => {
     const query = { of, ...(given ?? (await beforeDeletion(api, of))), except, ...(newPorts && { newPorts: 'true' }) };
     const plan = await ask<Restoration>(api, restorationPath, query);
-    const { object, steps, clashes = [], withoutData = [] } = plan;
+    const { object, steps, clashes = [], withoutData = [], backups = [] } = plan;
     stdout.write(restorePlanText(plan, full === true));
     if (clashes.some(({ reason }) => reason === 'deletion')) throw commandFailed(deletionFix);
     if (steps.length === 0) return;
@@ -131,6 +131,7 @@ async function restore(
     if (run.state !== 'done') throw commandFailed(`${runText(run)}\nTo retry with the same point in time: --at ${plan.revision}`);
     stdout.write(`${runText(run)}${except.length > 0 ? ', except for the excluded objects' : ''}\n`);
     if (withoutData.length > 0) stderr.write(`Warning: the data of these PVCs was not restored: ${withoutData.join(', ')}\n`);
+    for (const backup of backups) say(`Note: ${backupText(backup)}`, stderr);
   });
 }
 

@@ -1,7 +1,7 @@
 /** The plan of a restore, as the history API returns it. */
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { FieldChange, HistoryMoment } from './responses.ts';
-import type { Clash, Skipped } from './restore-text.ts';
+import type { ClaimBackup, Clash, Skipped } from './restore-text.ts';
 
 export interface RestoreStep {
   verb: 'create' | 'update';
@@ -34,6 +34,8 @@ export interface Restoration extends HistoryMoment {
   clashes?: Clash[];
   /** The PVCs that do not get their former data back; the notes say why. */
   withoutData?: string[];
+  /** The last backup of each of them that has one. Older releases omit this. */
+  backups?: ClaimBackup[];
   /** Deleted objects that are not recreated. Older releases omit this. */
   skipped?: Skipped[];
   /** Changes with the steps' effect. Releases that cannot execute them omit this. */

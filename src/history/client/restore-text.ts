@@ -70,6 +70,18 @@ export function clashText({ object, reason, value, holder }: Clash): string {
   return `${object} cannot use node port ${value}: it is now allocated to ${name ?? 'another Service'}`;
 }
 
+export interface ClaimBackup {
+  namespace?: string | undefined;
+  claim: string;
+  name: string;
+}
+
+/** For a PVC that does not get its data back. It names the backup, since `latest` could be one of the empty replacement. */
+export function backupText({ namespace, claim, name }: ClaimBackup): string {
+  const command = `kontiki volume backup restore ${claim} ${name} -n ${namespace}`;
+  return `the old data of PVC ${claim} has a backup: to use it, stop the PVC's pods, delete the PVC, and run ${command}`;
+}
+
 /** `1200 configmaps, 3 secrets`, in descending order. */
 export function countedKinds(steps: readonly { title: string }[]): string {
   const counts = new Map<string, number>();

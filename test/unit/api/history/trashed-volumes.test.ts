@@ -10,6 +10,8 @@ import type { RestorationRun } from '../../../../src/history/client/restore-text
 import type { PersistentVolume } from '../../../../src/machinery/kinds/kind-types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { ifFound, serviceUnavailable } from '../../../../src/machinery/values/status.ts';
+import { seriesHistoryOf } from '../../../../src/machinery/volumes/backup-series.ts';
+import { backedUp, backupUid } from '../../../../src/machinery/volumes/backups.ts';
 import type { DeletedVolumes } from '../../../../src/machinery/volumes/deleted-volumes.ts';
 import { localSize, localSource, onNode } from '../../../../src/machinery/volumes/local.ts';
 import { fromTrash } from '../../../../src/machinery/volumes/trash.ts';
@@ -61,7 +63,10 @@ test.before.each(async (context) => {
   node.trash = [{ ...entry, claimUid: uid }];
   const volumeSpec = { csi: localSource('disk', 'one'), nodeAffinity: onNode('one'), persistentVolumeReclaimPolicy: 'Delete' };
   await client.create(r.persistentVolumes, {
-    metadata: { name: 'disk', annotations: { [localSize]: '1073741824' } },
+    metadata: {
+      name: 'disk',
+      annotations: { [localSize]: '1073741824', [backedUp]: '2027-01-02T03:04:05.678Z', [backupUid]: 'first' },
+    },
     spec: { ...modes, ...volumeSpec, capacity: { storage: '1Gi' }, claimRef: { namespace, name: 'data', uid, resourceVersion } },
   });
   await deleteClaim(it, 'data');
@@ -167,6 +172,21 @@ test('a node that is down refuses the restore; data that is gone is reported', a
   node.trash = [];
   const { steps, withoutData } = await planOf(it);
   assert.equal([steps.map(({ title }) => title), withoutData], [['persistentvolumeclaims/data'], ['data']]);
+});
+
+test('the plan names the last backup of data that is gone, also once an empty PVC has replaced it', async ({ it, node }) => {
+  const [[series]] = seriesHistoryOf({ metadata: { name: 'disk', uid: 'first' } } as PersistentVolume);
+  const backups = [{ namespace, claim: 'data', name: `2027-01-02T030405Z-${series}.volume` }];
+  const address = await addressOf(it, 'data');
+  const backupsOfPlan = async () => (await it.request(address)).json<Restoration>().backups;
+  assert.equal(await backupsOfPlan(), []);
+
+  node.trash = [];
+  assert.equal(await backupsOfPlan(), backups);
+
+  const spec = { ...modes, resources: { requests: { storage: '1Gi' } } };
+  await it.api.client().create(r.persistentVolumeClaims, { metadata: { name: 'data' }, spec }, { namespace });
+  assert.equal(await backupsOfPlan(), backups);
 });
 
 test('a later PVC that only named the volume does not get its data', async ({ it }) => {
