@@ -3,7 +3,7 @@
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
-import { type History, nextCheckpoint } from './history.ts';
+import { type History, nextCheckpoint, sentTo } from './history.ts';
 
 export interface CheckpointsOptions {
   /** The history with this term's timeline. */
@@ -12,6 +12,8 @@ export interface CheckpointsOptions {
   store(history: History): Promise<void>;
   /** The in-sync replicas, as a key that changes with them, and never returns to an earlier value. */
   members(): string;
+  /** The nodes to which `store` sends. */
+  nodes?(): readonly string[];
   clock: Clock;
   /** Aborted when the term ends. */
   signal: AbortSignal;
@@ -102,7 +104,8 @@ export class Checkpoints {
     await this.#store(nextCheckpoint(this.#history, this.#options.clock.wallMs()));
   }
 
-  async #store(history: History): Promise<void> {
+  async #store(checkpoint: History): Promise<void> {
+    const history = sentTo(checkpoint, this.#options.nodes?.() ?? []);
     this.#unfinished = history;
     await this.#options.store(history);
     this.#history = history;

@@ -19,6 +19,8 @@ export interface Timeline {
 export interface History {
   /** Oldest first, never empty. */
   timelines: readonly Timeline[];
+  /** For each node with a replica, the id of the last timeline that was sent to it. Releases up to 1.1.0 drop this. */
+  lastSent?: Readonly<Record<string, string>>;
   /** The writer's wall time at the last checkpoint. Informational only. */
   atMs: number;
 }
@@ -44,20 +46,37 @@ export interface ReplicaState {
   isFollower?: boolean | undefined;
 }
 
-/** A replica that has missed more terms than this is judged by its term and mark alone, and resynced in full. */
-const timelinesMax = 128;
+/** Older timelines are kept only for absent replicas. Any other disk that is older is judged by its term and mark. */
+const recentTimelines = 128;
 
 export const checkpointOf = (history: History | undefined): number => history?.timelines.at(-1)?.checkpoint ?? 0;
 
-/** The history of a replica that begins to write in its term. */
-export function branch({ history, term, common }: ReplicaState, id: string, atMs: number): History {
-  const timelines = [...(history?.timelines ?? []), { id, term, common, checkpoint: checkpointOf(history) }];
-  return { timelines: timelines.slice(-timelinesMax), atMs };
+/** The history of a replica that begins to write in its term. `nodes`: those with a replica. */
+export function branch(
+  { history, term, common }: ReplicaState,
+  id: string,
+  atMs: number,
+  nodes: readonly string[] = [],
+): History {
+  const all = [...(history?.timelines ?? []), { id, term, common, checkpoint: checkpointOf(history) }];
+  const lastSent = Object.fromEntries(nodes.map((node) => [node, history?.lastSent?.[node] ?? id]));
+
+  // A replica may never have stored the last timeline that was sent to it. Then it has the one before.
+  const sent = new Set<string | undefined>(Object.values(lastSent));
+  const mayBeFork = (index: number) => sent.has(all[index]?.id) || sent.has(all[index + 1]?.id);
+  const timelines = all.filter((_, index) => index >= all.length - recentTimelines || mayBeFork(index));
+  return { timelines, lastSent, atMs };
 }
 
-export function nextCheckpoint({ timelines }: History, atMs: number): History {
-  const last = timelines.at(-1)!;
-  return { timelines: timelines.with(-1, { ...last, checkpoint: last.checkpoint + 1 }), atMs };
+export function nextCheckpoint(history: History, atMs: number): History {
+  const last = history.timelines.at(-1)!;
+  return { ...history, timelines: history.timelines.with(-1, { ...last, checkpoint: last.checkpoint + 1 }), atMs };
+}
+
+/** The history as it is sent to these nodes. */
+export function sentTo(history: History, nodes: readonly string[]): History {
+  const { id } = history.timelines.at(-1)!;
+  return { ...history, lastSent: { ...history.lastSent, ...Object.fromEntries(nodes.map((node) => [node, id])) } };
 }
 
 /** Whether a file system can be read from the replica. */

@@ -1,4 +1,5 @@
 /** Starts new marks, so that a returning replica is compared only where the volume has changed since. See regions.ts. */
+import { errorCode } from '../../lib/errors.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Checkpoints } from './checkpoints.ts';
 import type { Flushes } from './flushes.ts';
@@ -38,6 +39,13 @@ export class Marks {
       this.#marking = undefined;
     });
     return this.#marking;
+  }
+
+  /** A mark only shortens the next resync, so a full disk is no reason to give up on a replica. */
+  async beginUnlessFull(): Promise<void> {
+    await this.begin().catch((error) => {
+      if (errorCode(error) !== 'ENOSPC') throw error;
+    });
   }
 
   /** Begins a mark that is certain to follow every write until now. */

@@ -1,9 +1,10 @@
 /** Keeps a writer connected to one remote replica, and resyncs that replica on each new connection. */
 import { assert, BrokenInvariant } from '../../lib/assert.ts';
+import { errorCode } from '../../lib/errors.ts';
 import { releasedLogFields } from '../../lib/logging/codecs.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { Backoff } from '../../lib/time/backoff.ts';
-import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
+import { type Clock, delay, delayUnlessAborted } from '../../lib/time/clock.ts';
 import { type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 import { newerData, staleTerm } from './follower.ts';
 import { type History, haveComparableMarks, isUsable, type ReplicaState } from './history.ts';
@@ -44,7 +45,7 @@ export interface ReplicatorOptions {
 }
 
 /** The reconnect backoff. A refused resync has read much of the volume, so it waits longer. */
-const retryMs = { first: 250, longest: 5_000, refused: 60_000 };
+const retryMs = { first: 250, longest: 5_000, refused: 60_000, full: 1_000 };
 
 export class Replicator {
   readonly #options: ReplicatorOptions;
@@ -116,6 +117,7 @@ export class Replicator {
       const welcome = await this.#greet(link);
       if (!welcome) return false;
       await this.#equalize(link, welcome);
+      await this.#awaitDiskSpace(link);
 
       // A closed link that counts as whole would block every flush.
       if (!link.isOpen) throw await link.ended;
@@ -129,6 +131,19 @@ export class Replicator {
     } finally {
       link.close();
       if (links.get(node) === link) links.delete(node);
+    }
+  }
+
+  /** A join stores checkpoints, and flushes wait for those. So while this node's disk is full, the replica only gets the writes. */
+  async #awaitDiskSpace(link: ReplicaLink): Promise<void> {
+    const { replica, clock, signal } = this.#options;
+    while (link.isOpen && !this.#isNeeded) {
+      try {
+        return await replica.regions.setState({});
+      } catch (error) {
+        if (errorCode(error) !== 'ENOSPC') throw error;
+      }
+      await delay(clock, retryMs.full, signal);
     }
   }
 

@@ -12,7 +12,7 @@ import { errorCode } from '../../lib/errors.ts';
 import { releasedLogFields } from '../../lib/logging/codecs.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { ReplicaRecord, ReplicaRecordChange } from '../../machinery/volumes/replica-record.ts';
+import { type ReplicaRecord, type ReplicaRecordChange, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { type ScrubbedSlice, type ScrubSlice, scrub } from './comparison.ts';
 import { DiskProgress } from './disk-progress.ts';
@@ -116,9 +116,10 @@ export class Writer {
       clock,
     });
     this.#checkpoints = new Checkpoints({
-      history: branch(replica.regions.state, timeline, clock.wallMs()),
+      history: branch(replica.regions.state, timeline, clock.wallMs(), replicaNodesOf(options.record)),
       store: (history) => this.#flushAll(history),
       members: () => [this.#joinAttempts, ...this.#needed().sort()].join(),
+      nodes: () => [options.nodeName, ...this.#needed()],
       clock,
       signal,
     });
@@ -462,7 +463,7 @@ export class Writer {
     // A join waits for a quorum, and a mark waits for this replica. Neither may delay the next connection.
     if (this.#record.behind[node] && !this.#joining.has(node))
       await Promise.race([this.#join(node, link), link.ended.then((error) => Promise.reject(error))]);
-    else await Promise.race([this.#marks.begin(), link.ended]);
+    else await Promise.race([this.#marks.beginUnlessFull(), link.ended]);
   }
 
   async #join(node: string, link: ReplicaLink): Promise<void> {

@@ -79,8 +79,11 @@ const unprovable = {
     await world.run(a.regions.setState({ baseline: undefined }));
     await volume.begin('a');
   },
-  'the replica has missed 150 terms': async ({ volume }: Found) => {
+  'the replica has missed 150 terms of an earlier release': async ({ world, volume, a }: Found) => {
     for (let left = 150; left > 0; left--) await volume.begin('a');
+    await world.run(volume.writer.close());
+    await world.run(a.regions.setState({ history: { timelines: a.regions.state.history!.timelines.slice(-128), atMs: 0 } }));
+    await volume.begin('a');
   },
 };
 

@@ -12,7 +12,7 @@ import {
   type ReplicaRecordChange,
 } from '../../../../src/machinery/volumes/replica-record.ts';
 import { Follower } from '../../../../src/storage/replication/follower.ts';
-import { covers } from '../../../../src/storage/replication/history.ts';
+import { covers, haveComparableMarks } from '../../../../src/storage/replication/history.ts';
 import type { FromReplica, ToReplica } from '../../../../src/storage/replication/messages.ts';
 import { ResyncQueue } from '../../../../src/storage/replication/resync-queue.ts';
 import { Writer } from '../../../../src/storage/replication/writer.ts';
@@ -33,6 +33,7 @@ class Pair {
   readonly #followers: Record<'a' | 'b', Follower>;
   record = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'place', node: 'b', at: 'then' })!;
   isConnected = true;
+  connections = 0;
   /** False: the follower behaves like one of an earlier release. */
   grantsLeases = true;
   /** False: changes of the record get no answer. */
@@ -99,6 +100,7 @@ class Pair {
       },
       connect: async (other, signal) => {
         if (!this.isConnected) throw new Error('unreachable');
+        this.connections++;
         const end = { signal, clock };
         const [ours, theirs] = channelPair<ToReplica, FromReplica>(clock, this.#random, () => true, [end, end]);
         const send = theirs.send.bind(theirs);
@@ -355,6 +357,74 @@ test('a write without the other replica is acknowledged only once the disk prove
     failures-- > 0 ? Promise.reject(Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })) : setState(change);
   await pair.save(writer, 0);
   assert.not.ok(covers(pair.disks.b.state, pair.disks.a.state));
+});
+
+/** Lets the writer's disk store no state, until the result is called. */
+function fillDisk({ regions }: SimulatedDisk): () => void {
+  const { setState } = regions;
+  regions.setState = () => Promise.reject(Object.assign(new Error('the disk is full'), { code: 'ENOSPC' }));
+  return () => (regions.setState = setState);
+}
+
+test("a replica that reconnects while the writer's disk is full stays connected and in sync", async () => {
+  const pair = new Pair();
+  const writer = await pair.begin('a');
+  fillDisk(pair.disks.a);
+  pair.restartFollower('b');
+  await pair.wait(60_000);
+
+  await pair.save(writer, 0);
+  assert.equal([pair.record.current, pair.connections], [['a', 'b'], 2]);
+});
+
+test("a replica that returns while the writer's disk is full pauses no write, and joins once there is space", async () => {
+  const pair = new Pair();
+  pair.isConnected = false;
+  const writer = await pair.begin('a');
+  await pair.save(writer, 0);
+  const free = fillDisk(pair.disks.a);
+  pair.isConnected = true;
+  await pair.wait(60_000);
+  assert.is(pair.connections, 1);
+  await pair.save(writer, 1);
+
+  free();
+  await pair.wait(5_000);
+  assert.equal(pair.record.current, ['a', 'b']);
+  assert.ok(pair.disks.a.hasSameBytes(pair.disks.b));
+});
+
+async function mountOftenAlone(pair: Pair): Promise<void> {
+  pair.isConnected = false;
+  for (let mount = 0; mount < 140; mount++) {
+    const writer = await pair.begin('a', 0);
+    await pair.save(writer, 0);
+    await pair.run(writer.close());
+  }
+  assert.ok(pair.disks.a.state.history!.timelines.length <= 130);
+}
+
+test('a replica that was absent for any number of mounts is known to be older', async () => {
+  const pair = new Pair();
+  await pair.run((await pair.begin('a')).close());
+  await mountOftenAlone(pair);
+
+  const { a, b } = pair.disks;
+  assert.equal([covers(a.state, b.state), covers(b.state, a.state), haveComparableMarks(a.state, b.state)], [true, false, true]);
+});
+
+test('a disk from an image has diverged from the newer replica, however often it is mounted alone', async () => {
+  const pair = new Pair();
+  const writer = await pair.begin('a');
+  const image = pair.disks.a.state;
+  await pair.save(writer, 1);
+  await pair.wait(5_000);
+  await pair.run(writer.close());
+  await pair.run(pair.disks.a.regions.setState({ history: image.history }));
+  await mountOftenAlone(pair);
+
+  const { a, b } = pair.disks;
+  assert.equal([covers(a.state, b.state), covers(b.state, a.state)], [false, false]);
 });
 
 test('an idle writer keeps its lease, but gets none from a follower of an earlier release', async () => {
