@@ -38,6 +38,7 @@ import { planVolumeReplicas, type ReplicasStep } from './plan.ts';
 import { mayRegroup } from './regrouping.ts';
 import { ReplicaCandidates, sizesOf } from './replica-candidates.ts';
 import { replicaEvents } from './replica-events.ts';
+import { StalledReplicas } from './stalled-replicas.ts';
 
 /** Placement retry interval while no node can take a replica. */
 const lackMs = 5 * 60_000;
@@ -56,6 +57,7 @@ export function volumeReplicasController(context: ControllerContext): Controller
   const stopped = new StoppedNodes(context);
   const isolated = new IsolatedWriters(context);
   const candidates = new ReplicaCandidates(context);
+  const stalled = new StalledReplicas(clock);
   const isCordoned = (name: string) => nodes.get(undefined, name)?.spec?.unschedulable === true;
   const evacuation = new Evacuation({ users, candidates, isCordoned });
   const controller = queueController(context, {
@@ -68,7 +70,10 @@ export function volumeReplicasController(context: ControllerContext): Controller
   volumes.onChange(({ type, object, previous }) => {
     const record = replicaRecordOf(object);
     if (!record) return;
-    if (type === 'deleted') return candidates.forget(object);
+    if (type === 'deleted') {
+      stalled.forget(object);
+      return candidates.forget(object);
+    }
     candidates.note(object, previous);
     controller.queue.add(keyOf(object));
     const before = previous && replicaRecordOf(previous);
@@ -206,6 +211,7 @@ export function volumeReplicasController(context: ControllerContext): Controller
       record,
       ...sizesOf(volume),
       replaceAfterMs: replaceAfterOf(candidates.classOf(volume)),
+      stalledMs: stalled.measure(volume, record, (name) => downMs(name) === 0),
       usedOn: podNodes.flatMap((name) => name || []),
       isAwaited: podNodes.some((name) => !name),
       neededOn,

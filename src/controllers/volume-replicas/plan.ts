@@ -33,8 +33,10 @@ export interface ReplicatedVolume {
   /** Capacity and usage. */
   size: number;
   used: number;
-  /** How long a node may be down before its replica is rebuilt. */
+  /** How long a node may be down, or a replica stalled, before the replica is rebuilt. */
   replaceAfterMs: number;
+  /** See StalledReplicas. */
+  stalledMs?: Readonly<Record<string, number>>;
   move?: ReplicaMove | undefined;
   /** The nodes of the pods that use it. */
   usedOn: readonly string[];
@@ -88,7 +90,10 @@ export function planVolumeReplicas(volume: ReplicatedVolume, nodes: Nodes, at: s
   const surplus = surplusOf(volume, nodes);
   if (surplus !== undefined) return to({ type: 'drop', node: surplus });
   if (neededOn !== undefined && !holders.includes(neededOn)) return to({ type: 'place', node: neededOn, at });
-  const retained = holders.filter((name) => nodes.awayMs(name) < replaceAfterMs && !leaving.includes(name));
+  // If the replacements stall too, the cause is not on their nodes.
+  const stalledMs = holders.length < 2 * wanted ? volume.stalledMs : undefined;
+  const absentMs = (name: string) => stalledMs?.[name] ?? nodes.awayMs(name);
+  const retained = holders.filter((name) => absentMs(name) < replaceAfterMs && !leaving.includes(name));
   // A drain waits until a schedulable node has a replica.
   if (retained.length < wanted || !holders.some((name) => isSchedulable(name, nodes))) {
     const candidate = nodeForReplica(volume, holders, nodes.candidates());
@@ -97,7 +102,8 @@ export function planVolumeReplicas(volume: ReplicatedVolume, nodes: Nodes, at: s
   }
   const from = leaving.find((name) => usedOn.includes(name));
   if (from !== undefined && live.filter((name) => !leaving.includes(name)).length >= wanted) return { step: 'evict', from };
-  const waits = retained.filter(isDown).map((name) => replaceAfterMs - nodes.awayMs(name));
+  const absent = retained.filter((name) => isDown(name) || stalledMs?.[name] !== undefined);
+  const waits = absent.map((name) => replaceAfterMs - absentMs(name));
   return waits.length > 0 ? { step: 'wait', ms: Math.min(...waits) } : none;
 }
 

@@ -6,6 +6,7 @@
 import * as assert from 'uvu/assert';
 import { exemptionPatch } from '../../../../src/machinery/pods/lease-loss.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
+import { resyncProgressAnnotation } from '../../../../src/machinery/volumes/mirrored.ts';
 import { moveTarget } from '../../../../src/machinery/volumes/moving.ts';
 import { suite } from '../../../support/uvu.ts';
 import { copied, mirrored, withNodes } from './mirrored-cluster.ts';
@@ -127,6 +128,24 @@ test('a raw device is mirrored too, and a pod that is bound to its claim alone i
     cluster.silent.add(writer);
     cluster.health.set(writer, 'dead', true, true);
     await cluster.clock.until(() => nodes()[0] === other, `a pod on ${other}`);
+  }));
+
+test('a replica that a Ready node does not resync for ten minutes is rebuilt elsewhere, but a slow resync may take its time', () =>
+  withNodes(['one', 'two', 'three'], async (cluster) => {
+    const [writer, other] = await mirrored(cluster);
+    const behind = () => Object.keys(cluster.copies()?.behind ?? {});
+    await cluster.write({ type: 'strike', term: 1, nodes: [other], at: cluster.now() });
+    await cluster.clock.advance(6 * 60_000);
+    await cluster.annotate({ [resyncProgressAnnotation]: JSON.stringify({ [other]: 0 }) });
+    await cluster.clock.advance(11 * 60_000);
+    assert.equal(behind(), [other]);
+
+    await cluster.annotate({ [resyncProgressAnnotation]: '{}' });
+    await cluster.clock.advance(4.1 * 60_000);
+    const [, third = ''] = behind();
+    await cluster.write({ type: 'join', term: 1, node: third });
+    await cluster.clock.until(() => behind().length === 0, 'the stalled replica is dropped');
+    assert.equal(cluster.copies()?.current, [writer, third]);
   }));
 
 test('a replica goes only where the class allows volumes, and where the pod could run', () =>

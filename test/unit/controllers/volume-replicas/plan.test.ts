@@ -63,6 +63,16 @@ function plan(current: string, behind: Record<string, { since: string; mixed?: b
 const old = { since: '2026-12-23T10:00:00Z' };
 const late = { since: '2026-12-23T11:00:00Z' };
 
+test('a stalled replica is replaced, but not without end', () => {
+  const stalled = (minutes: number) => ({
+    volume: { stalledMs: { b: minutes * minuteMs, c: minutes * minuteMs, d: minutes * minuteMs } },
+    nodes: 'abcde',
+  });
+  assert.is(plan('a', { b: old }, stalled(3)), 'wait 7');
+  assert.match(plan('a', { b: old, c: late }, stalled(10)), /^place [de]$/);
+  assert.is(plan('a', { b: old, c: late, d: late }, stalled(10)), 'none');
+});
+
 test('a volume with too few replicas gets another node, and one with enough is left alone', () => {
   assert.match(plan('a'), /^place [bcd]$/);
   assert.is(plan('a', {}, { nodes: 'a' }), 'lack');
