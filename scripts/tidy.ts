@@ -66,6 +66,7 @@ const allowedImports: Record<string, string[]> = {
   daemon: [...belowCluster, 'cluster'],
   cli: [
     'lib',
+    'scheduler',
     'routing',
     'images',
     'storage',

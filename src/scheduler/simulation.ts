@@ -6,12 +6,16 @@ import { type Port, portKey, servicePorts } from '../machinery/network/host-port
 import { lacksFencing } from '../machinery/pods/lease-loss.ts';
 import { toleratedSeconds, unreachableTaint } from '../machinery/pods/tolerations.ts';
 import * as r from '../machinery/resources/resources.ts';
+import { localVolumeOf } from '../machinery/volumes/local.ts';
+import { claimNamesOf } from '../machinery/volumes/pod-claims.ts';
 import { Allowances } from './allowances.ts';
+import { prepareChecks } from './checks.ts';
 import { ClusterCache } from './cluster-cache.ts';
 import type { WatchOptions } from './driver-storage.ts';
 import { cordonTaint } from './filters/node-unschedulable.ts';
 import { FreedDevices, FreedVolumes } from './freed-claims.ts';
-import { belongsToNode, type Outcome, Trial } from './trial.ts';
+import { needsOf } from './pod-needs.ts';
+import { belongsToNode, isReplaced, type Outcome, successorOf, Trial } from './trial.ts';
 import type { DefaultSpread } from './types.ts';
 
 export interface SimulationOptions extends WatchOptions {
@@ -123,6 +127,38 @@ export class SchedulingSimulation {
     } finally {
       await trial.undo();
       volumes.suppose([]);
+    }
+  }
+
+  /**
+   * The first pod of a PVC that would not fit on the node, if the volume moved there. The pods' other volumes on the nodes' disks
+   * are left out, since those move one after the other.
+   */
+  misfitOn(node: string, namespace: string, claim: string): { pod: Pod; reasons: readonly string[] } | undefined {
+    const { cache, volumes } = this.#world;
+    const uses = (pod: Pod) => pod.metadata.namespace === namespace && claimNamesOf(pod).includes(claim);
+    const pods = [...this.#world.pods.values()].flat().filter((pod) => uses(pod) && isReplaced(pod));
+    const isMovable = (name: string) => {
+      const volume = volumes.volume(volumes.claim(namespace, name)?.spec?.volumeName ?? '');
+      return volume !== undefined && localVolumeOf(volume) !== undefined;
+    };
+
+    for (const { metadata } of pods) cache.removePod(metadata.uid ?? '');
+    try {
+      for (const pod of pods) {
+        const { spec, ...successor } = successorOf(pod);
+        const fixed = spec?.volumes?.filter(
+          ({ persistentVolumeClaim: claim, ephemeral }) => !ephemeral && !(claim && isMovable(claim.claimName)),
+        );
+        const needs = needsOf({ ...successor, spec: { ...spec!, volumes: fixed ?? [] } });
+        const checks = prepareChecks(needs, cache.snapshot());
+        const failure = 'reasons' in checks ? checks : checks.test(cache.snapshot().byName.get(node)!);
+        if (failure) return { pod, reasons: failure.reasons };
+        cache.assume(needs, node);
+      }
+      return undefined;
+    } finally {
+      for (const pod of pods) cache.setPod(pod);
     }
   }
 

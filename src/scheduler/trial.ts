@@ -185,7 +185,7 @@ export function belongsToNode(pod: Pod): boolean {
 }
 
 /** The replacement pod. It keeps the uid, which its claims reference. */
-function successorOf({ apiVersion, kind, metadata, spec, status }: Pod): Pod {
+export function successorOf({ apiVersion, kind, metadata, spec, status }: Pod): Pod {
   const { nodeName: _, ...rest } = spec!;
   const { resourceClaimStatuses } = status ?? {};
   return { apiVersion, kind, metadata, spec: rest, ...(resourceClaimStatuses && { status: { resourceClaimStatuses } }) } as Pod;

@@ -25,6 +25,7 @@ import { addBackupFileCommands } from './backup-files/commands.ts';
 import { listedVolumeCodec } from './codecs.ts';
 import { addEvacuateCommand } from './evacuate.ts';
 import { type ListedVolume, leftBehind, leftVolumes } from './left-volumes.ts';
+import { refuseMisfit } from './move-check.ts';
 import { addReplicaCommands } from './replica-commands.ts';
 import { found, type VolumeOptions as Options, pollIntervalMs, volumeOf, waitText } from './volume-access.ts';
 import { listedReplicas, replicasCell } from './volume-replicas-text.ts';
@@ -46,6 +47,7 @@ export function addVolumeCommands(program: Command): void {
     .action(purge);
   command('move <pvc>', 'move the volume of a PVC, and its pods, to another node')
     .requiredOption('--to <node>', 'destination node; to cancel a move, pass the current node')
+    .option('--force', 'move it even if its pods do not fit on that node')
     .addHelpText('after', moveHelp)
     .action(move);
   addReplicaCommands(command);
@@ -154,7 +156,7 @@ async function list(options: Options): Promise<void> {
     say(`\n${leftBehind}: ${leftMeaning}; for details, run kontiki doctor on its node; to erase it: kontiki volume purge VOLUME`);
 }
 
-async function move(claim: string, { to, ...options }: Options & { to: string }): Promise<void> {
+async function move(claim: string, { to, force, ...options }: Options & { to: string; force?: true }): Promise<void> {
   await withApi(options, async (api) => {
     const volume = await volumeOf(api, claim);
     const { name } = volume.metadata;
@@ -166,6 +168,7 @@ async function move(claim: string, { to, ...options }: Options & { to: string })
     }
     await found(api.client.get(nodes, to), `node ${to} not found: kubectl get nodes lists them`);
     await refuseLost(api, volume, claim);
+    if (!force) await refuseMisfit(api, claim, to);
     await annotate({ ...noMove, [moveTarget]: to });
     await awaitMigration(api, name, { claim, to });
   });
