@@ -82,7 +82,7 @@ async function diskSectorBytes(file: string): Promise<number> {
 }
 
 /** The mount table answers while a disk hangs. Unlike its directory, a volume's name has no characters that the table escapes. */
-function isReplicated(file: string): boolean {
+export function isReplicated(file: string): boolean {
   const mounts = readFileSync('/proc/self/mountinfo', 'utf8').split('\n');
   return mounts.some((line) => line.includes(`/${basename(file)} `) && line.includes(` - fuse ${mirrorSource} `));
 }

@@ -16,9 +16,10 @@ import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
+import { DeletedSpace } from './deleted-space.ts';
 import { DiskGuard, isPaused } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
-import { limitPageCache, withDiskSectors } from './page-cache.ts';
+import { isReplicated, limitPageCache, withDiskSectors } from './page-cache.ts';
 import { firstSpare, nextPollMs, pollIntervalMsMax, type SpaceConsumer, spaceShares } from './space-shares.ts';
 import { ignoreMissing } from './volume-files.ts';
 
@@ -57,6 +58,7 @@ export class ThinProvisioner {
   readonly #check: FileSystemCheck;
   readonly #mounts = new KeyedMutex();
   readonly #guard: DiskGuard;
+  readonly #deleted = new DeletedSpace();
   /** Allocations in flight, which the disk may still count as free. */
   readonly #pendingAllocations = new Set<{ file: string; bytes: number }>();
   /** Aborted when there is a new volume to check. */
@@ -198,11 +200,17 @@ export class ThinProvisioner {
   }
 
   async #shareAmong(volumes: readonly VolumeSpace[], clock: Clock, logger: Logger, signal: AbortSignal): Promise<void> {
-    const shares = spaceShares(await this.#unpromised(), volumes);
+    const free = await this.#unpromised();
+    const shares = spaceShares(free, volumes);
+    this.#deleted.note(volumes, clock.monotonicMs());
+
     for (const [index, { file, spare }] of volumes.entries()) {
       const share = shares[index];
-      if (share === undefined || isPaused(file) || [...this.#pendingAllocations].some((allocation) => allocation.file === file))
-        continue;
+      if ([...this.#pendingAllocations].some((allocation) => allocation.file === file)) continue;
+      // A disk that is short of space takes back the volume's free blocks anyway.
+      if (share === undefined && free > 0 && this.#deleted.takeTurn(file, clock.monotonicMs())) this.#trim(file, logger);
+      if (share === undefined || isPaused(file)) continue;
+
       const allocation = { file, bytes: Math.max(0, share - spare) };
       this.#pendingAllocations.add(allocation);
       // A volume that is frozen for a snapshot must not block the others.
@@ -217,7 +225,20 @@ export class ThinProvisioner {
     }
   }
 
-  #program(command: 'mount' | 'lend' | 'release', file: string, bytes: number): string[] {
+  /** In its own session, so that it fills its holes even if the agent is killed. */
+  #trim(file: string, logger: Logger): void {
+    if (!isReplicated(file)) return;
+    const allocation = { file, bytes: 0 };
+    this.#pendingAllocations.add(allocation);
+    this.#locked(file, ['setsid', '--wait', ...this.#program('trim', file, 0)])
+      .catch((error) => {
+        this.#deleted.noteFailed(file);
+        logger.warn({ file, error }, "failed to erase a replicated volume's deleted files; retrying");
+      })
+      .finally(() => this.#pendingAllocations.delete(allocation));
+  }
+
+  #program(command: 'mount' | 'lend' | 'trim' | 'release', file: string, bytes: number): string[] {
     const holder = join(this.#held, basename(file));
     return ['perl', program, command, file, holder, String(Math.floor(bytes)), ...callNumbers('fallocate')];
   }

@@ -89,7 +89,7 @@ export class Database {
   /** The acknowledged records that the running pod does not find. */
   async missing(): Promise<string[]> {
     const { acknowledged } = this;
-    const found = new Set((await this.#exec('cat', '/data/records')).split('\n'));
+    const found = new Set((await this.exec('cat', '/data/records')).split('\n'));
     return acknowledged.filter((record) => !found.has(record));
   }
 
@@ -97,7 +97,7 @@ export class Database {
   async assertIntact(): Promise<void> {
     await this.writes();
     assert.is((await this.missing()).length, 0, `${this.claim} has lost acknowledged records`);
-    assert.is(await this.#exec('md5sum', '/data/table'), readFileSync(join(this.#notes, 'checksum'), 'utf8'));
+    assert.is(await this.exec('md5sum', '/data/table'), readFileSync(join(this.#notes, 'checksum'), 'utf8'));
   }
 
   /** Stops the pod, and compares the files of the replicas. */
@@ -180,7 +180,7 @@ export class Database {
   }
 
   /** Retried because the pod's status reaches the API later than its first records reach the notes. */
-  #exec(...command: string[]): Promise<string> {
+  exec(...command: string[]): Promise<string> {
     return this.#eventually(command.join(' '), () => this.#cluster.lab.ok(['exec', this.pod, '--', ...command]));
   }
 

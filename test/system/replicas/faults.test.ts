@@ -1,6 +1,6 @@
 /** Faults under running pods: damaged blocks, deleted files, a read-only file system, a blocked port, a disk or a mirror process that hangs. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { closeSync, existsSync, openSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, openSync, rmSync, statSync, writeSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { trySignal } from '../../../src/cli/lab/peers.ts';
 import { pathsOf } from '../../../src/config/config.ts';
@@ -17,11 +17,12 @@ const cluster = new Cluster();
 const { lab } = cluster;
 const local = new Database(cluster, 'local', 'peer-1');
 const flipped = new Database(cluster, 'flipped', 'peer-1', 'peer-2');
+const trimmed = new Database(cluster, 'trimmed', 'peer-1', 'peer-3');
 const hung = new Database(cluster, 'hung', 'peer-3', 'peer-2');
 
 test.before(async () => {
   await cluster.up();
-  await Promise.all([local, flipped, hung].map((database) => database.create()));
+  await Promise.all([trimmed.create('256Mi'), ...[local, flipped, hung].map((database) => database.create())]);
 });
 test.after(() => lab.vanish());
 
@@ -31,6 +32,20 @@ function holdersOf(dir: string): Set<string> {
   const { stdout } = spawnSync('sh', ['-c', 'find /proc/[0-9]*/fd -lname "$0/*"', dir], { encoding: 'utf8' });
   return new Set(stdout.match(/(?<=^\/proc\/)\d+/gm));
 }
+
+test("a deleted file's space returns on the other replica, and the writer keeps its share", async () => {
+  const mebibytesOn = (node: Node) => statSync(trimmed.replica(node)).blocks / 2_048;
+  const untilFollower = (holds: (mebibytes: number) => boolean) =>
+    lab.eventually("the follower's size", async () => holds(mebibytesOn('peer-3')) || undefined);
+  await trimmed.exec('dd', 'if=/dev/urandom', 'of=/data/dump', 'bs=1M', 'count=150', 'conv=fsync');
+  await untilFollower((mebibytes) => mebibytes > 150);
+
+  await trimmed.exec('rm', '/data/dump');
+  await untilFollower((mebibytes) => mebibytes < 64);
+  await lab.eventually('no hole on the writer', async () => mebibytesOn('peer-1') >= 256 || undefined);
+  await trimmed.assertIntact();
+  await trimmed.assertEqualReplicas();
+});
 
 test('only the daemons have files of their stores open', async () => {
   for (const node of nodes) {
