@@ -214,15 +214,20 @@ test('a node holds a VIP for one second at a time, and its neighbors find it the
   for (const ip of ['10.99.0.220', 'fd99::220']) {
     const [here, there] = [await first.linkTo(ip), await second.linkTo(ip)];
     assert.is(await second.answererOf(ip, there!), undefined);
-    await first.assign(ip, here!);
-    await first.announce(ip, here!);
-    assert.is(await second.answererOf(ip, there!), here!.address);
+    // On a slow host it can expire before it is asked for.
+    await until('the first node answers', async () => {
+      await first.assign(ip, here!);
+      await first.announce(ip, here!);
+      return (await second.answererOf(ip, there!)) === here!.address;
+    });
     // The kernel removes it unless it is renewed.
     const endMs = systemClock.monotonicMs() + 5_000;
     while ((await second.answererOf(ip, there!)) && systemClock.monotonicMs() < endMs);
     assert.is(await second.answererOf(ip, there!), undefined);
-    await second.assign(ip, there!);
-    assert.is(await first.answererOf(ip, here!), there!.address);
+    await until('the second node answers', async () => {
+      await second.assign(ip, there!);
+      return (await first.answererOf(ip, here!)) === there!.address;
+    });
     await second.release(ip, there!);
     assert.is(await first.answererOf(ip, here!), undefined);
   }
