@@ -6,7 +6,8 @@
  * applied rules.
  *
  * Denied connections to Services get an ICMP error, which the kernel rate-limits to a burst of six, then one per second; other
- * clients time out. Denied TCP connections to a pod IP are reset at once. An isolation with `drops` sends neither.
+ * clients time out. Denied TCP connections to a pod IP are reset at once. An isolation with `drops` sends neither,
+ * except for its own connections to addresses outside the pod network.
  */
 import { bridgeName } from './bridge.ts';
 import { type Content, type Part, setOf, table } from './elements.ts';
@@ -14,6 +15,7 @@ import { addressText, mergeRanges, numberText } from './ranges.ts';
 import type { Allowance, AllowedPort, PodIsolation } from './types.ts';
 
 const fixed = [
+  `add set ${table} pod_ranges { type ipv4_addr; flags interval; }`,
   `add set ${table} policy_self { type ipv4_addr . ipv4_addr; }`,
   `add set ${table} other_gateways { type ipv4_addr; }`,
   `add map ${table} policies_in { type ipv4_addr : verdict; }`,
@@ -100,7 +102,9 @@ export class PolicyRules {
     const written = { saddr: new Map<unknown, string>(), daddr: new Map<unknown, string>() };
     const judged = directions.map(({ allowances, side, drops, ...rest }) => {
       const allowed = written[side].getOrInsertComputed(allowances, () => allowingText(allowances, side, namesOfSets));
-      return { ...rest, rules: allowed + (drops ? 'drop' : 'goto policy_refuse') };
+      // Only a pod's address can be too new for this node. A program that asks the internet must not hang.
+      const dropped = side === 'saddr' ? 'drop' : 'ip daddr @pod_ranges drop\ngoto policy_refuse';
+      return { ...rest, rules: allowed + (drops ? dropped : 'goto policy_refuse') };
     });
     const existing = new Map(
       isFirst ? judged.map(({ ip, map, rules }) => [rules, present.get(map)?.get(ip)?.replace('jump ', '')]) : [],

@@ -30,7 +30,7 @@ for (const { name, policies, allowed, protocol = 'tcp', port = 80 } of ruleCases
   });
 }
 
-test("a Compose project's policy drops what it denies, so that a new pod's first connection is retried", () => {
+test("a Compose project's policy drops what it denies, so that a new pod's first connection is retried, but refuses the internet", () => {
   const own = pods.slice(0, 1);
   const verdictsWith = (labels: object) => {
     const metadata = { name: 'db', namespace: own[0]!.pod.metadata.namespace, labels };
@@ -39,7 +39,7 @@ test("a Compose project's policy drops what it denies, so that a new pod's first
     return part.lines!.flatMap((line) => /^add rule .* policy_\d+ (.*)/.exec(line)?.[1] ?? []);
   };
 
-  assert.equal(verdictsWith({ [composeProjectLabel]: 'shop' }), ['drop']);
+  assert.equal(verdictsWith({ [composeProjectLabel]: 'shop' }), ['drop', 'ip daddr @pod_ranges drop', 'goto policy_refuse']);
   assert.equal(verdictsWith({}), ['goto policy_refuse']);
 });
 
