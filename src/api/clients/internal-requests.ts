@@ -4,6 +4,7 @@
  */
 
 import type {
+  Actor,
   WriteOptions as ClientWriteOptions,
   DeleteOptions,
   GetOptions,
@@ -32,6 +33,8 @@ import type { User } from '../requests/user.ts';
 const ownManager = 'kontiki';
 
 export type CreateOptions = ClientWriteOptions & { name?: string };
+
+type TargetOptions = Pick<ClientWriteOptions, 'namespace' | 'signal' | 'as'>;
 
 export interface InternalRequestsOptions {
   /** The client name recorded in the history. Default: Kontiki's own. */
@@ -102,19 +105,15 @@ export class InternalRequests {
   }
 
   async delete(resource: Resource, name: string, options: DeleteOptions): Promise<void> {
-    const { namespace, signal, ...deletion } = options;
-    const target = await this.#named(resource, 'delete', name, { namespace, signal });
+    const { namespace, signal, as, ...deletion } = options;
+    const target = await this.#named(resource, 'delete', name, { namespace, signal, as });
     await this.registry.delete(target, deletion);
   }
 
-  async #collection(
-    resource: Resource,
-    verb: string,
-    options: { namespace?: string; signal?: AbortSignal; fieldSelector?: string },
-  ): Promise<Target> {
+  async #collection(resource: Resource, verb: string, options: TargetOptions & { fieldSelector?: string }): Promise<Target> {
     const target = await this.#target(resource, options);
     const fieldSelector = parseFieldSelector(options.fieldSelector ?? '');
-    this.#authorize(resource, verb, target.namespace, { name: onlyName(fieldSelector), fieldSelector });
+    this.#authorize(target.user, resource, verb, target.namespace, { name: onlyName(fieldSelector), fieldSelector });
     if (verb === 'create' && target.resolved.kind.namespaced && !target.namespace) throw methodNotAllowed();
     return target;
   }
@@ -123,7 +122,7 @@ export class InternalRequests {
     resource: Resource,
     verb: string,
     name: string,
-    options: { namespace?: string; subresource?: string; signal?: AbortSignal },
+    options: TargetOptions & { subresource?: string },
   ): Promise<NamedTarget> {
     const { subresource } = options;
     const target = { ...(await this.#target(resource, options)), name, ...(subresource ? { subresource } : {}) };
@@ -133,13 +132,14 @@ export class InternalRequests {
       namespace: target.namespace,
       name,
     });
-    this.#authorize(resource, verb, namespace, { name, subresource });
+    this.#authorize(target.user, resource, verb, namespace, { name, subresource });
     if (target.resolved.kind.namespaced && !target.namespace) throw methodNotAllowed();
     return target;
   }
 
-  async #target(resource: Resource, options: { namespace?: string; signal?: AbortSignal }): Promise<Target> {
-    const { namespace, signal } = options;
+  async #target(resource: Resource, options: TargetOptions): Promise<Target> {
+    const { namespace, signal, as } = options;
+    if (as) this.#authorizeImpersonation(as);
     signal?.throwIfAborted();
     const { table, store, turns } = this.registry.context;
     // A controller may have dozens of concurrent requests, which would all resume at once when their writes are applied.
@@ -156,20 +156,27 @@ export class InternalRequests {
     const program = this.#program;
     return {
       resolved,
-      user: this.#user,
+      user: as ?? this.#user,
       signal,
       ...(program && { program }),
       namespace: resolved.kind.namespaced ? namespace : undefined,
     };
   }
 
+  #authorizeImpersonation({ name, groups }: Actor): void {
+    const request = { user: this.#user, verb: 'impersonate', group: '' };
+    requireAccess(this.#authorizer, { ...request, resource: 'users', name });
+    for (const group of groups) requireAccess(this.#authorizer, { ...request, resource: 'groups', name: group });
+  }
+
   #authorize(
+    user: User,
     resource: Resource,
     verb: string,
     namespace: string | undefined,
     of: Pick<ResourceAttributes, 'name' | 'subresource' | 'fieldSelector'>,
   ): void {
-    const attributes = { user: this.#user, verb, group: resource.group, resource: resource.resource, namespace, ...of };
+    const attributes = { user, verb, group: resource.group, resource: resource.resource, namespace, ...of };
     requireAccess(this.#authorizer, attributes);
   }
 }

@@ -67,7 +67,14 @@ export type WatchEvent<T> =
 
 export type PatchType = 'json' | 'merge' | 'strategic' | 'apply';
 
+export interface Actor {
+  name: string;
+  groups: string[];
+}
+
 export interface WriteOptions {
+  /** Impersonates this user. */
+  as?: Actor | undefined;
   namespace?: string;
   /** 'status', 'scale', 'binding', … */
   subresource?: string;
@@ -82,6 +89,8 @@ export interface WriteOptions {
 }
 
 export interface DeleteOptions {
+  /** As in WriteOptions. */
+  as?: Actor | undefined;
   namespace?: string;
   gracePeriodSeconds?: number;
   propagationPolicy?: 'Background' | 'Foreground' | 'Orphan';

@@ -14,7 +14,7 @@ import type { KubeObject } from '../kinds/types.ts';
 import { compressedEventsType, decompressEvent } from '../network/compressed-events.ts';
 import { apiVersionOf, type Resource } from '../resources/resources.ts';
 import { failure, internalError, type Status, StatusError, type StatusReason, serviceUnavailable } from '../values/status.ts';
-import type { Client, List, ListOptions, PatchType, WatchEvent, WatchOptions } from './client.ts';
+import type { Actor, Client, List, ListOptions, PatchType, WatchEvent, WatchOptions } from './client.ts';
 import { listQuery, pathOf, type Query, queryText, watchQuery, writeQuery } from './request-paths.ts';
 
 export interface Credentials {
@@ -87,6 +87,7 @@ interface HttpRequest {
   body?: unknown;
   contentType?: string;
   accept?: string;
+  as?: Actor | undefined;
   signal?: AbortSignal | undefined;
   /** 0: no timeout. */
   silenceMs?: number;
@@ -132,6 +133,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
         method: 'POST',
         path: pathOf(resource, options.namespace ?? object.metadata.namespace, options.name, options.subresource),
         query: writeQuery(options),
+        as: options.as,
         body: { apiVersion: apiVersionOf(resource), kind: resource.kind, ...object },
         signal: options.signal,
       }),
@@ -141,6 +143,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
         method: 'PUT',
         path: pathOf(resource, options.namespace ?? object.metadata.namespace, object.metadata.name, options.subresource),
         query: writeQuery(options),
+        as: options.as,
         body: object,
         signal: options.signal,
       }),
@@ -150,15 +153,16 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
         method: 'PATCH',
         path: pathOf(resource, options.namespace, name, options.subresource),
         query: writeQuery(options),
+        as: options.as,
         body: patch,
         contentType: patchContentTypes[type],
         signal: options.signal,
       }),
 
     async delete(resource, name, options = {}) {
-      const { namespace, signal, ...rest } = options;
+      const { namespace, signal, as, ...rest } = options;
       const body = { kind: 'DeleteOptions', apiVersion: 'v1', ...rest };
-      await ask({ method: 'DELETE', path: pathOf(resource, namespace, name), body, signal });
+      await ask({ method: 'DELETE', path: pathOf(resource, namespace, name), body, as, signal });
     },
 
     stream(method, path, body, signal = options.signal) {
@@ -224,6 +228,7 @@ function openConnection(options: HttpClientOptions): Connection {
           // A server that rejects a long body then closes the connection instead of draining it.
           ...(streamed ? { connection: 'close' } : {}),
           ...headers,
+          ...(what.as && { 'impersonate-user': what.as.name, 'impersonate-group': what.as.groups }),
         },
       });
       const onAbort = () => outgoing.destroy(new Error('aborted'));

@@ -51,6 +51,12 @@ export const selfSubjectAccessReviews = resource<t.SubjectAccessReview>(
   'selfsubjectaccessreviews',
   false,
 );
+export const selfSubjectReviews = resource<t.KubeObject & { status?: { userInfo: { username: string; groups?: string[] } } }>(
+  'authentication.k8s.io',
+  'SelfSubjectReview',
+  'selfsubjectreviews',
+  false,
+);
 export const clusterSettings = resource<t.ClusterSettings>('kontiki.io', 'ClusterSettings', 'clustersettings', false);
 export const resourceQuotas = resource<k.ResourceQuota>('', 'ResourceQuota', 'resourcequotas');
 export const persistentVolumeClaims = resource<k.PersistentVolumeClaim>('', 'PersistentVolumeClaim', 'persistentvolumeclaims');
