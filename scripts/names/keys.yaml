@@ -102,6 +102,7 @@ Annotations that Kontiki sets on workloads:
   compose-standby:
     ["Job, StatefulSet", "the Compose project whose unfinished release keeps an earlier version in this idle workload"]
   compose-standby-of: ["Job, StatefulSet", the workload of that version]
+  compose-author: ["workload, Secret", the user with whose rights a Compose release is restored; only the API server sets it]
   compose-fallback: [workload, the revision to return to if its Compose release is interrupted]
   compose-release-holder: [Secret, the command that works on a Compose release]
   compose-release-renewed: [Secret, the last heartbeat of that command]
@@ -113,7 +114,7 @@ Annotations that Kontiki sets on workloads:
   compose-version: [Pod, identifies a version of a Compose service that has dependencies]
   compose-stopped: [workload, "stopped by `kontiki compose stop`; the replicas that it had"]
   dns-scope: [Pod, "its Compose project's names take precedence in DNS"]
-  trial-seconds: [Service, "with `prefer-ready`: how long the first version is withheld, to see if it needs a caller"]
+  trial-seconds: [Service, "with `prefer-ready`: from 1.1.0. If the service became healthy in that trial, its updates are withheld"]
   first-ready: [Service, "with `prefer-ready`: a pod has been ready; `after-trial` if only once it was reachable"]
   health-gate: [Service, "with `prefer-ready`: the cluster has the default `compose-health-gate`"]
   withhold-updates: [Service, "with `prefer-ready`: a new version is no endpoint until it is ready"]

@@ -4,8 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Deployment, KubeObject } from '../machinery/kinds/types.ts';
-import { virtualIpAnnotation } from '../machinery/network/compose-services.ts';
+import type { Deployment, KubeObject, Service } from '../machinery/kinds/types.ts';
 import { dnsAliasesAnnotation, dnsScopePrefix } from '../machinery/pods/compose-options.ts';
 import { anonymousLabel, hostName, networkAnnotation, projectLabel, serviceLabel } from './names.ts';
 
@@ -57,11 +56,8 @@ export class Naming {
     return wasPrefixed || this.#taken.has(`${kind}/${plain}`);
   }
 
-  /** Whether the project's Service of this name is deployed without a virtual IP. */
-  resolvesToPods(name: string): boolean {
-    return this.#objects.some(
-      ({ kind, metadata }) => kind === 'Service' && metadata.name === name && !metadata.annotations?.[virtualIpAnnotation],
-    );
+  deployedService(name: string): Service | undefined {
+    return this.#objects.find(({ kind, metadata }) => kind === 'Service' && metadata.name === name) as Service | undefined;
   }
 
   /** Whether the service's deployed pods have this annotation. */

@@ -84,7 +84,7 @@ export function podObjects(members: readonly Scope[], aliases: ReadonlyMap<strin
     ...members.flatMap((scope, index) => {
       const claims = parts[index]!.anonymous?.claims ?? [];
       const services = [
-        ...nameServicesOf(scope, ports[index]!, aliases.get(scope.name)!, workload),
+        ...nameServicesOf(scope, ports[index]!, aliases.get(scope.name)!),
         ...publishedServicesOf(scope, ports[index]!, members.length > 1),
       ];
       return [...claims, ...services].map((object) => ({ object, of: scope.name }));

@@ -1,4 +1,5 @@
 /** External inputs of the conversion. */
+import { printableLine } from '../lib/text/printable.ts';
 import { ComposeError } from './errors.ts';
 
 /** A position in a Compose file. */
@@ -49,3 +50,6 @@ export interface Note {
 }
 
 export type ReportNote = (note: Note) => void;
+
+export const noteText = ({ location: { file, line }, of, text }: Note): string =>
+  printableLine(`${file}:${line}: ${of}: ${text}`);

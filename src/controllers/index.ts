@@ -13,8 +13,8 @@ import { replacedAddOnsController } from './built-ins/replaced-add-ons.ts';
 import { certificateSigningRequestController } from './certificate-signing-request/index.ts';
 import { podCertificateRequestCleaner } from './certificate-signing-request/pod-requests.ts';
 import { clusterRoleAggregationController } from './clusterrole-aggregation/index.ts';
+import { composeGateController } from './compose-gate/index.ts';
 import { composeRollbackController } from './compose-rollback/index.ts';
-import { composeTrialController } from './compose-trial/index.ts';
 import { type Controller, ControllerContext, type StartControllersOptions } from './context.ts';
 import { cronJobController } from './cronjob/index.ts';
 import { csiControllers } from './csi/index.ts';
@@ -102,7 +102,7 @@ const all = [
   tagDigestsController,
   startAfterController,
   composeRollbackController,
-  composeTrialController,
+  composeGateController,
   bindMountsController,
   unlessDisabled('acme', acmeController),
   gatewayController,

@@ -7,6 +7,7 @@ import {
   certificateSubjectRestriction,
   clusterTrustBundleAttest,
 } from './certificates.ts';
+import { composeAuthors } from './compose-authors.ts';
 import { composePermissionCheck } from './compose-permissions.ts';
 import { dedicatedAddresses } from './dedicated-addresses.ts';
 import { defaultIngressClass } from './default-ingress-class.ts';
@@ -68,6 +69,7 @@ const builtIn: readonly AdmissionPlugin[] = [
   podTopologyLabels,
   podResize,
   composePermissionCheck,
+  composeAuthors,
   bindMountAffinity,
   hostOwners,
   serviceClaimRanks,

@@ -4,11 +4,18 @@ import { createHash } from 'node:crypto';
 import type { Converted } from '../../compose/convert.ts';
 import { objectName } from '../../compose/names.ts';
 import type { ServiceImage } from '../../compose/sections/image.ts';
+import { inspectImages, specOfService } from '../../compose-engine/project/image-inspection.ts';
+import {
+  dockerBuildAnnotation,
+  labelled,
+  servicesIn,
+  templateOf,
+  workloadKinds,
+} from '../../compose-engine/project/project-objects.ts';
 import { parseReference, platformOf } from '../../images/index.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { namespaceOfImage } from '../../machinery/pods/imported-images.ts';
 import { isReason } from '../../machinery/values/status.ts';
-import type { Api } from '../client/api-access.ts';
 import {
   clusterPlatforms,
   type ImageSource,
@@ -22,8 +29,7 @@ import { withProgress } from '../terminal/progress.ts';
 import { stderr } from '../terminal/streams.ts';
 import { type BuildStep, planBuilds } from './build-plan.ts';
 import { buildFilesOf, buildImage, type Engine, findEngine } from './builder.ts';
-import { inspectImages, specOfService } from './image-inspection.ts';
-import { dockerBuildAnnotation, labelled, servicesIn, templateOf, workloadKinds } from './project-objects.ts';
+import type { CliSession } from './session.ts';
 
 export interface BuildOptions {
   /** True: all services with `build`. False: none. Default: those whose image is missing. */
@@ -34,7 +40,7 @@ export interface BuildOptions {
 const say = (text: string) => stderr.write(`${text}\n`);
 
 /** Returns references by digest, by service. Like Docker's local images, imported ones come before a registry's. */
-export async function importedImages(api: Api, { project, images }: Converted): Promise<Map<string, string>> {
+export async function importedImages(api: CliSession, { project, images }: Converted): Promise<Map<string, string>> {
   const imported = new Map<string, string>();
   try {
     for (const { service, image, pullPolicy, build } of images) {
@@ -55,7 +61,7 @@ function isUnavailable(error: unknown): boolean {
   return isReason(error, 'Forbidden') || isReason(error, 'NotFound') || (cause !== undefined && isUnavailable(cause));
 }
 
-async function deployedImages(api: Api, project: string): Promise<string[]> {
+async function deployedImages(api: CliSession, project: string): Promise<string[]> {
   const workloads = await labelled(api, project, workloadKinds);
   const containers = workloads.flatMap(({ object }) => templateOf(object)?.spec?.containers ?? []);
   return containers.flatMap(({ image }) => image ?? []);
@@ -63,7 +69,7 @@ async function deployedImages(api: Api, project: string): Promise<string[]> {
 
 /** Builds and imports. Returns references by digest, by service, also for earlier imports. */
 export async function provideImages(
-  api: Api,
+  api: CliSession,
   found: Converted,
   options: BuildOptions,
   limitMs: number,
@@ -112,7 +118,7 @@ function tagProblem(tag: string, others: readonly ServiceImage[]): string | unde
   }
 }
 
-async function importBuild(api: Api, request: ImportRequest): Promise<string> {
+async function importBuild(api: CliSession, request: ImportRequest): Promise<string> {
   let activity = `importing ${request.name}`;
   const progress = (line: string) => {
     activity = line;
@@ -124,7 +130,7 @@ async function importBuild(api: Api, request: ImportRequest): Promise<string> {
 
 /** An image that is deployed is not missing, even if the node that is asked lacks it. */
 async function isMissing(
-  api: Api,
+  api: CliSession,
   found: Converted,
   { service, image, isNamed }: ServiceImage,
   limitMs: number,
@@ -137,7 +143,7 @@ async function isMissing(
 
 /** Returns each service's images in the engine's store, one for each platform. */
 async function buildServices(
-  api: Api,
+  api: CliSession,
   { project, directory, images, contextImages }: Converted,
   services: readonly string[],
   chosen: Engine | undefined,

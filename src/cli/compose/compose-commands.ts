@@ -2,21 +2,31 @@
 
 import { type Command, Option } from 'commander';
 import type { Converted } from '../../compose/convert.ts';
-import { withAccess, withNamespace } from '../client/api-access.ts';
+import { down } from '../../compose-engine/down.ts';
+import { restart, start, stop } from '../../compose-engine/lifecycle.ts';
+import { pullImages } from '../../compose-engine/planning/pull.ts';
+import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
 import { collected, withOutput } from '../terminal/output.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
+import { importedImages } from './build.ts';
 import { engines } from './builder.ts';
-import { converted, defaultVolumeSize, type FileOptions, type Request, requestOf } from './compose-files.ts';
+import {
+  converted,
+  defaultVolumeSize,
+  deployedProject,
+  type FileOptions,
+  type Request,
+  requestOf,
+  timeoutMsOf,
+} from './compose-files.ts';
 import { manifestsText, notesText } from './compose-text.ts';
 import { config } from './config.ts';
-import { down } from './down.ts';
 import { exec } from './exec.ts';
-import { restart, start, stop } from './lifecycle.ts';
 import { logs } from './logs.ts';
 import { ps } from './ps.ts';
-import { pull } from './pull.ts';
-import { releases, rollback } from './releases/commands.ts';
+import { releases, rollback } from './release-commands.ts';
 import { run } from './run.ts';
+import { withSession } from './session.ts';
 import { up } from './up.ts';
 
 const withProject = (command: Command, fileFlags = '-f, --file <file>') =>
@@ -99,6 +109,7 @@ export function addComposeCommands(program: Command): void {
   )
     .option('-d, --detach', 'wait only until the containers run; services that were healthy must be so again')
     .option('--wait', 'wait until they are healthy, also with --detach')
+    .option('--no-rollback', 'leave a failed release as it is')
     .option('--force-conflicts', 'overwrite fields that others have changed')
     .option('--remove-orphans', 'remove services that are no longer in the file')
     .option('--force-recreate', 'replace the pods even if nothing has changed')
@@ -109,7 +120,7 @@ export function addComposeCommands(program: Command): void {
       '-v, --volumes',
       'also remove the volumes that the files use, with their data; with -p and no files, all volumes of the project',
     )
-    .action(action(down));
+    .action(action(downCommand));
   withOutput(inCluster(command('ps', 'list the containers of a Compose project')))
     .option('-a, --all', 'also list containers that have exited')
     .action(action(ps));
@@ -122,12 +133,30 @@ export function addComposeCommands(program: Command): void {
     .action(action(logs));
 
   const waiting = (name: string, description: string) => withTimeout(inCluster(command(name, description)));
-  waiting('pull', 'pull the images of a Compose project. The next up runs them').action(action(pull));
-  waiting('stop', 'stop services, and keep their volumes').action(action(stop));
-  waiting('start', 'start services that are stopped or have exited').action(action(start));
-  waiting('restart', 'stop and start services. Changes of the files need up').action(action(restart));
+  waiting('pull', 'pull the images of a Compose project. The next up runs them').action(action(pullCommand));
+  waiting('stop', 'stop services, and keep their volumes').action(action(onDeployed(stop)));
+  waiting('start', 'start services that are stopped or have exited').action(action(onDeployed(start)));
+  waiting('restart', 'stop and start services. Changes of the files need up').action(action(onDeployed(restart)));
   addProcessCommands(compose);
   addReleaseCommands(compose);
+}
+
+type Timed = AccessOptions & { timeout: string };
+
+const onDeployed = (perform: typeof stop) => (request: Request, options: Timed) => {
+  const [limitMs, deployed] = [timeoutMsOf(options), deployedProject(request)];
+  return withSession(options, (api) => perform(api, deployed, limitMs));
+};
+
+function pullCommand(request: Request, options: Timed): Promise<void> {
+  const [limitMs, found] = [timeoutMsOf(options), converted(request)];
+  return withSession(options, async (api) => pullImages(api, found, await importedImages(api, found), limitMs));
+}
+
+function downCommand(request: Request, { volumes = false, ...options }: AccessOptions & { volumes?: boolean }): Promise<void> {
+  const project = deployedProject(request);
+  const convert = (deployed: Converted['objects']) => converted(request, { isLenient: true, deployed });
+  return withSession(options, (api) => down(api, project, { convert, volumes, isNamed: request.projectName !== undefined }));
 }
 
 function addReleaseCommands(compose: Command): void {
@@ -136,6 +165,7 @@ function addReleaseCommands(compose: Command): void {
     .action((own: unknown, command: Command) => action(releases)([], own, command));
   withTimeout(inCluster(withProject(compose.command('rollback [release]'))))
     .description('return to the images and configuration of a release; default: the previous one. Data is not rolled back')
+    .option('--force', "restore with your own rights, not with those of the release's author")
     .action((number: string | undefined, _own: unknown, command: Command) => {
       const options = optionsOf<{ timeout: string }>(command);
       return rollback(requestOf([], options), number, options);

@@ -5,6 +5,7 @@ import { type Converted, type ConvertOptions, convert } from '../../compose/conv
 import { hostName } from '../../compose/names.ts';
 import { projectFiles } from '../../compose/reading/project.ts';
 import { type FoundFile, fileBytesMax, type Sources } from '../../compose/sources.ts';
+import type { Deployed } from '../../compose-engine/project/containers.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { durationMs } from '../../machinery/values/duration.ts';
 import { isQuantity } from '../../machinery/values/quantity.ts';
@@ -70,14 +71,6 @@ export function converted(request: Request, convertOptions: Partial<ConvertOptio
   if (found.files.length === 0)
     throw new CliError('Usage', `${process.cwd()} has no compose.yaml: specify a file with -f, or change to its directory`);
   return convert({ ...found, name, profiles, services, volumeSize, ...convertOptions }, sourcesHere);
-}
-
-export interface Deployed {
-  project: string;
-  /** Undefined: the user has named only the project. */
-  files: Converted | undefined;
-  /** The object names of the services that the user has named. Empty: all. */
-  services: string[];
 }
 
 /** The project of a command about what already runs. With a project name it works without the files. */

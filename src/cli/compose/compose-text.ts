@@ -1,6 +1,8 @@
 /** What `kontiki compose` prints. */
+
 import { stringify } from 'yaml';
 import type { Converted } from '../../compose/convert.ts';
+import { noteText } from '../../compose/sources.ts';
 import { linesText, printable } from '../../lib/text/printable.ts';
 
 export function yamlText(value: object): string {
@@ -12,5 +14,4 @@ export function yamlText(value: object): string {
 
 export const manifestsText = ({ objects }: Pick<Converted, 'objects'>): string => objects.map(yamlText).join('---\n');
 
-export const notesText = ({ notes }: Pick<Converted, 'notes'>): string =>
-  linesText(notes.map(({ location: { file, line }, of, text }) => `${file}:${line}: ${of}: ${text}`));
+export const notesText = ({ notes }: Pick<Converted, 'notes'>): string => linesText(notes.map(noteText));

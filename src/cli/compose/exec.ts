@@ -1,9 +1,10 @@
 /** `kontiki compose exec`. */
+
+import { containersOf } from '../../compose-engine/project/containers.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
 import { runSession } from '../client/container-session.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { deployedProject, type Request } from './compose-files.ts';
-import { containersOf } from './containers.ts';
 
 export interface ProcessOptions extends AccessOptions {
   tty?: boolean;

@@ -2,17 +2,17 @@
 
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import type { Readable } from 'node:stream';
 import { setTimeout as passed } from 'node:timers/promises';
+import { checkServices, containersOf, type ServiceContainer } from '../../compose-engine/project/containers.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import type { Pod } from '../../machinery/kinds/types.ts';
 import { durationMs } from '../../machinery/values/duration.ts';
-import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
+import type { AccessOptions, Api } from '../client/api-access.ts';
 import { stdoutClosed } from '../terminal/closed-pipe.ts';
 import { CliError } from '../terminal/errors.ts';
 import { stderr } from '../terminal/streams.ts';
 import { deployedProject, type Request } from './compose-files.ts';
-import { checkServices, containersOf, type ServiceContainer } from './containers.ts';
+import { logStream } from './diagnosis.ts';
+import { withSession } from './session.ts';
 
 interface LogOptions extends AccessOptions {
   follow?: boolean;
@@ -36,7 +36,7 @@ export async function logs(request: Request, options: LogOptions): Promise<void>
     ...(since !== undefined && { sinceSeconds: String(Math.ceil(durationMs(since) / 1_000)) }),
   };
   const deployed = deployedProject(request);
-  await withApi(options, async (api) => {
+  await withSession(options, async (api) => {
     let shown = new Set<string>();
     let failures = 0;
     const streams = new Set<Promise<void>>();
@@ -66,14 +66,6 @@ export async function logs(request: Request, options: LogOptions): Promise<void>
     if (failures > 0) throw new CliError('CommandFailed', 'some logs could not be read');
   });
 }
-
-export const logStream = (api: Api, pod: Pod, query: Record<string, string>, signal: AbortSignal): Promise<Readable> =>
-  api.stream(
-    'GET',
-    `/api/v1/namespaces/${api.namespace}/pods/${pod.metadata.name}/log?${new URLSearchParams(query)}`,
-    undefined,
-    signal,
-  );
 
 async function show(api: Api, { pod, service }: ServiceContainer, query: Record<string, string>, prefix: string): Promise<void> {
   const input = await logStream(api, pod, { container: service, ...query }, stdoutClosed);

@@ -1,21 +1,22 @@
 /** `kontiki compose ps`. */
 
 import { projectLabel, serviceLabel } from '../../compose/names.ts';
+import { checkServices, containersOf, type ServiceContainer } from '../../compose-engine/project/containers.ts';
+import { labelled, servicesIn, workloadKinds } from '../../compose-engine/project/project-objects.ts';
+import { isStopped } from '../../compose-engine/project/workload-state.ts';
 import type { Service } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ageOf } from '../../machinery/values/duration.ts';
-import { type AccessOptions, withApi } from '../client/api-access.ts';
+import type { AccessOptions } from '../client/api-access.ts';
 import { print, textTable, wantsJson } from '../terminal/output.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
 import { deployedProject, type Request } from './compose-files.ts';
-import { checkServices, containersOf, type ServiceContainer } from './containers.ts';
-import { labelled, servicesIn, workloadKinds } from './project-objects.ts';
-import { isStopped } from './workload-state.ts';
+import { withSession } from './session.ts';
 
 export async function ps(request: Request, options: AccessOptions & { all?: boolean; output?: string }): Promise<void> {
   const isJson = wantsJson(options);
   const deployed = deployedProject(request);
-  await withApi(options, async (api) => {
+  await withSession(options, async (api) => {
     await checkServices(api, deployed);
     const of = { namespace: api.namespace, labelSelector: `${projectLabel}=${deployed.project}` };
     const [containers, { items: services }] = await Promise.all([containersOf(api, deployed), api.client.list(r.services, of)]);

@@ -9,24 +9,23 @@ import { type OneOff, oneOffPod, oneOffPolicy } from '../../compose/one-off.ts';
 import { splitCommand } from '../../compose/sections/command.ts';
 import { literal } from '../../compose/sections/environment.ts';
 import { SecretValues } from '../../compose/sections/secret-values.ts';
+import { isForbidden } from '../../compose-engine/project/allowance.ts';
+import { serviceOf, servicesIn, templateOf } from '../../compose-engine/project/project-objects.ts';
+import { isStuck } from '../../compose-engine/rollout/readiness.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { NetworkPolicy } from '../../machinery/kinds/kind-types.ts';
 import type { Pod, Secret } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
-import { type Api, withApi } from '../client/api-access.ts';
+import type { Api } from '../client/api-access.ts';
 import { runSession } from '../client/container-session.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
-import { isForbidden } from './allowance.ts';
 import { converted, type Request, timeoutMsOf } from './compose-files.ts';
-import { changeOf, type DeployOptions, type Plan, planDeployment } from './deploy.ts';
-import { diagnosisOf } from './diagnosis.ts';
+import { diagnosisOf, logStream } from './diagnosis.ts';
 import { type ProcessOptions, variablesOf, wantsTerminal } from './exec.ts';
-import { logStream } from './logs.ts';
-import { serviceOf, servicesIn, templateOf } from './project-objects.ts';
-import { isStuck } from './readiness.ts';
-import { release } from './releases/release.ts';
+import { interruptedExitCode, withSession } from './session.ts';
+import { type DeployOptions, deploy } from './up.ts';
 
 interface RunOptions extends ProcessOptions, DeployOptions {
   rm?: boolean;
@@ -36,11 +35,10 @@ interface RunOptions extends ProcessOptions, DeployOptions {
 }
 
 const pollMs = 300;
-const interruptedExitCode = 130;
 
 export async function run(request: Request, command: string[], options: RunOptions): Promise<void> {
   if (options.rm && options.detach) throw usageError('--rm cannot be combined with --detach; compose down removes the pod');
-  const limitMs = timeoutMsOf(options);
+  timeoutMsOf(options);
   const service = hostName(request.services[0]!);
   const offline = converted(request);
   const members = offline.objects.map(servicesIn).find((names) => names.includes(service))!;
@@ -48,37 +46,38 @@ export async function run(request: Request, command: string[], options: RunOptio
     throw usageError(`${service} uses the network of ${members[0]}, which a new pod cannot join; use compose exec`);
   const { oneOff, secret } = oneOffOf(command, offline.resolved.services?.[request.services[0]!], options);
 
-  await withApi(options, async (api) => {
-    const waiting = { health: true, mustStayUp: true, limitMs, output: stderr };
-    const awaited = options.deps ? offline.awaitedServices : [];
-    let plan!: Plan;
-    const { wasSignalled } = await release(
-      { ...waiting, api, project: offline.project, awaited, planned: offline.objects },
-      async () => {
-        plan = await planDeployment(api, offline, request, options);
-        const needed = without(plan.found, (name) => members.includes(name) || !options.deps);
-        return { ...(await changeOf(api, { ...plan, found: needed }, options, waiting)), description: `run ${service}` };
-      },
-    );
-    if (wasSignalled) throw commandFailed('interrupted');
+  await withSession(
+    options,
+    async (api) => {
+      const select = (all: Converted) => without(all, (name) => members.includes(name) || !options.deps);
+      const purpose = {
+        description: `run ${service}`,
+        health: true,
+        awaited: options.deps ? offline.awaitedServices : [],
+        select,
+      };
+      const { found, wasSignalled } = await deploy(api, request, offline, options, purpose);
+      if (wasSignalled) throw commandFailed('interrupted');
 
-    const own = plan.found.objects.filter((object) => serviceOf(object) === service);
-    const isExposed = secret !== undefined && (await isForbidden(api, secret));
-    if (isExposed) {
-      stderr.write('the role view can read the values of -e: your role or a quota does not allow a Secret for them\n');
-      oneOff.variables = variablesOf(options).map(({ name, value }) => ({ name, value: literal(value) }));
-    }
+      const own = found.objects.filter((object) => serviceOf(object) === service);
+      const isExposed = secret !== undefined && (await isForbidden(api, secret));
+      if (isExposed) {
+        stderr.write('the role view can read the values of -e: your role or a quota does not allow a Secret for them\n');
+        oneOff.variables = variablesOf(options).map(({ name, value }) => ({ name, value: literal(value) }));
+      }
 
-    const pod = oneOffPod(templateOf(own.find(templateOf)!)!, oneOff);
-    await createPod(
-      api,
-      pod,
-      own.find(({ kind }) => kind === 'NetworkPolicy') as NetworkPolicy | undefined,
-      isExposed ? undefined : secret,
-    );
-    if (options.detach) stdout.write(`${pod.metadata.name}\n`);
-    else process.exitCode = await runToEnd(api, pod, options);
-  });
+      const pod = oneOffPod(templateOf(own.find(templateOf)!)!, oneOff);
+      await createPod(
+        api,
+        pod,
+        own.find(({ kind }) => kind === 'NetworkPolicy') as NetworkPolicy | undefined,
+        isExposed ? undefined : secret,
+      );
+      if (options.detach) stdout.write(`${pod.metadata.name}\n`);
+      else process.exitCode = await runToEnd(api, pod, options);
+    },
+    stderr,
+  );
 }
 
 /** `service`: its settings in the file. */

@@ -77,12 +77,6 @@ export function isHealthyBeforeOthers({ project, service }: Scope): boolean {
   return waiting.length > 0 && all.every((one) => startsLater(one) || reaches(service, one, dependencies));
 }
 
-/** Whether one of the two starts after the other. */
-export function areOrdered({ project, service }: Scope, other: Scope): boolean {
-  const dependencies = (one: string) => namedBy(project, one).map(([name]) => name);
-  return reaches(service, other.service, dependencies) || reaches(other.service, service, dependencies);
-}
-
 function reaches(from: string, to: string, next: (name: string) => string[]): boolean {
   const seen = new Set([from]);
   for (const name of seen) for (const other of next(name)) seen.add(other);

@@ -1,7 +1,7 @@
 /** A service's Services: its DNS names, its virtual IP and its published ports (docs/adr/0098-compose-virtual-ips.md). */
 
 import { createHash } from 'node:crypto';
-import type { KubeObject, Service } from '../../machinery/kinds/types.ts';
+import type { Service } from '../../machinery/kinds/types.ts';
 import {
   ownNamesAnnotation,
   podAliasesAnnotation,
@@ -23,13 +23,13 @@ const preferReady = { [preferReadyAnnotation]: 'true' };
 /** Earlier releases ignore the annotations. There a name resolves to the containers as soon as they run. */
 const headless = { clusterIP: 'None', publishNotReadyAddresses: true };
 
-export function nameServicesOf(scope: Scope, ports: readonly Published[], aliases: Aliases, workload: KubeObject): Service[] {
+export function nameServicesOf(scope: Scope, ports: readonly Published[], aliases: Aliases): Service[] {
   const { naming, name, service } = scope;
   const virtualIp = hasVirtualIp(scope) ? virtualIpService(objectNameOf(scope)) : undefined;
   const common = {
     ...preferReady,
     ...declaredNeedOf(scope),
-    ...(virtualIp && { [virtualIpAnnotation]: virtualIp.metadata.name, ...withholdingOf(scope, workload) }),
+    ...(virtualIp && { [virtualIpAnnotation]: virtualIp.metadata.name, ...withholdingOf(scope) }),
   };
 
   const names = [...aliases.names, ...aliases.scoped.map((alias) => naming.scoped(alias))];
@@ -76,7 +76,8 @@ function hasVirtualIp(scope: Scope): boolean {
   if (mode !== undefined) reportField(scope, 'deploy.endpoint_mode', 'is ignored: expected vip or dnsrr');
 
   if (scope.isVipOptIn || (isJob(scope) && isAwaited(scope))) return false;
-  if (!naming.resolvesToPods(objectNameOf(scope))) return true;
+  const deployed = naming.deployedService(objectNameOf(scope));
+  if (!deployed || deployed.metadata.annotations?.[virtualIpAnnotation]) return true;
 
   // Its clients may count its replicas by DNS, or compare a peer's address with its name.
   const text =

@@ -1,21 +1,29 @@
 /** Returns workloads to their earlier revision when the `kontiki compose` command that changed them is gone. */
+
+import { errorMessage } from '../../lib/errors.ts';
+import type { Actor } from '../../machinery/client/client.ts';
 import type { Job, StatefulSet } from '../../machinery/kinds/kind-types.ts';
-import type { KubeObject, PodTemplateSpec, Secret } from '../../machinery/kinds/types.ts';
+import type { KubeObject, Pod, PodTemplateSpec, Secret } from '../../machinery/kinds/types.ts';
 import { isConditionTrue } from '../../machinery/objects/conditions.ts';
 import { composeProjectLabel, composeServiceLabel } from '../../machinery/pods/anonymous-volumes.ts';
 import * as r from '../../machinery/resources/resources.ts';
-import { ifFound } from '../../machinery/values/status.ts';
+import { sameJson } from '../../machinery/values/same-json.ts';
+import { ifFound, isReason } from '../../machinery/values/status.ts';
 import {
+  authorOf,
   type Fallback,
   fallbackAnnotation,
   fieldManager,
   holderAnnotation,
+  isSince,
+  keptServices,
   releaseLabel,
   releaseLeaseMs,
   servesMigration,
   stateAnnotation,
   stoppedKey,
   templateDigest,
+  transitions,
 } from '../../machinery/workloads/compose-release.ts';
 import {
   differInClaims,
@@ -29,13 +37,27 @@ import {
 } from '../../machinery/workloads/compose-standby.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { isFinished } from '../pod-state.ts';
-import { deleteObject, deleteUnchanged, queueController } from '../queue-controller.ts';
+import { deleteObject, queueController } from '../queue-controller.ts';
 import { templateOf } from '../revisions.ts';
 import { type Workload, workloadAt, workloadKey, workloadKinds } from '../workload.ts';
 import { fallbackOf, planReturn } from './plan.ts';
 
 /** Records are read only during a release, so they need no informer. */
 const pollMs = 2_000;
+
+const background = { propagationPolicy: 'Background' } as const;
+/** Policies and webhooks choose their own status code. */
+const refusals = ['Forbidden', 'Invalid', 'BadRequest'] as const;
+
+interface Attempt {
+  resource: r.Resource<Workload>;
+  workload: Workload;
+  fallback: Fallback;
+  /** Each write is authorized and admitted as the fallback's author. */
+  options: { namespace: string | undefined; as: Actor; signal: AbortSignal };
+}
+
+type Outcome = 'done' | 'unfinished' | { refusal: string };
 
 const projectOf = ({ metadata }: KubeObject) => metadata.labels?.[composeProjectLabel] ?? metadata.labels?.[standbyLabel];
 
@@ -87,76 +109,102 @@ export function composeRollbackController(context: ControllerContext): Controlle
     const state = isOwn && record.metadata.annotations?.[stateAnnotation];
     if (state === 'pending') return expire(key, record!, signal);
 
+    const { resource } = ref;
     const original = workload.metadata.annotations?.[standbyOfAnnotation];
-    if (original && [jobs, sets].includes(ref.resource) && ref.name === standbyName(fallback, original)) {
-      const isDone = state !== 'interrupted' || (await useStandby(ref.resource, workload as Standby, original, fallback, signal));
-      if (isDone) await ifFound(deleteObject(client, ref.resource, workload, { propagationPolicy: 'Background', signal }));
-    } else if (state === 'interrupted') await rollBack(ref.resource, workload, fallback, signal);
-    else await client.update(ref.resource, withoutFallback(workload), { signal });
-  }
+    const isStandby = original && [jobs, sets].includes(resource) && ref.name === standbyName(fallback, original);
+    const finish = () =>
+      isStandby
+        ? ifFound(deleteObject(client, resource, workload, { ...background, signal }))
+        : client.update(resource, withoutFallback(workload), { signal });
+    if (state !== 'interrupted') return void (await finish());
 
-  async function rollBack(
-    resource: r.Resource<Workload>,
-    workload: Workload,
-    fallback: Fallback,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { namespace, name } = workload.metadata;
-    const ofProject = pods.list(namespace).filter((pod) => projectOf(pod) === projectOf(workload));
-    if (servesMigration(workload, fallback.migrations, ofProject)) return;
-
-    const standbyAmong = (kind: r.Resource<Workload>) =>
-      ifFound(client.get(kind, standbyName(fallback, `${resource.kind}/${name}`), { namespace, signal }));
-    const standbySet = resource === sets ? await standbyAmong(sets) : undefined;
-    if (standbySet && differInClaims(standbySet, workload) && keepsClaims(workload)) {
-      await ifFound(deleteUnchanged(client, sets, workload, { propagationPolicy: 'Background', signal }));
-      return;
+    const as = authorOf(workload);
+    let outcome: Outcome = { refusal: 'an earlier version of Kontiki has not recorded its author' };
+    try {
+      const attempt = as && { resource, workload, fallback, options: { namespace: ref.namespace, as, signal } };
+      if (attempt && isKept(workload, record!)) outcome = { refusal: 'a new version is running on its volume' };
+      else if (attempt) outcome = await (isStandby ? useStandby(attempt, original) : rollBack(attempt));
+    } catch (error) {
+      if (!refusals.some((reason) => isReason(error, reason))) throw error;
+      outcome = { refusal: `its author may not restore it: ${errorMessage(error)}` };
     }
 
-    const standby = standbySet ?? (await standbyAmong(jobs));
+    if (outcome === 'unfinished' || (outcome === 'done' && !isStandby)) return;
+    await finish();
+    if (outcome === 'done') return;
+    const message = `Its Compose release was interrupted, and ${outcome.refusal}. To go back, run kontiki compose rollback`;
+    recorder.record(workload, 'Warning', 'ReleaseNotRolledBack', message);
+  }
+
+  const podsBeside = (workload: Workload) =>
+    pods.list(workload.metadata.namespace).filter((pod) => projectOf(pod) === projectOf(workload));
+
+  function isKept(workload: Workload, record: Secret): boolean {
+    const newPods = podsBeside(workload).filter((pod) => isSince(record, pod));
+    const service = workload.metadata.labels?.[composeServiceLabel] ?? serviceOfStandby(workload as Standby);
+    const labelled = { ...workload, metadata: { ...workload.metadata, labels: { [composeServiceLabel]: service } } };
+    return keptServices(newPods, [labelled]).includes(service);
+  }
+
+  async function rollBack({ resource, workload, fallback, options }: Attempt): Promise<Outcome> {
+    const { name, resourceVersion } = workload.metadata;
+    if (servesMigration(workload, fallback.migrations, podsBeside(workload))) return 'unfinished';
+
+    const standbyAmong = async (kind: r.Resource<Workload>) => {
+      const found = await ifFound(client.get(kind, standbyName(fallback, `${resource.kind}/${name}`), { ...options }));
+      return found && sameJson(authorOf(found), options.as) ? found : undefined;
+    };
+    const standby = (resource === sets ? await standbyAmong(sets) : undefined) ?? (await standbyAmong(jobs));
+    // A Job that has completed was no server. It stays, which keeps its earlier version from running again.
+    const givesWay =
+      resource === jobs
+        ? (standby || fallback.replicas === 0) && !isConditionTrue(workload as Job, 'Complete')
+        : standby?.kind === 'StatefulSet' && differInClaims(standby, workload) && keepsClaims(workload);
+    if (givesWay) {
+      await ifFound(client.delete(resource, name, { ...options, ...background, preconditions: { resourceVersion } }));
+      return 'done';
+    }
+
     const next = withoutFallback(workload);
-    if (resource === jobs) {
-      // One that has completed was no server. It stays, which keeps its earlier version from running again.
-      const givesWay = (standby || fallback.replicas === 0) && !isConditionTrue(workload as Job, 'Complete');
-      if (givesWay) await ifFound(deleteUnchanged(client, jobs, workload, { propagationPolicy: 'Background', signal }));
-      else await client.update(jobs, next, { signal });
-      return;
-    }
+    const hasChanged = resource !== jobs && fallback.template && templateDigest(workload.spec!.template) !== fallback.template;
+    const template = hasChanged ? planReturn(revisionsOf(workload), fallback, standby?.spec?.template) : next.spec!.template;
+    if (!template) return { refusal: 'the earlier revision is gone' };
 
-    const template = earlierTemplate(workload, fallback, standby);
-    if (template) next.spec!.template = template;
+    next.spec!.template = template;
     if ('replicas' in next.spec!) next.spec.replicas = fallback.replicas ?? next.spec.replicas;
-    else if (fallback.replicas === 0) stopDaemonSet(next);
-    await client.update(resource, next, { signal });
-    if (template) reportRollback(workload);
+    else if (fallback.replicas === 0 && resource !== jobs) stopDaemonSet(next);
+    // A role for `up` needs no `update`.
+    const fields = {
+      '/metadata/resourceVersion': resourceVersion,
+      '/metadata/annotations': next.metadata.annotations,
+      '/spec': next.spec,
+    };
+    const patch = Object.entries(fields).map(([path, value]) => ({ op: 'replace', path, value }));
+    await client.patch(resource, name, 'json', patch, options);
+    if (hasChanged) reportRollback(workload);
+    return 'done';
   }
 
-  /** Creates a deleted workload of the standby's own kind again. Returns false while the standby is still needed. */
-  async function useStandby(
-    own: r.Resource<Workload>,
-    standby: Standby,
-    original: string,
-    fallback: Fallback,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const { namespace } = standby.metadata;
+  /** Creates a deleted workload of the standby's own kind again. */
+  async function useStandby({ resource: own, workload, fallback, options }: Attempt, original: string): Promise<Outcome> {
+    const standby = workload as Standby;
     const [kind, name] = original.split('/');
     const resource = kinds.find((one) => one.resource.kind === kind)?.resource;
-    if (!resource || !name) return true;
+    if (!resource || !name) return 'done';
 
-    const present = await ifFound(client.get(resource, name, { namespace, signal }));
-    if (present) return fallbackOf(present)?.uid !== fallback.uid;
-    if (resource !== own) return true;
+    const present = await ifFound(client.get(resource, name, { ...options }));
+    if (present) return fallbackOf(present)?.uid === fallback.uid ? 'unfinished' : 'done';
+    if (resource !== own) return 'done';
 
     // The service's other versions may use the same volume or port. A StatefulSet's pods wait for their names anyway.
-    const others = pods.list(namespace).filter((pod) => !isFinished(pod) && projectOf(pod) === projectOf(standby));
-    if (own === jobs && others.some((pod) => pod.metadata.labels?.[composeServiceLabel] === serviceOfStandby(standby)))
-      return false;
+    const isOfService = (pod: Pod) =>
+      !isFinished(pod) && pod.metadata.labels?.[composeServiceLabel] === serviceOfStandby(standby);
+    if (own === jobs && podsBeside(workload).some(isOfService)) return 'unfinished';
 
     const earlier = own === jobs ? jobFrom(standby as Job, name) : setFrom(standby as StatefulSet, name, fallback);
     // `up` and `down` know their objects by the field manager.
-    reportRollback(await client.patch(own, name, 'apply', earlier, { namespace, fieldManager, signal }));
-    return true;
+    reportRollback(await client.patch(own, name, 'apply', earlier, { ...options, fieldManager }));
+    return 'done';
   }
 
   function reportRollback(workload: KubeObject): void {
@@ -171,25 +219,15 @@ export function composeRollbackController(context: ControllerContext): Controlle
       renewals.set(key, { version: metadata.resourceVersion, seenMs: nowMs });
     if (nowMs - renewals.get(key)!.seenMs < releaseLeaseMs) return;
 
-    const annotations = { ...metadata.annotations, [stateAnnotation]: 'interrupted', [holderAnnotation]: '' };
+    const annotations = { ...metadata.annotations, [stateAnnotation]: transitions.interrupt.to, [holderAnnotation]: '' };
     await client.update(r.secrets, { ...record, metadata: { ...metadata, annotations } }, { signal });
     queue.add(key);
   }
 
-  function earlierTemplate(workload: Workload, fallback: Fallback, standby: Workload | undefined): PodTemplateSpec | undefined {
-    const { namespace, uid } = workload.metadata;
-    const present = workload.spec!.template;
-    if (!fallback.template || templateDigest(present) === fallback.template) return undefined;
-
+  function revisionsOf({ metadata: { namespace, uid } }: Workload): PodTemplateSpec[] {
     const isOwned = ({ metadata }: KubeObject) => metadata.ownerReferences?.some((owner) => owner.uid === uid);
     const ofSets = replicaSets.list(namespace).flatMap((set) => (isOwned(set) && set.spec?.template) || []);
-    const ofRevisions = revisions.list(namespace).flatMap((revision) => (isOwned(revision) && templateOf(revision)) || []);
-    const plan = planReturn(present, [...ofSets, ...ofRevisions], fallback, standby?.spec?.template);
-    if ('template' in plan) return plan.template;
-
-    const message = `Its Compose release was interrupted, and ${plan.refusal}; run kontiki compose rollback`;
-    recorder.record(workload, 'Warning', 'ReleaseNotRolledBack', message);
-    return undefined;
+    return [...ofSets, ...revisions.list(namespace).flatMap((revision) => (isOwned(revision) && templateOf(revision)) || [])];
   }
 
   return controller;

@@ -3,7 +3,6 @@ import { isObject } from '../../lib/collections/json.ts';
 import type { PodTemplateSpec } from '../../machinery/kinds/types.ts';
 import { jsonIn } from '../../machinery/objects/annotation-json.ts';
 import { type Fallback, fallbackAnnotation, plainTemplate, templateDigest } from '../../machinery/workloads/compose-release.ts';
-import { addedPermission } from '../../machinery/workloads/compose-standby.ts';
 import type { Workload } from '../workload.ts';
 
 /** Undefined also for a malformed annotation. */
@@ -18,19 +17,14 @@ export function fallbackOf(workload: Workload): Fallback | undefined {
   return isValid ? (value as unknown as Fallback) : undefined;
 }
 
-/** `revisions`: the templates that the workload has had. `standby`: the template of its standby. */
+/** `revisions`: the templates that the workload has had. `standby`: the template of its standby. Undefined: it is gone. */
 export function planReturn(
-  present: PodTemplateSpec,
   revisions: readonly PodTemplateSpec[],
   fallback: Pick<Fallback, 'template' | 'digests'>,
   standby?: PodTemplateSpec,
-): { template: PodTemplateSpec } | { refusal: string } {
+): PodTemplateSpec | undefined {
   const found = revisions.find((template) => templateDigest(template) === fallback.template);
-  if (!found) return { refusal: 'the earlier revision is gone' };
-
-  // Admission checks these against the writer, and controllers have them all.
-  const added = addedPermission(found, standby ? [present, standby] : [present]);
-  if (added) return { refusal: `the earlier revision needs the Compose permission ${added.permission}` };
+  if (!found) return undefined;
 
   const template = structuredClone(plainTemplate(found));
   // An image that was imported on a node has only an ID, which could stand for any repository.
@@ -42,5 +36,5 @@ export function planReturn(
     const container = template.spec?.containers.find((one) => one.name === name);
     if (container && !container.image?.includes('sha256:')) container.image = `${container.image}@${digest}`;
   }
-  return { template };
+  return template;
 }

@@ -1,6 +1,6 @@
 /** Revisions of a Deployment: numbers in annotations, by which `kubectl rollout history` and `undo` find templates. Pure. */
 import type { Deployment, ReplicaSet } from '../../machinery/kinds/types.ts';
-import { fallbackAnnotation } from '../../machinery/workloads/compose-release.ts';
+import { authorAnnotation, fallbackAnnotation } from '../../machinery/workloads/compose-release.ts';
 import { seenAnnotation } from '../restart-on-change/plan.ts';
 import type { Limits } from './limits.ts';
 
@@ -21,6 +21,7 @@ const notCopied = new Set([
   // `kubectl rollout undo` copies a ReplicaSet's annotations back, and an old one of these would replace the pods again.
   seenAnnotation,
   fallbackAnnotation,
+  authorAnnotation,
 ]);
 
 /** A signed 64-bit number, as in Kubernetes; 0 when missing or invalid. */

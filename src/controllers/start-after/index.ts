@@ -2,21 +2,21 @@
 
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
-import { isOnTrial } from '../../machinery/network/compose-services.ts';
 import { awaitedBy, isHeldBack, restartsWith, startAfter } from '../../machinery/pods/start-after.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { objectController } from '../queue-controller.ts';
 import { workloadKinds } from '../workload.ts';
-import { isReached, isUpdated } from './plan.ts';
+import { isReached, isStarting, isUpdated } from './plan.ts';
 import { holdsRecord, recordPatch, serviceKeyOf, startedVersions, versionOf } from './started-versions.ts';
 
 const heldIndex = 'held-back';
 const serviceIndex = 'start-after-service';
+const recheckMs = 1_000;
 
 export function startAfterController(context: ControllerContext): Controller {
-  const { client, pods } = context;
+  const { client, clock, pods } = context;
   const jobs = context.informer(r.jobs);
   const services = context.informer(r.services);
   const kinds = workloadKinds(context);
@@ -37,8 +37,7 @@ export function startAfterController(context: ControllerContext): Controller {
 
   pods.addIndex(serviceIndex, (pod) => (versionOf(pod) ? [serviceKeyOf(pod)] : []));
   services.addIndex(serviceIndex, (service) => (holdsRecord(service) ? [serviceKeyOf(service)] : []));
-  services.onChange(({ object, previous }) => {
-    if (previous && isOnTrial(previous)) enqueueWaiting(object.metadata.namespace);
+  services.onChange(({ object }) => {
     for (const pod of pods.byIndex(serviceIndex, serviceKeyOf(object))) queue.add(keyOf(pod));
   });
 
@@ -50,7 +49,11 @@ export function startAfterController(context: ControllerContext): Controller {
     const hasStarted = version && service && startedVersions(service).includes(version);
 
     if (isHeldBack(pod)) {
-      if (hasStarted || (isDue(pod, namespace) && (await areJobsCurrent(pod, namespace, signal)))) await removeGate(pod, signal);
+      const mayStart = hasStarted
+        ? !followsOthers(pod, namespace)
+        : isDue(pod, namespace) && (await areJobsCurrent(pod, namespace, signal));
+      if (mayStart) await removeGate(pod, signal);
+      else if (hasStarted) queue.addAfter(keyOf(pod), recheckMs);
     } else if (version && service && !hasStarted) {
       await ifFound(
         client.patch(r.services, service.metadata.name, 'merge', recordPatch(service, version), { namespace, signal }),
@@ -73,18 +76,22 @@ export function startAfterController(context: ControllerContext): Controller {
     await ifFound(client.patch(r.pods, name, 'strategic', { metadata: { uid: pod.metadata.uid }, spec }, { namespace, signal }));
   }
 
-  function isDue(pod: Pod, namespace: string): boolean {
-    const here = pods.list(namespace);
-    return awaitedBy(pod).every((awaited) => {
-      const job = jobs.get(namespace, awaited.name);
-      const workloads = kinds.flatMap(({ informer }) => informer.get(namespace, awaited.name) ?? []);
-      if (restartsWith(pod).includes(awaited.name) && !workloads.every(isUpdated)) return false;
+  function named(namespace: string, name: string) {
+    const job = jobs.get(namespace, name);
+    const workloads = kinds.flatMap(({ informer }) => informer.get(namespace, name) ?? []);
+    return { workloads, jobs: job ? [job] : [], pods: pods.list(namespace) };
+  }
 
-      // A service on trial would refuse this pod's connections.
-      const service = services.get(namespace, awaited.name);
-      const state = awaited.state === 'started' && service && isOnTrial(service) ? 'ready' : awaited.state;
-      return isReached({ state }, { workloads, jobs: job ? [job] : [], pods: here });
+  function isDue(pod: Pod, namespace: string): boolean {
+    return awaitedBy(pod).every((awaited) => {
+      const found = named(namespace, awaited.name);
+      return (!restartsWith(pod).includes(awaited.name) || found.workloads.every(isUpdated)) && isReached(awaited, found);
     });
+  }
+
+  /** A later pod of a version keeps the order, as after a drain. But a dependency that is broken or cannot run does not hold it. */
+  function followsOthers(pod: Pod, namespace: string): boolean {
+    return awaitedBy(pod).some((awaited) => isStarting(awaited, named(namespace, awaited.name), pod, clock.wallMs()));
   }
 
   return controller;

@@ -26,6 +26,30 @@ export function isReached({ state }: Pick<Awaited, 'state'>, { workloads, jobs, 
   return [...workloads, ...jobs].some((one) => runs((one as Deployment).spec?.selector));
 }
 
+/** A pod that takes longer no longer counts as starting. */
+const startMsMax = 5 * 60_000;
+
+/** Whether no pod of any version has the state yet, and one is on its way. */
+export function isStarting(
+  { state }: Pick<Awaited, 'state'>,
+  { workloads, jobs, pods }: Named,
+  waiting: Pod,
+  nowMs: number,
+): boolean {
+  const isYoung = ({ metadata }: Pod) => nowMs - Date.parse(metadata.creationTimestamp ?? '') < startMsMax;
+  const active = [...workloads.filter((one) => !isOff(one)), ...jobs.filter(({ status }) => status?.active)];
+  if (state === 'completed' || active.length === 0 || !isYoung(waiting)) return false;
+
+  const own = pods.filter(({ metadata }) =>
+    active.some((one) => labelSelectorMatches((one as Deployment).spec?.selector, metadata.labels)),
+  );
+  const staying = own.filter(({ metadata, status }) => !metadata.deletionTimestamp && status?.phase !== 'Failed');
+  if (staying.some((pod) => (state === 'ready' ? isConditionTrue(pod, 'Ready') : pod.status?.phase === 'Running'))) return false;
+
+  const isUnschedulable = ({ status }: Pod) => status?.conditions?.some(({ reason }) => reason === 'Unschedulable');
+  return staying.length === 0 || staying.some((pod) => isYoung(pod) && !isUnschedulable(pod));
+}
+
 const isComplete = (job: Job) => isConditionTrue(job, 'Complete');
 
 /** A workload scaled to zero is not waited for. */

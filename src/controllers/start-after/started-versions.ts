@@ -1,5 +1,5 @@
 /**
- * A version of a Compose service waits for its dependencies only once. The record is on its Service: `up` may recreate the
+ * A version of a Compose service must meet its dependencies only once. The record is on its Service: `up` may recreate the
  * workload, and `kubectl rollout undo` overwrites a Deployment's annotations. Pure.
  */
 import type { KubeObject, Pod, Service } from '../../machinery/kinds/types.ts';

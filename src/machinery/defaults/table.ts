@@ -229,6 +229,14 @@ export const changedDefaults = {
     affected: find.backedUpVolumes,
     isEnforced: true,
   },
+  'compose-releases': {
+    release: '1.1.0',
+    change:
+      "a failed compose up rolls back by itself, and after compose down a service's name resolves to a virtual IP, not to its pod",
+    fix: "remove kubectl rollout undo from scripts, or add --no-rollback; if a program compares a client's address with a service's name, give that service deploy.endpoint_mode: dnsrr",
+    affected: find.composeWorkloads,
+    isEnforced: true,
+  },
   'checked-routes': {
     release: '1.2.0',
     change:

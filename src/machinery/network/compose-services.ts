@@ -13,17 +13,14 @@ export const ownNamesAnnotation = 'kontiki.io/own-names';
 export const preferReadyAnnotation = 'kontiki.io/prefer-ready';
 /** A new version gets no traffic until it is ready, even if the old one has stopped. */
 export const withholdUpdatesAnnotation = 'kontiki.io/withhold-updates';
-/** The first version gets no traffic for up to this many seconds. If it becomes ready so, updates are withheld too. */
+/** Release 1.1.0 withheld a first version for this long. With `first-ready: true` it became healthy so, and updates are withheld. */
 export const trialSecondsAnnotation = 'kontiki.io/trial-seconds';
-/** A `FirstReady`, which the compose-trial controller writes. */
+/** `true` once a pod has been ready. `after-trial` says the same, but that no trial was passed. */
 export const firstReadyAnnotation = 'kontiki.io/first-ready';
-/** The compose-trial controller sets it to `true` in a cluster that has the default `compose-health-gate`. */
+/** A controller sets it to `true` in a cluster that has the default `compose-health-gate`. */
 export const healthGateAnnotation = 'kontiki.io/health-gate';
-/** In a Compose file, in place of the trial: whether the service must be reachable to become healthy. Also on its Services. */
+/** In a Compose file: whether the service must be reachable to become healthy. Also on its Services. */
 export const needsCallerLabel = 'kontiki.io/needs-caller';
-
-/** `after-trial`: ready only once it was reachable. `waiting:UID`: that pod has outlasted its trial, and is not ready yet. */
-export type FirstReady = 'true' | 'after-trial' | `waiting:${string}`;
 
 /** A container that exits earlier never becomes ready. */
 export const uptimeMsMin = 5_000;
@@ -34,25 +31,16 @@ export const prefersReady = ({ metadata }: Service): boolean => metadata.annotat
 export const hasHealthGate = ({ metadata: { annotations } }: Service): boolean =>
   annotations?.[healthGateAnnotation] === 'true' || annotations?.[needsCallerLabel] === 'false';
 
-export const firstReadyOf = ({ metadata }: Service) => metadata.annotations?.[firstReadyAnnotation] as FirstReady | undefined;
-export const hasBeenReady = (service: Service): boolean => ['true', 'after-trial'].includes(firstReadyOf(service) ?? '');
+export const hasBeenReady = ({ metadata }: Service): boolean =>
+  ['true', 'after-trial'].includes(metadata.annotations?.[firstReadyAnnotation] ?? '');
 
-/** A longer trial is cut to this, since a service that needs a caller waits for all of it. */
-const trialSecondsMax = 120;
-
-/** 0: it has no trial. */
-export function trialMsOf(service: Service): number {
-  const seconds = Number(service.metadata.annotations?.[trialSecondsAnnotation]);
-  return seconds > 0 && hasHealthGate(service) ? Math.min(seconds, trialSecondsMax) * 1_000 : 0;
-}
-
-export const isOnTrial = (service: Service): boolean => trialMsOf(service) > 0 && !firstReadyOf(service);
+export const hasPassedTrial = ({ metadata: { annotations } }: Service): boolean =>
+  Number(annotations?.[trialSecondsAnnotation]) > 0 && annotations?.[firstReadyAnnotation] === 'true';
 
 /** Whether a version that has never been ready is unreachable by name, even if no other version runs. */
 export function withholdsNewVersions(service: Service): boolean {
-  if (!hasHealthGate(service)) return false;
-  if (trialMsOf(service) > 0) return isOnTrial(service) || firstReadyOf(service) === 'true';
-  return service.metadata.annotations?.[withholdUpdatesAnnotation] === 'true' && hasBeenReady(service);
+  const isProven = service.metadata.annotations?.[withholdUpdatesAnnotation] === 'true' || hasPassedTrial(service);
+  return isProven && hasHealthGate(service) && hasBeenReady(service);
 }
 
 /** Those of a namespace's Services that select the pod and prefer ready pods. */

@@ -6,7 +6,7 @@ import { composeProjectLabel, composeServiceLabel } from './anonymous-volumes.ts
 export const bindMountsAnnotation = 'kontiki.io/bind-mounts';
 
 /** These belong to the host, and hold no data of a service. */
-const systemPath = /^\/(?:proc|sys|dev|run(?!\/media)|var\/run|lib\/modules|etc\/localtime|etc\/timezone)(?:\/|$)/;
+export const systemPath = /^\/(?:proc|sys|dev|run(?!\/media)|var\/run|lib\/modules|etc\/localtime|etc\/timezone)(?:\/|$)/;
 
 /** A service's entry in its project's ConfigMap. */
 interface DataLocation {

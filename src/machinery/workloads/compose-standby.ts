@@ -1,12 +1,11 @@
 /**
- * A standby is a suspended Job, or a StatefulSet without replicas, with the earlier version of a workload. The user creates it, so
- * authorization and admission have allowed that user what the cluster restores from it (docs/adr/0097-compose-releases.md). Pure.
+ * A standby is a suspended Job, or a StatefulSet without replicas, with the earlier version of a workload. It keeps what the
+ * workload's revisions lack (docs/adr/0097-compose-releases.md). Pure.
  */
 import { createHash } from 'node:crypto';
 import type { Job, StatefulSet } from '../kinds/kind-types.ts';
-import type { KubeObject, Pod, PodTemplateSpec } from '../kinds/types.ts';
+import type { KubeObject } from '../kinds/types.ts';
 import { composeProjectLabel, composeServiceLabel } from '../pods/anonymous-volumes.ts';
-import { type PermissionUse, permissionUses } from '../pods/compose-permissions.ts';
 import { sameJson } from '../values/same-json.ts';
 import { type Fallback, fallbackAnnotation } from './compose-release.ts';
 
@@ -77,12 +76,6 @@ export function jobFrom(standby: Job, name: string): Job {
 export function setFrom(standby: StatefulSet, name: string, { replicas = 1 }: Fallback): StatefulSet {
   const spec = { ...standby.spec!, replicas };
   return { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: originalMetadata(standby, name), spec };
-}
-
-/** A use of a Compose permission that needs a role, and that none of `others` has. */
-export function addedPermission(template: PodTemplateSpec, others: readonly PodTemplateSpec[]): PermissionUse | undefined {
-  const held = others.flatMap((one) => permissionUses(one as Pod));
-  return permissionUses(template as Pod).find((use) => use.exceedsSpec && !held.some((one) => sameJson(one, use)));
 }
 
 /** Without what the API server has derived from its UID. */

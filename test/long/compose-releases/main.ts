@@ -1,13 +1,13 @@
 /**
- * `npm run test:long -- compose-releases [--seed 7 --releases 30 --verbose]`: a namespace's user releases a Compose project under
+ * `npm run test:long -- compose-releases [--seed 7 --releases 33 --verbose]`: a namespace's user releases a Compose project under
  * load. A third of the releases are broken, some are interrupted, and some run at once. After each failed one a node is killed.
  * Requests may fail only from that kill until the project has recovered without the node.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as passed } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { goodReleasesMax } from '../../../src/cli/compose/releases/history.ts';
 import { serviceLabel } from '../../../src/compose/names.ts';
+import { goodReleasesMax } from '../../../src/compose-engine/releases/history.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import { isReady } from '../../../src/machinery/objects/conditions.ts';
@@ -18,11 +18,11 @@ import { Node } from '../../support/lab-node.ts';
 import { healed } from '../postgres/mirrored-faults.ts';
 import { Load } from './load.ts';
 import { faults, isGood, parts, planRounds, type Release, type Round, releasesMin, type Version, versionAfter } from './plan.ts';
-import { buildMark, namespace, replicas } from './project.ts';
+import { buildMark, namespace, neverHealthy, replicas } from './project.ts';
 import { User } from './user.ts';
 
 const { values } = parseArgs({
-  options: { seed: { type: 'string' }, releases: { type: 'string', default: '30' }, verbose: { type: 'boolean' } },
+  options: { seed: { type: 'string' }, releases: { type: 'string', default: '33' }, verbose: { type: 'boolean' } },
 });
 const seed = Number(values.seed ?? Date.now() % 100_000);
 const count = Number(values.releases);
@@ -58,7 +58,9 @@ async function activePods(peer: number): Promise<Pod[]> {
 /** Waits until the live nodes run just the project's pods, and all services work in the last good version. */
 async function settle(load: Load): Promise<void> {
   const version = history.at(-1)!;
-  const wanted = Object.entries(replicas).flatMap(([service, pods]) => Array(pods).fill(`${service} ready`));
+  const wanted = Object.entries(replicas).flatMap(([service, pods]) =>
+    Array(pods).fill(`${service} ${service === neverHealthy ? 'unready' : 'ready'}`),
+  );
   const isOnDeadNode = ({ spec }: Pod) => spec?.nodeName && !load.peers.some((peer) => spec.nodeName === `peer-${peer}`);
   const stateOf = (pod: Pod) => `${serviceOf(pod)} ${isReady(pod) && !pod.metadata.deletionTimestamp ? 'ready' : 'unready'}`;
   const sentBefore = load.counts.sent;

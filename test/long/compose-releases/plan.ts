@@ -25,6 +25,7 @@ const traits = {
   'missing-image': { unhealthy: ['proxy'], evidence: 'missing-image' },
   'failing-migration': { unhealthy: parts, evidence: 'missing_table' },
   'slow-migration': { unhealthy: parts, timeoutSeconds: 10 },
+  'slow-conversion': { unhealthy: [], timeoutSeconds: 30 },
   'unhealthy-app': { unhealthy: ofApp, timeoutSeconds: 30, evidence: 'the cache is cold' },
   'wrong-setting': { unhealthy: ofApp, timeoutSeconds: 30, evidence: 'missing_database' },
   'unschedulable-app': { unhealthy: ofApp, timeoutSeconds: 20 },
@@ -59,7 +60,8 @@ export function versionAfter(before: Version, { number, changes }: Release): Ver
 
 /** A third are broken. The last one is good, so that it supersedes the builds of all others. */
 export function planRounds(random: Random, count: number): Round[] {
-  const kinds = shuffled(random, Object.keys(faults) as Fault[]);
+  const others = (Object.keys(faults) as Fault[]).filter((fault) => fault !== 'slow-conversion');
+  const kinds: Fault[] = ['slow-conversion', ...shuffled(random, others)];
   const drafts: Draft[] = [];
   for (let index = 0; index < Math.round(count / 3); index++)
     drafts.push([{ changes: parts, fault: kinds[index % kinds.length]! }]);

@@ -7,7 +7,9 @@ import type { Fault, Version } from './plan.ts';
 
 export const namespace = 'shop';
 export const publishedPort = 8080;
-export const replicas = { proxy: 1, app: 1, worker: 1, db: 1 };
+/** Its health check is wrong from the first day. */
+export const neverHealthy = 'metrics';
+export const replicas = { proxy: 1, app: 1, worker: 1, db: 1, search: 1, [neverHealthy]: 1 };
 /** Followed by the code's version. It is in that build's last layer, and nowhere else. */
 export const buildMark = 'mark-of-build-';
 
@@ -40,7 +42,7 @@ export function baseImage(): ImageArchive {
 export function projectFiles({ code, setting, proxy }: Version, fault: Fault | undefined): Record<string, string> {
   const only = (when: Fault, text: string) => (fault === when ? text : '');
   return {
-    'compose.yaml': JSON.stringify(composeFile(fault), undefined, 2),
+    'compose.yaml': JSON.stringify(composeFile(code, fault), undefined, 2),
     'app.env': `SETTING=${setting}\n${only('wrong-setting', 'PGDATABASE=missing_database')}`,
     // nginx resolves the name once, and retries nothing.
     'nginx.conf': `user root; pid /tmp/pid; error_log stderr; events {} ${only('invalid-proxy-config', 'missing_directive;')}
@@ -60,9 +62,15 @@ export function projectFiles({ code, setting, proxy }: Version, fault: Fault | u
   };
 }
 
-function composeFile(fault: Fault | undefined): object {
+/** It never starts again if it is stopped halfway. */
+const conversion = `[ ! -e /data/half ] || { echo the data is half converted; exit 1; }
+  [ -z "$$FORMAT" ] || [ -e /data/$$FORMAT ] || { : > /data/half; sleep 75; : > /data/$$FORMAT; busybox rm /data/half; }
+  : > /tmp/ready; exec sleep 99999`;
+
+function composeFile(code: number, fault: Fault | undefined): object {
   const restart = 'unless-stopped';
   const built = { image: 'shop-app', environment: { PGHOST: 'db', PGUSER: 'postgres', PGCONNECT_TIMEOUT: '10' } };
+  const simple = { image: 'nginx:test', restart, init: true };
   const migrated = { migrate: { condition: 'service_completed_successfully' } };
   const resources = fault === 'unschedulable-app' ? { reservations: { memory: '100000g' } } : undefined;
 
@@ -101,6 +109,23 @@ function composeFile(fault: Fault | undefined): object {
       healthcheck: { test: "psql -h 127.0.0.1 -U postgres -c 'select 1'" },
       volumes: ['data:/data'],
     },
+    search: {
+      ...simple,
+      command: ['sh', '-c', conversion],
+      environment: { FORMAT: fault === 'slow-conversion' ? `format-${code}` : '' },
+      healthcheck: { test: 'busybox test -e /tmp/ready', interval: '1s' },
+      volumes: ['index:/data'],
+    },
+    [neverHealthy]: {
+      ...simple,
+      command: 'sleep 99999',
+      environment: { CODE: code },
+      healthcheck: { test: 'exit 1', interval: '1s' },
+    },
   };
-  return { name: 'shop', services, volumes: { data: { driver_opts: { size: '256m' } } } };
+  return {
+    name: 'shop',
+    services,
+    volumes: { data: { driver_opts: { size: '256m' } }, index: { driver_opts: { size: '16m' } } },
+  };
 }

@@ -60,7 +60,9 @@ export class User {
     this.#write(checkout, projectFiles(version, fault));
 
     const seconds = fault && faults[fault].timeoutSeconds;
-    return this.#start(checkout, ['compose', 'up', '--build', '--engine=podman', ...(seconds ? [`--timeout=${seconds}s`] : [])]);
+    // The first deployment would wait for the service that is never healthy.
+    const options = [...(seconds ? [`--timeout=${seconds}s`] : []), ...(number === 0 ? ['--detach'] : [])];
+    return this.#start(checkout, ['compose', 'up', '--build', '--engine=podman', ...options]);
   }
 
   remove(): void {

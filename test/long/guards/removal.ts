@@ -181,8 +181,8 @@ export const removalGuards: GuardedFile[] = [
     [['logs are deleted before they expire', 'const { pod } of due', 'const { pod } of all']],
   ),
   guarded(
-    'cli/compose/volume-plan.ts',
-    ['unit/cli/compose/volume-plan'],
+    'compose-engine/earlier/data-in-containers.ts',
+    ['unit/compose-engine/volume-plan'],
     [
       ['a container with data outside its volumes is replaced', 'if (unkept.length === 0)', 'if (true)'],
       ['a container whose image is unreadable is replaced', ': { refusal: unread };', ': undefined;'],

@@ -35,8 +35,24 @@ export const differences: readonly Difference[] = [
     versions: ['1.0.0'],
     file: 'compose/deploy-page',
     // A failed `up` has rolled back already, so the page's `kubectl rollout undo` starts the version before the last good one.
-    kind: 'waiting',
-    reason: 'undo_after_failed_up',
+    kind: 'change',
+    reason: 'compose-releases',
     edit: { file: 'docs/user/deploy.md', from: 'version 3, start 3', to: 'version 3, start 4' },
   },
+  ...[
+    { from: "'rows:/data'", to: "'rows:/data:ro'" },
+    { from: "'keys:/data'", to: "'keys:/data:ro'" },
+    {
+      from: "await runs('store', '1');",
+      to: "await new Promise((resolve) => setTimeout(resolve, 40_000));\n  await runs('store', 'bad');",
+    },
+  ].map(
+    (edit): Difference => ({
+      versions: ['1.1.0'],
+      file: 'compose/releases',
+      kind: 'corrected',
+      reason: 'an automatic rollback stopped a version that was running on its volume',
+      edit: { file: 'test/system/compose/releases.test.ts', ...edit },
+    }),
+  ),
 ];

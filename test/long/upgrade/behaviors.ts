@@ -7,7 +7,11 @@ import { pathsOf } from '../../../src/config/paths.ts';
 import { succeeds } from '../../../src/lib/async/promises.ts';
 import type { DefaultName } from '../../../src/machinery/defaults/table.ts';
 import type { Container, Pod } from '../../../src/machinery/kinds/types.ts';
-import { preferReadyAnnotation, trialSecondsAnnotation } from '../../../src/machinery/network/compose-services.ts';
+import {
+  firstReadyAnnotation,
+  preferReadyAnnotation,
+  trialSecondsAnnotation,
+} from '../../../src/machinery/network/compose-services.ts';
 import { serviceNameLabel } from '../../../src/machinery/network/slice-labels.ts';
 import { controlPlaneLabel } from '../../../src/machinery/nodes/node-role.ts';
 import { bindRecordName } from '../../../src/machinery/pods/bind-mounts.ts';
@@ -33,6 +37,7 @@ type Elsewhere =
   | 'kernel-settings'
   | 'pod-encryption'
   | 'volume-sectors'
+  | 'compose-releases'
   | 'checked-routes'
   | 'external-ips'
   | 'one-address'
@@ -154,7 +159,7 @@ const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise
     const container = { command: ['sleep', '999'], readinessProbe: { tcpSocket: { port: 1 } } };
     const pod = podOf(container, { nodeName, terminationGracePeriodSeconds: 1 }, selector);
     const { name } = pod.metadata;
-    const annotations = { [preferReadyAnnotation]: 'true', [trialSecondsAnnotation]: '120' };
+    const annotations = { [preferReadyAnnotation]: 'true', [trialSecondsAnnotation]: '120', [firstReadyAnnotation]: 'true' };
     const spec = { clusterIP: 'None', publishNotReadyAddresses: true, selector };
     await apply(lab, { apiVersion: 'v1', kind: 'Service', metadata: { name, annotations }, spec });
     await apply(lab, pod);

@@ -5,7 +5,9 @@ import * as assert from 'uvu/assert';
 import { provideImages } from '../../../src/cli/compose/build.ts';
 import { converted } from '../../../src/cli/compose/compose-files.ts';
 import { runConfigOf } from '../../../src/images/index.ts';
+import { systemClock } from '../../../src/lib/time/clock.ts';
 import { test } from '../../support/uvu.ts';
+import { sessionOf } from '../../unit/compose-engine/stage.ts';
 import { type ImportingCluster, importingCluster } from '../images/importing-cluster.ts';
 
 const files = {
@@ -70,7 +72,13 @@ for (const engine of ['podman', 'buildah'] as const) {
   test(`${engine} builds on other services' images, and reads the files as Docker does`, async () => {
     const api = await cluster.userOf('shop', 'edit');
     const found = converted({ file: [join(cluster.dir, 'compose.yaml')], services: ['web', 'worker'] });
-    const build = () => provideImages(api, found, { build: true, engine }, 60_000);
+    const build = () =>
+      provideImages(
+        { ...sessionOf(api.client, systemClock), ...api },
+        found,
+        { build: true, engine },
+        60_000,
+      );
     const blobs = () => cluster.blobFiles('a').map((file) => readFileSync(file, 'latin1'));
     const marks = () =>
       [

@@ -1,4 +1,4 @@
-/** Failed, interrupted and concurrent releases on a real node, for a user who has one namespace. */
+/** Releases on a real node, for a user who has one namespace. test/unit/compose-engine has their rules. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -103,36 +103,23 @@ async function failedAndSlowMigrations(): Promise<void> {
   assert.is(await ok('exec', 'app', 'sh', '-c', 'echo $V: $(cat /data/runs)'), '1: 1 2 slow bad');
 }
 
-async function interruptions(): Promise<void> {
+async function interruption(): Promise<void> {
   const services = { db: { healthcheck, volumes: ['rows:/data'] }, agent: { healthcheck, deploy: { mode: 'global' } } };
-  const { up, start, runs, states } = project('stop-first', services, { volumes: { rows: {} } });
+  const { up, ok, start, runs, uids, states } = project('stop-first', services, { volumes: { rows: {} } });
   await Promise.all([up(0, '1'), up(0, '1')]);
 
-  for (const signal of ['SIGINT', 'SIGKILL'] as const) {
-    const command = start('bad');
-    const ended = once(command, 'exit');
-    await runs('db', 'bad').finally(() => command.kill(signal));
-    assert.equal(await ended, signal === 'SIGINT' ? [130, null] : [null, signal]);
-    for (const service of Object.keys(services)) await runs(service, '1');
-  }
-  await up(0, '2');
-  assert.equal(await states(), ['succeeded', 'failed', 'failed', 'succeeded']);
-}
+  const command = start('bad');
+  const ended = once(command, 'exit');
+  await runs('db', 'bad');
+  const onVolume = await uids('db');
+  command.kill('SIGINT');
+  assert.equal(await ended, [130, null]);
+  await runs('agent', '1');
+  assert.equal(await uids('db'), onVolume);
 
-async function interruptedChangeOfKind(): Promise<void> {
-  const stateless = project('kind', { cache: { healthcheck } });
-  const stateful = project('kind', { cache: { healthcheck, volumes: ['keys:/data'] } }, { volumes: { keys: {} } });
-  await stateless.up(0, '1');
-  await lab.ok(['delete', 'secret', '-n', namespace, '-l', 'kontiki.io/compose-release=kind']);
-
-  // Without records, it is like a project of an earlier Kontiki.
-  const command = stateful.start('bad');
-  await stateful.runs('cache', 'bad').finally(() => command.kill('SIGKILL'));
-  await stateless.runs('cache', '1');
-  await stateless.ok('rollback');
-  assert.equal(await stateless.states(), ['succeeded', 'failed']);
-  assert.match(await lab.ok(['get', 'pvc', 'keys', '-n', namespace]), 'Bound');
-  await stateful.up(0, '2');
+  await ok('rollback');
+  await runs('db', '1');
+  assert.equal(await states(), ['succeeded', 'failed', 'succeeded']);
 }
 
 async function killedWithStandbys(): Promise<void> {
@@ -159,20 +146,6 @@ async function killedWithStandbys(): Promise<void> {
   assert.is(await ok('exec', 'tagged', 'cat', '/version'), 'before');
   await ok('exec', 'radio', 'busybox', 'test', '-c', '/dev/radio');
   await up(0, '2');
-}
-
-async function killedAfterRecreation(): Promise<void> {
-  const withVolumes = (...anonymous: string[]) =>
-    project('recreated', { store: { healthcheck, volumes: ['files:/data', ...anonymous] } }, { volumes: { files: {} } });
-  const { up, ok, runs } = withVolumes('/cache');
-  await up(0, '1');
-  await ok('exec', 'store', 'sh', '-c', 'echo a > /data/file; echo b > /cache/file');
-
-  const command = withVolumes().start('bad');
-  await runs('store', 'bad').finally(() => command.kill('SIGKILL'));
-  await runs('store', '1');
-  assert.is(await ok('exec', 'store', 'cat', '/data/file', '/cache/file'), 'a\nb');
-  await withVolumes().up(0, '2');
 }
 
 /** `seeded` is healthy only after a call, and `seed` tries only once. */
@@ -235,10 +208,8 @@ test('projects survive a crashing version, failed and slow migrations, and inter
   const results = await Promise.allSettled([
     crashAndMovedTag(),
     failedAndSlowMigrations(),
-    interruptions(),
-    interruptedChangeOfKind(),
+    interruption(),
     killedWithStandbys(),
-    killedAfterRecreation(),
     neededCaller(),
     mutualChecks(),
     changedPorts(),

@@ -5,10 +5,13 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Api } from '../../../src/cli/client/api-access.ts';
 import { converted } from '../../../src/cli/compose/compose-files.ts';
-import { planDeployment } from '../../../src/cli/compose/deploy.ts';
-import { imageAnnotations, pruneBuiltImages } from '../../../src/cli/compose/release-images.ts';
+import { imageAnnotations } from '../../../src/compose-engine/releases/records.ts';
+import { systemClock } from '../../../src/lib/time/clock.ts';
+import { sessionOf } from '../../unit/compose-engine/stage.ts';
+import { pruneBuiltImages } from '../../../src/cli/compose/release-images.ts';
 import { importToCluster } from '../../../src/cli/images/cluster-import.ts';
 import { askImages } from '../../../src/cli/images/images-api.ts';
+import { deploy } from '../../../src/cli/compose/up.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
 import { createImageStore } from '../../../src/images/image-store.ts';
 import { LoopbackRegistry } from '../../../src/images/index.ts';
@@ -45,7 +48,7 @@ const objectsOf = (references: string[]) =>
     spec: { template: templateOf(reference) },
   }));
 const build = (text: string, name = 'web') => send(text, { project: 'shop', name });
-const prune = (...released: string[]) => pruneBuiltImages(api, 'shop', objectsOf(released));
+const prune = (...released: string[]) => pruneBuiltImages(api, 'shop', released);
 
 async function createRunner(reference: string): Promise<void> {
   const [group, names] = ['example.com', { kind: 'Runner', plural: 'runners' }];
@@ -90,7 +93,8 @@ test('the build of an up that fails before it has a plan is pruned', async () =>
   await build('1');
 
   writeFileSync(file, '{invalid');
-  await rejects(planDeployment(api, offline, request, { timeout: '1m' }));
+  const session = { ...sessionOf(api.client, systemClock), ...api };
+  await rejects(deploy(session, request, offline, { timeout: '1m' }, { description: 'up', health: true, awaited: [] }));
 
   const latest = await build('2');
   await prune(latest);

@@ -1,7 +1,9 @@
 /** Which versions of a Compose service get traffic. */
+
 import * as assert from 'uvu/assert';
-import { resourceOf, templateOf } from '../../../src/cli/compose/project-objects.ts';
+import { resourceOf, templateOf } from '../../../src/compose-engine/project/project-objects.ts';
 import type { Service } from '../../../src/machinery/kinds/types.ts';
+import { trialSecondsAnnotation } from '../../../src/machinery/network/compose-services.ts';
 import { serviceNameLabel } from '../../../src/machinery/network/slice-labels.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { Zone } from '../../../src/network/dns/zone.ts';
@@ -93,8 +95,9 @@ const checked = `${stopFirst}, healthcheck: {test: check}`;
 const proxy = 'proxy: {image: proxy, depends_on: [web]}';
 
 for (const [name, more, others, byName] of [
-  ['gets nothing without a check', stopFirst, proxy, ''],
-  ['gets nothing if its first version needed no caller', checked, proxy, ''],
+  ['is reachable by name without a check', stopFirst, proxy, 'broken'],
+  ['is reachable by name with a check', checked, proxy, 'broken'],
+  ['gets nothing on request', `${checked}, labels: [kontiki.io/needs-caller=false]`, proxy, ''],
   [
     'gets nothing if the others wait for its health',
     checked,
@@ -114,17 +117,21 @@ for (const [name, more, others, byName] of [
 }
 
 test("a global service's new version gets nothing until it is ready", () =>
-  withProject('good', 'deploy: {mode: global, placement: {constraints: [node.hostname == one]}}', async (cluster) => {
-    await update(cluster, 'broken', r.daemonSets);
-    assert.equal(served(cluster), ['', '']);
+  withProject(
+    'good',
+    'labels: [kontiki.io/needs-caller=false], deploy: {mode: global, placement: {constraints: [node.hostname == one]}}',
+    async (cluster) => {
+      await update(cluster, 'broken', r.daemonSets);
+      assert.equal(served(cluster), ['', '']);
 
-    cluster.brokenImages.add('good');
-    await update(cluster, 'good', r.daemonSets);
-    assert.equal(served(cluster), ['good', 'good']);
-  }));
+      cluster.brokenImages.add('good');
+      await update(cluster, 'good', r.daemonSets);
+      assert.equal(served(cluster), ['good', 'good']);
+    },
+  ));
 
 test('a new workload of a service that has been ready is withheld too', () =>
-  withProject('good', '', async (cluster) => {
+  withProject('good', 'labels: [kontiki.io/needs-caller=false]', async (cluster) => {
     await cluster.change('web', ({ spec }) => Object.assign(spec!, { replicas: 0 }));
     const next = objectOf(project('broken', 'deploy: {mode: global}'), 'DaemonSet/web');
     await cluster.client.create(resourceOf(next), next, { namespace });
@@ -132,46 +139,16 @@ test('a new workload of a service that has been ready is withheld too', () =>
     assert.equal(served(cluster), ['', '']);
   }));
 
-test('a service that outlasts its trial gets its callers then, and at once in its updates', () => {
-  const run = async (cluster: Cluster) => {
+test('a service that has passed the trial of 1.1.0 stays withheld, also after the next up', () =>
+  withProject('good', checked, async (cluster) => {
+    const metadata = { annotations: { [trialSecondsAnnotation]: '30' } };
+    const deployed = [await cluster.client.patch(r.services, 'web', 'merge', { metadata }, { namespace })];
+    await update(cluster, 'broken');
     assert.equal(served(cluster), ['', '']);
-    await cluster.clock.advance(31_000);
-    assert.equal(served(cluster), ['broken', '']);
 
-    const status = { conditions: [{ type: 'Ready', status: 'True' }] };
-    await cluster.client.patch(
-      r.pods,
-      podOf(cluster, 'broken')!.metadata.name,
-      'merge',
-      { status },
-      { namespace, subresource: 'status' },
-    );
-    await cluster.clock.advance(1_000);
-    await update(cluster, 'other');
-    assert.equal(served(cluster), ['other', '']);
-  };
-  return withProject('broken', checked, run, proxy);
-});
-
-test('a first version that never became ready does not count as needing a caller', () =>
-  withProject('broken', checked, async (cluster) => {
-    await cluster.clock.advance(31_000);
-    await update(cluster, 'good');
-    await update(cluster, 'other');
-    assert.equal(served(cluster), ['', '']);
+    const next = converted(`services: {web: {image: next, ${checked}}}`, { deployed });
+    assert.is(objectOf(next, 'Service/web').metadata.annotations?.[trialSecondsAnnotation], '30');
   }));
-
-for (const [caller, isExposed] of [
-  ['command: "wget http://web:80/"', true],
-  ['environment: [HOST=web]', true],
-  ['command: "ls /web/files"', false],
-  ['command: "wget web", restart: on-failure', false],
-  ['command: "wget web", depends_on: [web]', false],
-] as const) {
-  const run = async (cluster: Cluster) => assert.is(served(cluster)[0], isExposed ? 'broken' : '');
-  test(`a service has ${isExposed ? 'no' : 'a'} trial beside one with ${caller}`, () =>
-    withProject('broken', checked, run, `seed: {image: seed, ${caller}}`));
-}
 
 function withUpgraded(image: string, more: string, run: (cluster: Cluster) => Promise<void>): Promise<void> {
   const cluster = new Cluster();
@@ -203,8 +180,8 @@ const asking = 'labels: [kontiki.io/needs-caller=false]';
 for (const [more, before, adopted] of [
   [rolling, 'broken,good', 'good'],
   [`${rolling}, deploy: {endpoint_mode: dnsrr}`, 'broken,good', 'good'],
-  [checked, 'broken', ''],
-  [stopFirst, 'broken', ''],
+  [checked, 'broken', 'broken'],
+  [stopFirst, 'broken', 'broken'],
   ['restart: always', 'good', 'good'],
   [`${rolling}, ${asking}`, 'good', 'good'],
   [`${rolling}, ${asking}, deploy: {endpoint_mode: dnsrr}`, 'good', 'good'],
@@ -223,7 +200,7 @@ for (const [more, before, adopted] of [
     }));
 }
 
-test('an upgraded cluster holds no trial, so dependents start at once', () =>
+test('dependents start before a first version is healthy', () =>
   withUpgraded('broken', checked, async (cluster) => {
     assert.is(resolved(cluster), 'broken');
     assert.is(podOf(cluster, 'proxy')!.status!.phase, 'Running');

@@ -44,6 +44,8 @@ export interface WholeCluster {
   addNode(name: string): Promise<void>;
   /** Nodes reject no pods from now on. */
   takeAllPods(): void;
+  /** Replaces what the agents do with a pod that has just been bound. */
+  startPodsWith(start: (pod: Pod) => void): void;
   /** Restarts the controllers from the stored state. `between` runs while there is no leader. */
   changeLeader(between?: () => Promise<unknown>): Promise<void>;
 }
@@ -62,6 +64,23 @@ export async function withWholeCluster(
     await run(world);
   };
   await runOver(await settledCluster(startMs), withNodes, { startMs, seed, settings });
+}
+
+/** Returns a function that runs on a fresh copy of this cluster, as it is now. */
+export async function copiesOf({
+  store,
+  clock,
+  health,
+}: WholeCluster): Promise<(run: (world: WholeCluster) => Promise<void>) => Promise<void>> {
+  const [saved, startMs, views] = [await store.copy(), clock.wallMs(), health.list()];
+  return async (run) => {
+    const withHealth = (world: WholeCluster) => {
+      for (const view of views) world.health.put(view);
+      return run(world);
+    };
+    // With the same seed, new objects would get the IDs of existing ones.
+    await runOver(await saved.copy(), withHealth, { startMs, seed: 0xc0_91e5, settings: undefined });
+  };
 }
 
 const startMs = Date.UTC(2030, 0, 1);
@@ -190,6 +209,7 @@ async function runOver(
       api,
       ...{ resources, takeAllPods, addNode, changeLeader },
       loopTimers: () => loopTimers,
+      startPodsWith: (start) => (agents.start = start),
     });
   } finally {
     await resign();
@@ -221,6 +241,7 @@ export const failingImage = 'failing:1';
 /** All nodes' agents: pods run 100 ms after binding (Job pods complete then), and stop on request. */
 class Agents {
   refuses = true;
+  start: ((pod: Pod) => void) | undefined;
   readonly #client: Client;
   readonly #clock: ManualClock;
   readonly #failures: unknown[];
@@ -232,14 +253,16 @@ class Agents {
     this.#failures = failures;
   }
 
-  see({ metadata, spec, status }: Pod): void {
+  see(pod: Pod): void {
+    const { metadata, spec, status } = pod;
     if (!spec?.nodeName) return;
     const { name, namespace = '', uid = '' } = metadata;
     const preconditions = { uid };
     if (metadata.deletionTimestamp) {
       if (metadata.deletionGracePeriodSeconds === 0) return;
       this.#try(this.#client.delete(r.pods, name, { namespace, gracePeriodSeconds: 0, preconditions }));
-    } else if (status?.phase === 'Pending') {
+    } else if (status?.phase === 'Pending' && this.start) this.start(pod);
+    else if (status?.phase === 'Pending') {
       const failed = this.refuses && spec.containers.some(({ image }) => image === failingImage);
       const phase = failed ? 'Failed' : spec.restartPolicy === 'Always' ? 'Running' : 'Succeeded';
       this.#clock.setTimer(100, () => this.#try(this.#report({ name, namespace, uid }, phase)));

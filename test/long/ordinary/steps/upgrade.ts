@@ -12,7 +12,9 @@ export const upgrade: Step = {
     keepingPods(month, async () => {
       const { cluster, nextBinary } = month.setting;
       cluster.download(nextBinary);
-      await cluster.onNode('sh ./kontiki upgrade check; sh ./kontiki upgrade start ./kontiki');
+      // From 1.0.0, the check names the Compose project.
+      const confirm = (await cluster.admin.run('kontiki --version')).includes('1.0.0') ? '--yes' : '';
+      await cluster.onNode(`sh ./kontiki upgrade check; sh ./kontiki upgrade start ./kontiki ${confirm}`);
 
       const report = await eventually('the upgrade ends', async () => {
         const { upgrade } = await cluster.admin.get<{ upgrade?: { endedMs?: number } }>('/kontiki/upgrade');

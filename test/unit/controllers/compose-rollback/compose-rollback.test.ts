@@ -69,16 +69,10 @@ test("another project's record is neither obeyed nor changed", () =>
     assert.equal(await after(30_000), ['web:2', 'pending', false]);
   }));
 
-test('only an own revision is restored, with its digest and with no further permission', () => {
+test('only an own revision is restored, with its digest', () => {
   const digests = { web: `sha256:${'a'.repeat(64)}` };
-  const devices = [{ source: '/dev/zero', target: '/dev/zero', permissions: 'r' }];
-  const withDevice = template('web:0', { 'kontiki.io/compose-options': JSON.stringify({ web: { devices } }) });
-  const to = (wanted: typeof withDevice) =>
-    planReturn(template('web:2'), [withDevice, template('web:1')], { template: templateDigest(wanted), digests });
-
-  assert.equal(to(template('web:1')), { template: template(`web:1@${digests.web}`) });
-  assert.ok('refusal' in to(template('other:1')));
-  assert.ok('refusal' in to(withDevice));
+  const to = (image: string) => planReturn([template('web:1')], { template: templateDigest(template(image)), digests });
+  assert.equal([to('web:1'), to('other:1')], [template(`web:1@${digests.web}`), undefined]);
 });
 
 test.run();

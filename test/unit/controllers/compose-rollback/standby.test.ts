@@ -1,15 +1,16 @@
 /** What the cluster restores from the standbys of a killed command, with the real API and controllers. */
 import * as assert from 'uvu/assert';
-import type { Api } from '../../../../src/cli/client/api-access.ts';
-import { apply, asMade, removeAll, templateOf } from '../../../../src/cli/compose/project-objects.ts';
-import { createStandby, removeStandbys, withFallback } from '../../../../src/cli/compose/releases/fallback.ts';
-import { recordOf, secretOf } from '../../../../src/cli/compose/releases/records.ts';
-import { readProject } from '../../../../src/cli/compose/releases/restore.ts';
-import { type Snapshot, snapshotOf } from '../../../../src/cli/compose/releases/snapshot.ts';
+import { apply, asMade, removeAll, templateOf } from '../../../../src/compose-engine/project/project-objects.ts';
+import { createStandby, removeStandbys, withFallback } from '../../../../src/compose-engine/releases/fallback.ts';
+import { recordOf, secretOf } from '../../../../src/compose-engine/releases/records.ts';
+import { readProject } from '../../../../src/compose-engine/releases/restore.ts';
+import { type Snapshot, snapshotOf } from '../../../../src/compose-engine/releases/snapshot.ts';
+import type { Api } from '../../../../src/compose-engine/session.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { standbyLabel } from '../../../../src/machinery/workloads/compose-standby.ts';
 import { test } from '../../../support/uvu.ts';
 import { converted } from '../../compose/project-of.ts';
+import { sessionOf } from '../../compose-engine/stage.ts';
 import { withWholeCluster } from '../whole-cluster.ts';
 
 const here = { namespace: 'default' };
@@ -73,25 +74,18 @@ const cases: Record<string, Case> = {
   'nor is one whose new version has completed': { from: server, to: task, images: ['new'] },
   'an image that has only an ID returns': { from: '', to: '', recorded: { images: { web: id } }, images: [id] },
   'a device returns': { from: device, to: '', images: ['old'] },
-  'no device returns without a standby': {
-    from: device,
-    to: '',
-    meanwhile: (api) => removeStandbys(api, 'shop', () => true),
-    images: ['new'],
-  },
   'a StatefulSet returns that has gained an anonymous volume': { ...gained, images: ['old'] },
   'so does one that has lost it, with its replicas': { ...lost, images: ['old', 'old'] },
   'so does one that is missing': { ...lost, meanwhile: deleteSet, images: ['old', 'old'] },
   'a StatefulSet is not deleted if its PVCs would follow': { ...gained, meanwhile: tieClaimsToSet, images: ['new'] },
   'a device returns beside an anonymous volume': { from: `${device}, ${anonymous}`, to: anonymous, images: ['old'] },
-  'a standby Job gives no right to a StatefulSet': { from: `${device}, ${named}`, to: named, meanwhile: deleteSet, images: [] },
   'a Job of another name is no standby': { from: server, meanwhile: renameStandby, images: [] },
 };
 
 for (const [name, { from, to, isRecreated, recorded, meanwhile, images }] of Object.entries(cases)) {
   test(name, () =>
     withWholeCluster(async ({ client, clock }) => {
-      const api = { client, ...here } as Api;
+      const api = sessionOf(client, clock);
       const present = await apply(api, workloadOf('old', from), {});
       await clock.advance(1_000);
 

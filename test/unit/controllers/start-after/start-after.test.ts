@@ -2,11 +2,6 @@
 
 import * as assert from 'uvu/assert';
 import type { Pod } from '../../../../src/machinery/kinds/types.ts';
-import {
-  firstReadyAnnotation,
-  healthGateAnnotation,
-  trialSecondsAnnotation,
-} from '../../../../src/machinery/network/compose-services.ts';
 import { awaitedBy, startAfter } from '../../../../src/machinery/pods/start-after.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { test } from '../../../support/uvu.ts';
@@ -54,39 +49,6 @@ test('a pod is scheduled once others are ready and a job has completed', async (
     assert.is(placed('web'), 2);
   });
 });
-
-test('an unready dependency counts as started only after its trial', () =>
-  withWholeCluster(async ({ client, clock, pods }) => {
-    const placed = () =>
-      pods.list(namespace).filter(({ metadata, spec }) => metadata.labels?.app === 'web' && spec?.nodeName).length;
-    const metadata = { name: 'db', annotations: { [trialSecondsAnnotation]: '30', [healthGateAnnotation]: 'true' } };
-    await client.create(r.services, { metadata, spec: { clusterIP: 'None' } }, { namespace });
-    await client.create(r.deployments, workload('db') as never, { namespace });
-    await clock.advance(1_000);
-    for (const pod of pods.list(namespace))
-      await client.patch(
-        r.pods,
-        pod.metadata.name,
-        'merge',
-        { status: { conditions: [] } },
-        { namespace, subresource: 'status' },
-      );
-    await clock.advance(1_000);
-
-    await client.create(r.deployments, workload('web', 'db=started') as never, { namespace });
-    await clock.advance(5_000);
-    assert.is(placed(), 0);
-
-    await client.patch(
-      r.services,
-      'db',
-      'merge',
-      { metadata: { annotations: { [firstReadyAnnotation]: 'waiting:1' } } },
-      { namespace },
-    );
-    await clock.advance(1_000);
-    assert.is(placed(), 2);
-  }));
 
 test('a new version of the other one counts, and one that is switched off does not', async () => {
   await withWholeCluster(async ({ client, clock, pods }) => {

@@ -69,6 +69,7 @@ const examples: Record<
   'privileged-inputs': { kind: 'NetworkAttachmentDefinition', metadata },
   'compose-permissions': cronJob({}, { securityContext: { sysctls: [{ name: 'net.core.somaxconn', value: '1' }] } }, compose),
   'compose-health-gate': cronJob({}, {}, compose),
+  'compose-releases': cronJob({}, {}, compose),
   'compose-bind-mounts': cronJob({ volumeMounts: [{ name: 'data' }] }, { volumes }, compose),
   'csi-secret-namespace': { kind: 'StorageClass', metadata, parameters },
   'network-limits': cronJob({ ports: [{ containerPort: 80, hostPort: 80, hostIP: 'localhost' }] }),

@@ -1,0 +1,72 @@
+/** A release is judged only by what it has made worse. Pure. */
+
+import type { KubeObject } from '../../machinery/kinds/types.ts';
+import { runsOnVolume } from '../../machinery/workloads/compose-release.ts';
+import { containersIn, type ServiceContainer } from '../project/containers.ts';
+import { type Live, serviceOf, templateOf } from '../project/project-objects.ts';
+import { dependenciesOf } from '../project/start-order.ts';
+import { isStopped } from '../project/workload-state.ts';
+import { progressOf } from './readiness.ts';
+
+/** By service, the worst state that fails no release: it runs but is `unhealthy`, or it is `down`. */
+export type Excuses = Readonly<Record<string, 'unhealthy' | 'down'>>;
+
+const isHealthy = ({ status, exitCode }: ServiceContainer) => status?.ready || exitCode === 0;
+/** One that has crashed before may only be between two crashes. */
+const isSteady = (container: ServiceContainer) =>
+  isHealthy(container) || (container.status?.state?.running && !container.status.restartCount);
+
+/** The services that should run, and have no healthy pod of any version. */
+export function failingServices({ objects, pods }: Live): Excuses {
+  const failing = objects.filter(templateOf).flatMap((workload) => {
+    const { name, ready, wanted } = progressOf(workload, pods, { health: true, awaited: [] });
+    const has = (holds: typeof isSteady) => pods.some((pod) => serviceOf(pod) === name && containersIn(pod).every(holds));
+    return wanted === 0 || ready > 0 || isStopped(workload) || has(isHealthy)
+      ? []
+      : [[name, has(isSteady) ? 'unhealthy' : 'down']];
+  });
+  return Object.fromEntries(failing);
+}
+
+/** `touched`: the services that get new pods. */
+export function excusesOf(before: Live, touched: readonly string[]): Excuses {
+  const services = before.objects.filter(templateOf).map((workload) => serviceOf(workload)!);
+  return {
+    ...failingServices(before),
+    ...Object.fromEntries(services.filter((one) => !touched.includes(one)).map((one) => [one, 'down'])),
+  };
+}
+
+interface Past {
+  hasGoodRelease: boolean;
+  /** The services that a failed release has left running on their volumes. */
+  left: readonly string[];
+  /** The services whose health may take longer than the timeout, if they have a volume. */
+  ungated: readonly string[];
+}
+
+/** How `up` judges the services. `touched`: the workloads that get new pods. */
+export function judgingOf(before: Live, touched: readonly KubeObject[], { hasGoodRelease, left, ungated }: Past) {
+  const names = touched.map((workload) => serviceOf(workload)!);
+  const failing = failingServices(before);
+  const slow = names.filter(
+    (name) => ungated.includes(name) && before.pods.some((pod) => serviceOf(pod) === name && runsOnVolume(pod)),
+  );
+  const excuses = new Map(
+    Object.entries({ ...Object.fromEntries(slow.map((name) => [name, 'unhealthy' as const])), ...excusesOf(before, names) }),
+  );
+
+  // Its dependents cannot start without it.
+  const needed = touched.flatMap(dependenciesOf).filter(({ state }) => state !== 'started');
+  for (const one of before.objects.filter(templateOf))
+    if (needed.some(({ name }) => name === one.metadata.name)) excuses.delete(serviceOf(one)!);
+
+  // A server that has never run is still to be deployed, unless the release is about a service that works.
+  const isRetry = !hasGoodRelease && names.every((name) => failing[name] || !before.pods.some((pod) => serviceOf(pod) === name));
+  const hasExited = (name: string) =>
+    before.pods.some((pod) => serviceOf(pod) === name && containersIn(pod).some(({ exitCode }) => exitCode));
+  if (isRetry)
+    for (const [name, state] of Object.entries(failing)) if (state === 'down' && !hasExited(name)) excuses.delete(name);
+
+  return { excuses: Object.fromEntries(excuses), awaited: [...left, ...slow], isFirst: isRetry };
+}
