@@ -3,39 +3,30 @@
  * new replica would have to. Pure.
  */
 
-/** Less is not worth the work. */
-const deletedBytesMin = 16 << 20;
+/** A trim leaves this much to the writers, so it may miss as much of the deleted data. */
+export const untrimmedBytes = 32 << 20;
+/** A trim is worth its work once the usage has fallen by this much, and by this share. */
+const deletedMin = { bytes: 2 * untrimmedBytes, share: 1 / 16 };
 /** A volume whose files come and go is trimmed this often. */
 const intervalMs = 30_000;
 
-interface Tally {
-  used: number;
-  deleted: number;
-  trimmedMs: number;
-}
-
 export class DeletedSpace {
-  #tallies = new Map<string, Tally>();
+  /** By file: the highest usage since its last trim. */
+  readonly #peaks = new Map<string, { used: number; dueMs: number }>();
 
-  /** Call this at each check, with all volumes in use. What was deleted before the first call is unknown, so it counts as much. */
-  note(volumes: readonly { file: string; used: number }[], nowMs: number): void {
-    const tallies = volumes.map(({ file, used }): [string, Tally] => {
-      const last = this.#tallies.get(file) ?? { used, deleted: deletedBytesMin, trimmedMs: nowMs };
-      return [file, { ...last, used, deleted: last.deleted + Math.max(0, last.used - used) }];
-    });
-    this.#tallies = new Map(tallies);
+  /** Whether to trim the volume now. Call this at each check. */
+  isDue(file: string, used: number, nowMs: number): boolean {
+    const peak = this.#peaks.getOrInsert(file, { used, dueMs: nowMs });
+    peak.used = Math.max(peak.used, used);
+    return nowMs >= peak.dueMs && peak.used - used >= Math.max(deletedMin.bytes, peak.used * deletedMin.share);
   }
 
-  /** Whether the caller is to trim the volume now. */
-  takeTurn(file: string, nowMs: number): boolean {
-    const tally = this.#tallies.get(file);
-    if (!tally || tally.deleted < deletedBytesMin || nowMs - tally.trimmedMs < intervalMs) return false;
-    this.#tallies.set(file, { ...tally, deleted: 0, trimmedMs: nowMs });
-    return true;
+  /** `used`: the usage at which the trim began; undefined if it has failed. */
+  noteTrim(file: string, used: number | undefined, nowMs: number): void {
+    this.#peaks.set(file, { used: used ?? this.#peaks.get(file)?.used ?? 0, dueMs: nowMs + intervalMs });
   }
 
-  noteFailed(file: string): void {
-    const tally = this.#tallies.get(file);
-    if (tally) tally.deleted += deletedBytesMin;
+  forget(file: string): void {
+    this.#peaks.delete(file);
   }
 }

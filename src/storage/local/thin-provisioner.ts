@@ -16,7 +16,7 @@ import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
-import { DeletedSpace } from './deleted-space.ts';
+import { DeletedSpace, untrimmedBytes } from './deleted-space.ts';
 import { DiskGuard, isPaused } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
 import { isReplicated, limitPageCache, withDiskSectors } from './page-cache.ts';
@@ -135,6 +135,7 @@ export class ThinProvisioner {
   /** Frees the space of a deleted volume. */
   async forget(file: string): Promise<void> {
     await this.release();
+    this.#deleted.forget(file);
     const holder = join(this.#held, basename(file));
     // Its mount did not survive the last reboot.
     if (existsSync(holder) && statSync(holder).dev === statSync(this.#held).dev) await rm(holder);
@@ -202,13 +203,13 @@ export class ThinProvisioner {
   async #shareAmong(volumes: readonly VolumeSpace[], clock: Clock, logger: Logger, signal: AbortSignal): Promise<void> {
     const free = await this.#unpromised();
     const shares = spaceShares(free, volumes);
-    this.#deleted.note(volumes, clock.monotonicMs());
 
-    for (const [index, { file, spare }] of volumes.entries()) {
+    for (const [index, { file, spare, used }] of volumes.entries()) {
       const share = shares[index];
       if ([...this.#pendingAllocations].some((allocation) => allocation.file === file)) continue;
       // A disk that is short of space takes back the volume's free blocks anyway.
-      if (share === undefined && free > 0 && this.#deleted.takeTurn(file, clock.monotonicMs())) this.#trim(file, logger);
+      const isDue = this.#deleted.isDue(file, used, clock.monotonicMs());
+      if (isDue && share === undefined && free > 0) void this.#trim(file, used, clock, logger);
       if (share === undefined || isPaused(file)) continue;
 
       const allocation = { file, bytes: Math.max(0, share - spare) };
@@ -225,17 +226,19 @@ export class ThinProvisioner {
     }
   }
 
-  /** In its own session, so that it fills its holes even if the agent is killed. */
-  #trim(file: string, logger: Logger): void {
-    if (!isReplicated(file)) return;
+  /** In its own session, so that the writers get their space back even if the agent is killed. */
+  async #trim(file: string, used: number, clock: Clock, logger: Logger): Promise<void> {
     const allocation = { file, bytes: 0 };
     this.#pendingAllocations.add(allocation);
-    this.#locked(file, ['setsid', '--wait', ...this.#program('trim', file, 0)])
-      .catch((error) => {
-        this.#deleted.noteFailed(file);
-        logger.warn({ file, error }, "failed to erase a replicated volume's deleted files; retrying");
-      })
-      .finally(() => this.#pendingAllocations.delete(allocation));
+    try {
+      if (isReplicated(file)) await this.#locked(file, ['setsid', '--wait', ...this.#program('trim', file, untrimmedBytes)]);
+      this.#deleted.noteTrim(file, used, clock.monotonicMs());
+    } catch (error) {
+      this.#deleted.noteTrim(file, undefined, clock.monotonicMs());
+      logger.warn({ file, error }, "failed to erase a replicated volume's deleted files; retrying");
+    } finally {
+      this.#pendingAllocations.delete(allocation);
+    }
   }
 
   #program(command: 'mount' | 'lend' | 'trim' | 'release', file: string, bytes: number): string[] {

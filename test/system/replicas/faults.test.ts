@@ -41,7 +41,7 @@ test("a deleted file's space returns on the other replica, and the writer keeps 
   await untilFollower((mebibytes) => mebibytes > 150);
 
   await trimmed.exec('rm', '/data/dump');
-  await untilFollower((mebibytes) => mebibytes < 64);
+  await untilFollower((mebibytes) => mebibytes < 80);
   await lab.eventually('no hole on the writer', async () => mebibytesOn('peer-1') >= 256 || undefined);
   await trimmed.assertIntact();
   await trimmed.assertEqualReplicas();

@@ -3,7 +3,7 @@
 #   volume-space.pl mount FILE HELD BYTES FALLOCATE OPTIONS TARGET   mounts it with BYTES free
 #   volume-space.pl lend FILE HELD BYTES FALLOCATE MAX               while mounted: makes BYTES free, adding at most MAX,
 #                                                                   however much is written meanwhile
-#   volume-space.pl trim FILE HELD 0 FALLOCATE                       while mounted: erases the data of deleted files
+#   volume-space.pl trim FILE HELD BYTES FALLOCATE                   while mounted: erases deleted files' data, except in BYTES
 #   volume-space.pl release FILE HELD BYTES FALLOCATE                once unused; BYTES stay for the next mount
 # All unallocated blocks belong to HELD, a balloon file in the volume, so the kernel gives them to no writer. Whatever fills the disk
 # and whichever process dies, writers get ENOSPC and no write fails below the file system. HELD is unlinked, and its own mount keeps it
@@ -16,7 +16,6 @@ use File::Basename qw(basename dirname);
 my $FALLOC_FL_KEEP_SIZE = 1;
 my $FALLOC_FL_PUNCH_HOLE = 2;
 my $FS_IOC_FIEMAP = 0xC020660B;
-my $FITRIM = 0xC0185879;
 
 my ($command, $file, $held, $bytes, $fallocate, @rest) = @ARGV;
 my ($options, $target) = $command eq 'mount' ? @rest : ();
@@ -93,6 +92,8 @@ sub give {
     reserve($image, $physical, $length) or return 0;
     truncate($balloon, $logical) or die "truncate: $!\n";
   }
+  # An interrupted trim leaves a hole.
+  truncate($balloon, $after) or die "truncate: $!\n";
   return 1;
 }
 
@@ -112,16 +113,40 @@ sub return_to_disk {
 # Allocates everything except HELD's blocks, including the holes of a sparse copy. False when the disk is full.
 sub fill {
   my ($image, $balloon) = @_;
-  return fill_range($image, 0, -s $image, extents($balloon, 0, -s $balloon));
-}
-
-sub fill_range {
-  my ($image, $at, $end, @held) = @_;
-  for (sort { $a->[1] <=> $b->[1] } grep { $_->[1] < $end && $_->[1] + $_->[2] > $at } @held) {
+  my $at = 0;
+  for (sort { $a->[1] <=> $b->[1] } extents($balloon, 0, -s $balloon)) {
     reserve($image, $at, $_->[1] - $at) or return 0;
     $at = $_->[1] + $_->[2];
   }
-  return reserve($image, $at, $end - $at);
+  return reserve($image, $at, (-s $image) - $at);
+}
+
+# Erases the free blocks in two halves, so that writers have one half at any time. FITRIM cannot do this: a device's discards stay off.
+sub trim {
+  my ($image, $balloon) = (opened($file), opened($held));
+  # A deleted file's blocks can be allocated only after the journal's next commit.
+  run('sync', '-f', $held);
+  my $take = sub { allocate($balloon, 0, -s $balloon, int($_[0] / $block) * $block) };
+  my $erase = sub {
+    my @extents = extents($balloon, $_[0], -s $balloon);
+    return_to_disk($image, @extents);
+    reserve($image, $_->[1], $_->[2]) or die "$file: $!\n" for @extents;
+  };
+
+  my $start = -s $balloon;
+  return if free_bytes() < 2 * $bytes;
+  $take->(free_bytes() / 2);
+  $erase->($start);
+
+  # Writers have only BYTES for the moment between the last step and the release of the first half.
+  my $middle = -s $balloon;
+  while ((my $free = free_bytes()) > 8 * $bytes) { $take->($free / 2) or last }
+  $take->(free_bytes() - $bytes);
+  allocate($balloon, $FALLOC_FL_KEEP_SIZE | $FALLOC_FL_PUNCH_HOLE, $start, $middle - $start) or die "punch: $!\n";
+  $erase->($middle);
+
+  truncate($balloon, $start) or die "truncate: $!\n";
+  run('sync', '-f', $held);
 }
 
 sub opened {
@@ -137,14 +162,9 @@ sub leave_root {
   rmdir $root;
 }
 
-sub device_of {
-  my ($path) = @_;
-  return basename(readlink('/sys/dev/block/' . number_of((stat $path)[0])));
-}
-
 # Otherwise fstrim, and zeros that ext4 writes, would deallocate space that the volume may write to.
 sub forbid_holes {
-  my $device = device_of($root);
+  my $device = basename(readlink('/sys/dev/block/' . number_of((stat $root)[0])));
   set("/sys/block/$device/queue/discard_max_bytes", 0);
   set("/sys/fs/ext4/$device/extent_max_zeroout_kb", 0);
 }
@@ -155,35 +175,6 @@ sub set {
   open(my $setting, '>', $name) or return;
   print $setting $value;
   close $setting;
-}
-
-# Only FITRIM can erase free blocks without taking them from the writers. It leaves holes, so it goes in pieces, and each is allocated
-# again at once. The caller makes sure that the disk has space.
-sub trim {
-  my ($image, $balloon) = (opened($file), opened($held));
-  my ($size, $piece, $extent_min) = (-s $image, 128 << 20, 64 << 10);
-  my @held = extents($balloon, 0, -s $balloon);
-  my $limit = '/sys/block/' . device_of($held) . '/queue/discard_max_bytes';
-  # A deleted file's blocks are free only after the journal's next commit.
-  run('sync', '-f', $held);
-
-  set($limit, $piece);
-  my $is_done = eval {
-    for (my $at = 0; $at < $size; $at += $piece) {
-      my $range = pack('QQQ', $at, $piece, $extent_min);
-      # The file is larger than its file system until an expansion has ended.
-      ioctl($balloon, $FITRIM, $range) or $!{EINVAL} or die "trim: $!\n";
-      my $end = $at + $piece < $size ? $at + $piece : $size;
-      (unpack('QQQ', $range))[1] == 0 or fill_range($image, $at, $end, @held) or die "$file: $!\n";
-    }
-    1;
-  };
-  my $why = $@;
-  set($limit, 0);
-
-  # With the mount option `discard`, ext4 has made holes too.
-  fill($image, $balloon) or die "$file: $!\n";
-  $is_done or die $why;
 }
 
 # Before any write: moves all free blocks to HELD, then releases those that the disk has allocated.

@@ -2,18 +2,16 @@ import * as assert from 'uvu/assert';
 import { DeletedSpace } from '../../../../src/storage/local/deleted-space.ts';
 import { test } from '../../../support/uvu.ts';
 
-test('a volume is trimmed once after the start, then when enough was deleted or a trim has failed, at most twice a minute', () => {
+test('a volume is trimmed when its usage has fallen enough, again after a failure, and at most twice a minute', () => {
   const space = new DeletedSpace();
-  const trims = (seconds: number, mebibytes: number) => {
-    space.note([{ file: 'db', used: mebibytes << 20 }], seconds * 1_000);
-    return space.takeTurn('db', seconds * 1_000);
-  };
-  assert.equal([trims(0, 100), trims(30, 100), trims(100, 500)], [false, true, false]);
-  assert.equal([trims(110, 490), trims(120, 600), trims(130, 590)], [false, false, true]);
-  assert.equal([trims(140, 0), trims(160, 0), trims(200, 0)], [false, true, false]);
+  const isDue = (seconds: number, mebibytes: number) => space.isDue('db', mebibytes * 2 ** 20, seconds * 1_000);
+  assert.equal([isDue(0, 100), isDue(1, 4_000), isDue(2, 3_900), isDue(3, 500)], [false, false, false, true]);
 
-  space.noteFailed('db');
-  assert.ok(trims(210, 0));
+  space.noteTrim('db', undefined, 3_000);
+  assert.equal([isDue(10, 500), isDue(33, 500)], [false, true]);
+
+  space.noteTrim('db', 500 << 20, 33_000);
+  assert.equal([isDue(70, 490), isDue(71, 0)], [false, true]);
 });
 
 test.run();
