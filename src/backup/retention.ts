@@ -22,16 +22,21 @@ const dayOf = (savedAt: string): number => Math.floor(Date.parse(savedAt) / 86_4
 const weekOf = (savedAt: string): number => Math.floor((dayOf(savedAt) + 3) / 7);
 const monthOf = (savedAt: string): string => savedAt.slice(0, 7);
 
-/** `backups` are those of one writer, oldest first as order.ts sorts them. The last one always stays. */
-export function expiredBackups<T extends { savedAt: string }>(backups: readonly T[], retention: Retention): T[] {
+/**
+ * `backups` are those of one writer, oldest first as order.ts sorts them. The last one always stays. The rules skip `extra` ones, so
+ * that these displace no other.
+ */
+export function expiredBackups<T extends { savedAt: string; extra?: boolean }>(backups: readonly T[], retention: Retention): T[] {
+  const regular = backups.filter(({ extra }) => !extra);
   const { keep, keepDaily = 0, keepWeekly = 0, keepMonthly = 0 } = retention;
   const lastOfEach = (periodOf: (savedAt: string) => number | string, count: number): T[] => {
-    const byPeriod = new Map(backups.map((backup) => [periodOf(backup.savedAt), backup]));
+    const byPeriod = new Map(regular.map((backup) => [periodOf(backup.savedAt), backup]));
     return [...byPeriod.values()].reverse().slice(0, count);
   };
 
   const kept = new Set([
-    ...backups.slice(-Math.max(1, keep)),
+    backups.at(-1),
+    ...regular.slice(-Math.max(1, keep)),
     ...lastOfEach(dayOf, keepDaily),
     ...lastOfEach(weekOf, keepWeekly),
     ...lastOfEach(monthOf, keepMonthly),

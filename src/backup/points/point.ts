@@ -48,6 +48,8 @@ export interface RecoveryPoint {
   /** The images that the cluster had, and that are in none of these indexes. */
   unsavedImages?: NodeImage[];
   imagesExcluded?: true;
+  /** It was made for a new volume, between two scheduled ones. See `expiredBackups`. */
+  extra?: true;
   /** The public halves of the recovery keys that it needs, or `unknownKey`. */
   keys: string[];
   /** It has no usable record, and was rebuilt from the backups. */

@@ -24,6 +24,7 @@ export interface PointDescription {
   imagesExcluded?: boolean;
   /** Another cluster writes under the same ID. */
   isShared?: boolean;
+  isExtra?: boolean;
 }
 
 /** After this many, the record may name a backup that is being pruned. Its check then shows that. */
@@ -57,6 +58,7 @@ export async function recordPoint(target: BackupTarget, description: PointDescri
     if (later.length > 0) point.supersedes = later;
     if (copies.length > 0) point.imageChecksums = copies;
     if (imagesExcluded) point.imagesExcluded = true;
+    if (description.isExtra) point.extra = true;
     if (images.unsaved.length > 0) point.unsavedImages = images.unsaved;
     await writeRecord(target, point);
 

@@ -51,7 +51,7 @@ async function expectedPoints(target: BackupTarget, config: NodeConfig): Promise
 
   const all = [...new Set([...stored, last.name, ...(last.points?.kept ?? []), ...(last.points?.damaged ?? [])])];
   const own = await statesInOrder(target, all.filter(isOfCluster(backupOf(last.name)?.id ?? '')));
-  const states = own.map((name) => ({ name, ...backupOf(name)! }));
+  const states = own.map((name) => ({ name, ...backupOf(name)!, extra: name === last.points?.extra }));
   const expired = expiredBackups(states, knownBackup(linuxFiles, config)).map(({ name }) => name);
   return all.filter((name) => stored.includes(name) || !expired.includes(name));
 }

@@ -9,6 +9,7 @@ import { keepsFewer } from '../../backup/retention.ts';
 import { backupName, backupOf } from '../../backup/state-names.ts';
 import type { BackupSettings } from '../../backup/targets/index.ts';
 import { attempts } from '../../lib/async/attempts.ts';
+import { poll } from '../../lib/async/poll.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
@@ -25,8 +26,9 @@ import { stateMemory } from './foreign-states.ts';
 import { guardOf, knownTarget } from './known-target.ts';
 import { BackupLease } from './lease.ts';
 import type { BackupTask, SavedBackup } from './linux/tasks.ts';
+import { hasNewVolumes, NewVolumes, newVolumesPollMs } from './new-volumes.ts';
 import { refuseRehearsal } from './pause.ts';
-import { dueInMs } from './plan.ts';
+import { dueInMs, regularMsOf } from './plan.ts';
 import type { PointUpdate, UpdatedPoints } from './point-update.ts';
 import type { BackupRecords } from './record.ts';
 
@@ -54,7 +56,7 @@ const pollMs = { least: 1_000, due: 15_000, most: 600_000 };
 const othersWaitMs = 30_000;
 /** The maximum backoff after a failure; another node tries at once. */
 const retryMsMax = 300_000;
-/** How long a requested backup waits for this node to finish another. */
+/** How long a requested backup waits for another to finish. */
 const busyTimeoutMs = 60_000;
 /** Between two rounds of pruning, the lease is free for requested backups. */
 const roundPauseMs = 30_000;
@@ -66,6 +68,7 @@ export class BackupScheduler {
   readonly #options: BackupSchedulerOptions;
   readonly #lease: BackupLease;
   readonly #timeout: AttemptTimeout;
+  readonly #newVolumes: NewVolumes;
   readonly #stopping = new AbortController();
   #targetChanged = new AbortController();
   #settings: BackupSettings | undefined;
@@ -88,6 +91,7 @@ export class BackupScheduler {
     this.#lease = new BackupLease(options.records, options.nodeName, options.clock, options.random);
     const { clock, logger } = options;
     this.#timeout = new AttemptTimeout(clock);
+    this.#newVolumes = new NewVolumes(clock);
     this.#task = new Reconciler({
       name: 'backups',
       clock,
@@ -141,6 +145,9 @@ export class BackupScheduler {
     const late = delayUnlessAborted(clock, busyTimeoutMs, signal);
     const isFree = await Promise.race([this.#inFlight.then(() => true), late]);
     if (!isFree) throw new NodeError('BackupFailed', 'a backup is already running on this node: try again when it has finished');
+    const isLeaseFree = async () => this.#lease.isFree((await records.read(signal)).turn);
+    await poll({ clock, intervalMs: pollMs.least, timeoutMs: busyTimeoutMs, signal }, isLeaseFree);
+
     return this.#exclusively(async () => {
       const { turn, origin } = await records.read(signal);
       refuseRehearsal({ origin });
@@ -192,16 +199,21 @@ export class BackupScheduler {
     await this.#register(settings, backupState, signal);
     if (backupState.origin?.pause) return pollMs.due;
     const isNext = (backupState.last?.nodeName ?? nodeName) === nodeName;
-    const everyMs = settings.everyMs + (isNext ? 0 : othersWaitMs);
-    const dueMs = Math.max(this.#dueInMs(backupState.last, everyMs), this.#pausedUntilMs - clock.monotonicMs());
-    if (dueMs > 0 && !this.#progress) return dueMs;
+    const waitMs = isNext ? 0 : othersWaitMs;
+    const nextMs = Math.min(
+      this.#dueInMs(backupState.last, settings.everyMs + waitMs),
+      this.#newVolumes.dueInMs(backupState, waitMs),
+    );
+    const dueMs = Math.max(nextMs, this.#pausedUntilMs - clock.monotonicMs());
+    if (dueMs > 0 && !this.#progress) return isNext ? Math.min(dueMs, newVolumesPollMs) : dueMs;
     if (!this.#lease.isFree(backupState.turn)) return pollMs.due;
     if (dueMs > 0) return Math.min(dueMs, await this.#continuePruning(settings, backupState, signal));
 
     const makeIfDue = async (lost: AbortSignal, confirm: () => Promise<void>) => {
       // Another node may have made one since.
-      const { last } = await records.read(lost);
-      if (this.#dueInMs(last, settings.everyMs) === 0) await this.#make(settings, lost, confirm, { mayResume: true });
+      const state = await records.read(lost);
+      const isExtra = this.#dueInMs(state.last, settings.everyMs) > 0;
+      if (!isExtra || hasNewVolumes(state)) await this.#make(settings, lost, confirm, { mayResume: true, isExtra });
     };
     await this.#exclusively(() => this.#lease.hold(backupState.turn, makeIfDue, signal)).catch(() => {
       if (settings === this.#settings) this.#pausedUntilMs = clock.monotonicMs() + Math.min(settings.everyMs, retryMsMax);
@@ -253,7 +265,7 @@ export class BackupScheduler {
     settings: BackupSettings,
     signal: AbortSignal,
     confirm: () => Promise<void>,
-    { mayResume = false } = {},
+    { mayResume = false, isExtra = false } = {},
   ): Promise<LastBackup> {
     const { logger } = this.#options;
     const { place, keep, calendar } = settings;
@@ -264,7 +276,7 @@ export class BackupScheduler {
       // `steps.end` throws the error.
       const attempted = <T>(step: Promise<T>) => steps.attempt(step).then(() => step.catch(() => undefined));
       const inventory = await attempted(this.#options.inventory(limited));
-      const { saved, added } = (await attempted(this.#save(task, settings, { inventory, mayResume }, limited))) ?? {};
+      const { saved, added } = (await attempted(this.#save(task, settings, { inventory, mayResume, isExtra }, limited))) ?? {};
 
       // Prune even after a failure: the disk may be full, and `keep` lower than before.
       await steps.attempt(this.#prune(task, { added, inventory }, confirm, limited));
@@ -284,7 +296,7 @@ export class BackupScheduler {
   async #save(
     base: BackupTask,
     settings: BackupSettings,
-    { inventory, mayResume }: { inventory?: BackupInventory; mayResume: boolean },
+    { inventory, mayResume, isExtra }: { inventory?: BackupInventory; mayResume: boolean; isExtra: boolean },
     signal: AbortSignal,
   ) {
     const { nodeName, snapshot, run, records, pendingDefaults, stagingDir, clock, logger } = this.#options;
@@ -315,6 +327,10 @@ export class BackupScheduler {
       repositoryId: repository?.id,
     };
     if (state.last?.repositoryId === saved.repositoryId) saved.points = state.last?.points;
+    // A resumed upload has an earlier state.
+    const { volumeIds } = (resumed ? state.last : state) ?? {};
+    if (volumeIds) saved.volumeIds = volumeIds;
+    if (isExtra && state.last) saved.regularMs = regularMsOf(state.last);
     await records.setLast(saved, signal);
     await this.#remember(repository, signal);
     if (settings === this.#settings) this.#isRetentionLower = false;
@@ -324,7 +340,7 @@ export class BackupScheduler {
     if (resumed && resumed.note !== note) return { saved, added: undefined };
 
     const imagesExcluded = settings.skipImages || pendingDefaults().includes('image-backups');
-    return { saved, added: { name, state: { bytes, sha256 }, recipient: key?.recipient ?? undefined, imagesExcluded } };
+    return { saved, added: { name, state: { bytes, sha256 }, recipient: key?.recipient ?? undefined, imagesExcluded, isExtra } };
   }
 
   /** Only the confirmed lease holder may remove anything. */

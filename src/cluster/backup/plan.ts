@@ -8,8 +8,10 @@ import type { BackupNode, BackupState, BackupStatus, LastBackup, OverdueVolume }
 
 const timeoutMsMax = 3_600_000;
 
+export const regularMsOf = ({ regularMs, savedMs }: LastBackup): number => regularMs ?? savedMs;
+
 export function dueInMs(last: LastBackup | undefined, everyMs: number, nowMs: number): number {
-  return last ? periodLeftMs(last.savedMs, everyMs, nowMs) : 0;
+  return last ? periodLeftMs(regularMsOf(last), everyMs, nowMs) : 0;
 }
 
 export function backupStatus({ makers, last, key, origin }: BackupState, nowMs: number): BackupStatus {
@@ -19,7 +21,7 @@ export function backupStatus({ makers, last, key, origin }: BackupState, nowMs: 
   const everyMs = Math.min(...makers.map((maker) => maker.everyMs));
   const sinceMs = Math.min(...makers.map((maker) => maker.sinceMs));
   // The first backup is due at once.
-  const dueMs = last ? last.savedMs + everyMs : sinceMs;
+  const dueMs = last ? regularMsOf(last) + everyMs : sinceMs;
   const nextMs = isInFuture(dueMs - everyMs, nowMs) ? nowMs : dueMs;
   return { ...known, nextMs, isOverdue: nowMs > nextMs + timeoutMs(everyMs) };
 }

@@ -15,7 +15,7 @@ export interface PointUpdate {
   added?: Omit<PointDescription, 'volumes' | 'nodes' | 'images'>;
   /** Missing if it could not be read, as from an earlier release. The point then gets no record. */
   inventory?: BackupInventory;
-  last?: Pick<LastBackup, 'repositoryId' | 'points'>;
+  last?: Partial<Pick<LastBackup, 'name' | 'regularMs' | 'repositoryId' | 'points'>>;
   progress?: ReadProgress;
 }
 
@@ -51,7 +51,9 @@ export async function updatePoints(
 
   // A point of which nothing is left is reported until the next successful backup.
   const remembered = isHere(last) ? last?.points : undefined;
-  const expected = remembered && [...remembered.kept, ...(added ? [] : remembered.damaged)];
+  // An interrupted run may have pruned the extra point that a newer one replaces.
+  const isExpected = (name: string) => name !== remembered?.extra || name === last?.name;
+  const expected = remembered && [...remembered.kept.filter(isExpected), ...(added ? [] : remembered.damaged)];
   const options = { clusterId, retention, expected, damaged: inventory?.damaged, progress: earlier };
   const { kept, losses, unremoved, unlocked, progress } = await maintainPoints(target, {
     ...options,
@@ -60,7 +62,15 @@ export async function updatePoints(
   // A full target may have space now.
   if (unrecorded) unrecorded = await record();
 
-  const status = { kept, damaged: losses.map(({ point }) => point), loss: losses[0] && faultText(losses[0]), unlocked, hold };
+  const extra = last?.regularMs === undefined ? undefined : last.name;
+  const status = {
+    kept,
+    extra,
+    damaged: losses.map(({ point }) => point),
+    loss: losses[0] && faultText(losses[0]),
+    unlocked,
+    hold,
+  };
   const problem = unrecorded ?? (unremoved && `failed to delete old backups: ${unremoved}`);
   return { status: added || isHere(last) ? status : undefined, problem, progress };
 }

@@ -15,6 +15,7 @@ import type {
 import type { ClusterStore, StoreReader } from '../../store/types.ts';
 import { alertsIn } from '../alert-record.ts';
 import { backupKeyRecord } from './key.ts';
+import { backedUpVolumeIds } from './new-volumes.ts';
 
 /** The calls of a node that makes backups. Workers make them through a control-plane node. */
 export interface BackupRecords {
@@ -70,7 +71,8 @@ export class StoredBackupRecords implements BackupRecords {
 
   async read(signal: AbortSignal): Promise<BackupState> {
     await this.#store.barrier(signal);
-    return backupStateIn(this.#store);
+    const volumeIds = backedUpVolumeIds(this.#store);
+    return { ...backupStateIn(this.#store), ...(volumeIds.length > 0 && { volumeIds }) };
   }
 
   async moveTurn({ from, to }: { from?: BackupLeaseRecord; to?: BackupLeaseRecord }, signal: AbortSignal): Promise<boolean> {

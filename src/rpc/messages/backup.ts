@@ -47,11 +47,17 @@ export interface LastBackup {
   encrypted?: boolean;
   repositoryId?: string;
   points?: PointStatus;
+  /** Those of `BackupState` at its time. */
+  volumeIds?: string[];
+  /** Set for an extra backup, which does not shift the schedule: `savedMs` of the last regular one. */
+  regularMs?: number;
 }
 
 /** The cluster's recovery points in one repository, by their names, as last checked. */
 export interface PointStatus {
   kept: string[];
+  /** The newest of them, if it is an extra one. */
+  extra?: string;
   /** Those that have lost files, newest first. */
   damaged: string[];
   /** What the first of them has lost. */
@@ -112,6 +118,8 @@ export interface BackupState {
   makers: BackupNode[];
   turn?: BackupLeaseRecord;
   last?: LastBackup;
+  /** The series of the volumes that have a backup. Releases up to 1.1.0 omit this. */
+  volumeIds?: string[];
   /** Missing until the operator has chosen. */
   key?: BackupKey;
 }

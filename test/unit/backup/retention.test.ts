@@ -30,4 +30,9 @@ test('the last backup stays, whatever its date', () => {
   assert.equal(expiredBackups(backups, { keep: 0 }), [backups[0]]);
 });
 
+test('an extra backup displaces no other, and stays only while it is the last', () => {
+  const backups = [false, true, true].map((extra, day) => ({ savedAt: `2030-01-0${day + 1}`, extra }));
+  assert.equal(expiredBackups(backups, { keep: 1, keepDaily: 1 }), [backups[1]]);
+});
+
 test.run();

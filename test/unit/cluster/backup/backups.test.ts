@@ -100,7 +100,7 @@ async function cluster({ everyMs, takesMs, pruneRounds = 1 }: { everyMs: number;
   for (const scheduler of schedulers) scheduler.start();
   const readRecord = () => stored.read(new AbortController().signal);
   const stop = () => Promise.all(schedulers.map((scheduler) => scheduler.stop()));
-  return { clock, store, fails, cut, busy, overlaps, saved, decided, pruned, schedulers, news: readRecord, stop };
+  return { clock, store, put, fails, cut, busy, overlaps, saved, decided, pruned, schedulers, news: readRecord, stop };
 }
 
 test('one node at a time makes the backups, one per period', async () => {
@@ -112,6 +112,38 @@ test('one node at a time makes the backups, one per period', async () => {
     assert.is(pruned.length, saved.length);
     await stop();
   }
+});
+
+test("a volume's first backup is followed by one of the state, which does not shift the schedule", async () => {
+  const { clock, put, saved, cut, news, stop } = await cluster({ everyMs: 6 * hour, takesMs: 1_000 });
+  const backUp = (uid: string) => {
+    const metadata = { name: 'data', uid, annotations: { [backedUp]: new Date(clock.wallMs()).toISOString() } };
+    return put('/registry/core/persistentvolumes/data', Buffer.from(JSON.stringify({ metadata, status: { phase: 'Bound' } })));
+  };
+  const countAfter = (ms: number) => clock.advance(ms).then(() => saved.length);
+  assert.is(await countAfter(hour), 1);
+  const { nextMs } = backupStatus(await news(), clock.wallMs());
+
+  await backUp('new');
+  assert.is(await countAfter(minute / 2), 2);
+  await backUp('new');
+  assert.is(await countAfter(hour), 2);
+
+  cut.add(saved[0]!);
+  await backUp('replaced');
+  assert.is(await countAfter(15 * minute), 3, 'another node steps in');
+  assert.is(backupStatus(await news(), clock.wallMs()).nextMs, nextMs);
+  assert.is(await countAfter(4 * hour), 4);
+  await stop();
+});
+
+test("a requested backup waits for another node's", async () => {
+  const { clock, saved, busy, schedulers, stop } = await cluster({ everyMs: hour, takesMs: 30_000 });
+  await clock.advance(10_000);
+  const requested = schedulers[names.findIndex((name) => !busy.has(name))]!.now();
+  await clock.advance(2 * minute);
+  assert.equal([saved.length, (await requested).nodeName], [2, saved[1]]);
+  await stop();
 });
 
 test('pruning goes on between backups until it has finished', async () => {

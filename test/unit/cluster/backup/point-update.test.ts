@@ -1,9 +1,10 @@
 /** From the cluster's objects and memory to a recovery point. */
 import { rmSync, writeFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
+import { pointNames, recordPath } from '../../../../src/backup/points/record-file.ts';
 import { measured } from '../../../../src/backup/read-back.ts';
 import { claimRepository } from '../../../../src/backup/repository.ts';
-import { backupName } from '../../../../src/backup/state-names.ts';
+import { backupName, backupOf } from '../../../../src/backup/state-names.ts';
 import { DirectoryTarget } from '../../../../src/backup/targets/directory.ts';
 import { inventoryOf, pointVolumes } from '../../../../src/cluster/backup/inventory.ts';
 import { updatePoints } from '../../../../src/cluster/backup/point-update.ts';
@@ -67,6 +68,31 @@ test('what the cluster has written to this repository counts as lost if it is go
     for (const path of [nameAt(1), 'points']) rmSync(`${dir}/${path}`, { recursive: true });
     assert.equal(await damagedAfterBackup(2), [nameAt(1)]);
     assert.equal(await damagedAfterBackup(3, repositoryId), [nameAt(3)]);
+  }));
+
+test('extra points displace no regular one, and each gives way to the next point', () =>
+  withDir(async (dir) => {
+    const target = new DirectoryTarget({ dir, onRootDisk: true });
+    const repositoryId = await claimRepository(target, { to: dir, isExpected: false, newId: crypto.randomUUID() });
+    const inventory = inventoryOf({ volumes: [], pods: [] });
+    let points: PointStatus | undefined;
+    const secondsAfterBackup = async (second: number, isExtra: boolean) => {
+      const name = backupName(second * 1_000, clusterId);
+      writeFileSync(`${dir}/${name}`, 'state');
+      const added = { name, state: await measured(target.read(name)), isExtra };
+      const last = { name, repositoryId, points, regularMs: isExtra ? 0 : undefined };
+      points = (await updatePoints(target, { clusterId, retention: { keep: 2 }, added, inventory, last })).status;
+      assert.equal(points?.damaged, []);
+      return (await pointNames(target)).map((each) => Date.parse(backupOf(each)!.savedAt) / 1_000);
+    };
+
+    for (const second of [1, 2, 3, 4]) await secondsAfterBackup(second, second > 2);
+    assert.equal(await secondsAfterBackup(5, true), [1, 2, 5]);
+    assert.equal(await secondsAfterBackup(6, false), [2, 6]);
+
+    await secondsAfterBackup(7, true);
+    for (const path of [points!.extra!, recordPath(points!.extra!)]) rmSync(`${dir}/${path}`);
+    assert.equal(await secondsAfterBackup(8, false), [6, 8], 'a kill right after its deletion reports no loss');
   }));
 
 test.run();
