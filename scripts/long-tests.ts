@@ -34,6 +34,7 @@ export const longTests: Record<string, LongTest> = {
   },
   'released-tests': { setup: [install(...systemTestPackages)], command: nodeScript('test/long/released-tests/main.ts') },
   'released-backups': { command: nodeScript('test/long/disaster/releases.ts') },
+  'surviving-disks': { command: nodeScript('test/long/disaster/surviving-disks.ts') },
   applications: {
     setup: [install('debootstrap', 'skopeo', 'wireguard-tools', 'git', 'openssh-client', 'curl', 'openssl')],
     command: nodeScript('test/long/applications/main.ts'),

@@ -170,7 +170,7 @@ Annotations that Kontiki sets on volumes:
   original-uid: [PV, "after a restore from the trash, the first PV that had its data"]
   replicated-since: [PV, the release that began to replicate it]
   restore-on: [PV, the node that the scheduler chose for its restore]
-  restored-from: [PV, "the backup that a full restore has sent to it, or `empty`"]
+  restored-from: [PV, "the backup that a restore or an import has sent to it, or `empty`"]
   resync-seconds-left: [PV, "the estimated rest of each replica's resync, as JSON"]
   scrub-progress: [PV, "the running scrub, as JSON"]
   snapshot-deleted: [PV, the retained volume of a deleted VolumeSnapshot]

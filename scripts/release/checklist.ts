@@ -54,6 +54,7 @@ export const checklist: readonly Step[] = [
   { name: 'undelete', command: long('undelete') },
   { name: 'disaster', command: long('disaster --s3 --rehearse') },
   { name: 'released-backups', command: long('released-backups') },
+  { name: 'surviving-disks', command: long('surviving-disks') },
   { name: 'backup-year', command: long('backup-year --seed $SEED --seeds 20') },
   { name: 'random-objects', command: long('random-objects --seed $SEED --seeds 100') },
   { name: 'random-workloads', command: long('random-workloads --seed $SEED --seeds 300') },

@@ -42,4 +42,5 @@ export { isRaw } from './local/raw-devices.ts';
 // For the CLI, which mounts backups and uploads volumes.
 
 export { blockBytes, blockDigest, digestBytes, readBlocks } from './local/blocks.ts';
+export { initialAllocation } from './local/thin-provisioner.ts';
 export type { ServedFile } from './replication/served-file.ts';

@@ -28,14 +28,14 @@ export async function untilVolumesBackedUp(lab: Lab, sinceMs: number, claims?: r
   await lab.eventually('a backup of every volume', areSaved, 600_000);
 }
 
-/** Leaves empty hosts with these node names. */
-export async function destroyNodes(lab: Lab, names: readonly string[]): Promise<void> {
+/** Leaves hosts without a cluster, with these node names. */
+export async function destroyNodes(lab: Lab, names: readonly string[], volumes: 'delete' | 'keep' = 'delete'): Promise<void> {
   const { peers } = lab.state;
   await Promise.all(peers.map((peer) => stopPeer(peer, 'SIGKILL')));
 
   for (const [index, { configFile }] of peers.entries()) {
     const config = loadConfig(configFile);
-    await resetNode(config, 'delete', silentLogger);
+    await resetNode(config, volumes, silentLogger);
     rmSync(config.noteFile, { force: true });
     writeFileSync(configFile, readFileSync(configFile, 'utf8').replace(/^nodeName: .*/m, `nodeName: ${names[index]}`));
   }
@@ -56,10 +56,10 @@ export function startRestore(lab: Lab, words: readonly string[], env: NodeJS.Pro
       child.kill('SIGKILL');
       await ended;
     },
-    /** Rejects unless the command succeeds. */
-    async report(): Promise<RestoreReport> {
+    /** Rejects for another exit code. */
+    async report(expectedCode = 0): Promise<RestoreReport> {
       const [output, [code]] = await ended;
-      if (code !== 0) throw new Error(`the restore exited with ${code}: ${output}\n${lab.logs()}`);
+      if (code !== expectedCode) throw new Error(`the restore exited with ${code}: ${output}\n${lab.logs()}`);
       return JSON.parse(output).report;
     },
   };

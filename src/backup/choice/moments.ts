@@ -1,6 +1,7 @@
 /** Chooses the backups that a restore gives to volumes: for each pod, the newest moment that is usable in all its volumes. Pure. */
+import { inOrder } from '../order.ts';
 import { claimKey, type PointVolume } from '../points/point.ts';
-import type { ListedVolumeBackup } from '../volumes/catalog.ts';
+import type { ListedVolumeBackup, OrderedVolumeBackup } from '../volumes/catalog.ts';
 import type { LeftOut, Unusable } from './left-out.ts';
 
 export interface ChoiceRules {
@@ -23,22 +24,36 @@ export interface VolumeChoice {
   leftOut: LeftOut[];
 }
 
+export interface RankedBackup extends ListedVolumeBackup {
+  /** The position of its moment among those of its namespace. */
+  rank: number;
+}
+
 interface Candidate {
   volume: PointVolume;
   /** Oldest first. */
-  history: ListedVolumeBackup[];
+  history: RankedBackup[];
   /** Those that are not ruled out yet. */
-  remaining: ListedVolumeBackup[];
+  remaining: RankedBackup[];
 }
 
 /** Its owner has decided against backups. A PVC that was merely never selected may have been forgotten. */
 export const mayBeEmpty = ({ excluded }: Pick<PointVolume, 'excluded'>): boolean =>
   excluded === 'OptedOut' || excluded === 'Ephemeral';
 
+/** Oldest first in each namespace. All volumes of a pod are in one. */
+export function rankedBackups(backups: readonly OrderedVolumeBackup[]): RankedBackup[] {
+  return [...Map.groupBy(backups, ({ namespace }) => namespace).values()].flatMap((ofNamespace) => {
+    const ordered = inOrder(ofNamespace);
+    const ranks = new Map(ordered.map(({ savedAt }, index) => [savedAt, index]));
+    return ordered.map((backup) => ({ ...backup, rank: ranks.get(backup.savedAt)! }));
+  });
+}
+
 /** A backup without an entry in `inspections`, which is by path, counts as usable. The result is in the order of `volumes`. */
 export function chooseMoments(
   volumes: readonly PointVolume[],
-  listed: readonly ListedVolumeBackup[],
+  listed: readonly RankedBackup[],
   inspections: ReadonlyMap<string, Inspection>,
   { atMs = Number.POSITIVE_INFINITY, allowsMixed }: ChoiceRules,
 ): VolumeChoice[] {
@@ -60,18 +75,23 @@ export function chooseMoments(
   }
   if (!allowsMixed) alignMoments(pods, inspections);
 
-  return candidates.map((candidate) => ({
-    backup: candidate.remaining.at(-1),
-    leftOut: newerBackups(candidate, inspections, atMs),
-  }));
+  return candidates.map((candidate) => {
+    const chosen = candidate.remaining.at(-1);
+    return { backup: chosen && asListed(chosen), leftOut: newerBackups(candidate, inspections, atMs) };
+  });
+}
+
+/** A plan stores and prints it. */
+function asListed({ namespace, claim, path, name, savedAt, series }: RankedBackup): ListedVolumeBackup {
+  return { namespace, claim, path, name, savedAt, series };
 }
 
 /** Its own backups, preceded by those from before each import. The original volume may have gone on, with other data. */
-function fullHistory({ series }: PointVolume, ofClaim: readonly ListedVolumeBackup[]): ListedVolumeBackup[] {
-  let history: ListedVolumeBackup[] = [];
+function fullHistory({ series }: PointVolume, ofClaim: readonly RankedBackup[]): RankedBackup[] {
+  let history: RankedBackup[] = [];
   for (const ids of series) {
     const [first] = history;
-    const earlier = ofClaim.filter((backup) => ids.includes(backup.series) && (!first || backup.savedAt < first.savedAt));
+    const earlier = ofClaim.filter((backup) => ids.includes(backup.series) && (!first || backup.rank < first.rank));
     history = [...earlier, ...history];
   }
   return history;
@@ -85,11 +105,13 @@ function decidingIn(pod: readonly Candidate[]): readonly Candidate[] {
 }
 
 /** A recovery point may name a backup that is a little later than its state. */
-const earliestLimitMs = ({ volume, history }: Candidate): number =>
-  Date.parse((history.find(({ path }) => path === volume.backup) ?? history[0]!).savedAt);
+function earliestLimitMs({ volume, history }: Candidate): number {
+  const named = history.filter(({ path }) => path === volume.backup);
+  return Math.min(...(named.length > 0 ? named : history).map(({ savedAt }) => Date.parse(savedAt)));
+}
 
-/** Empty if no backup remains, which sorts before all times. */
-const momentOf = ({ remaining }: Candidate): string => remaining.at(-1)?.savedAt ?? '';
+/** Below all ranks if no backup remains. */
+const momentOf = ({ remaining }: Candidate): number => remaining.at(-1)?.rank ?? -1;
 
 /** The releases that wrote format 1 backed up each volume by itself, so there is no common moment to find. */
 const hasMoments = ({ volume, history }: Candidate): boolean => volume.series.some(([id]) => id === history.at(-1)?.series);
@@ -97,7 +119,7 @@ const hasMoments = ({ volume, history }: Candidate): boolean => volume.series.so
 /** Steps back until no volume is ahead of one that it belongs with. */
 function alignMoments(pods: readonly Candidate[][], inspections: ReadonlyMap<string, Inspection>): void {
   // A retained volume keeps the name of its deleted PVC. Manifests mean the namesake with the newest backup.
-  const oldestFirst = pods.flat().sort((a, b) => a.history.at(-1)!.savedAt.localeCompare(b.history.at(-1)!.savedAt));
+  const oldestFirst = pods.flat().sort((a, b) => a.history.at(-1)!.rank - b.history.at(-1)!.rank);
   const byClaim = new Map(oldestFirst.map((candidate) => [claimKey(candidate.volume), candidate]));
   const members = pods.map((pod) => pod.filter(hasMoments)).flatMap((pod) => pod.map((candidate) => ({ candidate, pod })));
 
@@ -111,8 +133,8 @@ function alignMoments(pods: readonly Candidate[][], inspections: ReadonlyMap<str
       ...decidingIn(pod),
       ...savedWith.filter(({ volume }) => !mayBeEmpty(volume) || mayBeEmpty(candidate.volume)),
     ];
-    const behind = partners.find((other) => momentOf(other) < backup.savedAt);
-    if (behind) candidate.remaining = candidate.remaining.filter(({ savedAt }) => savedAt <= momentOf(behind));
+    const behind = partners.find((other) => momentOf(other) < backup.rank);
+    if (behind) candidate.remaining = candidate.remaining.filter(({ rank }) => rank <= momentOf(behind));
     return behind !== undefined;
   }
 
@@ -128,7 +150,7 @@ function alignMoments(pods: readonly Candidate[][], inspections: ReadonlyMap<str
 function newerBackups(candidate: Candidate, inspections: ReadonlyMap<string, Inspection>, atMs: number): LeftOut[] {
   // A volume without its pod's moment leaves out even its older backups.
   const byReason = new Map<string, LeftOut>();
-  for (const { path, savedAt } of candidate.history.filter(({ savedAt }) => savedAt > momentOf(candidate))) {
+  for (const { path, savedAt } of candidate.history.filter(({ rank }) => rank > momentOf(candidate))) {
     const why = inspections.get(path)?.unusable ?? ({ reason: Date.parse(savedAt) > atMs ? 'Later' : 'OtherMoment' } as const);
     const isUnwanted = mayBeEmpty(candidate.volume) && (why.reason === 'OtherMoment' || why.reason === 'WrongKey');
     const isIntended = why.reason === 'Later' || isUnwanted;

@@ -9,16 +9,16 @@ const missingCodes = ['NoSuchBackup', 'ENOENT'];
 
 /**
  * The newest of one cluster's backups that `read` accepts. Only damage leads to an earlier one: after an outage or
- * with the wrong key, the user can still get the newest.
+ * with the wrong key, the user can still get the newest. `names` are in order, oldest first.
  */
 export async function chooseState<T>(
   names: readonly string[],
   read: (name: string) => Promise<T>,
   atMs = Number.POSITIVE_INFINITY,
 ): Promise<{ content: T; leftOut: LeftOut[] }> {
-  const states = names.toSorted().map((name) => ({ name, savedAt: backupOf(name)!.savedAt }));
+  const states = names.map((name) => ({ name, savedAt: backupOf(name)!.savedAt }));
   const inTime = states.filter(({ savedAt }) => Date.parse(savedAt) <= atMs);
-  const later = states.slice(inTime.length).slice(-1);
+  const later = states.slice(-1).filter((state) => !inTime.includes(state));
   const leftOut = later.map(({ name, savedAt }): LeftOut => ({ path: name, savedAt, reason: 'Later', isIntended: true }));
   let firstError: unknown;
 

@@ -5,11 +5,11 @@ import type { Secrets } from '../encryption.ts';
 import { claimKey, type PointVolume } from '../points/point.ts';
 import { type BackupTarget, diskErrors } from '../target.ts';
 import { Audit } from '../volumes/audit.ts';
-import { type ListedVolumeBackup, listVolumeBackups } from '../volumes/catalog.ts';
+import { type ListedVolumeBackup, listVolumeBackups, volumeBackupsInOrder } from '../volumes/catalog.ts';
 import { readManifest } from '../volumes/manifest.ts';
 import { decryptManifest } from '../volumes/restore.ts';
 import type { LeftOut, Unusable } from './left-out.ts';
-import { type ChoiceRules, chooseMoments, type Inspection, type VolumeChoice } from './moments.ts';
+import { type ChoiceRules, chooseMoments, type Inspection, rankedBackups, type VolumeChoice } from './moments.ts';
 
 export interface ChoiceOptions extends ChoiceRules {
   secrets: Secrets;
@@ -27,7 +27,9 @@ export async function chooseVolumeBackups(
   volumes: readonly PointVolume[],
   options: ChoiceOptions,
 ): Promise<VolumeChoice[]> {
-  const listed = await listVolumeBackups(target);
+  const claims = new Set(volumes.map(claimKey));
+  const ofClaims = (await listVolumeBackups(target)).filter((backup) => claims.has(claimKey(backup)));
+  const listed = rankedBackups(await volumeBackupsInOrder(target, ofClaims));
   const inspections = new Map<string, Inspection>();
   for (const { path } of listed.filter(({ path }) => options.isShared && !volumes.some(({ backup }) => backup === path)))
     inspections.set(path, { savedWith: [], unusable: { reason: 'MayBeForeign' } });
@@ -92,7 +94,7 @@ export async function backupsOutsideState(
   );
 
   const leftOut: LeftOut[] = [];
-  for (const backups of Map.groupBy(newer, ({ series }) => series).values()) {
+  for (const backups of Map.groupBy(await volumeBackupsInOrder(target, newer), ({ series }) => series).values()) {
     const wanted = backups.findLast(({ savedAt }) => Date.parse(savedAt) <= atMs);
     const backup = wanted ?? backups.at(-1)!;
     const { path, savedAt } = backup;

@@ -57,6 +57,19 @@ export async function openVolumeBackup(target: BackupTarget, path: string, secre
   return { bytes, about, claim, extents, reader: () => packReader(source, [...chunks, ...patches]) };
 }
 
+/** About how much data the volume had. It needs no key. */
+export async function dataBytesOf(target: BackupTarget, path: string): Promise<number> {
+  const manifest = await readManifest(target, path);
+  if (manifest.format === 1) return manifest.blocks.filter(Boolean).length * manifest.blockBytes;
+
+  let bytes = 0;
+  for (const { name } of [...manifest.chunks, ...manifest.patches]) {
+    const { extents } = await readIndexPage(target, blobDirOf(path), name);
+    bytes += extents.reduce((sum, [, length]) => sum + length, 0);
+  }
+  return Math.min(bytes, manifest.bytes);
+}
+
 export async function decryptManifest<T extends Manifest | BlockList>(manifest: T, secrets: Secrets): Promise<T> {
   if (manifest.encrypted === undefined) return manifest;
   return JSON.parse((await decrypt(Buffer.from(manifest.encrypted, 'base64'), secrets)).toString()) as T;

@@ -3,6 +3,7 @@ import type { Secrets } from '../../backup/encryption.ts';
 import type { BackupTarget } from '../../backup/target.ts';
 import type { NodeConfig } from '../../config/config.ts';
 import type { Api } from '../client/api-access.ts';
+import type { Choices } from './existing-files.ts';
 import type { RestorePlan } from './plan.ts';
 
 export interface Restore {
@@ -15,6 +16,7 @@ export interface Restore {
   timeoutMs: number;
   /** The option --allow-mixed. */
   allowsMixed?: boolean;
+  choices: Choices;
   progress(line: string): void;
   signal: AbortSignal;
 }

@@ -9,7 +9,7 @@ import type { FormerNodes } from '../../rpc/messages/backup.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { pollMs, type RunningRestore } from './context.ts';
 import { type ImageResult, restoreImages } from './images.ts';
-import { leftOutOf } from './plan.ts';
+import { hasBackups, leftOutOf } from './plan.ts';
 import { VolumeRestore, type VolumeResult } from './volumes.ts';
 import { readWorkloads, type Workload, whyUnready } from './workloads.ts';
 
@@ -51,7 +51,9 @@ export async function restoreData(restore: RunningRestore): Promise<RestoreRepor
     workloads.push({ ...workload, dataSavedAt, problem: isUp(workload) ? undefined : await whyUnready(api.client, unready) });
   }
 
-  const kept = volumes.filter(({ state }) => state === 'kept').map(({ claim }) => claim);
+  const kept = plan.volumes
+    .filter((volume, index) => hasBackups(volume) && volumes[index]!.state === 'kept')
+    .map(({ claim }) => claim);
   const leftOut = leftOutOf(plan, kept);
   const isComplete =
     !hasFailures({ images, volumes }) &&
@@ -87,10 +89,11 @@ async function converge({ api, plan, timeoutMs, progress, signal }: RunningResto
       if (ready > readyMax || volumes.left < leftBefore || volumes.isTransferring) advancedMs = systemClock.monotonicMs();
       readyMax = Math.max(readyMax, ready);
 
-      if (workloads.every(isUp) || isStalled()) {
-        if (volumes.left === 0 || (isSettled && isStalled())) return workloads;
-        isSettled = true;
-      }
+      const failed = volumes.results.filter(({ state }) => state === 'failed').map(({ claim }) => claim);
+      const isFinal = (workload: Workload) => isUp(workload) || workload.claims.some((claim) => failed.includes(claim));
+      if (volumes.left === 0 && workloads.every(isFinal)) return workloads;
+      if (isStalled() && (volumes.left === 0 || isSettled)) return workloads;
+      if (workloads.every(isUp) || isStalled()) isSettled = true;
     } catch (error) {
       if (isStalled()) throw error;
       progress(`retrying: ${errorMessage(error)}`);

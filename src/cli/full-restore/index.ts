@@ -3,9 +3,9 @@ import { basename } from 'node:path';
 import type { ChoiceOptions } from '../../backup/choice/volumes.ts';
 import type { Secrets } from '../../backup/encryption.ts';
 import { isBucket } from '../../backup/target.ts';
-import { type Inventory, loadRestore } from '../../cluster/backup/cli.ts';
-import { loadReachable } from '../../cluster/membership/cli.ts';
-import type { NodeConfig } from '../../config/config.ts';
+import { type Handover, type Inventory, loadRestore } from '../../cluster/backup/cli.ts';
+import { loadReachable, loadReset } from '../../cluster/membership/cli.ts';
+import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { loadStartableConfig } from '../../config/linux/load.ts';
 import { chooseNodeIp } from '../../config/linux/node-ip.ts';
 import { linuxHost } from '../../host/linux/index.ts';
@@ -27,11 +27,13 @@ import { withProgress } from '../terminal/progress.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
 import type { Restore } from './context.ts';
 import type { RestoreReport } from './data.ts';
+import { diskNeeds, diskWarnings, volumeDiskAt } from './disk-space.ts';
+import { checkChoices, existingFiles } from './existing-files.ts';
 import { type RestoreOptions, timeOf } from './options.ts';
 import { planRestore, type RestorePlan, replanWithheld } from './plan.ts';
 import { rehearsalDir, rehearse } from './rehearsal.ts';
 import { absolute, findState } from './state-source.ts';
-import { fullPlanText, reportText } from './text.ts';
+import { existingFileLines, fullPlanText, reportText, warningLines } from './text.ts';
 import { completeRestore } from './this-host.ts';
 
 interface Backup {
@@ -130,7 +132,13 @@ class FullRestore {
     const alive = await (await loadReachable()).reachableMembers(linuxHost().network, inventory.header.members);
     plan.alive = alive.map(({ nodeName }) => nodeName);
 
+    const files = existingFiles(config.nodeName, (await loadReset()).volumesOf(config));
+    const disk = volumeDiskAt(pathsOf(config.dataDir).agent, config);
+
     this.#show(
+      ...existingFileLines(plan, files, restore.choices),
+      ...(awaitedNodes > 1 ? ['', ...diskNeeds(plan)] : []),
+      ...warningLines(diskWarnings(plan, disk, awaitedNodes === 1)),
       `\nThis host becomes node ${config.nodeName} of a new cluster. Workloads start when it has ${counted(awaitedNodes, 'node')}.`,
       'Nodes get their labels and taints back by name (--node-name). Nodes with new names replace the rest, in alphabetical order.',
       'The new cluster takes over the backup target. Make sure that the original nodes are powered off; for a drill, use --rehearse.',
@@ -146,16 +154,22 @@ class FullRestore {
 
   #rehearse({ restore, inventory, file }: Backup): Promise<RestoreReport> {
     const nodeCount = this.#nodeCount ?? Math.min(peersMax, Math.max(1, restore.plan.nodes.length));
-    this.#show(`\nRehearsing with ${counted(nodeCount, 'isolated node')} in ${rehearsalDir(this.#config)}`);
+    const dir = rehearsalDir(this.#config);
+    this.#show(
+      ...warningLines(diskWarnings(restore.plan, volumeDiskAt(dir, this.#config), true)),
+      `\nRehearsing with ${counted(nodeCount, 'isolated node')} in ${dir}`,
+    );
 
     const restoreState = (config: NodeConfig) =>
       this.#restoreState(config, file, { awaitedNodes: nodeCount, pause: 'rehearsal' });
     return rehearse(restore, { nodeCount, keep: this.#options.keep === true, inventory, restoreState });
   }
 
-  async #restoreState(config: NodeConfig, file: string, full: { awaitedNodes: number; pause?: 'rehearsal'; plan?: RestorePlan }) {
+  async #restoreState(config: NodeConfig, file: string, full: Handover & { plan?: RestorePlan }) {
     const { restoreSnapshot } = await loadRestore();
-    return restoreSnapshot(config, file, { ...encryptedValuesOptions(this.#options), secrets: this.#secrets }, systemClock, full);
+    const encrypted = { ...encryptedValuesOptions(this.#options), secrets: this.#secrets };
+    const detachedVolumes = this.plan!.volumes.filter(({ former }) => former).map(({ name }) => name);
+    return restoreSnapshot(config, file, encrypted, systemClock, { ...full, detachedVolumes });
   }
 
   /** Shows the plan. The backup of the state is downloaded to `dir`, unless it is a file. */
@@ -175,6 +189,9 @@ class FullRestore {
 
   async #contextOf(plan: RestorePlan, target: Restore['target']): Promise<Restore> {
     this.plan = plan;
+    const choices = { backup: this.#options.useBackup ?? [], file: this.#options.useFile ?? [] };
+    checkChoices(choices, plan.volumes);
+
     // The daemons that this command starts must not inherit the key.
     if (process.env[recoveryKeyVariable]) await this.#secrets();
     delete process.env[recoveryKeyVariable];
@@ -185,7 +202,7 @@ class FullRestore {
     };
     const { signal } = new AbortController();
     const { secrets, allowsMixed } = this.#choice;
-    return { plan, target, progress, signal, secrets, allowsMixed, config: this.#config, timeoutMs: this.#timeoutMs };
+    return { plan, target, progress, signal, secrets, allowsMixed, choices, config: this.#config, timeoutMs: this.#timeoutMs };
   }
 
   #show(...lines: string[]): void {

@@ -4,6 +4,7 @@ import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../nodes/node-opt
 import type { StateRestoreOptions } from '../recovery/state-options.ts';
 import { usageError } from '../terminal/errors.ts';
 import { momentOf } from '../terminal/moment.ts';
+import { collected } from '../terminal/output.ts';
 
 export interface RestoreOptions extends StateRestoreOptions, NodeOptions {
   full?: boolean;
@@ -14,6 +15,8 @@ export interface RestoreOptions extends StateRestoreOptions, NodeOptions {
   at?: string;
   allowMixed?: boolean;
   quickCheck?: boolean;
+  useBackup?: string[];
+  useFile?: string[];
 }
 
 export const withFullRestore = (command: Command): Command =>
@@ -30,6 +33,12 @@ export const withFullRestore = (command: Command): Command =>
         '--allow-mixed',
         'give each volume its newest usable backup, even if the volumes of a pod are then from different moments',
       )
+      .option(
+        '--use-backup <pvc>',
+        'restore the backup of this PVC although a node still has its file: NAMESPACE/NAME or all; can be repeated',
+        collected,
+      )
+      .option('--use-file <pvc>', 'keep that file instead, and restore no backup of the PVC; can be repeated', collected)
       .option('--quick-check', 'before the restore, check only that all files exist, instead of reading them')
       .option('--nodes <number>', 'how many nodes the restored cluster has; default: as many as the original')
       .option('--timeout <duration>', 'how long to wait for volumes and pods while nothing advances; default: 5m'),
@@ -49,6 +58,8 @@ export function isFullRestore(options: RestoreOptions): boolean {
   if (keep && !rehearse) throw usageError('--keep requires --rehearse');
   if (Object.keys(nodeKeysOf(options)).length > 0 && !full)
     throw usageError("options for the node's name and addresses require --full");
+  if ((options.useBackup ?? options.useFile) && (!full || rehearse))
+    throw usageError('--use-backup and --use-file require --full');
   if ((nodes ?? timeout) !== undefined && !full && !rehearse)
     throw usageError('--nodes and --timeout require --full or --rehearse');
   if ((options.at ?? options.allowMixed ?? options.quickCheck) !== undefined && !full && !rehearse)

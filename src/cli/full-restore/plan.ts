@@ -13,12 +13,15 @@ import { type BackupTarget, diskErrors } from '../../backup/target.ts';
 import { timedName } from '../../backup/timed-name.ts';
 import { claimDir, type ListedVolumeBackup } from '../../backup/volumes/catalog.ts';
 import { manifestKind } from '../../backup/volumes/manifest.ts';
+import { dataBytesOf } from '../../backup/volumes/restore.ts';
 import { type ArchivedImage, type Inventory, pointVolumes } from '../../cluster/backup/cli.ts';
+import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import { backedUpMs } from '../../machinery/volumes/backups.ts';
 import { isProvisioned, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
+import { type ReplicaRecord, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { isSnapshot } from '../../machinery/volumes/snapshots.ts';
 
 export interface PlannedVolume {
@@ -38,6 +41,11 @@ export interface PlannedVolume {
   isEmpty?: boolean;
   /** Why it gets none of its backups. */
   problem?: string;
+  isRaw?: boolean;
+  /** In its backup. */
+  dataBytes?: number;
+  /** What it had in the state. Set if it has backups: it then gets a new handle, so that it uses no file unasked. */
+  former?: { handle: string; replicas?: ReplicaRecord };
 }
 
 export interface RestorePlan {
@@ -63,6 +71,11 @@ export interface RestorePlan {
   leftOut?: LeftOut[];
 }
 
+const backupsAtOnce = 4;
+
+/** Also if none of them is usable. */
+export const hasBackups = ({ backup, problem }: Partial<PlannedVolume>): boolean => Boolean(backup ?? problem);
+
 const claimOf = ({ metadata, spec }: PersistentVolume) =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
 
@@ -87,16 +100,23 @@ export async function planRestore(
   const choices = await chooseVolumeBackups(target, points, { ...options, isShared });
   const chosen = new Map(points.map((point, index) => [point.name, plannedChoice(point, choices[index]!)]));
 
-  const volumes = local.map(
-    (volume): PlannedVolume => ({
+  const volumes = local.map((volume): PlannedVolume => {
+    const { node, handle } = localVolumeOf(volume)!;
+    const choice = chosen.get(volume.metadata.name);
+    return {
       name: volume.metadata.name,
       claim: claimOf(volume),
-      formerNode: localVolumeOf(volume)!.node,
+      formerNode: node,
       size: volume.spec?.capacity?.storage ?? '',
+      isRaw: volume.spec?.volumeMode === 'Block',
       hadPod: used.has(claimOf(volume)),
-      ...chosen.get(volume.metadata.name),
-    }),
-  );
+      ...choice,
+      ...(choice && hasBackups(choice) && { former: { handle, replicas: replicaRecordOf(volume) } }),
+    };
+  });
+  await forEachConcurrently(volumes, backupsAtOnce, async (volume) => {
+    if (volume.backup) volume.dataBytes = await dataBytesOf(target, volume.backup.path);
+  });
   const vanished = local.flatMap((volume, index) => vanishedBackup(volume, volumes[index]!, options) ?? []);
   volumes.sort((a, b) => a.claim.localeCompare(b.claim));
 
@@ -156,7 +176,7 @@ function vanishedBackup(volume: PersistentVolume, planned: PlannedVolume, { atMs
   return { claim, path, savedAt: new Date(rememberedMs).toISOString(), reason: 'Missing', isIntended: mayBeEmpty(point) };
 }
 
-/** `kept`: the PVCs whose nodes still have their data, which is newer than any of its backups. */
+/** `kept`: the PVCs whose owner has chosen a file instead of their backups. */
 export function leftOutOf({ leftOut = [], volumes }: RestorePlan, kept: readonly string[] = []): LeftOut[] {
   const all = [...leftOut, ...volumes.flatMap((volume) => volume.leftOut ?? [])];
   return all.filter(({ claim = '', reason }) => reason === 'NotInState' || !kept.includes(claim));

@@ -4,7 +4,7 @@ import type { LeftOut } from '../../backup/choice/left-out.ts';
 import { chooseState } from '../../backup/choice/state.ts';
 import type { ChoiceOptions } from '../../backup/choice/volumes.ts';
 import { beginsEncrypted } from '../../backup/encryption.ts';
-import { pointNames } from '../../backup/points/record-file.ts';
+import { pointNames, statesInOrder } from '../../backup/points/record-file.ts';
 import { backupOf, isOfCluster } from '../../backup/state-names.ts';
 import { type BackupTarget, isBucket } from '../../backup/target.ts';
 import { type Inventory, loadRestore, loadSnapshotFiles } from '../../cluster/backup/cli.ts';
@@ -49,6 +49,6 @@ export async function findState(
 
   // The record of a point reveals a state that has vanished.
   const names = (await pointNames(target)).filter(isOfCluster(backupOf(name)!.id));
-  const { content, leftOut } = await chooseState(names, readState, options.atMs);
+  const { content, leftOut } = await chooseState(await statesInOrder(target, names), readState, options.atMs);
   return { ...content, leftOut };
 }

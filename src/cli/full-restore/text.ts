@@ -8,7 +8,9 @@ import { counted } from '../../machinery/values/words.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { textTable } from '../terminal/output.ts';
 import type { RestoreReport } from './data.ts';
-import { imagesOf, leftOutOf, type PlannedVolume, type RestorePlan } from './plan.ts';
+import { type Choices, choiceFor, type ExistingFile, filesOf } from './existing-files.ts';
+import { hasBackups, imagesOf, leftOutOf, type PlannedVolume, type RestorePlan } from './plan.ts';
+import type { VolumeResult } from './volumes.ts';
 
 const ageOf = (savedAt: string, { startedMs }: RestorePlan) => humanDuration(startedMs - Date.parse(savedAt));
 
@@ -30,17 +32,55 @@ export function fullPlanText(plan: RestorePlan): string {
     `  images    ${imported} (${readableBytes(imageBytes)}); all others are pulled from their registries`,
     `  volumes   ${volumes.filter(({ backup }) => backup).length} of ${volumes.length} have a backup`,
     ...table(['PVC', 'SIZE', 'WAS ON', 'BACKUP', 'AGE'], rows),
+    ...(volumes.every(hasBackups) ? [] : ['', 'A PVC without a backup keeps the file that its node may have, however old.']),
     ...(otherVolumes.length > 0
       ? ['', `No data is restored for these snapshots and external volumes: ${otherVolumes.join(', ')}`]
       : []),
     ...leftOutLines(leftOutOf(plan)),
-    ...[...warningsOf(plan), ...(plan.imageProblems ?? [])].map((warning) => `\nWARNING: ${warning}`),
+    ...warningLines([...warningsOf(plan), ...(plan.imageProblems ?? [])]),
   ].join('\n');
+}
+
+export const warningLines = (warnings: readonly string[]): string[] => warnings.map((warning) => `\nWARNING: ${warning}`);
+
+const choiceHelp = [
+  "A file's time does not show the age of its data: a disk from an old image has a recent one.",
+  'Choose with --use-backup PVC or --use-file PVC, where PVC is NAMESPACE/NAME or all. Neither is deleted.',
+];
+
+/** `files`: those on this host. */
+export function existingFileLines({ volumes }: RestorePlan, files: readonly ExistingFile[], choices: Choices): string[] {
+  const rows = volumes.flatMap((volume) => {
+    const choice = choiceFor(volume.claim, choices) ?? choiceFor('all', choices);
+    return filesOf(volume, files).map((file) => [...fileCells(volume, file), choice ? `the ${choice}` : 'NOT CHOSEN']);
+  });
+  const rule = 'If a node has the file of a PVC that has a backup, its pods wait until you choose one.';
+  if (rows.length === 0) return volumes.some(hasBackups) ? ['', rule] : [];
+  return [...table([...fileHeads, 'IT GETS'], rows), '', rule, ...choiceHelp];
+}
+
+const fileHeads = ['PVC', 'BACKUP', 'NODE', 'FILE', 'MODIFIED'];
+
+function fileCells({ claim, backup }: PlannedVolume, { node, file, modifiedAt = '-' }: ExistingFile): string[] {
+  return [claim, backup?.savedAt ?? 'NONE USABLE', node, file, modifiedAt];
+}
+
+function unusedFileLines(results: readonly VolumeResult[], { volumes }: RestorePlan): string[] {
+  const rows = results.flatMap(({ files = [] }, index) => files.map((file) => fileCells(volumes[index]!, file)));
+  if (rows.length === 0) return [];
+
+  const isOpen = results.some(({ state, files }) => state === 'failed' && files);
+  return [
+    '',
+    'These files are not in use, and stay on their nodes:',
+    ...table(fileHeads, rows),
+    ...(isOpen ? ['', ...choiceHelp] : []),
+  ];
 }
 
 function backupCells({ backup, isEmpty, problem }: PlannedVolume, plan: RestorePlan): string[] {
   if (backup) return [backup.savedAt, ageOf(backup.savedAt, plan)];
-  if (isEmpty) return ['excluded: comes back empty', '-'];
+  if (isEmpty) return ['excluded: empty, unless its node has it', '-'];
   return [problem ? 'NONE USABLE' : 'NONE', '-'];
 }
 
@@ -89,7 +129,8 @@ export function reportText({ seconds, images, volumes, workloads, leftOut }: Res
     ...images.flatMap(({ id, node, problem }) => (problem ? `Image ${id} FAILED on ${node}: ${problem}` : [])),
     `Age of the cluster state: ${ageOf(plan.savedAt, plan)}`,
     `Time taken: ${humanDuration(seconds * 1_000)}`,
+    ...unusedFileLines(volumes, plan),
     ...leftOutLines(leftOut),
-    ...warningsOf(plan).map((warning) => `\nWARNING: ${warning}`),
+    ...warningLines(warningsOf(plan)),
   ].join('\n');
 }

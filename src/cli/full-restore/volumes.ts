@@ -1,12 +1,13 @@
 /**
- * Fills the lost volumes of a restored cluster. Each pass starts from what the cluster reports, so a new command continues where
- * another has stopped. A volume that a node still has is newer than its backup, and is kept.
+ * Gives the volumes of a restored cluster their data. Each pass starts from what the cluster reports, so a new command continues
+ * where another has stopped.
  */
 
 import { errorMessage } from '../../lib/errors.ts';
 import { systemClock } from '../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
+import { isReady } from '../../machinery/objects/conditions.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources/resources.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { lossOf } from '../../machinery/volumes/lost.ts';
@@ -14,7 +15,18 @@ import { restoredFrom, restoreNodeOf, restoreOn } from '../../machinery/volumes/
 import { backupContent } from '../volumes/volume-backups.ts';
 import { fillLost } from '../volumes/volume-restore.ts';
 import { attemptsMax, type RunningRestore } from './context.ts';
-import type { PlannedVolume } from './plan.ts';
+import {
+  type Content,
+  contentOf,
+  type ExistingFile,
+  filesOf,
+  filesOnNode,
+  hasFormerHandle,
+  reattachment,
+  refusalOf,
+  type VolumeFacts,
+} from './existing-files.ts';
+import { hasBackups, type PlannedVolume } from './plan.ts';
 import { nodeFor, type Placement } from './volume-plan.ts';
 
 export interface VolumeResult {
@@ -24,9 +36,9 @@ export interface VolumeResult {
   /** The time of its data, if it was restored. */
   savedAt?: string;
   problem?: string;
+  /** Its files on nodes that it does not use. */
+  files?: ExistingFile[];
 }
-
-type VolumesByName = ReadonlyMap<string, PersistentVolume>;
 
 const transfersMax = 3;
 const retryMs = 5_000;
@@ -44,6 +56,10 @@ export class VolumeRestore {
   readonly #failures = new Map<PlannedVolume, { count: number; atMs: number; problem: string }>();
   /** Why the last pass could not check a volume. */
   readonly #obstacles = new Map<PlannedVolume, string>();
+  /** By node. */
+  readonly #files = new Map<string, ExistingFile[]>();
+  /** Of the volumes with backups, once they were checked. */
+  readonly #contents = new Map<PlannedVolume, Content | undefined>();
 
   constructor(restore: RunningRestore) {
     this.#restore = restore;
@@ -75,28 +91,74 @@ export class VolumeRestore {
     const formerNodes = plan.nodes.map(({ name }) => name);
     const placement = { nodes: hosts.items.map(({ metadata }) => metadata.name), pods, formerNodes, successors, isSettled };
 
+    const blocks = (planned: PlannedVolume) => (error: unknown) => void this.#obstacles.set(planned, errorMessage(error));
+
+    // A pod's volumes are decided together, so all are checked before any is changed.
+    const ready = hosts.items.filter(isReady).map(({ metadata }) => metadata.name);
+    const checked = new Map<PlannedVolume, VolumeFacts | undefined>();
     for (const planned of open) {
-      await this.#advance(planned, byName, placement).catch((error: unknown) =>
-        this.#obstacles.set(planned, errorMessage(error)),
-      );
+      const volume = byName.get(planned.name);
+      if (!volume || volume.metadata.deletionTimestamp) this.#finish(planned, { state: 'deleted' });
+      else checked.set(planned, await this.#check(planned, volume, placement, ready).catch(blocks(planned)));
     }
+
+    for (const [planned, facts] of checked) if (facts) await this.#advance(planned, facts, placement).catch(blocks(planned));
   }
 
-  async #advance(planned: PlannedVolume, byName: VolumesByName, placement: Placement): Promise<void> {
-    const volume = byName.get(planned.name);
-    if (!volume || volume.metadata.deletionTimestamp) return this.#finish(planned, { state: 'deleted' });
-    if (!isLost(volume, placement)) return this.#confirm(planned, volume);
-    if (planned.problem) return this.#finish(planned, { state: 'failed', problem: planned.problem });
-    if (!planned.backup && !planned.isEmpty) return this.#finish(planned, { state: 'no-backup' });
+  /** A node that has just joined may not have reported its loss yet, so it is asked. */
+  async #check(planned: PlannedVolume, volume: PersistentVolume, placement: Placement, ready: string[]): Promise<VolumeFacts> {
+    const { api, choices } = this.#restore;
+    const path = `/api/v1/nodes/${localVolumeOf(volume)!.node}/proxy/volumes/${planned.name}/stored`;
+    const isStored = !isLost(volume, placement) && (await api.ask<boolean>('GET', path));
+    if (!hasBackups(planned)) return { volume, isStored, files: [] };
 
-    const survivor = this.#survivorBeside(planned, byName, placement);
-    if (survivor) {
-      const problem = `${survivor.claim} of the same pod still has newer data; to restore this backup beside it, add --allow-mixed`;
-      // Until its node has confirmed that, it may be lost too.
-      if (this.#results.get(survivor)?.state === 'kept') this.#finish(planned, { state: 'failed', problem });
-      return;
+    for (const node of ready) if (!this.#files.has(node)) this.#files.set(node, await filesOnNode(api, node));
+    const facts = { volume, isStored, files: this.#filesOf(planned) };
+    this.#contents.set(planned, contentOf(planned, facts, choices));
+    return facts;
+  }
+
+  #filesOf(planned: PlannedVolume): ExistingFile[] {
+    return filesOf(planned, [...this.#files.values()].flat());
+  }
+
+  async #advance(planned: PlannedVolume, facts: VolumeFacts, placement: Placement): Promise<void> {
+    const { volume, isStored } = facts;
+    if (hasBackups(planned)) {
+      const partners = this.#partnersOf(planned);
+      if (partners.some((other) => !this.#contents.has(other))) return;
+
+      const contents = new Map([planned, ...partners].map((each) => [each, this.#contents.get(each)]));
+      const problem = refusalOf(planned, facts, contents, this.#restore.choices);
+      if (problem) return this.#finish(planned, { state: 'failed', problem });
     }
 
+    if (isStored) return this.#confirm(planned, volume);
+    if (this.#contents.get(planned) === 'file') return this.#reattach(planned, volume);
+    if (!isLost(volume, placement)) return;
+    if (!planned.backup && !planned.isEmpty) return this.#finish(planned, { state: 'no-backup' });
+    return this.#fill(planned, volume, placement);
+  }
+
+  /** The other volumes of its pod that must be of its moment. */
+  #partnersOf(planned: PlannedVolume): PlannedVolume[] {
+    const { plan, allowsMixed } = this.#restore;
+    if (allowsMixed || !planned.point) return [];
+
+    const ofPod = plan.volumes.filter((other) => other !== planned && other.point?.group === planned.point?.group);
+    return ofPod.filter((other) => hasBackups(other) && this.#results.get(other)?.state !== 'deleted');
+  }
+
+  async #reattach(planned: PlannedVolume, volume: PersistentVolume): Promise<void> {
+    this.#obstacles.set(planned, 'its file is not usable yet: see kontiki why for its PVC');
+    if (hasFormerHandle(planned, volume)) return;
+
+    // The API changes the handle only of a volume that waits for its data.
+    const waiting = await this.#annotate(volume, { [restoreOn]: '' });
+    await this.#restore.api.client.patch(persistentVolumes, planned.name, 'merge', reattachment(planned, waiting));
+  }
+
+  async #fill(planned: PlannedVolume, volume: PersistentVolume, placement: Placement): Promise<void> {
     const failure = this.#failures.get(planned);
     if (failure?.count === attemptsMax) {
       await this.#annotate(volume, { [restoreOn]: null, [restoredFrom]: null });
@@ -113,22 +175,8 @@ export class VolumeRestore {
     }
   }
 
-  /** A volume of the same pod that is neither lost nor restored, and so is from another moment than the backup. */
-  #survivorBeside({ backup, point }: PlannedVolume, byName: VolumesByName, placement: Placement): PlannedVolume | undefined {
-    const { plan, allowsMixed } = this.#restore;
-    if (allowsMixed || !backup || !point) return undefined;
-
-    return plan.volumes.find((other) => {
-      const volume = byName.get(other.name);
-      if (other.point?.group !== point.group || !other.backup || !volume || volume.metadata.deletionTimestamp) return false;
-      return !isLost(volume, placement) && volume.metadata.annotations?.[restoredFrom] !== sourceOf(other);
-    });
-  }
-
-  /** A node that has just joined may not have reported its loss yet, so it is asked. */
   async #confirm(planned: PlannedVolume, volume: PersistentVolume): Promise<void> {
     const { node } = localVolumeOf(volume)!;
-    if (!(await this.#restore.api.ask<boolean>('GET', `/api/v1/nodes/${node}/proxy/volumes/${planned.name}/stored`))) return;
     if (restoreNodeOf(volume) !== undefined) await this.#annotate(volume, { [restoreOn]: null });
 
     const { backup } = planned;
@@ -154,12 +202,14 @@ export class VolumeRestore {
   }
 
   #annotate({ metadata: { name, resourceVersion } }: PersistentVolume, annotations: Record<string, string | null>) {
-    return this.#restore.api.client.patch(persistentVolumes, name, 'merge', { metadata: { resourceVersion, annotations } });
+    const patch = { metadata: { resourceVersion, annotations } };
+    return this.#restore.api.client.patch<PersistentVolume>(persistentVolumes, name, 'merge', patch);
   }
 
   #finish(planned: PlannedVolume, result: Omit<VolumeResult, 'claim'>): void {
     const { plan, progress } = this.#restore;
-    this.#results.set(planned, { claim: planned.claim, ...result });
+    const files = result.state === 'kept' ? [] : this.#filesOf(planned);
+    this.#results.set(planned, { claim: planned.claim, ...result, ...(files.length > 0 && { files }) });
     progress(`volume ${this.#results.size} of ${plan.volumes.length}, ${planned.claim}: ${result.state}`);
   }
 }

@@ -1,4 +1,5 @@
 /** The output for recovery points. Pure. */
+import { type Dated, inOrder } from '../../backup/order.ts';
 import { type CheckedPoint, isLoss } from '../../backup/points/point.ts';
 import { faultText } from '../../backup/points/text.ts';
 import { backupOf } from '../../backup/state-names.ts';
@@ -20,7 +21,9 @@ export function listedBackups(stored: readonly Stored[], points: readonly Checke
     byName.set(file.name, { ...file, savedAt, cluster: id });
   }
   for (const point of points) byName.set(point.name, { ...shownPoint(point), bytes: byName.get(point.name)?.bytes ?? 0 });
-  return [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  const byDate = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  const isDated = (backup: ListedBackup): backup is ListedBackup & Dated => backup.savedAt !== null;
+  return [...inOrder(byDate.filter(isDated)), ...byDate.filter((backup) => !isDated(backup))];
 }
 
 export function pointTable(backups: readonly ListedBackup[]): string {

@@ -105,10 +105,7 @@ const columns = ['PVC', 'NODE', 'SIZE', 'USED', 'STATUS', 'VOLUME', 'SAVED'];
 
 async function listBackups({ config, ...output }: { config?: string; output?: string }): Promise<void> {
   const isJson = wantsJson(output);
-  const { volumeBackups } = await import('./volume-backups.ts');
-  const saved = await volumeBackups(loadConfig(config));
-  if (isJson) return print(saved);
-  stdout.write(textTable([['PVC', 'SAVED', 'NAME'], ...saved.map(({ claim, savedAt, name }) => [claim, savedAt, name])]));
+  await (await import('./volume-backups.ts')).listBackups(loadConfig(config), isJson);
 }
 
 async function list(options: Options): Promise<void> {

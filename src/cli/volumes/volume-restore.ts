@@ -3,10 +3,10 @@
 import { randomUUID } from 'node:crypto';
 import { loadConfig } from '../../config/linux/load.ts';
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kinds/kind-types.ts';
-import { nodes, persistentVolumeClaims, persistentVolumes, storageClasses } from '../../machinery/resources/resources.ts';
+import { nodes, persistentVolumeClaims, persistentVolumes, pods, storageClasses } from '../../machinery/resources/resources.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
 import { ifFound } from '../../machinery/values/status.ts';
-import { backupWanted } from '../../machinery/volumes/backups.ts';
+import { backupWanted, wantsBackup } from '../../machinery/volumes/backups.ts';
 import { provisionedBy } from '../../machinery/volumes/binding.ts';
 import {
   awaitsBackup,
@@ -20,16 +20,18 @@ import {
 import { lossOf } from '../../machinery/volumes/lost.ts';
 import { desiredReplicaCount } from '../../machinery/volumes/mirrored.ts';
 import { noMove } from '../../machinery/volumes/moving.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { replicaRecordAnnotation, replicaRecordOf, replicaRecordText } from '../../machinery/volumes/replica-record.ts';
 import { initialReplicaAnnotations } from '../../machinery/volumes/replica-status.ts';
-import { restoreNodeOf, restoreOn } from '../../machinery/volumes/restoring.ts';
+import { restoredFrom, restoreNodeOf, restoreOn } from '../../machinery/volumes/restoring.ts';
 import { type Api, namespaceOf, withApi } from '../client/api-access.ts';
 import { type RecoveryKeyOptions, recoveryKeys } from '../recovery/recovery-key.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
-import { nodeOfPod } from './import-placement.ts';
+import type { BackedUpClaim, Neighbors } from './backup-choice.ts';
+import { isActive, nodeOfPod } from './import-placement.ts';
 import { found, type VolumeOptions } from './volume-access.ts';
-import { type BackedUpClaim, type VolumeContent, volumeContent } from './volume-backups.ts';
+import { type VolumeContent, volumeContent } from './volume-backups.ts';
 import { importedReplica } from './volume-replicas-text.ts';
 import { recreateEmpty, sendVolume } from './volume-transfer.ts';
 
@@ -41,7 +43,7 @@ export async function restore(claim: string, file: string, options: RestoreOptio
   const node = to ?? config.nodeName;
   const namespace = namespaceOf(options);
   const original =
-    file === 'latest' ? await withApi(options, (api) => backedUpClaim(api, of ?? claim)) : { namespace, claim: of ?? claim };
+    file === 'latest' ? await withApi(options, (api) => originalOf(api, claim, of)) : { namespace, claim: of ?? claim };
   const source = await volumeContent(file, block === true, original, config, recoveryKeys(options));
   const storage = formatBytes(source.bytes);
 
@@ -66,6 +68,7 @@ export async function restore(claim: string, file: string, options: RestoreOptio
       node,
       storageClass,
       spec: { ...common, capacity: { storage } },
+      annotations: source.path ? { [restoredFrom]: source.path } : {},
     });
 
     try {
@@ -140,6 +143,37 @@ export async function backedUpClaim({ client, namespace }: Api, claim: string): 
   return { namespace, claim, volume: name ? await ifFound(client.get(persistentVolumes, name)) : undefined };
 }
 
+/** The PVC whose latest backup `claim` is to get. */
+async function originalOf(api: Api, claim: string, of = claim): Promise<BackedUpClaim> {
+  const { ofPod, filled } = await neighborsOf(api, of);
+  return { ...(await backedUpClaim(api, of)), neighbors: { ofPod, filled: of === claim ? filled : new Map() } };
+}
+
+async function neighborsOf({ client, namespace }: Api, claim: string): Promise<Neighbors> {
+  const [claims, users, volumes, hosts] = await Promise.all([
+    client.list(persistentVolumeClaims, { namespace }),
+    client.list(pods, { namespace }),
+    client.list(persistentVolumes),
+    client.list(nodes),
+  ]);
+  const isNode = (node: string) => hosts.items.some(({ metadata }) => metadata.name === node);
+  const byName = new Map(volumes.items.map((volume) => [volume.metadata.name, volume]));
+  const bound = claims.items.flatMap(({ metadata, spec }) => {
+    const volume = byName.get(spec?.volumeName ?? '');
+    return volume ? [[metadata.name, volume] as const] : [];
+  });
+
+  const shared = users.items
+    .filter(isActive)
+    .map(claimNamesOf)
+    .filter((names) => names.includes(claim))
+    .flat();
+  return {
+    ofPod: bound.filter(([name, volume]) => shared.includes(name) && wantsBackup(volume)).map(([name]) => name),
+    filled: new Map(bound.filter(([, volume]) => !lossOf(volume, isNode))),
+  };
+}
+
 /** The class `local` works even if it was deleted. */
 async function localClass(client: Api['client'], name: string): Promise<Partial<StorageClass>> {
   const storageClass = await ifFound(client.get(storageClasses, name));
@@ -167,21 +201,23 @@ export async function importFile(claim: string, file: string, options: RestoreOp
     }
     const config = loadConfig(options.config);
     const isRaw = volume.spec?.volumeMode === 'Block' || block === true;
-    const original = of ? await backedUpClaim(api, of) : { namespace, claim, volume, isExact: true };
+    const original =
+      file === 'latest' ? { ...(await originalOf(api, claim, of)), isExact: !of } : { namespace, claim: of ?? claim };
     const source = await volumeContent(file, isRaw, original, config, recoveryKeys(options));
     const before = localVolumeOf(volume)?.node ?? '';
     const node = to ?? (await nodeOfPod(api, volume, isNode)) ?? (isNode(before) ? before : config.nodeName);
     if (!isNode(node)) throw commandFailed(`node ${node} not found: choose one from kubectl get nodes with --to`);
 
     const current = await client.get(persistentVolumes, volume.metadata.name);
+    const annotate = (annotations: object) =>
+      client.patch(persistentVolumes, current.metadata.name, 'merge', { metadata: { annotations } });
     try {
+      await annotate({ [restoredFrom]: null });
       await fillLost(api, current, node, source);
+      if (source.path) await annotate({ [restoredFrom]: source.path });
     } finally {
       // Its pod waits for this.
-      if (restoreNodeOf(current) !== undefined)
-        await client.patch(persistentVolumes, current.metadata.name, 'merge', {
-          metadata: { annotations: { [restoreOn]: null } },
-        });
+      if (restoreNodeOf(current) !== undefined) await annotate({ [restoreOn]: null });
     }
     say(`PVC ${claim} has its volume again, on ${node}`);
     return true;

@@ -5,6 +5,7 @@ export { holdText } from './holds.ts';
 export { inventoryOf, pointVolumes } from './inventory.ts';
 export { isKeyMissing } from './plan.ts';
 export { RecoveryError } from './recovery/errors.ts';
+export type { Handover } from './recovery/handover.ts';
 export type { Inventory } from './recovery/linux/restore.ts';
 export type { SingleMember } from './recovery/linux/single-member.ts';
 export type { EncryptedSnapshot, VerifiedSnapshot } from './recovery/linux/snapshot-files.ts';

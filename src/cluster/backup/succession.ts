@@ -3,6 +3,7 @@
  * cluster OLD at TIME. A date alone never chooses between clusters.
  */
 import { oneChunk } from '../../backup/chunks.ts';
+import { statesInOrder } from '../../backup/points/record-file.ts';
 import { sameBytes } from '../../backup/read-back.ts';
 import { backupOf, shortId } from '../../backup/state-names.ts';
 import type { BackupTarget } from '../../backup/target.ts';
@@ -27,9 +28,10 @@ export async function recordSuccession(target: BackupTarget, clusterId: string, 
 /** The name of the latest backup of each cluster that no other has replaced. One that went on making backups was not replaced. */
 export async function latestOfEachCluster(target: BackupTarget): Promise<string[]> {
   const latest = new Map<string, { name: string; savedAt: string }>();
-  for (const { name } of await target.list('')) {
-    const backup = backupOf(name);
-    if (backup) latest.set(backup.id, { name, savedAt: backup.savedAt });
+  const names = (await target.list('')).map(({ name }) => name).filter(backupOf);
+  for (const [id, own] of Map.groupBy(names, (name) => backupOf(name)!.id)) {
+    const name = (await statesInOrder(target, own)).at(-1)!;
+    latest.set(id, { name, savedAt: backupOf(name)!.savedAt });
   }
 
   for (const id of [...latest.keys()]) {

@@ -1,7 +1,7 @@
 /** The IDs under which a volume's backups are stored. Retention applies to each series by itself. Pure. */
 import { hash } from 'node:crypto';
 import type { PersistentVolume } from '../kinds/kind-types.ts';
-import { backupSeries, backupUid } from './backups.ts';
+import { backedUp, backupDamage, backupSeries, backupUid } from './backups.ts';
 
 /** The ID of a series, then the one that earlier releases used for it. */
 export type SeriesIds = [current: string, format1: string];
@@ -16,4 +16,10 @@ export function seriesHistoryOf({ metadata: { name, uid, annotations = {} } }: P
     return [shortHash(`${annotations[backupUid] ?? uid} ${series}`), shortHash(name + series)];
   };
   return [idsAfter(imports.length), ...imports.map((_, count) => idsAfter(count)).reverse()];
+}
+
+/** The annotations for a volume that gets other data. Its earlier backups no longer expire, and the next one is due at once. */
+export function newSeries({ metadata }: PersistentVolume, randomId: string): Record<string, string | null> {
+  const series = [metadata.annotations?.[backupSeries], randomId].filter(Boolean).join('/');
+  return { [backupSeries]: series, [backedUp]: null, [backupDamage]: null };
 }

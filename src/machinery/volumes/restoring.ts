@@ -5,7 +5,7 @@
 import type { PersistentVolume } from '../kinds/kind-types.ts';
 
 export const restoreOn = 'kontiki.io/restore-on';
-/** The path of the backup that a full restore has sent to the volume. */
+/** The path of the backup that a restore or an import has sent to the volume. */
 export const restoredFrom = 'kontiki.io/restored-from';
 
 /** Undefined unless the volume waits for its data. Empty until a node is chosen. */

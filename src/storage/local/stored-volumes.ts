@@ -17,6 +17,8 @@ export interface StoredVolume {
   claim?: string;
   bytes: number;
   file: string;
+  /** For display only. Missing in the trash, and from agents up to 1.1.0. */
+  modifiedAt?: string;
   /** Its PersistentVolume was deleted, and the file is in the trash. */
   isTrashed?: true;
 }
@@ -39,12 +41,12 @@ export function storedVolumes(agentDir: string): StoredVolume[] {
   const live = names.sort().flatMap((name) => {
     const [, start = '', ending = ''] = volumeFile.exec(name) ?? [];
     const file = join(agentDir, replicas.has(name) ? replicasDir : volumesDir, name);
-    const bytes = start === '' ? undefined : ifThere(() => statSync(file).size);
+    const stats = start === '' ? undefined : ifThere(() => statSync(file));
     // An empty file is the mount point of a replicated volume that was used here.
-    if (!bytes) return [];
+    if (!stats?.size) return [];
     const handle = ending === rawSuffix ? start + ending : start;
     const claim = claims[handle] ?? claims[handle.replace(/-orphan-\w+/, '')];
-    return { handle, ...(claim !== undefined && { claim }), bytes, file };
+    return { handle, ...(claim !== undefined && { claim }), bytes: stats.size, file, modifiedAt: stats.mtime.toISOString() };
   });
   const trashed = readTrash(join(agentDir, volumesDir)).map(({ handle, record, bytes, file }): StoredVolume => {
     return { handle, ...(record?.claim !== undefined && { claim: record.claim }), bytes, file, isTrashed: true };

@@ -16,7 +16,8 @@ import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import { persistentVolumes } from '../../machinery/resources/resources.ts';
 import { quantityValue } from '../../machinery/values/quantity.ts';
 import { badRequest, conflict, failure, notFound } from '../../machinery/values/status.ts';
-import { type BackupFormats, backedUp, backupDamage, backupSeries } from '../../machinery/volumes/backups.ts';
+import { newSeries } from '../../machinery/volumes/backup-series.ts';
+import type { BackupFormats } from '../../machinery/volumes/backups.ts';
 import { isAwaitingBackup, isProvisioned, localSize, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isMissing, missingFile } from '../../machinery/volumes/lost.ts';
 import { isStorageError } from '../errors.ts';
@@ -155,7 +156,7 @@ export class VolumeBackups {
     await disk.copies.dropUnfinished(handle);
 
     const bytes = await create(handle, quantityValue(volume.spec?.capacity?.storage ?? '0'));
-    const series = isProvisioned(volume) && newSeries(volume);
+    const series = isProvisioned(volume) && newSeries(volume, randomUUID());
     // The data is here, whatever has changed during the transfer. A conflict would leave the volume in the original's series.
     await annotate(anyVersionOf(volume), { [localSize]: String(bytes), [missingFile]: null, ...series });
   }
@@ -208,12 +209,6 @@ async function writeImage(file: FileHandle, image: AsyncIterable<Uint8Array>, si
   };
   await pipeline(image, createZstdDecompress({ chunkSize: 256 << 10 }), write, { signal });
   return at;
-}
-
-/** Its first backup is due at once. */
-function newSeries({ metadata }: PersistentVolume): Record<string, string | null> {
-  const series = [metadata.annotations?.[backupSeries], randomUUID()].filter(Boolean).join('/');
-  return { [backupSeries]: series, [backedUp]: null, [backupDamage]: null };
 }
 
 function throwInsufficientStorage(error: unknown): never {

@@ -70,7 +70,8 @@ export const backupGuards: GuardedFile[] = [
     'backup/retention.ts',
     ['unit/backup/retention'],
     [
-      ['the last backup expires', '...backups.slice(-Math.max(1, keep)),', '...backups.slice(0, keep),'],
+      ['the latest backups expire', '...regular.slice(-Math.max(1, keep)),', ''],
+      ['extra points displace regular ones', '({ extra }) => !extra', '() => true'],
       ['monthly backups expire', '...lastOfEach(monthOf, keepMonthly),', ''],
     ],
   ),
@@ -199,9 +200,20 @@ export const backupGuards: GuardedFile[] = [
     ],
   ),
   guarded(
-    'cli/full-restore/volumes.ts',
-    ['unit/cli/full-restore/data'],
-    [['a backup is restored beside a newer volume of its pod', 'if (survivor) {', 'if (false) {']],
+    'cli/full-restore/existing-files.ts',
+    ['unit/cli/full-restore/existing-files'],
+    [
+      ['a file and a backup are mixed in one pod', '([, each]) => each !== content', '() => false'],
+      ['a backup replaces a file unasked', 'files.length === 0', 'true'],
+    ],
+  ),
+  guarded(
+    'cli/volumes/backup-choice.ts',
+    ['unit/cli/volumes/backup-choice'],
+    [
+      ['latest is the backup of an empty replacement', 'series === all[0]!.series', 'true'],
+      ['latest mixes the moments of a pod', 'if (mismatch) {', 'if (false) {'],
+    ],
   ),
   guarded(
     'cli/full-restore/data.ts',

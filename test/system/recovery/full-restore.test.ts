@@ -145,4 +145,19 @@ test('a host with a new name gets everything back, although the command is kille
   assert.is(JSON.parse(stdout).header.nodeName, 'new');
 });
 
+test('a file that the node still has is used only if the owner chooses it', async () => {
+  const words = [target, '--recovery-key', key];
+  const dataOf = ({ volumes }: RestoreReport) => volumes.find(({ claim }) => claim === 'default/data')!;
+  await untilVolumesBackedUp(lab, 1, ['data']);
+  await onFirstNode(lab, 'backup', 'create');
+  await lab.ok(['exec', 'db', '--', 'sh', '-c', 'echo other >> /data/mark; sync']);
+  await destroyNodes(lab, ['new'], 'keep');
+
+  const { state, files = [] } = dataOf(await startRestore(lab, words).report(1));
+  assert.equal([state, files.map(({ node }) => node)], ['failed', ['new']]);
+
+  assert.is(dataOf(await startRestore(lab, [...words, '--use-file', 'default/data']).report()).state, 'kept');
+  assert.is(await lab.ok(['exec', 'db', '--', 'cat', '/data/mark']), 'precious\nother\n');
+});
+
 test.run();

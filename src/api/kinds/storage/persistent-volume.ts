@@ -8,7 +8,8 @@ import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/values/na
 import { sameJson } from '../../../machinery/values/same-json.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
 import { timestamp } from '../../../machinery/values/timestamps.ts';
-import { usedSize } from '../../../machinery/volumes/local.ts';
+import { localDriver, usedSize } from '../../../machinery/volumes/local.ts';
+import { restoreNodeOf } from '../../../machinery/volumes/restoring.ts';
 import { checkPositive, formatAccessModes, validateAccessModes, volumeModes } from '../../objects/claim-spec.ts';
 import { ageColumn, column, nameColumn, wideColumn } from '../../objects/columns.ts';
 import {
@@ -104,6 +105,9 @@ export const persistentVolumeKind: KindDefinition<PersistentVolume> = {
     }
     // The Secret for expansion can be added later.
     const csi = before.csi && { controllerExpandSecretRef: spec.csi?.controllerExpandSecretRef, ...before.csi };
+    // A full restore can give a volume that waits for its data the file that a node still has.
+    if (csi?.driver === localDriver && spec.csi && restoreNodeOf(previous) !== undefined)
+      csi.volumeHandle = spec.csi.volumeHandle;
     if (sameJson(sourceOf(spec), { ...sourceOf(before), csi })) return errors;
     const detail = 'spec.persistentvolumesource is immutable after creation';
     return [notPermitted('spec.persistentvolumesource', detail), ...errors];

@@ -13,6 +13,8 @@ export interface Handover {
   pause?: ClusterOrigin['pause'];
   /** Set for a full restore. */
   awaitedNodes?: number;
+  /** The PersistentVolumes that must not use the files which nodes still have. */
+  detachedVolumes?: readonly string[];
 }
 
 /** The backups of older ones are no longer recognized as this cluster's past. */

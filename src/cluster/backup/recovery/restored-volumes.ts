@@ -1,7 +1,8 @@
-/** Marks the records of replicated volumes that may be older than the volumes' disks, so that no pod starts on outdated data. Pure. */
+/** Changes the restored volumes whose disks may be older or newer than the state, so that no pod starts on the wrong data. Pure. */
 import { encodeObject } from '../../../api/objects/stored-objects.ts';
 import { decodeJson } from '../../../lib/text/bytes.ts';
 import type { PersistentVolume } from '../../../machinery/kinds/kind-types.ts';
+import { localSource, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import {
   changedReplicaRecord,
   replicaNodesOf,
@@ -9,6 +10,7 @@ import {
   replicaRecordOf,
   replicaRecordText,
 } from '../../../machinery/volumes/replica-record.ts';
+import { restoredFrom } from '../../../machinery/volumes/restoring.ts';
 import type { StoreImage } from '../../../store/index.ts';
 
 /**
@@ -38,5 +40,31 @@ export function unverifiedVolumes(image: StoreImage, currency: Freshness): Unver
     const annotations = { ...metadata.annotations, [replicaRecordAnnotation]: replicaRecordText(next) };
     const name = spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
     return { key, value: encodeObject({ ...volume, metadata: { ...metadata, annotations } }), name };
+  });
+}
+
+/**
+ * The new values of the named volumes, with handles that no file has. So each is lost until a full restore fills it, and its former
+ * files are left behind. `changed` has values that replace those of the image.
+ */
+export function detachedVolumes(
+  image: StoreImage,
+  changed: ReadonlyMap<string, Uint8Array>,
+  names: readonly string[],
+  newId: () => string,
+): [key: string, value: Uint8Array][] {
+  const keys = new Set(names.map((name) => volumePrefix + name));
+  const records = image.records.flatMap((chunk) => chunk.filter(({ key }) => keys.has(key)));
+  return records.map(({ key, value }) => {
+    const volume = decodeJson<PersistentVolume>(changed.get(key) ?? value);
+    const { metadata, spec } = volume;
+    const { [restoredFrom]: _, ...annotations } = metadata.annotations ?? {};
+    const { volumeHandle } = localSource(`restored-${newId()}`, localVolumeOf(volume)!.node, spec?.volumeMode);
+    const detached = {
+      ...volume,
+      metadata: { ...metadata, annotations },
+      spec: { ...spec, csi: { ...spec?.csi, volumeHandle } },
+    };
+    return [key, encodeObject(detached)];
   });
 }

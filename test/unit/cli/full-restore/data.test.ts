@@ -23,6 +23,7 @@ function restoreOf(
   const restore = {
     api: { client: { list: async (resource: object) => ({ items: objects.get(resource) ?? [] }) }, ask: async () => isOnDisk },
     plan: { startedMs: 0, nodes: [], leftOut, volumes: planned },
+    choices: { backup: [], file: [] },
     timeoutMs: 0,
     progress: () => undefined,
   };
@@ -35,7 +36,7 @@ async function outcome(formerNode: string, isOnDisk: boolean, leftOut?: Partial<
   return [volumes[0]?.state, isComplete];
 }
 
-test('a restore is complete when a node still has the volume', async () => {
+test('a restore is complete when a node still has a volume without backups', async () => {
   assert.equal(await outcome('present', true), ['kept', true]);
 });
 
@@ -52,24 +53,7 @@ test('a restore is incomplete when it leaves out newer data unasked', async () =
 
   assert.not(await isCompleteWith({ claim: 'default/db', reason: 'NotInState' }));
   assert.ok(await isCompleteWith({ claim: 'default/new', reason: 'Later', isIntended: true }));
-  assert.ok(await isCompleteWith({ claim: 'default/db', reason: 'Damaged' }), 'the node has newer data');
-});
-
-test('no backup is restored beside a volume of the same pod that a node still has', async () => {
-  const volume = (name: string, formerNode: string) => ({
-    name,
-    claim: `default/${name}`,
-    formerNode,
-    point: { group: 'db' },
-    backup: { path: name },
-  });
-  const { volumes } = await restoreOf([volume('data', 'present'), volume('wal', 'destroyed')], true);
-
-  assert.equal(
-    volumes.map(({ state }) => state),
-    ['kept', 'failed'],
-  );
-  assert.match(volumes[1]!.problem!, 'default/data');
+  assert.not(await isCompleteWith({ claim: 'default/db', reason: 'Missing' }), 'the file on the node may be older');
 });
 
 test.run();

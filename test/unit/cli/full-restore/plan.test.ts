@@ -110,6 +110,24 @@ test('volumes get their newest backups, also those after the state', async () =>
   assert.equal([chosen(planned), leftOutOf(planned)], [{ data: 20, wal: 20 }, []]);
 });
 
+test('a backup that a wrong clock has dated in the future does not displace later ones', async () => {
+  for (const second of [1, 9_000_000_000, 20]) await backUp(second, [data, wal]);
+  const planned = await plan([data, wal]);
+  assert.equal([chosen(planned), leftOutOf(planned)], [{ data: 20, wal: 20 }, []]);
+});
+
+test('only volumes with backups are detached from their files, and their data is measured', async () => {
+  await backUp(1, [data]);
+  const { volumes } = await plan([], [data, photos]);
+  assert.equal(
+    volumes.map(({ former, dataBytes }) => [former?.handle, dataBytes]),
+    [
+      ['data', 64],
+      [undefined, undefined],
+    ],
+  );
+});
+
 for (const [what, damage] of Object.entries({ lost: lose, corrupt: overwrite })) {
   test(`a ${what} pack takes its whole pod to the moment before, and no other volume`, async () => {
     await backUp(1, [data, wal]);

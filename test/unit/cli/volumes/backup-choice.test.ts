@@ -3,12 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { DirectoryTarget } from '../../../../src/backup/targets/directory.ts';
-import { listVolumeBackups } from '../../../../src/backup/volumes/catalog.ts';
 import type { BackupOrigin } from '../../../../src/backup/volumes/manifest.ts';
-import { backupsOfVolume, latestOfCluster } from '../../../../src/cli/volumes/backup-choice.ts';
+import { type BackedUpClaim, latestBackup } from '../../../../src/cli/volumes/backup-choice.ts';
+import { errorCode } from '../../../../src/lib/errors.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kinds/kind-types.ts';
 import { seriesHistoryOf } from '../../../../src/machinery/volumes/backup-series.ts';
 import { backupSeries, backupUid } from '../../../../src/machinery/volumes/backups.ts';
+import { awaitsBackup } from '../../../../src/machinery/volumes/local.ts';
+import { restoredFrom } from '../../../../src/machinery/volumes/restoring.ts';
 import { test } from '../../../support/uvu.ts';
 import { backUpImage } from '../../../support/volume-backups.ts';
 
@@ -20,31 +22,72 @@ const volumeOf = (name: string, uid: string, annotations = {}) =>
   ({ metadata: { name, uid, annotations }, spec: { claimRef: { namespace: 'a', name } } }) as PersistentVolume;
 const backUp = (volume: PersistentVolume, second: number, about?: Partial<BackupOrigin>) =>
   backUpImage(target, second * 1_000, Buffer.alloc(1), { claim: volume.metadata.name, ids: seriesHistoryOf(volume)[0], about });
-const latest = async (volume: PersistentVolume) =>
-  (await backupsOfVolume(target, volume)).slice(-1).map(({ savedAt }) => Date.parse(savedAt) / 1_000);
 
-test('a volume gets its own latest backup, whichever is the newest under its name', async () => {
+/** The second of the chosen backup. */
+async function latest(claim: string, of: Partial<BackedUpClaim> = {}): Promise<number | string | undefined> {
+  try {
+    const backup = await latestBackup(target, { namespace: 'a', claim, ...of });
+    return backup && Date.parse(backup.savedAt) / 1_000;
+  } catch (error) {
+    if (errorCode(error) !== 'CommandFailed') throw error;
+    return 'refused';
+  }
+}
+
+test('a lost volume gets its own latest backup, whichever is the newest under its name', async () => {
+  const importedInto = (volume: PersistentVolume) => latest('db', { volume, isExact: true });
   await backUp(volumeOf('db', '1'), 1);
   await backUp(volumeOf('db', '1', { [backupSeries]: 'drill' }), 2);
   await backUp(volumeOf('db', '2'), 3);
 
-  assert.equal(await latest(volumeOf('db', '1')), [1]);
-  assert.equal(await latest(volumeOf('db', '1', { [backupSeries]: 'import' })), [1]);
-  assert.equal(await latest(volumeOf('db', '1', { [backupSeries]: 'drill/import' })), [2]);
-  assert.equal(await latest(volumeOf('db', '3')), []);
-  assert.equal(await latest(volumeOf('db', '3', { [backupUid]: '1' })), [1]);
+  assert.is(await importedInto(volumeOf('db', '1')), 1);
+  assert.is(await importedInto(volumeOf('db', '1', { [backupSeries]: 'import' })), 1);
+  assert.is(await importedInto(volumeOf('db', '1', { [backupSeries]: 'drill/import' })), 2);
+  assert.is(await importedInto(volumeOf('db', '3')), 'refused');
+  assert.is(await importedInto(volumeOf('db', '3', { [backupUid]: '1' })), 1);
 });
 
-test("a deleted PVC gets its own cluster's backup, and none if that is ambiguous", async () => {
-  const chosenBy = async (clusterId?: string) => {
-    const backups = await listVolumeBackups(target, { namespace: 'a', claim: 'shared' });
-    return (await latestOfCluster(target, backups, async () => clusterId))?.name;
-  };
-  const { name } = await backUp(volumeOf('shared', '1'), 1, { clusterId: 'production' });
-  assert.is(await chosenBy('new'), name);
+test('latest does not choose between a volume and its replacement, whichever cluster made them', async () => {
+  const replacement = volumeOf('orders', '2');
+  assert.is(await latest('orders'), undefined);
+  await backUp(volumeOf('orders', '1'), 1, { clusterId: 'destroyed' });
+  assert.equal([await latest('orders'), await latest('orders', { volume: replacement })], [1, 1]);
 
-  await backUp(volumeOf('shared', '2'), 2, { clusterId: 'staging' });
-  assert.equal([await chosenBy('production'), await chosenBy('new'), await chosenBy()], [name, undefined, undefined]);
+  await backUp(replacement, 2, { clusterId: 'new' });
+  assert.equal([await latest('orders'), await latest('orders', { volume: replacement })], ['refused', 'refused']);
+
+  const restored = volumeOf('orders', '3', { [awaitsBackup]: 'true' });
+  assert.is(await latest('orders', { volume: restored }), 'refused');
+  await backUp(restored, 3);
+  assert.is(await latest('orders', { volume: restored }), 3);
+});
+
+test('latest is the last backup that was made, whatever the clock said', async () => {
+  await backUp(volumeOf('clock', '1'), 9_000_000_000);
+  await backUp(volumeOf('clock', '1'), 5);
+  assert.is(await latest('clock'), 5);
+});
+
+test('latest gives a pod no volumes of different moments', async () => {
+  const [data, wal] = [volumeOf('data', 'd'), volumeOf('wal', 'w')];
+  const together = { groupClaims: 'data,wal' };
+  const beside = (claim: string, filled: PersistentVolume[] = [], ofPod: string[] = []) =>
+    latest(claim, { neighbors: { ofPod, filled: new Map(filled.map((volume) => [volume.metadata.name, volume])) } });
+  const dataFrom = ({ path }: { path: string }) => volumeOf('data', 'new', { [restoredFrom]: path });
+
+  const first = await backUp(data, 1, together);
+  await backUp(wal, 1, together);
+  const second = await backUp(data, 2, together);
+  assert.equal([await beside('data'), await beside('wal')], ['refused', 'refused'], 'the last backup was cut short');
+  assert.is(await beside('wal', [dataFrom(first)]), 1);
+  assert.is(await latest('data'), 2, 'single files need no moment');
+
+  await backUp(wal, 2, together);
+  assert.equal([await beside('data'), await beside('wal'), await beside('wal', [dataFrom(second)])], [2, 2, 2]);
+  assert.equal([await beside('wal', [dataFrom(first)]), await beside('wal', [data])], ['refused', 'refused']);
+
+  await backUp(data, 3, { groupClaims: 'data' });
+  assert.equal([await beside('data'), await beside('data', [], ['data', 'wal'])], [3, 'refused']);
 });
 
 test.run();

@@ -26,7 +26,7 @@ import { stampOf } from '../../../membership/replace/log-damage.ts';
 import { RecoveryError } from '../errors.ts';
 import { forceNewCluster } from '../force-new-cluster.ts';
 import { type Handover, handoverRecords, isFormerBackupRecord } from '../handover.ts';
-import { type Freshness, unverifiedVolumes } from '../restored-volumes.ts';
+import { detachedVolumes, type Freshness, unverifiedVolumes } from '../restored-volumes.ts';
 import { commitStaging } from './staging.ts';
 
 export interface SingleMember {
@@ -116,6 +116,8 @@ export async function becomeSingleMember(options: {
   const handover = handoverRecords(image, refounding, options.handover ?? {}, nowMs);
   const drops = (key: string) => refounding.drops(key) || isFormerBackupRecord(key);
   const puts = new Map([...refounding.puts, ...handover.puts, ...unverified.map(({ key, value }) => [key, value] as const)]);
+  for (const [key, value] of detachedVolumes(image, puts, options.handover?.detachedVolumes ?? [], randomUUID))
+    puts.set(key, value);
   await writeImage(join(staging, 'store'), reviseImage(image, { ...refounding, drops, puts }));
   await writeFreshLog(join(staging, 'raft'), { peer: id, applied: { index: image.index, term: image.term }, term });
   writeDurably(join(staging, 'members.json'), JSON.stringify([{ id, addresses: self.addresses, nodeName }]));
