@@ -113,7 +113,7 @@ export class Invariants {
 
       assert.equal(chosen.length, members.length, `a restore chooses only ${chosen}`);
       // Only a manifest says that it is newer than a misdated backup.
-      const isOrderKnown = !this.hadWrongClock;
+      const isOrderKnown = !this.hadWrongClock || !this.#hasLostFiles;
       assert.ok(!isOrderKnown || momentOf(chosen[0]!) === Math.max(...common), `a restore chooses the older ${chosen}`);
     }
   }
