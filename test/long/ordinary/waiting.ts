@@ -26,5 +26,4 @@ export const waitingFaults: readonly WaitingFault[] = [
       return codes.length > 0 && codes.every((code) => requestCodes.includes(code));
     },
   },
-  { name: 'full-volume-evicts-all-pods', covers: ({ type }, step) => step === 'full-disk' && type !== 'data-loss' },
 ];

@@ -1,5 +1,6 @@
 import type { Step } from '../month.ts';
-import { deletedNamespace, fullDisk, fullVolume } from './data.ts';
+import { deletedNamespace, fullVolume } from './data.ts';
+import { fullDisk } from './full-disk.ts';
 import { deadNode, monthEnd, patching } from './nodes.ts';
 import { badVersion, busyDay, rollout } from './releases.ts';
 import { upgrade } from './upgrade.ts';

@@ -1,14 +1,10 @@
-/** Ordinary accidents with data: a full volume, a full disk, a deleted namespace. */
-import { setTimeout as pause } from 'node:timers/promises';
+/** Ordinary accidents with data: a full volume, a deleted namespace. */
 import * as assert from 'uvu/assert';
 import type { Step } from '../month.ts';
 import { keepingPods } from './pods.ts';
 
-const inFiles = (script: string) => `kubectl exec --pod-running-timeout=1s deploy/files -- sh -c '${script}'`;
-const noSpace = 'No space left on device';
-/** The disk stays full for a minute, which is several rounds of eviction. */
-const retries = 12;
-const retryMs = 5_000;
+export const inFiles = (script: string) => `kubectl exec --pod-running-timeout=1s deploy/files -- sh -c '${script}'`;
+export const noSpace = 'No space left on device';
 
 export const fullVolume: Step = {
   interrupts: ['files'],
@@ -21,27 +17,6 @@ export const fullVolume: Step = {
       await month.check({ down: ['files'], broken: ['deployments/files'] });
 
       await owner.run(inFiles('rm /var/www/html/film'));
-    }),
-};
-
-/** A volume outgrows its node's disk. Only its writer may notice, and its owner can delete the files. */
-export const fullDisk: Step = {
-  interrupts: ['files'],
-  run: (month) =>
-    keepingPods(month, async () => {
-      const owner = month.cluster.ownerOf('web');
-      const append = inFiles('while dd if=/dev/zero of=/media/film bs=1M count=64 oflag=append conv=notrunc,fsync; do :; done');
-
-      const first = await owner.try(append);
-      if (!first.stderr.includes(noSpace))
-        month.report([{ type: 'outage', subject: 'files', text: `its writer did not get "${noSpace}"` }]);
-      for (let attempt = 0; attempt < retries; attempt++) {
-        await pause(retryMs);
-        await owner.try(append);
-      }
-
-      const { code, stderr } = await owner.try(inFiles('rm /media/film'));
-      if (code !== 0) month.report([{ type: 'outage', subject: 'files', text: `its files cannot be deleted: ${stderr.trim()}` }]);
     }),
 };
 
