@@ -72,13 +72,7 @@ for (const engine of ['podman', 'buildah'] as const) {
   test(`${engine} builds on other services' images, and reads the files as Docker does`, async () => {
     const api = await cluster.userOf('shop', 'edit');
     const found = converted({ file: [join(cluster.dir, 'compose.yaml')], services: ['web', 'worker'] });
-    const build = () =>
-      provideImages(
-        { ...sessionOf(api.client, systemClock), ...api },
-        found,
-        { build: true, engine },
-        60_000,
-      );
+    const build = () => provideImages({ ...sessionOf(api.client, systemClock), ...api }, found, { build: true, engine }, 60_000);
     const blobs = () => cluster.blobFiles('a').map((file) => readFileSync(file, 'latin1'));
     const marks = () =>
       [
