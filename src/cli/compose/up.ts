@@ -83,8 +83,9 @@ export async function deploy(api: CliSession, request: Request, offline: Convert
     } finally {
       // An unset variable may be the cause. Notes on services would mislead, since they lack what the images say.
       if (!plan) stderr.write(notesText({ notes: offline.notes.filter(({ of }) => !of.startsWith('services.')) }));
-      if (plan || pinned.size > 0)
-        await pruneBuiltImages(api, project, plan ? importedImagesIn(plan.found.objects) : [...pinned.values()]);
+      if (!plan && pinned.size > 0) await pruneBuiltImages(api, project, [...pinned.values()]);
+      // `run` has yet to start its image.
+      if (plan && !purpose.select) await pruneBuiltImages(api, project, importedImagesIn(plan.found.objects));
     }
   });
 }
