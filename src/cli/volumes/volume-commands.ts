@@ -196,7 +196,7 @@ async function awaitMigration(api: Api, name: string, { claim, to }: { claim: st
 
     const step = replicasMove ? (replicasMove.isSwitching ? 'copied' : 'copying') : moveOf(volume)?.step;
     if (!step) {
-      const why = `see kubectl describe pvc ${claim} -n ${api.namespace}`;
+      const why = `the Event VolumeMoveFailed has the reason: kubectl describe pvc ${claim} -n ${api.namespace}`;
       throw commandFailed(`the volume of ${claim} stays on ${localVolumeOf(volume)?.node}: ${why}`);
     }
     await refuseLost(api, volume, claim);

@@ -141,7 +141,10 @@ export function volumeReplicasController(context: ControllerContext): Controller
     const { to, from = '', isSwitching } = replicaMoveOf(volume) as ReplicaMove;
     const present = localVolumeOf(volume)?.node ?? '';
     const pods = users.of(volume);
-    const obstacle = next.step === 'arrived' ? undefined : users.obstacle(pods, to, !isSwitching);
+    // Placing it again would fill that disk over and over.
+    const isRefused = from !== '' && !replicaNodesOf(record).includes(to);
+    const refusal = isRefused ? `node ${to} has dropped the new replica, because its disk is full or has failed` : undefined;
+    const obstacle = next.step === 'arrived' ? undefined : (refusal ?? users.obstacle(pods, to, !isSwitching));
     if (obstacle) {
       await write(volume, record, signal, noMove);
       return users.report(volume, 'Warning', 'VolumeMoveFailed', `The volume stays on node ${present}: ${obstacle}`);

@@ -148,6 +148,20 @@ test('a replica that a Ready node does not resync for ten minutes is rebuilt els
     assert.equal(cluster.copies()?.current, [writer, third]);
   }));
 
+test('a move ends when its target drops the new replica', () =>
+  withNodes(['one', 'two', 'three'], async (cluster) => {
+    await cluster.claim();
+    await cluster.workload('Deployment');
+    const holders = await copied(cluster);
+    const to = ['one', 'two', 'three'].find((name) => !holders.includes(name))!;
+    await cluster.annotate({ [moveTarget]: to });
+    await cluster.clock.until(() => to in cluster.copies()!.behind, 'the new replica');
+
+    await cluster.write({ type: 'drop', node: to });
+    await cluster.clock.until(() => cluster.events('VolumeMoveFailed').length > 0, 'the end of the move');
+    assert.equal([cluster.copies()?.current, cluster.copies()?.behind], [holders, {}]);
+  }));
+
 test('a replica goes only where the class allows volumes, and where the pod could run', () =>
   withNodes([], async (cluster) => {
     const label = (name: string, labels: Record<string, string>) =>
