@@ -21,10 +21,12 @@ const apps = [
 function objectsOf({ name, className, node }: (typeof apps)[number]): object[] {
   const claim = { storageClassName: className, accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '16Mi' } } };
   const volumeMounts = [{ name: 'data', mountPath: '/data' }];
+  const preference = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values: [node] }] };
   const pod = {
     containers: [{ name, image: 'db:1', imagePullPolicy: 'Never', command: ['sleep', '9999'], volumeMounts }],
     volumes: [{ name: 'data', persistentVolumeClaim: { claimName: name } }],
-    nodeSelector: { 'kubernetes.io/hostname': node },
+    // A replica goes only where its pod may run.
+    affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, preference }] } },
     terminationGracePeriodSeconds: 0,
   };
   return [
