@@ -97,9 +97,11 @@ export async function changeOf(
       replicasOf(workload) !== replicasOf(counterpart(present, workload))
     );
   });
+  const lastGood = records.findLast(isGood);
   const judging = judgingOf({ objects: present, pods: podsBefore }, touched, {
-    hasGoodRelease: records.some(isGood),
-    left: leftByFailures(records) ?? [],
+    accepted: lastGood && (lastGood.snapshot?.failing ?? {}),
+    hasFailedSince: records.some(({ state, number }) => state === 'failed' && number > (lastGood?.number ?? 0)),
+    left: leftByFailures(records),
     ungated: waiting.health ? [] : ungatedServices(present),
   });
 

@@ -42,7 +42,10 @@ export function rollbackTarget<T extends Release>(releases: readonly T[], wanted
   const target = good.findLast(({ number }) => (wanted === undefined ? number < versionOf(current!) : number === wanted));
   if (target) return target;
 
-  const missing = wanted === undefined ? 'no earlier good release' : `no good release ${wanted}`;
+  const missing =
+    wanted === undefined
+      ? `no good release${current ? ` before ${versionOf(current)}, whose version is deployed` : ''}`
+      : `no good release ${wanted}`;
   throw failed(`nothing was changed: there is ${missing}; see kontiki compose releases`);
 }
 

@@ -196,7 +196,8 @@ async function awaitMigrations({ api, project, awaited, limitMs, signal }: Relea
 async function perform(turn: Turn, change: Change): Promise<void> {
   const { api, project, lock, signal, rollback = true } = turn;
   const { description } = change;
-  const lastGood = (await recordsOf(api, project)).findLast(isGood);
+  const records = await recordsOf(api, project);
+  const lastGood = records.findLast(isGood);
   const before = await readProject(api, project);
   const fallback = lastGood && rollback ? fallbackSnapshot(before, change) : undefined;
   const left = lastGood && !rollback ? [] : undefined;
@@ -219,7 +220,14 @@ async function perform(turn: Turn, change: Change): Promise<void> {
     let outcome = lastGood
       ? 'its services stay as they are; to go back: kontiki compose rollback'
       : 'there is no good release to return to, so its services stay as they are';
-    if (fallback) outcome = await returnTo(turn, { failure, fallback, before, lastGood: lastGood!.number });
+    if (fallback)
+      outcome = await returnTo(turn, {
+        failure,
+        fallback,
+        before,
+        lastGood: lastGood!.number,
+        wasLeft: leftByFailures(records) !== undefined,
+      });
     else await finishFailed(turn, failure, left);
     throw new EngineError(
       'NotReady',
@@ -268,21 +276,27 @@ interface Failed {
   fallback: Snapshot;
   before: Live;
   lastGood: number;
+  /** The state before this release was that of a failed one. */
+  wasLeft: boolean;
 }
 
 /** Returns the outcome, for the user. */
-async function returnTo(turn: Turn, { failure, fallback, before, lastGood }: Failed): Promise<string> {
+async function returnTo(turn: Turn, { failure, fallback, before, lastGood, wasLeft }: Failed): Promise<string> {
   const isNew = (pod: Pod) => !before.pods.some(({ metadata }) => metadata.uid === pod.metadata.uid);
-  turn.api.reporter.warn(`rolling back to release ${lastGood}`);
+  const target = wasLeft ? 'what an earlier failed release has left' : `release ${lastGood}`;
+  turn.api.reporter.warn(`rolling back to ${target}`);
   try {
     const { held, kept } = await undo(turn, fallback, isNew);
     if (held.length === 0) await finishFailed(turn, failure, kept);
     else await turn.lock.move('interrupt', { description: failure, snapshot: fallback, hasBegun: true });
 
     const later = held.length > 0 ? `; ${held.map(serviceOf).join(', ')} will follow when the migration has ended` : '';
-    if (!kept) return `rolled back to release ${lastGood}${later}`;
+    const outcome = kept
+      ? `${kept.join(', ')} not rolled back, since a new version is running on its volume and may be converting its data`
+      : `rolled back to ${target}`;
+    if (!kept && !wasLeft) return outcome + later;
     return [
-      `${kept.join(', ')} not rolled back, since a new version is running on its volume and may be converting its data${later}`,
+      outcome + later,
       'to wait for it and complete the release: kontiki compose up',
       `to stop it and go back to release ${lastGood}: kontiki compose rollback`,
     ].join('\n');
@@ -290,7 +304,7 @@ async function returnTo(turn: Turn, { failure, fallback, before, lastGood }: Fai
     if (!isNotReady(error))
       return `the cluster rolls its workloads back, and kontiki compose rollback the rest (${errorMessage(error)})`;
     await finishFailed(turn, failure, error.fields.left as string[] | undefined);
-    return `rolled back to release ${lastGood}, which is NOT READY either: ${error.message}`;
+    return `rolled back to ${target}, which is NOT READY either: ${error.message}`;
   }
 }
 

@@ -7,6 +7,7 @@ import { type Live, serviceOf, templateOf } from '../project/project-objects.ts'
 import { dependenciesOf } from '../project/start-order.ts';
 import { isStopped } from '../project/workload-state.ts';
 import { progressOf } from './readiness.ts';
+import { healthyServices } from './stages.ts';
 
 /** By service, the worst state that fails no release: it runs but is `unhealthy`, or it is `down`. */
 export type Excuses = Readonly<Record<string, 'unhealthy' | 'down'>>;
@@ -38,15 +39,17 @@ export function excusesOf(before: Live, touched: readonly string[]): Excuses {
 }
 
 interface Past {
-  hasGoodRelease: boolean;
-  /** The services that a failed release has left running on their volumes. */
-  left: readonly string[];
+  /** What was failing in the last good release; undefined: there is none. */
+  accepted: Excuses | undefined;
+  hasFailedSince: boolean;
+  /** See `leftByFailures`. */
+  left: readonly string[] | undefined;
   /** The services whose health may take longer than the timeout, if they have a volume. */
   ungated: readonly string[];
 }
 
 /** How `up` judges the services. `touched`: the workloads that get new pods. */
-export function judgingOf(before: Live, touched: readonly KubeObject[], { hasGoodRelease, left, ungated }: Past) {
+export function judgingOf(before: Live, touched: readonly KubeObject[], { accepted, hasFailedSince, left, ungated }: Past) {
   const names = touched.map((workload) => serviceOf(workload)!);
   const failing = failingServices(before);
   const slow = names.filter(
@@ -61,12 +64,17 @@ export function judgingOf(before: Live, touched: readonly KubeObject[], { hasGoo
   for (const one of before.objects.filter(templateOf))
     if (needed.some(({ name }) => name === one.metadata.name)) excuses.delete(serviceOf(one)!);
 
-  // A server that has never run is still to be deployed, unless the release is about a service that works.
-  const isRetry = !hasGoodRelease && names.every((name) => failing[name] || !before.pods.some((pod) => serviceOf(pod) === name));
+  // A rollback leaves a failed Job, only for its log.
+  const jobs = before.objects.filter(({ kind }) => kind === 'Job').map((job) => serviceOf(job)!);
+  if (accepted && hasFailedSince && !left) for (const name of jobs) if (failing[name] && !accepted[name]) excuses.delete(name);
+
+  // What a failed release has left is still to be deployed, unless this one is about a service that works.
+  const isRetry =
+    (!accepted || left) && !names.some((name) => healthyServices(before.pods).includes(name) && !left?.includes(name));
   const hasExited = (name: string) =>
     before.pods.some((pod) => serviceOf(pod) === name && containersIn(pod).some(({ exitCode }) => exitCode));
-  if (isRetry)
-    for (const [name, state] of Object.entries(failing)) if (state === 'down' && !hasExited(name)) excuses.delete(name);
+  const isOpen = (name: string) => (accepted ? !accepted[name] : failing[name] === 'down' && !hasExited(name));
+  if (isRetry) for (const name of [...excuses.keys()].filter(isOpen)) if (!slow.includes(name)) excuses.delete(name);
 
-  return { excuses: Object.fromEntries(excuses), awaited: [...left, ...slow], isFirst: isRetry };
+  return { excuses: Object.fromEntries(excuses), awaited: [...(left ?? []), ...slow], isFirst: !accepted && Boolean(isRetry) };
 }

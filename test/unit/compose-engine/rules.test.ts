@@ -71,6 +71,7 @@ test('without a rollback, a failed release stays until the user goes back', () =
     const project = (image: string) => ({ web: checked(image, { deploy: { update_config: { order: 'stop-first' } } }) });
     for (const image of ['one', 'two']) await stage.up(project(image));
     assert.is(await stage.up(project('sick'), { rollback: false }), 'NotReady');
+    assert.is(await stage.up(project('sick')), 'NotReady', 'trying again makes it no good release');
     await stage.wait(30);
     assert.equal(stage.images, { web: 'sick' });
 
@@ -100,6 +101,21 @@ for (const failing of [
       assert.ok(stage.pods('other').length <= 1, 'no old version lingers');
     }));
 }
+
+test('a task that a release has broken fails the next attempt too', () =>
+  onStage(async (stage) => {
+    const project = (image: string) => ({ task: { image, restart: 'no' }, web: checked(image === 'exit' ? 'two' : image) });
+    const outcomes = [];
+    for (const image of ['one', 'exit', 'exit']) outcomes.push(await stage.up(project(image)));
+    assert.equal(outcomes, ['done', 'NotReady', 'NotReady']);
+  }));
+
+test('what was left broken on purpose fails no update of another service', () =>
+  onStage(async (stage) => {
+    await stage.up({ web: checked('one'), other: { image: 'one' } });
+    await stage.up({ web: checked('one'), other: { image: 'crash' } }, { rollback: false });
+    assert.is(await stage.up({ web: checked('two'), other: { image: 'crash' } }), 'done');
+  }));
 
 test('an unhealthy service may not begin to crash', () =>
   onStage(async (stage) => {
