@@ -1,5 +1,7 @@
 /** Pulls images: resolves the name (image-search.ts), then gets each missing layer from another node or the registry. */
 
+import { createHash } from 'node:crypto';
+import { appendFileSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { Semaphore } from '../lib/async/semaphore.ts';
 import { releasedLogFields } from '../lib/logging/codecs.ts';
@@ -18,7 +20,7 @@ import type { LoopbackRegistry } from './imported/loopback-registry.ts';
 import { layersOpenTo, repositoryGrant } from './layer-access.ts';
 import type { LayerStore, PackedLayer } from './layers/layer-store.ts';
 import { formatReference, parseReference, type Reference, repositoryName } from './reference.ts';
-import { Endpoints, endpointsOf } from './registry/endpoints.ts';
+import { type BlobSink, Endpoints, endpointsOf } from './registry/endpoints.ts';
 import { RegistriesFile } from './registry/registries-file.ts';
 import { SharedWork } from './shared-work.ts';
 import { type ImagePeerClient, peerTimeoutMs } from './sharing/image-peer-client.ts';
@@ -51,6 +53,27 @@ interface Origin {
 }
 
 type FetchLayer = (layer: number, signal: AbortSignal) => Promise<PackedLayer>;
+
+function fileSink(file: string, progress: (bytes: number) => void): BlobSink {
+  let hash = createHash('sha256');
+  const sink = {
+    sizeBytes: 0,
+    write(part: Buffer) {
+      appendFileSync(file, part);
+      hash.update(part);
+      sink.sizeBytes += part.length;
+      progress(part.length);
+    },
+    digest: () => `sha256:${hash.digest('hex')}`,
+    reset() {
+      writeFileSync(file, '', { mode: 0o600 });
+      hash = createHash('sha256');
+      sink.sizeBytes = 0;
+    },
+  };
+  sink.reset();
+  return sink;
+}
 
 export class Pulls {
   readonly #options: PullsOptions;
@@ -251,7 +274,7 @@ export class Pulls {
           }
           const layer = known?.manifest.layers[at];
           if (!layer) throw new ImageError('ImagePull', `${name}: layer ${diffIds[at]} is not available from any other node`);
-          await registry.download(layer, file, fetchSignal, progress.bind(undefined, 'registry'));
+          await registry.download(layer, fileSink(file, progress.bind(undefined, 'registry')), fetchSignal);
           origin.fromRegistry = true;
           logger.debug({ layer: layer.digest, sizeBytes: layer.sizeBytes }, 'fetched a layer');
           return { file, offsetBytes: 0, lengthBytes: layer.sizeBytes, release };

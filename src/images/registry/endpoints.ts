@@ -10,8 +10,8 @@ import { ImageError, isImageError } from '../errors.ts';
 import type { Descriptor } from '../manifest.ts';
 import { formatReference, type Reference } from '../reference.ts';
 import type { Keyring, RegistryMirrors } from '../types.ts';
-import { noRegistries, type Registries, registryOf, skipsWildcard } from './registries-file.ts';
-import { Registry, type RegistryEndpoint } from './registry.ts';
+import { noRegistries, type Registries, registryOf, skipsWildcard } from './registries.ts';
+import { type BlobSink, Registry, type RegistryEndpoint } from './registry.ts';
 import { Unreachable } from './registry-connections.ts';
 import type { Rewrite } from './rewrites.ts';
 
@@ -29,6 +29,18 @@ export interface EndpointsOptions {
 
 /** For an image that has no mirrors. */
 type SingleEndpointOptions = Pick<EndpointsOptions, 'reference' | 'clock' | 'logger'> & { only: RegistryEndpoint };
+
+/** What a pull has found out so far, as plain data for another process. It contains credentials. */
+export interface EndpointsSnapshot {
+  reference: Reference;
+  /** Those that have not failed. */
+  endpoints: RegistryEndpoint[];
+  failures: string[];
+}
+
+type SnapshotOptions = Pick<EndpointsOptions, 'clock' | 'logger'> & { snapshot: EndpointsSnapshot };
+
+export type { BlobSink };
 
 /** The endpoints of a registry, best first; the registry itself is last. An endpoint is repeated only with other credentials. Pure. */
 export function endpointsOf(
@@ -88,6 +100,15 @@ function apiUrlsOf(base: string): string[] {
   return pathname.includes('/v2/') ? [`${base}/v2`, base] : [`${base}/v2`];
 }
 
+function startOf(options: EndpointsOptions | SingleEndpointOptions): EndpointsSnapshot {
+  const { reference } = options;
+  if ('only' in options) return { reference, endpoints: [options.only], failures: [] };
+
+  const { mirrors, insecureRegistries, credentials, registries, pendingDefaults } = options;
+  const endpoints = endpointsOf(reference.domain, mirrors, insecureRegistries, credentials, registries, pendingDefaults);
+  return { reference, endpoints, failures: [] };
+}
+
 interface Endpoint {
   base: string;
   isMirror: boolean;
@@ -96,29 +117,27 @@ interface Endpoint {
 
 /** The endpoints during one pull. One that fails is not used again by this pull. */
 export class Endpoints {
-  readonly #options: EndpointsOptions | SingleEndpointOptions;
+  readonly #reference: Reference;
+  readonly #logger: Logger;
   #left: Endpoint[];
-  readonly #failures: string[] = [];
+  readonly #failures: string[];
 
-  constructor(options: EndpointsOptions | SingleEndpointOptions) {
-    this.#options = options;
-    const { reference, clock } = options;
-    const endpoints =
-      'only' in options
-        ? [options.only]
-        : endpointsOf(
-            reference.domain,
-            options.mirrors,
-            options.insecureRegistries,
-            options.credentials,
-            options.registries,
-            options.pendingDefaults,
-          );
+  constructor(options: EndpointsOptions | SingleEndpointOptions | SnapshotOptions) {
+    const { clock, logger } = options;
+    const { reference, endpoints, failures } = 'snapshot' in options ? options.snapshot : startOf(options);
+    this.#reference = reference;
+    this.#logger = logger;
+    this.#failures = [...failures];
     this.#left = endpoints.map((endpoint) => ({
       base: endpoint.base,
       isMirror: endpoint.mirrorOf !== undefined,
       registry: new Registry({ reference, endpoint, clock }),
     }));
+  }
+
+  snapshot(): EndpointsSnapshot {
+    const endpoints = this.#left.map(({ registry }) => registry.snapshot());
+    return { reference: this.#reference, endpoints, failures: [...this.#failures] };
   }
 
   /** Works like Registry.digest, from the first endpoint that has it. */
@@ -147,8 +166,8 @@ export class Endpoints {
   }
 
   /** Works like Registry.download. */
-  download(blob: Descriptor, file: string, signal: AbortSignal, progress: (bytes: number) => void): Promise<void> {
-    return this.#first(signal, (registry) => registry.download(blob, file, signal, progress));
+  download(blob: Descriptor, sink: BlobSink, signal: AbortSignal): Promise<void> {
+    return this.#first(signal, (registry) => registry.download(blob, sink, signal));
   }
 
   async #first<T>(signal: AbortSignal, ask: (registry: Registry) => Promise<T>): Promise<T> {
@@ -175,14 +194,14 @@ export class Endpoints {
     if (others.length === 0) throw this.#failures.length === 1 ? error : this.#refuse(error);
     this.#left = others;
     if (!endpoint.isMirror) return;
-    const reference = formatReference(this.#options.reference);
+    const reference = formatReference(this.#reference);
     const fields = { code: 'RegistryMirrorFailed', mirror: endpoint.base, reference, why };
-    this.#options.logger.warn(fields, 'failed to pull from a registry mirror; trying the next endpoint');
+    this.#logger.warn(fields, 'failed to pull from a registry mirror; trying the next endpoint');
   }
 
   /** The image is named once for all endpoints. */
   #refuse(cause: ImageError): ImageError {
-    const name = formatReference(this.#options.reference);
+    const name = formatReference(this.#reference);
     return new ImageError('ImagePull', `${name}: ${this.#failures.join('; ')}`, cause.fields, cause);
   }
 }

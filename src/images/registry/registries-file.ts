@@ -3,47 +3,18 @@
 import { scryptSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { patternComplaint } from '../../lib/regex/index.ts';
+import { nativePattern } from '../../lib/regex/native.ts';
 import { lookalikeSpaces } from '../../lib/text/lookalike-spaces.ts';
 import { trimTrailingSlashes } from '../../lib/text/slashes.ts';
 import { lenientText } from '../../lib/text/text-encoding.ts';
 import { readYaml, Unquoted, YamlProblem } from '../../machinery/bodies/yaml-text.ts';
 import { ImageError } from '../errors.ts';
 import type { PullCredentials } from '../types.ts';
+import { type HostConfig, type Mirror, noRegistries, type Registries, registryOf, skipsWildcard } from './registries.ts';
 import type { RegistryTls } from './registry-connections.ts';
 import { identityTokenUser } from './registry-token.ts';
-import { parseRewrite, type Rewrite } from './rewrites.ts';
-
-interface Mirror {
-  /** `api` has the whole path, such as /v2. `host` is as written, even with a default port: it is the key in `configs`. */
-  endpoints: readonly { api: string; host: string }[];
-  rewrites: readonly Rewrite[];
-}
-
-interface HostConfig {
-  credentials?: PullCredentials | undefined;
-  tls?: RegistryTls | undefined;
-}
-
-export interface Registries {
-  /** Keyed by registry, or `*`. */
-  mirrors: ReadonlyMap<string, Mirror>;
-  /** Keyed by host[:port], or `*`. */
-  configs: ReadonlyMap<string, HostConfig>;
-  /** The parts of the file that have no effect, as in k3s. */
-  ignored: readonly string[];
-}
-
-export const noRegistries: Registries = { mirrors: new Map(), configs: new Map(), ignored: [] };
-
-const hubHosts = ['docker.io', 'index.docker.io', 'registry-1.docker.io'];
-/** Docker Hub has several names. */
-export const registryOf = (host: string) => (hubHosts.includes(host) ? 'docker.io' : host);
-
-/** As in k3s, a registry with settings of its own is private: the wildcard's mirrors may have other images by its names. */
-export function skipsWildcard({ configs }: Registries, host: string): boolean {
-  const config = configs.get(host);
-  return host !== '*' && Boolean(config?.credentials || config?.tls);
-}
+import type { Rewrite } from './rewrites.ts';
 
 /** The registries that have no mirror although the wildcard has some. The mirrors themselves do not count. */
 export function unmirroredHosts(registries: Registries): string[] {
@@ -225,4 +196,9 @@ function textOf(value: unknown, path: string): string | undefined {
   if (value instanceof Unquoted) return value.text;
   if (typeof value === 'string' || value === null) return value || undefined;
   throw new Error(`${path} must be a string`);
+}
+
+/** The rewrite, or why the pattern is invalid. */
+export function parseRewrite(pattern: string, replacement: string): Rewrite | string {
+  return patternComplaint(pattern) ?? { ...nativePattern(pattern), replacement };
 }

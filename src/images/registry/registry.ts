@@ -4,8 +4,6 @@
  * errors are reported at once, and so is an unreachable registry, since the pod has its own back-off.
  */
 
-import { createHash } from 'node:crypto';
-import { open } from 'node:fs/promises';
 import { isLoopback } from '../../lib/net/proxy.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
@@ -29,6 +27,31 @@ export interface RegistryEndpoint {
   mirrorOf: string | undefined;
   /** The mirror's own credentials, never those of the mirrored registry. */
   credentials: PullCredentials | undefined;
+  /** Set in a snapshot. */
+  session?: Session;
+}
+
+/** What a pull has found out about an endpoint. */
+interface Session {
+  /** Set after the fallback from TLS. */
+  isPlainHttp?: boolean;
+  authorization?: string | undefined;
+  /** It has already worked, so retrying is worthwhile. */
+  hasServed?: boolean;
+  /** It has sent a wrong answer to a Range request. */
+  hasWrongRanges?: boolean;
+}
+
+/** Where a download goes. */
+export interface BlobSink {
+  /** The bytes that it already has; the download continues there. */
+  readonly sizeBytes: number;
+  /** Synchronous; may throw (ENOSPC), which ends the download with that error. */
+  write(part: Buffer): void;
+  /** Called when it has blob.sizeBytes. Returns the digest of all it has. */
+  digest(): string;
+  /** Forgets everything, after a wrong digest. */
+  reset(): void;
 }
 
 export interface RegistryOptions {
@@ -37,7 +60,7 @@ export interface RegistryOptions {
   clock: Clock;
 }
 
-/** How often one request is sent to the registry itself. Then the pull fails with ErrImagePull, which quotes every endpoint's answer. */
+/** How often one request is sent to the registry itself without progress. Then the pull fails with ErrImagePull, which quotes every endpoint's answer. */
 const triesMax = 5;
 /** A mirror gets few tries, since there is another endpoint after it. */
 const mirrorTriesMax = 2;
@@ -47,20 +70,40 @@ const pauseMsMax = 5_000;
 /** A connection without data for this long is considered dead. */
 const stallMs = 30_000;
 
+/** Where in the blob the answer to a Range request begins. Undefined if its headers contradict each other. */
+function rangeStart({ status, headers }: Response, sizeBytes: number): number | undefined {
+  const range = /^bytes (\d+)-(\d+)\//.exec(headers.get('content-range') ?? '');
+  if (!range && status === 206) return undefined;
+
+  const [start, end] = range ? [Number(range[1]), Number(range[2]) + 1] : [0, sizeBytes];
+  return Number(headers.get('content-length') ?? end - start) === end - start ? start : undefined;
+}
+
 export class Registry {
   readonly #options: RegistryOptions;
   readonly #repository: string;
-  #base: string;
-  #api: string;
-  #authorization: string | undefined;
-  /** It has already worked during this pull, so retrying is worthwhile. */
-  #served = false;
+  readonly #triesMax: number;
+  readonly #session: Session;
 
   constructor(options: RegistryOptions) {
+    const { reference, endpoint } = options;
     this.#options = options;
-    this.#base = options.endpoint.base;
-    this.#api = options.endpoint.api;
-    this.#repository = rewritten(options.reference.path, options.endpoint.rewrites);
+    this.#repository = rewritten(reference.path, endpoint.rewrites);
+    this.#triesMax = endpoint.mirrorOf === undefined ? triesMax : mirrorTriesMax;
+    this.#session = { ...endpoint.session };
+  }
+
+  /** The endpoint for a Registry that continues this one's work. */
+  snapshot(): RegistryEndpoint {
+    return { ...this.#options.endpoint, session: { ...this.#session } };
+  }
+
+  get #base(): string {
+    return this.#withScheme(this.#options.endpoint.base);
+  }
+
+  #withScheme(url: string): string {
+    return this.#session.isPlainHttp ? url.replace('https:', 'http:') : url;
   }
 
   /**
@@ -69,7 +112,7 @@ export class Registry {
    */
   async digest(tagOrDigest: string, signal: AbortSignal): Promise<string | undefined> {
     return this.#retry(signal, () =>
-      this.#exchange('HEAD', `manifests/${tagOrDigest}`, manifestTypes.join(', '), signal, async (response) =>
+      this.#exchange('HEAD', `manifests/${tagOrDigest}`, { accept: manifestTypes.join(', ') }, signal, async (response) =>
         response.ok ? (response.headers.get('docker-content-digest') ?? undefined) : undefined,
       ),
     );
@@ -95,36 +138,74 @@ export class Registry {
     });
   }
 
-  /**
-   * Downloads a blob into a new file, which is complete and verified when this resolves. `progress` is called with the number of new bytes.
-   */
-  async download(blob: Descriptor, file: string, signal: AbortSignal, progress: (bytes: number) => void): Promise<void> {
-    await this.#retry(signal, async () => {
-      await using handle = await open(file, 'w', 0o600);
-      const hash = createHash('sha256');
-      await this.#get(`blobs/${blob.digest}`, '*/*', blob.sizeBytes, signal, async (part) => {
-        hash.update(part);
-        progress(part.length);
-        await handle.writeFile(part);
-      });
-      const digest = `sha256:${hash.digest('hex')}`;
-      if (digest !== blob.digest) throw new TransientError(`digest mismatch for blob ${blob.digest}: got ${digest}`);
-    });
+  /** Continues at the sink's size. The sink is complete and verified when this resolves. */
+  async download(blob: Descriptor, sink: BlobSink, signal: AbortSignal): Promise<void> {
+    for (let tries = 1; ; tries++) {
+      await this.#retry(
+        signal,
+        () => this.#fill(blob, sink, signal),
+        () => sink.sizeBytes,
+      );
+      const digest = sink.digest();
+      if (digest === blob.digest) return;
+
+      sink.reset();
+      const mismatch = new TransientError(`digest mismatch for blob ${blob.digest}: got ${digest}`);
+      if (tries === this.#triesMax) throw this.#refuse(mismatch.message, mismatch);
+    }
   }
 
-  async #retry<T>(signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
-    const most = this.#options.endpoint.mirrorOf === undefined ? triesMax : mirrorTriesMax;
-    for (let tries = 1; ; tries++) {
+  /** One request for the rest of a blob. */
+  async #fill({ digest, sizeBytes }: Descriptor, sink: BlobSink, signal: AbortSignal): Promise<void> {
+    if (sink.sizeBytes >= sizeBytes) return;
+
+    const path = `blobs/${digest}`;
+    const isRanged = sink.sizeBytes > 0 && !this.#session.hasWrongRanges;
+    const headers = { accept: '*/*', ...(isRanged && { range: `bytes=${sink.sizeBytes}-` }) };
+    const wrongRange = () => {
+      this.#session.hasWrongRanges = true;
+      return new TransientError(`wrong range of blob ${digest}`);
+    };
+
+    await this.#exchange('GET', path, headers, signal, async (response, alive) => {
+      if (isRanged && response.status === 416) throw wrongRange();
+      await this.#checkStatus(response);
+      let position = isRanged ? rangeStart(response, sizeBytes) : 0;
+      if (position === undefined || position > sink.sizeBytes) throw wrongRange();
+
+      for await (const part of bodyOf(response)) {
+        alive();
+        const knownBytes = sink.sizeBytes - position;
+        position += part.length;
+        if (position > sizeBytes) throw isRanged ? wrongRange() : this.#refuse(`${path} exceeds the limit of ${sizeBytes} bytes`);
+        if (knownBytes < part.length) sink.write(Buffer.from(part.subarray(knownBytes)));
+      }
+    });
+    if (sink.sizeBytes < sizeBytes) throw new TransientError(`blob ${digest} ends after ${sink.sizeBytes} of ${sizeBytes} bytes`);
+  }
+
+  /** An attempt during which `progress` grows does not count as failed. */
+  async #retry<T>(signal: AbortSignal, attempt: () => Promise<T>, progress = () => 0): Promise<T> {
+    for (let failures = 0; ; ) {
+      const before = progress();
       try {
         return await attempt();
       } catch (error) {
         signal.throwIfAborted();
         if (!(error instanceof TransientError)) throw error;
-        if (error instanceof Unreachable && !this.#served && this.#takePlainHttp()) continue;
-        // Retrying would only delay the error.
-        if (error instanceof Unreachable && !this.#served) throw this.#refuse(error.message, error);
-        const pauseMs = Math.max(backoffMs(tries - 1, firstPauseMs), error.retryAfterMs);
-        if (tries === most || pauseMs > pauseMsMax) throw this.#refuse(error.message, error);
+        if (progress() > before) {
+          failures = 0;
+          continue;
+        }
+
+        if (error instanceof Unreachable && !this.#session.hasServed) {
+          if (this.#takePlainHttp()) continue;
+          // Retrying would only delay the error.
+          throw this.#refuse(error.message, error);
+        }
+
+        const pauseMs = Math.max(backoffMs(failures, firstPauseMs), error.retryAfterMs);
+        if (++failures === this.#triesMax || pauseMs > pauseMsMax) throw this.#refuse(error.message, error);
         await delay(this.#options.clock, pauseMs, signal);
       }
     }
@@ -134,40 +215,29 @@ export class Registry {
   #takePlainHttp(): boolean {
     if (this.#options.endpoint.tls?.skipVerify === false || !this.#base.startsWith('https:') || !isLoopback(new URL(this.#base)))
       return false;
-    this.#base = this.#base.replace('https:', 'http:');
-    this.#api = this.#api.replace('https:', 'http:');
+    this.#session.isPlainHttp = true;
     return true;
   }
 
   async #getWhole(path: string, accept: string, bytesMax: number, signal: AbortSignal): Promise<Buffer> {
     const parts: Buffer[] = [];
-    await this.#get(path, accept, bytesMax, signal, async (part) => void parts.push(Buffer.from(part)));
-    return Buffer.concat(parts);
-  }
-
-  async #get(
-    path: string,
-    accept: string,
-    bytesMax: number,
-    signal: AbortSignal,
-    take: (part: Uint8Array) => Promise<void>,
-  ): Promise<void> {
-    await this.#exchange('GET', path, accept, signal, async (response, alive) => {
+    await this.#exchange('GET', path, { accept }, signal, async (response, alive) => {
       await this.#checkStatus(response);
       let received = 0;
       for await (const part of bodyOf(response)) {
         alive();
         received += part.length;
         if (received > bytesMax) throw this.#refuse(`${path} exceeds the limit of ${bytesMax} bytes`);
-        await take(part);
+        parts.push(Buffer.from(part));
       }
     });
+    return Buffer.concat(parts);
   }
 
   async #exchange<T>(
     method: 'GET' | 'HEAD',
     path: string,
-    accept: string,
+    headers: Record<string, string>,
     callerSignal: AbortSignal,
     read: (response: Response, alive: () => void) => Promise<T>,
   ): Promise<T> {
@@ -183,23 +253,24 @@ export class Registry {
       const { mirrorOf } = this.#options.endpoint;
       // A mirror of several registries needs this to know which one is meant; others ignore it.
       const whose = mirrorOf === undefined ? '' : `?ns=${encodeURIComponent(mirrorOf)}`;
-      const url = `${this.#api}/${this.#repository}/${path}${whose}`;
-      let response = await this.#send(method, url, accept, signal);
+      const url = `${this.#withScheme(this.#options.endpoint.api)}/${this.#repository}/${path}${whose}`;
+      let response = await this.#send(method, url, headers, signal);
       if (response.status === 401) {
         await response.body?.cancel();
-        this.#authorization = await this.#authorize(response.headers.get('www-authenticate') ?? '', signal);
-        response = await this.#send(method, url, accept, signal);
+        this.#session.authorization = await this.#authorize(response.headers.get('www-authenticate') ?? '', signal);
+        response = await this.#send(method, url, headers, signal);
       }
-      if (response.ok) this.#served = true;
+      if (response.ok) this.#session.hasServed = true;
       return await read(response, alive);
     } finally {
       timer.cancel();
+      stalled.abort();
     }
   }
 
-  #send(method: string, url: string, accept: string, signal: AbortSignal): Promise<Response> {
-    const headers: Record<string, string> = { accept, 'accept-encoding': 'identity' };
-    if (this.#authorization) headers.authorization = this.#authorization;
+  #send(method: string, url: string, own: Record<string, string>, signal: AbortSignal): Promise<Response> {
+    const headers: Record<string, string> = { ...own, 'accept-encoding': 'identity' };
+    if (this.#session.authorization) headers.authorization = this.#session.authorization;
     return registryFetch(url, { method, headers, signal }, this.#options.endpoint.tls);
   }
 

@@ -1,15 +1,9 @@
 /** Rewrites of repository names for mirrors, in the syntax of Go's regular expressions. Pure. */
-import { patternComplaint } from '../../lib/regex/index.ts';
-import { type NativePattern, nativePattern } from '../../lib/regex/native.ts';
+import type { NativePattern } from '../../lib/regex/native.ts';
 
 export interface Rewrite extends NativePattern {
   /** May refer to groups as $1, ${1}, $name or ${name}. */
   replacement: string;
-}
-
-/** The rewrite, or why the pattern is invalid. */
-export function parseRewrite(pattern: string, replacement: string): Rewrite | string {
-  return patternComplaint(pattern) ?? { ...nativePattern(pattern), replacement };
 }
 
 /** Applies the first rewrite that changes the name. */

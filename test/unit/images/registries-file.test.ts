@@ -1,7 +1,7 @@
 import * as assert from 'uvu/assert';
 import { endpointsOf } from '../../../src/images/registry/endpoints.ts';
-import { parseRegistries, unmirroredHosts } from '../../../src/images/registry/registries-file.ts';
-import { parseRewrite, type Rewrite, rewritten } from '../../../src/images/registry/rewrites.ts';
+import { parseRegistries, parseRewrite, unmirroredHosts } from '../../../src/images/registry/registries-file.ts';
+import { type Rewrite, rewritten } from '../../../src/images/registry/rewrites.ts';
 import { test } from '../../support/uvu.ts';
 
 test("rewrites follow Go's ReplaceAllString", () => {
