@@ -10,6 +10,7 @@ bash scripts/install.sh crun strace
 [ "$1" != network ] || bash scripts/install.sh iperf3 dnsperf unbound nginx-light wrk
 
 [ "$1" != one-node ] || { bash scripts/install.sh containerd containernetworking-plugins iptables && npm run --silent build; }
+[ "$1" != pulls ] || bash scripts/install.sh containerd docker-registry ca-certificates openssl zstd
 [ "$1" != ui ] || bash scripts/install.sh chromium-headless-shell
 
 [ "$1" != mirrored-writes ] || bash scripts/install.sh fio
@@ -26,7 +27,7 @@ fi
 [ "$1" != mirrored-resync ] || exec unshare --mount --net node_modules/.bin/node "bench/$1.ts" "${@:2}"
 
 # These do not need Debian's etcd.
-if [ "$1" = lived-in ] || [ "$1" = volume-backups ] || [ "$1" = ui ] || [ "$1" = history-reach ] || [ "$1" = ingress-load ] || [ "$1" = overload ] || [[ $1 = mirrored* ]]; then
+if [ "$1" = lived-in ] || [ "$1" = pulls ] || [ "$1" = volume-backups ] || [ "$1" = ui ] || [ "$1" = history-reach ] || [ "$1" = ingress-load ] || [ "$1" = overload ] || [[ $1 = mirrored* ]]; then
   exec node_modules/.bin/node --disable-warning=ExperimentalWarning "bench/$1.ts" "${@:2}"
 fi
 

@@ -18,7 +18,7 @@ const schedulerStartMs = 3_000;
 
 const running = new Set<ChildProcess>();
 
-function launch(program: string, flags: string): ChildProcess {
+export function launch(program: string, flags: string): ChildProcess {
   const log = openSync('output', 'a');
   const child = spawn(program, flags.split(/\s+/), { stdio: ['ignore', log, log] });
   running.add(child);
