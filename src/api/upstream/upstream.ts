@@ -5,19 +5,20 @@
 
 import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
-import { connect, isIP } from 'node:net';
+import { isIP } from 'node:net';
 import { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { outgoingTunnel } from '../../lib/http/client.ts';
+import { connectTcp } from '../../lib/net/connect-tcp.ts';
 import { trustSystemCas } from '../../lib/net/system-trust.ts';
 import { unreachable } from '../../lib/net/unreachable-addresses.ts';
 import { readWhole } from '../../lib/streams/read-all.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { type AgentConnector, openAgentStream } from '../streams/agent-link.ts';
-import type { AddressDestination, Destination } from './destinations.ts';
+import type { Destination } from './destinations.ts';
 import { certificateError } from './server-certificate.ts';
 
 /** Connections to one webhook, extension server or proxied port, and how many of them are kept idle. Requests wait for a free one. */
@@ -178,7 +179,8 @@ async function dial(destination: Destination, { agents, clock, closing, pendingD
     if (destination.type === 'address') {
       const url = pendingDefaults?.().includes('http-proxy') ? undefined : destination.url;
       const tunnel = url && outgoingTunnel(url, signal);
-      return await (tunnel ?? connected(destination, signal));
+      const { host, port, guarded } = destination;
+      return await (tunnel ?? connectTcp({ host, port, blockList: guarded ? unreachable : undefined }, signal));
     }
     if (destination.type === 'agent') return await agents.connect(destination.nodeName, signal);
     const { nodeName, namespace, pod, port } = destination;
@@ -187,18 +189,4 @@ async function dial(destination: Destination, { agents, clock, closing, pendingD
   } finally {
     timer.cancel();
   }
-}
-
-function connected({ host, port, guarded }: AddressDestination, signal: AbortSignal): Promise<Duplex> {
-  return new Promise((resolve, reject) => {
-    // The block list applies to the resolved address of a host name.
-    const socket = connect({ host, port, ...(guarded ? { blockList: unreachable } : {}) });
-    const onAbort = () => socket.destroy(signal.reason);
-    signal.addEventListener('abort', onAbort, { once: true });
-    socket.once('close', () => signal.removeEventListener('abort', onAbort));
-    if (signal.aborted) onAbort();
-    // This listener stays: with TLS on top, only 'close' reports a broken connection.
-    socket.on('error', reject);
-    socket.once('connect', () => resolve(socket));
-  });
 }

@@ -1,13 +1,12 @@
 /** The HTTP proxy through which the agents of a rehearsal pull images. It listens on a Unix socket, which pods cannot reach. */
 
-import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { connect, type Socket } from 'node:net';
 import { type Duplex, pipeline } from 'node:stream';
 import { outgoingTunnel } from '../../lib/http/client.ts';
 import { canonical } from '../../lib/net/addresses.ts';
+import { connectTcp, type TcpTarget } from '../../lib/net/connect-tcp.ts';
 
 /** `refused`: the IP addresses of the original cluster, which may run a registry. */
 export async function openRegistryTunnel(socketPath: string, refused: readonly string[]): Promise<Disposable> {
@@ -22,8 +21,9 @@ export async function openRegistryTunnel(socketPath: string, refused: readonly s
     const closed = new AbortController();
     client.once('close', () => closed.abort());
     const url = new URL(`${port === '80' ? 'http' : 'https'}://${authority}`);
-    const server = await (outgoingTunnel(url, closed.signal) ??
-      connectDirectly(hostname, Number(port), addresses, closed.signal));
+    // A second lookup could give other addresses.
+    const target: TcpTarget = { host: hostname, port: Number(port), lookup: (_host, _options, done) => done(null, addresses) };
+    const server = await (outgoingTunnel(url, closed.signal) ?? connectTcp(target, closed.signal));
     closed.signal.addEventListener('abort', () => server.destroy());
     client.write('HTTP/1.1 200 OK\r\n\r\n');
     // The agent reports a broken connection.
@@ -44,13 +44,4 @@ export async function openRegistryTunnel(socketPath: string, refused: readonly s
       for (const client of clients) client.destroy();
     },
   };
-}
-
-async function connectDirectly(hostname: string, port: number, addresses: LookupAddress[], signal: AbortSignal): Promise<Socket> {
-  // A second lookup could give other addresses.
-  const host = addresses.length > 1 ? hostname : addresses[0]?.address;
-  const server = connect({ host, port, autoSelectFamily: true, lookup: (_host, _options, done) => done(null, addresses) });
-  signal.addEventListener('abort', () => server.destroy());
-  await once(server, 'connect');
-  return server;
 }

@@ -1,6 +1,7 @@
 /** ACME client (RFC 8555) that orders certificates with the http-01 challenge. */
 import { createHash, createHmac, createPublicKey, type KeyObject, sign } from 'node:crypto';
-import { directFetch, outgoingFetch } from '../../lib/http/fetch.ts';
+import type { OutgoingClient, OutgoingRequest } from '../../lib/http/client.ts';
+import { readWhole } from '../../lib/streams/read-all.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import { bindingAnnotation } from '../../routing/ingress/acme.ts';
 import { ControllerError } from '../errors.ts';
@@ -50,6 +51,12 @@ interface Problem {
   detail?: string;
 }
 
+interface Answer {
+  status: number;
+  text: string;
+  header(name: string): string | undefined;
+}
+
 const requestTimeoutMs = 30_000;
 const pollIntervalMs = 1_000;
 const pollsMax = 120;
@@ -72,6 +79,7 @@ export const thumbprintOf = (key: KeyObject) =>
 
 export class AcmeClient {
   readonly #options: AcmeOptions;
+  #client: OutgoingClient | undefined;
   #directory: Directory | undefined;
   #account: string | undefined;
   #nonce: string | undefined;
@@ -114,15 +122,22 @@ export class AcmeClient {
     }
   }
 
-  #request(url: string, init: RequestInit): Promise<Response> {
-    return this.#options.ignoresProxy ? directFetch(url, init) : outgoingFetch(url, init);
+  async #request(url: string, request: OutgoingRequest): Promise<Answer> {
+    // Loaded only when there is something to order.
+    const { OutgoingClient } = await import('../../lib/http/client.ts');
+    this.#client ??= new OutgoingClient(this.#options.ignoresProxy ? { proxy: false } : {});
+
+    const signal = AbortSignal.any([request.signal, AbortSignal.timeout(requestTimeoutMs)]);
+    const { status, message } = await this.#client.send(new URL(url), { ...request, signal });
+    const body = await readWhole(message, answerBytesMax, () => refused('the response is too large'));
+    return { status, text: body.toString(), header: (name) => message.headersDistinct[name]?.[0] };
   }
 
   async #start(signal: AbortSignal): Promise<Directory> {
     if (this.#directory && this.#account) return this.#directory;
-    const response = await this.#request(this.#options.directory, { signal: bounded(signal) });
-    if (!response.ok) throw refused(`the ACME directory returned status ${response.status}`);
-    this.#directory = (await response.json()) as Directory;
+    const response = await this.#request(this.#options.directory, { signal });
+    if (response.status >= 300) throw refused(`the ACME directory returned status ${response.status}`);
+    this.#directory = JSON.parse(response.text) as Directory;
     if (this.#account) return this.#directory;
     const account = (await this.#existing(this.#directory, signal)) ?? (await this.#create(this.#directory, signal));
     await this.#options.onAccount?.(account, signal);
@@ -191,14 +206,13 @@ export class AcmeClient {
         method: 'POST',
         headers: { 'content-type': 'application/jose+json' },
         body: this.#signed(url, payload, await this.#takeNonce(signal)),
-        signal: bounded(signal),
+        signal,
       });
-      this.#nonce = response.headers.get('replay-nonce') ?? undefined;
-      const text = await response.text();
-      if (text.length > answerBytesMax) throw refused('the response is too large');
-      const isJson = /json/.test(response.headers.get('content-type') ?? '');
+      this.#nonce = response.header('replay-nonce');
+      const { text } = response;
+      const isJson = /json/.test(response.header('content-type') ?? '');
       const body = isJson ? JSON.parse(text) : undefined;
-      if (response.ok) return { location: response.headers.get('location') ?? url, body: body as T, text };
+      if (response.status < 300) return { location: response.header('location') ?? url, body: body as T, text };
       const { type, detail } = (body ?? {}) as Problem;
       if (type?.endsWith(':badNonce') && attempt < 3) continue;
       if (type?.endsWith(':accountDoesNotExist') && this.#account && attempt < 3) {
@@ -214,8 +228,8 @@ export class AcmeClient {
     const known = this.#nonce;
     this.#nonce = undefined;
     if (known) return known;
-    const response = await this.#request(this.#directory!.newNonce, { method: 'HEAD', signal: bounded(signal) });
-    return response.headers.get('replay-nonce') ?? '';
+    const response = await this.#request(this.#directory!.newNonce, { method: 'HEAD', signal });
+    return response.header('replay-nonce') ?? '';
   }
 
   /** The account key, signed with the CA-issued HMAC key (RFC 8555, 7.3.4). */
@@ -235,8 +249,6 @@ export class AcmeClient {
     return JSON.stringify({ protected: header, payload: content, signature: encode(signature) });
   }
 }
-
-const bounded = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]);
 
 const refused = (why: string, type = '') =>
   new ControllerError('AcmeRefused', `Failed to obtain a certificate from the ACME CA: ${why}`, { type });

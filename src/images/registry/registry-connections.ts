@@ -1,13 +1,21 @@
-/** HTTP requests to registries and their token services: trusted CAs, proxies, and connection error messages. */
+/** HTTP requests to registries and their token services: trusted CAs, dead connections, and error messages. */
 
 import { readFile } from 'node:fs/promises';
-import type { Dispatcher } from 'undici';
+import type { IncomingHttpHeaders } from 'node:http';
+import { pipeline, type Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
+import { createGunzip } from 'node:zlib';
 import { BoundedMap } from '../../lib/collections/bounded-map.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { outgoingFetch } from '../../lib/http/fetch.ts';
-import { hasProxy, isLoopback } from '../../lib/net/proxy.ts';
-import { trustSystemCas } from '../../lib/net/system-trust.ts';
+import {
+  discard,
+  isBrokenConnection,
+  OutgoingClient,
+  type OutgoingRequest,
+  type OutgoingResponse,
+} from '../../lib/http/client.ts';
 import { rehearsalVariable } from '../../lib/rehearsal.ts';
+import type { Clock } from '../../lib/time/clock.ts';
 
 /** TLS settings of one registry. They also apply to its token service and its redirects, as in containerd. */
 export interface RegistryTls {
@@ -18,21 +26,30 @@ export interface RegistryTls {
   skipVerify: boolean;
 }
 
+export interface RegistryRequest extends OutgoingRequest {
+  tls: RegistryTls | undefined;
+  clock: Clock;
+}
+
+/** A connection without data for this long is considered dead. */
+const stallMs = 30_000;
 /** Limit on distinct TLS settings, which take 1.2 MiB each with a CA. Beyond it, the least recently used connects again. */
-const dispatchersMax = 8;
-const dispatchers = new BoundedMap<string, Dispatcher>('registry connection pools', dispatchersMax);
+const clientsMax = 8;
+const clients = new BoundedMap<string, OutgoingClient>('registry connection pools', clientsMax);
 
 /** The files are read each time, since certificates are renewed in place. */
-async function dispatcherFor(tls: RegistryTls | undefined): Promise<Dispatcher> {
-  const { openDispatcher } = await import('../../lib/http/dispatcher.ts');
+async function clientFor(tls: RegistryTls | undefined): Promise<OutgoingClient> {
   const [ca, cert, key] = await Promise.all(
     [tls?.caFile, tls?.certFile, tls?.keyFile].map((file) => file && readFile(file, 'utf8')),
   );
-  const options = tls && { ca, cert, key, rejectUnauthorized: !tls.skipVerify };
-  const id = JSON.stringify(options ?? null);
-  const dispatcher = dispatchers.get(id) ?? openDispatcher(options, process.env[rehearsalVariable]);
-  dispatchers.set(id, dispatcher);
-  return dispatcher;
+  // Like containerd, accepts any certificate from localhost, where plain HTTP is allowed too.
+  const verifies = !tls ? 'remote' : tls.skipVerify ? 'none' : 'all';
+  const options = { tls: { ca, cert, key }, verifies, proxy: process.env[rehearsalVariable] } as const;
+
+  const id = JSON.stringify(options);
+  const client = clients.get(id) ?? new OutgoingClient(options);
+  clients.set(id, client);
+  return client;
 }
 
 export class TransientError extends Error {
@@ -52,35 +69,103 @@ export class TransientError extends Error {
 /** The server cannot be reached or is not trusted. */
 export class Unreachable extends TransientError {}
 
-/** Works like fetch, but throws Unreachable, or TransientError when the connection breaks. */
-export async function registryFetch(url: string | URL, init: RequestInit, tls?: RegistryTls): Promise<Response> {
-  trustSystemCas();
+const stallError = () => new Error(`no data received for ${stallMs} ms`);
+
+/** Throws Unreachable, or TransientError when the connection breaks. Dispose of the response. */
+export async function askRegistry(url: URL, { tls, clock, ...request }: RegistryRequest): Promise<RegistryResponse> {
+  const stalled = new AbortController();
+  const timer = clock.setTimer(stallMs, () => stalled.abort(stallError()));
+  const signal = AbortSignal.any([request.signal, stalled.signal]);
+  let asked = url;
+  const authorizationFor = (target: URL) => {
+    asked = target;
+    return request.authorizationFor?.(target);
+  };
+
   try {
-    const isProxied = hasProxy(process.env) || rehearsalVariable in process.env;
-    if (!tls && !isProxied && !isLoopback(new URL(url))) return await outgoingFetch(url, init);
-    return await outgoingFetch(url, init, await dispatcherFor(tls));
+    const client = await clientFor(tls);
+    return new RegistryResponse(await client.send(url, { ...request, authorizationFor, signal }), clock);
   } catch (error) {
-    const cause = causeOf(error);
-    const why = `${new URL(url).origin}: ${failureText(cause)}`;
-    const isBroken = ['ECONNRESET', 'EPIPE', 'UND_ERR_SOCKET'].includes(errorCode(cause) ?? '');
-    throw new (isBroken ? TransientError : Unreachable)(why, { namesServer: true });
+    // After a redirect, a firewall often blocks only the storage.
+    const why = `${url.origin}: ${asked.origin === url.origin ? '' : `redirected to ${asked.origin}: `}${failureText(error)}`;
+    throw new (isBrokenConnection(error) ? TransientError : Unreachable)(why, { namesServer: true });
+  } finally {
+    timer.cancel();
   }
 }
 
-/** The chunks of a response body. Throws TransientError when it is cut off. */
-export async function* bodyOf({ body, url }: Response): AsyncGenerator<Uint8Array> {
-  try {
-    for await (const part of body ?? []) yield part;
-  } catch (error) {
-    throw new TransientError(`${new URL(url).origin}: ${failureText(causeOf(error))}`, { namesServer: true });
-  }
-}
+export class RegistryResponse implements AsyncDisposable {
+  /** After redirects. */
+  readonly url: URL;
+  readonly status: number;
+  readonly isOk: boolean;
+  readonly headers: IncomingHttpHeaders;
+  readonly #message: OutgoingResponse['message'];
+  readonly #clock: Clock;
 
-/** fetch nests the actual error. */
-function causeOf(error: unknown): unknown {
-  let found = error;
-  while (found instanceof Error && found.cause) found = found.cause;
-  return found;
+  constructor({ url, status, message }: OutgoingResponse, clock: Clock) {
+    this.url = url;
+    this.status = status;
+    this.isOk = status < 300;
+    this.headers = message.headers;
+    this.#message = message;
+    this.#clock = clock;
+  }
+
+  /**
+   * Passes on the body as it arrives, until `take` returns false or throws. Throws TransientError when it is cut off. The time
+   * in `take` does not count as a stall.
+   */
+  async read(take: (part: Buffer) => boolean): Promise<void> {
+    const message = this.#message;
+    // Some proxies compress although they are asked not to. `finished` reports the pipeline's error.
+    const body: Readable =
+      this.headers['content-encoding'] === 'gzip' ? pipeline(message, createGunzip(), () => undefined) : message;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const onBreak = (error: unknown) =>
+      reject(new TransientError(`${this.url.origin}: ${failureText(error)}`, { namesServer: true }));
+    const arm = () => this.#clock.setTimer(stallMs, () => onBreak(stallError()));
+    let timer = arm();
+
+    // Events cost less than an iterator, which also copies the parts.
+    const onData = (part: Buffer) => {
+      timer.cancel();
+      try {
+        if (take(part)) {
+          timer = arm();
+          return;
+        }
+        resolve();
+      } catch (error) {
+        reject(error);
+      }
+      body.off('data', onData);
+    };
+    finished(body.on('data', onData)).then(resolve, onBreak);
+
+    try {
+      await promise;
+    } finally {
+      timer.cancel();
+      body.off('data', onData);
+    }
+  }
+
+  /** The whole body, or undefined if it has more than `bytesMax` bytes. */
+  async bytes(bytesMax: number): Promise<Buffer | undefined> {
+    const parts: Buffer[] = [];
+    let sizeBytes = 0;
+    await this.read((part) => {
+      parts.push(part);
+      sizeBytes += part.length;
+      return sizeBytes <= bytesMax;
+    });
+    return sizeBytes <= bytesMax ? Buffer.concat(parts) : undefined;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return discard(this.#message);
+  }
 }
 
 /** The error text, with a remedy if there is a usual one. */
@@ -88,6 +173,7 @@ function failureText(cause: unknown): string {
   const code = errorCode(cause) ?? '';
   if (/WRONG_VERSION_NUMBER|PACKET_LENGTH/.test(code))
     return 'the registry does not use TLS (to allow plain HTTP, add it to insecureRegistries in the configuration)';
+  if (isBrokenConnection(cause)) return 'the connection was closed';
   const message = errorMessage(cause) || code;
   if (!/ISSUER|SELF_SIGNED|VERIFY_LEAF/.test(code)) return message;
   return `${message}: this node does not trust the certificate's CA (set ca_file in registries.yaml; or run update-ca-certificates, then restart the daemon)`;

@@ -1,20 +1,19 @@
 /** Extracts the reason and the requested delay from error responses of registries and token services. */
 
 import { tryParse } from '../../lib/collections/json.ts';
-import { readUpTo } from '../../lib/streams/read-all.ts';
 import { cutText } from '../../lib/text/cut-text.ts';
-import { bodyOf } from './registry-connections.ts';
+import type { RegistryResponse } from './registry-connections.ts';
 
 const bodyBytesMax = 64 * 1024;
 const reasonLengthMax = 500;
 
 /** The reason, in the form ` (…)`; empty without a reason. Reads the body. */
-export async function reasonOf(response: Response): Promise<string> {
-  const body = await readUpTo(bodyOf(response), bodyBytesMax);
-  if (body.length > bodyBytesMax) return '';
+export async function reasonOf(response: RegistryResponse): Promise<string> {
+  const body = await response.bytes(bodyBytesMax);
+  if (!body) return '';
   const text = body.toString();
   // HTML pages contain no useful line.
-  const reason = reasonIn(text) ?? (response.headers.get('content-type')?.startsWith('text/plain') ? text : '');
+  const reason = reasonIn(text) ?? (response.headers['content-type']?.startsWith('text/plain') ? text : '');
   const line = reason.replace(/[\s\p{Cc}]+/gu, ' ').trim();
   return line === '' ? '' : ` (${line.length > reasonLengthMax ? `${cutText(line, reasonLengthMax)}…` : line})`;
 }
@@ -29,8 +28,8 @@ function reasonIn(text: string): string | undefined {
 }
 
 /** The delay in a Retry-After header (RFC 9110, 10.2.3): seconds or a date. 0 when it is missing or invalid. */
-export function retryAfterMs({ headers }: Response, nowMs: number): number {
-  const text = headers.get('retry-after')?.trim() ?? '';
+export function retryAfterMs({ headers }: RegistryResponse, nowMs: number): number {
+  const text = headers['retry-after']?.trim() ?? '';
   const ms = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - nowMs;
   return Math.max(ms || 0, 0);
 }

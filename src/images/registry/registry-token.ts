@@ -3,8 +3,9 @@
  * authentication).
  */
 import { tryParse } from '../../lib/collections/json.ts';
-import { readUpTo } from '../../lib/streams/read-all.ts';
-import { bodyOf, type RegistryTls, registryFetch, TransientError } from './registry-connections.ts';
+import { sharesCredentials } from '../../lib/http/client.ts';
+import type { Clock } from '../../lib/time/clock.ts';
+import { askRegistry, type RegistryTls, TransientError } from './registry-connections.ts';
 import { reasonOf, retryAfterMs } from './registry-refusal.ts';
 
 export interface Challenge {
@@ -43,7 +44,7 @@ export interface TokenRequest {
   refreshToken?: string | undefined;
   tls?: RegistryTls | undefined;
   insecure: boolean;
-  nowMs: number;
+  clock: Clock;
   signal: AbortSignal;
 }
 
@@ -51,7 +52,7 @@ const answerBytesMax = 1024 * 1024;
 
 /** The token, or why there is none. Throws TransientError for temporary failures. */
 export async function requestToken(request: TokenRequest): Promise<{ token: string } | { why: string }> {
-  const { parameters, scope, basic, refreshToken, tls, insecure, nowMs, signal } = request;
+  const { parameters, scope, basic, refreshToken, tls, insecure, clock, signal } = request;
   const url = URL.parse(parameters.realm ?? '');
   if (!url) return { why: 'the registry requires a token, but its challenge has no valid realm' };
   // Never send a password unencrypted because a registry asks for it.
@@ -63,17 +64,16 @@ export async function requestToken(request: TokenRequest): Promise<{ token: stri
   const query = form || url.searchParams;
   if (parameters.service) query.set('service', parameters.service);
   query.set('scope', parameters.scope ?? scope);
-  // A redirect would repeat the body, and with it the token, at another server.
-  const init: RequestInit = form
-    ? { method: 'POST', body: form, redirect: 'manual' }
-    : { headers: basic ? { authorization: basic } : {} };
-  const response = await registryFetch(url, { ...init, signal }, tls);
-  if (!response.ok) {
+  const asked = form
+    ? { method: 'POST', body: String(form), headers: { 'content-type': 'application/x-www-form-urlencoded' } }
+    : { authorizationFor: (target: URL) => (sharesCredentials(url, target) ? basic : undefined) };
+  await using response = await askRegistry(url, { ...asked, tls, clock, signal });
+  if (!response.isOk) {
     const { status } = response;
     const reason = await reasonOf(response);
     if (status === 429 || status >= 500) {
       throw new TransientError(`the token service returned status ${status}${reason}`, {
-        retryAfterMs: retryAfterMs(response, nowMs),
+        retryAfterMs: retryAfterMs(response, clock.wallMs()),
       });
     }
     const why = basic
@@ -81,8 +81,8 @@ export async function requestToken(request: TokenRequest): Promise<{ token: stri
       : 'the token service requires credentials (imagePullSecrets)';
     return { why: `${why}${reason}` };
   }
-  const body = await readUpTo(bodyOf(response), answerBytesMax);
-  if (body.length > answerBytesMax) return { why: 'the token service response is too large' };
+  const body = await response.bytes(answerBytesMax);
+  if (!body) return { why: 'the token service response is too large' };
   const answer = tryParse(body.toString()) as { token?: unknown; access_token?: unknown } | null | undefined;
   const token = answer?.token ?? answer?.access_token;
   return typeof token === 'string' && token !== '' ? { token } : { why: 'the token service response contains no token' };

@@ -4,6 +4,7 @@
  * errors are reported at once, and so is an unreachable registry, since the pod has its own back-off.
  */
 
+import { sharesCredentials } from '../../lib/http/client.ts';
 import { isLoopback } from '../../lib/net/proxy.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
@@ -11,7 +12,7 @@ import { ImageError } from '../errors.ts';
 import { type Descriptor, digestOf, manifestBytesMax, manifestTypes } from '../manifest.ts';
 import { formatReference, type Reference } from '../reference.ts';
 import type { PullCredentials } from '../types.ts';
-import { bodyOf, type RegistryTls, registryFetch, TransientError, Unreachable } from './registry-connections.ts';
+import { askRegistry, type RegistryResponse, type RegistryTls, TransientError, Unreachable } from './registry-connections.ts';
 import { reasonOf, retryAfterMs } from './registry-refusal.ts';
 import { identityTokenUser, parseChallenges, requestToken } from './registry-token.ts';
 import { type Rewrite, rewritten } from './rewrites.ts';
@@ -35,11 +36,10 @@ export interface RegistryEndpoint {
 interface Session {
   /** Set after the fallback from TLS. */
   isPlainHttp?: boolean;
-  authorization?: string | undefined;
+  /** Authorization headers by origin: a server that the registry redirects to may require its own token. */
+  authorizations: Readonly<Record<string, string | undefined>>;
   /** It has already worked, so retrying is worthwhile. */
   hasServed?: boolean;
-  /** It has sent a wrong answer to a Range request. */
-  hasWrongRanges?: boolean;
 }
 
 /** Where a download goes. */
@@ -67,16 +67,19 @@ const mirrorTriesMax = 2;
 const firstPauseMs = 250;
 /** If the registry requests a longer delay, this pull gives up and the pod's back-off applies. */
 const pauseMsMax = 5_000;
-/** A connection without data for this long is considered dead. */
-const stallMs = 30_000;
+/** Servers that may ask for a token during one request. At one more, access counts as denied. */
+const challengersMax = 3;
+
+/** The answer to a Range request is unusable, so the next attempt asks for the whole blob. */
+class WrongRange extends TransientError {}
 
 /** Where in the blob the answer to a Range request begins. Undefined if its headers contradict each other. */
-function rangeStart({ status, headers }: Response, sizeBytes: number): number | undefined {
-  const range = /^bytes (\d+)-(\d+)\//.exec(headers.get('content-range') ?? '');
+function rangeStart({ status, headers }: RegistryResponse, sizeBytes: number): number | undefined {
+  const range = /^bytes (\d+)-(\d+)\//.exec(headers['content-range'] ?? '');
   if (!range && status === 206) return undefined;
 
   const [start, end] = range ? [Number(range[1]), Number(range[2]) + 1] : [0, sizeBytes];
-  return Number(headers.get('content-length') ?? end - start) === end - start ? start : undefined;
+  return Number(headers['content-length'] ?? end - start) === end - start ? start : undefined;
 }
 
 export class Registry {
@@ -90,7 +93,7 @@ export class Registry {
     this.#options = options;
     this.#repository = rewritten(reference.path, endpoint.rewrites);
     this.#triesMax = endpoint.mirrorOf === undefined ? triesMax : mirrorTriesMax;
-    this.#session = { ...endpoint.session };
+    this.#session = { authorizations: {}, ...endpoint.session };
   }
 
   /** The endpoint for a Registry that continues this one's work. */
@@ -111,11 +114,10 @@ export class Registry {
    * none; a request for the document then shows why.
    */
   async digest(tagOrDigest: string, signal: AbortSignal): Promise<string | undefined> {
-    return this.#retry(signal, () =>
-      this.#exchange('HEAD', `manifests/${tagOrDigest}`, { accept: manifestTypes.join(', ') }, signal, async (response) =>
-        response.ok ? (response.headers.get('docker-content-digest') ?? undefined) : undefined,
-      ),
-    );
+    return this.#retry(signal, async () => {
+      await using response = await this.#ask('HEAD', `manifests/${tagOrDigest}`, { accept: manifestTypes.join(', ') }, signal);
+      return response.isOk ? response.headers['docker-content-digest']?.toString() : undefined;
+    });
   }
 
   /** The document for a tag or digest, with its digest. ImageError 'ImagePull'. */
@@ -140,12 +142,15 @@ export class Registry {
 
   /** Continues at the sink's size. The sink is complete and verified when this resolves. */
   async download(blob: Descriptor, sink: BlobSink, signal: AbortSignal): Promise<void> {
+    let usesRange = true;
+    const attempt = () =>
+      this.#fill(blob, sink, usesRange, signal).catch((error: unknown) => {
+        usesRange = !(error instanceof WrongRange);
+        throw error;
+      });
+
     for (let tries = 1; ; tries++) {
-      await this.#retry(
-        signal,
-        () => this.#fill(blob, sink, signal),
-        () => sink.sizeBytes,
-      );
+      await this.#retry(signal, attempt, () => sink.sizeBytes);
       const digest = sink.digest();
       if (digest === blob.digest) return;
 
@@ -156,31 +161,31 @@ export class Registry {
   }
 
   /** One request for the rest of a blob. */
-  async #fill({ digest, sizeBytes }: Descriptor, sink: BlobSink, signal: AbortSignal): Promise<void> {
+  async #fill({ digest, sizeBytes }: Descriptor, sink: BlobSink, usesRange: boolean, signal: AbortSignal): Promise<void> {
     if (sink.sizeBytes >= sizeBytes) return;
 
     const path = `blobs/${digest}`;
-    const isRanged = sink.sizeBytes > 0 && !this.#session.hasWrongRanges;
+    const isRanged = sink.sizeBytes > 0 && usesRange;
     const headers = { accept: '*/*', ...(isRanged && { range: `bytes=${sink.sizeBytes}-` }) };
-    const wrongRange = () => {
-      this.#session.hasWrongRanges = true;
-      return new TransientError(`wrong range of blob ${digest}`);
-    };
+    const wrongRange = () => new WrongRange(`the registry sent a wrong range of blob ${digest}`);
 
-    await this.#exchange('GET', path, headers, signal, async (response, alive) => {
-      if (isRanged && response.status === 416) throw wrongRange();
-      await this.#checkStatus(response);
-      let position = isRanged ? rangeStart(response, sizeBytes) : 0;
-      if (position === undefined || position > sink.sizeBytes) throw wrongRange();
+    await using response = await this.#ask('GET', path, headers, signal);
+    if (isRanged && response.status === 416) throw wrongRange();
+    await this.#checkStatus(response);
+    const start = isRanged ? rangeStart(response, sizeBytes) : 0;
+    if (start === undefined || start > sink.sizeBytes) throw wrongRange();
 
-      for await (const part of bodyOf(response)) {
-        alive();
-        const knownBytes = sink.sizeBytes - position;
-        position += part.length;
-        if (position > sizeBytes) throw isRanged ? wrongRange() : this.#refuse(`${path} exceeds the limit of ${sizeBytes} bytes`);
-        if (knownBytes < part.length) sink.write(Buffer.from(part.subarray(knownBytes)));
-      }
+    let position = start;
+    await response.read((part) => {
+      const knownBytes = sink.sizeBytes - position;
+      position += part.length;
+      if (position > sizeBytes) return false;
+      if (knownBytes < part.length) sink.write(part.subarray(knownBytes));
+      return true;
     });
+    if (position > sizeBytes) throw isRanged ? wrongRange() : this.#tooLarge(path, sizeBytes);
+    // Such a short answer may be the rest, presented as the whole.
+    if (isRanged && position < sizeBytes && !response.headers['content-range']) throw wrongRange();
     if (sink.sizeBytes < sizeBytes) throw new TransientError(`blob ${digest} ends after ${sink.sizeBytes} of ${sizeBytes} bytes`);
   }
 
@@ -220,62 +225,58 @@ export class Registry {
   }
 
   async #getWhole(path: string, accept: string, bytesMax: number, signal: AbortSignal): Promise<Buffer> {
-    const parts: Buffer[] = [];
-    await this.#exchange('GET', path, { accept }, signal, async (response, alive) => {
-      await this.#checkStatus(response);
-      let received = 0;
-      for await (const part of bodyOf(response)) {
-        alive();
-        received += part.length;
-        if (received > bytesMax) throw this.#refuse(`${path} exceeds the limit of ${bytesMax} bytes`);
-        parts.push(Buffer.from(part));
-      }
-    });
-    return Buffer.concat(parts);
+    await using response = await this.#ask('GET', path, { accept }, signal);
+    await this.#checkStatus(response);
+    const bytes = await response.bytes(bytesMax);
+    if (!bytes) throw this.#tooLarge(path, bytesMax);
+    return bytes;
   }
 
-  async #exchange<T>(
+  /** Always begins at the registry, since the signed URL of an earlier redirect may have expired. */
+  async #ask(
     method: 'GET' | 'HEAD',
     path: string,
     headers: Record<string, string>,
-    callerSignal: AbortSignal,
-    read: (response: Response, alive: () => void) => Promise<T>,
-  ): Promise<T> {
-    const stalled = new AbortController();
-    const signal = AbortSignal.any([callerSignal, stalled.signal]);
-    const arm = () => this.#options.clock.setTimer(stallMs, () => stalled.abort(new Error(`no data received for ${stallMs} ms`)));
-    let timer = arm();
-    const alive = () => {
-      timer.cancel();
-      timer = arm();
+    signal: AbortSignal,
+  ): Promise<RegistryResponse> {
+    const { clock, endpoint } = this.#options;
+    const session = this.#session;
+    // A mirror of several registries needs this to know which one is meant; others ignore it.
+    const whose = endpoint.mirrorOf === undefined ? '' : `?ns=${encodeURIComponent(endpoint.mirrorOf)}`;
+    const url = new URL(`${this.#withScheme(endpoint.api)}/${this.#repository}/${path}${whose}`);
+    const authorizationFor = ({ origin }: URL) => session.authorizations[origin];
+    const request = {
+      method,
+      headers: { ...headers, 'accept-encoding': 'identity' },
+      authorizationFor,
+      tls: endpoint.tls,
+      clock,
+      signal,
     };
-    try {
-      const { mirrorOf } = this.#options.endpoint;
-      // A mirror of several registries needs this to know which one is meant; others ignore it.
-      const whose = mirrorOf === undefined ? '' : `?ns=${encodeURIComponent(mirrorOf)}`;
-      const url = `${this.#withScheme(this.#options.endpoint.api)}/${this.#repository}/${path}${whose}`;
-      let response = await this.#send(method, url, headers, signal);
-      if (response.status === 401) {
-        await response.body?.cancel();
-        this.#session.authorization = await this.#authorize(response.headers.get('www-authenticate') ?? '', signal);
-        response = await this.#send(method, url, headers, signal);
+
+    const challengers = new Set<string>();
+    let mayHaveExpired = session.hasServed;
+    for (;;) {
+      const response = await askRegistry(url, request);
+      const { origin } = response.url;
+      const isChallenge = response.status === 401 && !challengers.has(origin) && challengers.size < challengersMax;
+      // Storage answers an expired signature with 403, and some registries an expired token.
+      const isExpiry = response.status === 403 && mayHaveExpired;
+      if (!isChallenge && !isExpiry) {
+        session.hasServed ||= response.isOk;
+        return response;
       }
-      if (response.ok) this.#session.hasServed = true;
-      return await read(response, alive);
-    } finally {
-      timer.cancel();
-      stalled.abort();
+
+      await response[Symbol.asyncDispose]();
+      if (isChallenge) challengers.add(origin);
+      else mayHaveExpired = false;
+      const authorization = isChallenge ? await this.#authorize(url, response, signal) : undefined;
+      session.authorizations = { ...session.authorizations, [origin]: authorization };
     }
   }
 
-  #send(method: string, url: string, own: Record<string, string>, signal: AbortSignal): Promise<Response> {
-    const headers: Record<string, string> = { ...own, 'accept-encoding': 'identity' };
-    if (this.#session.authorization) headers.authorization = this.#session.authorization;
-    return registryFetch(url, { method, headers, signal }, this.#options.endpoint.tls);
-  }
-
-  async #checkStatus(response: Response): Promise<void> {
-    if (response.ok) return;
+  async #checkStatus(response: RegistryResponse): Promise<void> {
+    if (response.isOk) return;
     const { status } = response;
     const reason = await reasonOf(response);
     if (status === 401 || status === 403) {
@@ -284,28 +285,32 @@ export class Registry {
     }
     if (status === 404) throw this.#refuseImage(`not found${reason}`);
     const answered = `${this.#base} returned status ${status}${reason}`;
-    if (status === 429 || status >= 500) {
+    if (status === 408 || status === 429 || status >= 500) {
       const waitMs = retryAfterMs(response, this.#options.clock.wallMs());
       throw new TransientError(answered, { retryAfterMs: waitMs, namesServer: true });
     }
     throw this.#refuseImage(answered, { namesServer: true });
   }
 
-  /** The Authorization header that answers the registry's challenge. */
-  async #authorize(header: string, signal: AbortSignal): Promise<string | undefined> {
-    const { credentials, tls } = this.#options.endpoint;
-    const insecure = this.#base.startsWith('http:');
-    const challenges = parseChallenges(header);
+  /** The Authorization header that answers a challenge. Another server than the one that was asked gets no credentials. */
+  async #authorize(asked: URL, { url, headers }: RegistryResponse, signal: AbortSignal): Promise<string | undefined> {
+    const { clock, endpoint } = this.#options;
+    const credentials = sharesCredentials(asked, url) ? endpoint.credentials : undefined;
+    const insecure = asked.protocol === 'http:';
+    const challenges = parseChallenges(headers['www-authenticate'] ?? '');
     const basic = credentials && `Basic ${Buffer.from(`${credentials.username}:${credentials.password}`).toString('base64')}`;
     const bearer = challenges.find(({ scheme }) => scheme === 'bearer');
     if (!bearer) return basic;
     const scope = `repository:${this.#repository}:pull`;
     const refreshToken = credentials?.username === identityTokenUser ? credentials.password : undefined;
-    const nowMs = this.#options.clock.wallMs();
     const { parameters } = bearer;
-    const answer = await requestToken({ parameters, scope, basic, refreshToken, tls, insecure, nowMs, signal });
+    const answer = await requestToken({ parameters, scope, basic, refreshToken, tls: endpoint.tls, insecure, clock, signal });
     if ('token' in answer) return `Bearer ${answer.token}`;
     throw this.#refuseImage(answer.why);
+  }
+
+  #tooLarge(path: string, bytesMax: number): ImageError {
+    return this.#refuse(`${path} exceeds the limit of ${bytesMax} bytes`);
   }
 
   /** The fields `why` and `namesServer` are for merging the errors of several endpoints. `isAway`: unavailable, not refused. */

@@ -3,10 +3,15 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
 import tls from 'node:tls';
+import { abortable } from '../async/deferred.ts';
 import { errorCode, errorMessage } from '../errors.ts';
+import { connectTcp } from '../net/connect-tcp.ts';
 import { trustSystemCas } from '../net/system-trust.ts';
 
-/** A proxy that is silent for longer fails the connection. */
+/** A proxy's URL, or the path of an HTTP proxy's Unix socket. */
+export type ProxyAddress = URL | string;
+
+/** A tunnel that takes longer to open fails. */
 const answerMsMax = 30_000;
 /** By SOCKS address type. */
 const ipAddressBytes = new Map([
@@ -20,35 +25,51 @@ const hostOf = ({ hostname }: URL) => hostname.replace(/^\[|\]$/g, '');
 const portOf = ({ port, protocol }: URL) => Number(port || (protocol === 'https:' ? 443 : 80));
 
 /** The proxy resolves the server's name. The signal applies until the tunnel is open. */
-export async function openTunnel(proxy: URL, server: URL, signal?: AbortSignal): Promise<Socket> {
-  signal?.throwIfAborted();
-  const socket = connectTo(proxy);
-  const onAbort = () => socket.destroy(signal?.reason);
-  const onSilence = () => socket.destroy(new Error('the proxy did not respond'));
-  signal?.addEventListener('abort', onAbort, { once: true });
-  socket.setTimeout(answerMsMax, onSilence);
-  // The handshake reports errors, and then the caller. One in between must not crash the process.
-  socket.on('error', () => undefined);
+export async function openTunnel(proxy: ProxyAddress, server: URL, callerSignal: AbortSignal): Promise<Socket> {
+  callerSignal.throwIfAborted();
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(new Error('the proxy did not respond')), answerMsMax);
+  const signal = AbortSignal.any([callerSignal, late.signal]);
+  const url = proxy instanceof URL ? proxy : new URL('http://localhost');
+  let socket: Socket | undefined;
 
   try {
-    if (isSocks(proxy)) await socksHandshake(socket, proxy, hostOf(server), portOf(server));
-    else await connectHandshake(socket, proxy, `${server.hostname}:${portOf(server)}`);
-    return socket.setTimeout(0, onSilence);
+    socket = proxy instanceof URL ? await connectToProxy(proxy, signal) : connect(proxy);
+    // The handshake reports errors, and then the caller. One in between must not crash the process.
+    socket.on('error', () => undefined);
+    const handshake = isSocks(url)
+      ? socksHandshake(socket, url, hostOf(server), portOf(server))
+      : connectHandshake(socket, url, `${server.hostname}:${portOf(server)}`);
+    await abortable(handshake, signal);
+    return socket;
   } catch (error) {
-    socket.destroy();
-    throw new Error(`proxy ${proxy.host}: ${errorMessage(error) || errorCode(error)}`, { cause: error });
+    socket?.destroy();
+    throw new Error(`proxy ${url.host}: ${errorMessage(error) || errorCode(error)}`, { cause: error });
   } finally {
-    signal?.removeEventListener('abort', onAbort);
+    clearTimeout(timer);
   }
 }
 
-function connectTo(proxy: URL): Socket {
+export async function connectToProxy(proxy: URL, signal: AbortSignal): Promise<Socket> {
   const host = hostOf(proxy);
-  if (isSocks(proxy)) return connect({ host, port: Number(proxy.port || 1080) });
-  if (proxy.protocol === 'http:') return connect({ host, port: portOf(proxy) });
+  const socket = await connectTcp({ host, port: isSocks(proxy) ? Number(proxy.port || 1080) : portOf(proxy) }, signal);
+  if (proxy.protocol !== 'https:') return socket;
 
   trustSystemCas();
-  return tls.connect({ host, port: portOf(proxy), servername: isIP(host) ? '' : host });
+  return secured({ socket, host, servername: isIP(host) ? '' : host }, signal);
+}
+
+/** Completes a TLS handshake, or closes the socket. */
+export async function secured(options: tls.ConnectionOptions & { socket: Socket }, signal: AbortSignal): Promise<Socket> {
+  try {
+    // The caller reports later errors. One in between must not crash the process.
+    const secure = tls.connect(options).on('error', () => undefined);
+    await abortable(once(secure, 'secureConnect'), signal);
+    return secure;
+  } catch (error) {
+    options.socket.destroy();
+    throw error;
+  }
 }
 
 async function connectHandshake(socket: Socket, { username, password }: URL, authority: string): Promise<void> {

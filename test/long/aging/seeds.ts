@@ -16,9 +16,10 @@ export function fillMap(map: Map<string, unknown>, size: number, entryOf: EntryO
 
 /** As after the renewal of a registry's certificate. */
 export const connectionPool: EntryOf = (id, number) => {
-  const { openDispatcher } = process.getBuiltinModule('module').createRequire(process.argv[1]!)('./dispatcher.js');
-  const ca = process.getBuiltinModule('tls').rootCertificates[number];
-  return [JSON.stringify({ ca, id }), openDispatcher({ ca })];
+  const { createSecureContext, getCACertificates, rootCertificates } = process.getBuiltinModule('tls');
+  const ca = rootCertificates[number]!;
+  // A pool's memory is that of its CAs.
+  return [JSON.stringify({ ca, id }), createSecureContext({ ca: [...getCACertificates(), ca] })];
 };
 
 /** Variants of the filter that the node has compiled. */

@@ -4,11 +4,7 @@ import { test } from '../../support/uvu.ts';
 
 test('HTTP clients are found outside src/lib/http; servers and types are not', () => {
   const clients = ['await fetch(url)', "import { get } from 'node:https';", 'https.request(url)', "await import('undici')"];
-  const others = [
-    'await outgoingFetch(url)',
-    "import { createServer } from 'node:http';",
-    "import type { Agent } from 'undici';",
-  ];
+  const others = ['await client.send(url)', "import { createServer } from 'node:http';", "import type { Agent } from 'undici';"];
   assert.equal(
     [...clients, ...others].filter((text) => hasOwnHttpClient('src/backup/a.ts', text)),
     clients,

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { errorMessage } from '../../../lib/errors.ts';
-import { agentThrough } from '../../../lib/http/proxy-agent.ts';
+import { agentThrough } from '../../../lib/http/agent.ts';
 import { proxyFor } from '../../../lib/net/proxy.ts';
 import { trustSystemCas } from '../../../lib/net/system-trust.ts';
 import type { Credentials, RemoteServer } from '../../../machinery/client/http-client.ts';

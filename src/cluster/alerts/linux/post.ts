@@ -1,8 +1,6 @@
 /** Posts a message to a receiver, and extracts the reason for a rejection. */
 
 import { unescape as decoded } from 'node:querystring';
-import type { Dispatcher } from 'undici';
-import { trustSystemCas } from '../../../lib/net/system-trust.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { readUpTo } from '../../../lib/streams/read-all.ts';
 import { cutText } from '../../../lib/text/cut-text.ts';
@@ -19,37 +17,29 @@ const reasonMax = 200;
 /** Rejects with NodeError 'AlertNotSent' or the connection error. */
 export async function postMessage({ method, url, headers, body }: Message, signal: AbortSignal): Promise<void> {
   // Loaded only when there is something to send.
-  const { openDispatcher } = await import('../../../lib/http/dispatcher.ts');
-  trustSystemCas();
-  const dispatcher = openDispatcher();
+  const { OutgoingClient, redirectTarget } = await import('../../../lib/http/client.ts');
+  const client = new OutgoingClient({ verifies: 'remote' });
   const limited = AbortSignal.any([signal, AbortSignal.timeout(sendMsMax)]);
-  try {
-    const { authorization: _, ...withoutToken } = headers;
-    let at = new URL(url);
-    let sent = withCredentials(headers, at);
-    for (let redirects = 0; ; redirects++) {
-      const path = `${at.pathname}${at.search}`;
-      const answer = await dispatcher.request({
-        origin: at.origin,
-        path,
-        method: method ?? 'POST',
-        headers: sent,
-        body,
-        signal: limited,
-      });
-      const text = (await readUpTo(answer.body, answerBytesMax)).toString();
-      if (answer.statusCode < 300) return;
-      const next = redirectTarget(answer, at);
-      if (!next) throw refused(`the server returned ${answer.statusCode}${reasonIn(text)}`);
-      if (!sameRequest.includes(answer.statusCode))
-        throw refused(`the server returned ${answer.statusCode}: the endpoint has moved to ${next.origin}; update the URL`);
-      if (redirects === redirectsMax) throw refused('too many redirects');
-      // Credentials must not leak to another origin.
-      if (next.origin !== at.origin) sent = withCredentials(withoutToken, next);
-      at = next;
-    }
-  } finally {
-    await dispatcher.destroy();
+  const { authorization: _, ...withoutToken } = headers;
+  let at = new URL(url);
+  let sent = withCredentials(headers, at);
+
+  for (let redirects = 0; ; redirects++) {
+    const target = new URL(`${at.origin}${at.pathname}${at.search}`);
+    const request = { method: method ?? 'POST', headers: { ...sent, connection: 'close' }, body, signal: limited };
+    const answer = await client.sendOnce(target, request);
+    const { status } = answer;
+    const text = (await readUpTo(answer.message, answerBytesMax)).toString();
+    if (status < 300) return;
+
+    const next = redirectTarget(answer);
+    if (!next) throw refused(`the server returned ${status}${reasonIn(text)}`);
+    if (!sameRequest.includes(status))
+      throw refused(`the server returned ${status}: the endpoint has moved to ${next.origin}; update the URL`);
+    if (redirects === redirectsMax) throw refused('too many redirects');
+    // Credentials must not leak to another origin.
+    if (next.origin !== at.origin) sent = withCredentials(withoutToken, next);
+    at = next;
   }
 }
 
@@ -60,13 +50,6 @@ function withCredentials(headers: Message['headers'], { username, password }: UR
   if (headers.authorization !== undefined || (username === '' && password === '')) return headers;
   const pair = [username, password].map(decoded).join(':');
   return { ...headers, authorization: `Basic ${Buffer.from(pair).toString('base64')}` };
-}
-
-function redirectTarget({ statusCode, headers }: Dispatcher.ResponseData, from: URL): URL | undefined {
-  const location = [headers.location].flat()[0];
-  if (statusCode >= 400 || location === undefined || !URL.canParse(location, from.href)) return undefined;
-  const target = new URL(location, from);
-  return /^https?:$/.test(target.protocol) ? target : undefined;
 }
 
 /** The service's error as `: …`: Telegram in `description`, Discord in `message`, ntfy in `error`, Slack as plain text. */

@@ -28,6 +28,21 @@ test('a heartbeat is a GET, and its error does not reveal the URL', async () => 
   assert.not.match(problem, 'SECRET');
 });
 
+test('a heartbeat follows only redirects that keep the request, and its password stays with its server', async () => {
+  const received: unknown[] = [];
+  await using other = createServer(({ headers }, response) => response.end(void received.push(headers.authorization)));
+  await once(other.listen(0, '127.0.0.1'), 'listening');
+  const location = `http://127.0.0.1:${(other.address() as AddressInfo).port}`;
+  await using server = createServer(({ url = '' }, response) => response.writeHead(Number(url.slice(1)), { location }).end());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://ann:secret@127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const ping = (status: number) => heartbeatOf({ url: `${url}/${status}` }, receiverIo)!(new AbortController().signal);
+
+  await ping(307);
+  assert.match(await ping(302).then(String, errorMessage), '302');
+  assert.equal(received, [undefined]);
+});
+
 test('the URL is redacted in settings and support bundles', () => {
   const alerts = { receivers: [], heartbeat: { url: 'https://monitor.example/SECRET' } };
   assert.not.match(JSON.stringify(withoutSecrets(alerts, 'alerts')), 'SECRET');

@@ -14,8 +14,7 @@ import { Upstreams } from '../../../../src/api/upstream/upstream.ts';
 import { openRegistryTunnel } from '../../../../src/cli/full-restore/registry-tunnel.ts';
 import { Git } from '../../../../src/cluster/gitops/linux/git.ts';
 import { bypassProxy, serviceDomains } from '../../../../src/lib/http/bypass.ts';
-import { outgoingAgent, outgoingTunnel } from '../../../../src/lib/http/client.ts';
-import { outgoingFetch } from '../../../../src/lib/http/fetch.ts';
+import { OutgoingClient, outgoingAgent, outgoingTunnel } from '../../../../src/lib/http/client.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
 import { suite } from '../../../support/uvu.ts';
 import { testCa } from '../../api/certificates.ts';
@@ -81,16 +80,16 @@ async function byGit(url: URL): Promise<unknown> {
   return new Git(directory, {}).run(['ls-remote', url.href], signal).finally(() => rmSync(directory, { recursive: true }));
 }
 
-const byFetch = (url: URL) => outgoingFetch(url, { signal });
+const byClient = async (url: URL) => text((await new OutgoingClient({ tls: { ca } }).send(url, { signal })).message);
 
 test("a tunnel carries TLS, and the server's certificate is checked", async () => {
   const url = new URL('https://allowed.test');
-  assert.equal([await byAgent(url), await byApi(url)], ['welcome', 'welcome']);
+  assert.equal([await byAgent(url), await byApi(url), await byClient(url)], ['welcome', 'welcome', 'welcome']);
   assert.is(await byAgent(url, {}).catch(({ code }) => code), 'UNABLE_TO_VERIFY_LEAF_SIGNATURE');
 });
 
 test('every caller asks the proxy, and no error shows its password', async () => {
-  for (const send of [byAgent, byApi, byFetch, byGit]) {
+  for (const send of [byAgent, byApi, byClient, byGit]) {
     requested.length = 0;
     const error = await send(new URL('https://refused.test')).catch((cause: unknown) => cause);
     assert.instance(error, Error);
@@ -101,7 +100,7 @@ test('every caller asks the proxy, and no error shows its password', async () =>
 
 test('plain HTTP is forwarded without a tunnel', async () => {
   requested.length = 0;
-  await Promise.allSettled([byAgent, byFetch, byGit].map((send) => send(new URL('http://plain.test'))));
+  await Promise.allSettled([byAgent, byClient, byGit].map((send) => send(new URL('http://plain.test'))));
   assert.equal(requested, Array(3).fill('http://plain.test'));
 });
 
@@ -110,7 +109,6 @@ test("CIDRs in NO_PROXY and the cluster's Services get no tunnel", () => {
   for (const host of ['192.0.2.7:9000', '10.43.0.9', 'hook.default.svc']) {
     const url = new URL(`https://${host}`);
     assert.is(outgoingTunnel(url, signal), undefined, host);
-    assert.is(outgoingAgent(url, {}).createConnection, https.Agent.prototype.createConnection, host);
   }
 });
 
