@@ -30,7 +30,7 @@ import {
   parseJson,
   wrongPlatform,
 } from './manifest.ts';
-import { hostPlatforms, type Platform, unknownPlatform } from './platform.ts';
+import { hostPlatforms, type Platform, platformFields, platformOf, unknownPlatform } from './platform.ts';
 
 export interface ArchivedImage extends ParsedConfig {
   /** Normalized names. */
@@ -188,7 +188,7 @@ class Archive {
       const { Config: config, RepoTags: tags, Layers: listed } = entry as Record<string, unknown>;
       const layers = listOf(listed);
       if (typeof config !== 'string' || !layers) throw refuse('manifest.json has no config or no layers');
-      const parsed = parseConfig(await this.#read(config, configBytesMax), layers.length, refuse, runnable);
+      const parsed = parseConfig(await this.#read(config, configBytesMax), { layers }, refuse, runnable);
       const references = (listOf(tags) ?? []).map(String);
       images.push({ ...parsed, references, layers: layers.map((layer) => this.#locate(String(layer))) });
     }
@@ -215,7 +215,9 @@ class Archive {
   async #ociImage(entry: Descriptor): Promise<ArchivedImage> {
     const read = async (one: Descriptor) => this.#savedPart(await this.#document(one));
     const manifest = await chooseManifest(await read(entry), read, refuse, this.#runnable);
-    const config = parseConfig(await this.#blob(manifest.config, configBytesMax), manifest.layers.length, refuse, this.#runnable);
+    const bytes = await this.#blob(manifest.config, configBytesMax);
+    const document = relabelled(bytes, manifest.platform ?? entry.platform, this.#runnable);
+    const config = parseConfig(document, { layers: manifest.layers }, refuse, this.#runnable);
     return { ...config, references: [], layers: manifest.layers.map(({ digest }) => this.#locate(blobPath(digest))) };
   }
 
@@ -267,6 +269,17 @@ class Archive {
     if (!location || 'link' in location) throw refuse(`${name} is missing`);
     return location;
   }
+}
+
+/**
+ * The index decides the platform. It is not kept, so a config that would refuse the image is corrected, which changes the image
+ * id. Other nodes, backups and a namespace's images go by the config.
+ */
+function relabelled(bytes: Buffer, listed: Platform | undefined, runnable: readonly Platform[]): Buffer {
+  const config = parseJson(bytes, 'the image config', refuse);
+  const own = platformOf(config);
+  if (!listed || !own || runnable.includes(own)) return bytes;
+  return Buffer.from(JSON.stringify({ ...config, ...platformFields(listed) }));
 }
 
 export function blobPath(digest: string): string {

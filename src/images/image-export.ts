@@ -11,7 +11,8 @@ import { ImageError } from './errors.ts';
 import { rebuildLayer, recipeTarBytes } from './layers/layer-recipe.ts';
 import { endMark } from './layers/layer-rewrite.ts';
 import { encodeHeader, paddingBytes, type TarHeader } from './layers/tar-format.ts';
-import { digestOf } from './manifest.ts';
+import { digestOf, isIndex, parseIndex, parseJson, type Refuse } from './manifest.ts';
+import { type Platform, platformFields, platformOf } from './platform.ts';
 import type { ImageExport } from './types.ts';
 
 export interface ExportedImage {
@@ -19,6 +20,8 @@ export interface ExportedImage {
   /** The names in the archive. Without any, the image can only be found by its digest. */
   names: readonly string[];
   config: Buffer | undefined;
+  /** The indexes and the manifest of a pulled image. */
+  documents?: readonly string[] | undefined;
   /** Lowest first, including repeated ones. */
   diffIds: readonly string[];
   /** The recipe of a layer's tar, and the directory with its files. */
@@ -60,7 +63,7 @@ export async function exportImage(image: ExportedImage, signal: AbortSignal): Pr
   });
   const entries: Entry[] = [
     file('oci-layout', json({ imageLayoutVersion: '1.0.0' })),
-    file('index.json', json(indexOf(manifest, image.names))),
+    file('index.json', json(indexOf(manifest, image.names, overridingPlatform(config, image.documents ?? [], refuse)))),
     { path: 'blobs/', sizeBytes: 0, content: [] },
     { path: 'blobs/sha256/', sizeBytes: 0, content: [] },
     file(blobPath(digestOf(manifest)), manifest),
@@ -99,8 +102,24 @@ async function* checked(content: AsyncIterable<Buffer>, digest: string, refuse: 
   if (found !== digest) throw refuse(`digest mismatch for layer ${digest} (got ${found}): its files were modified`);
 }
 
-function indexOf(manifest: Buffer, names: readonly string[]): unknown {
-  const described = { mediaType: manifestType, digest: digestOf(manifest), size: manifest.length };
+/** The platform under which the registry lists the image, if its config names another. An import would refuse it otherwise. */
+function overridingPlatform(config: Buffer, documents: readonly string[], refuse: Refuse): Platform | undefined {
+  const contents = documents.map((text) => Buffer.from(text));
+  const digests = contents.map(digestOf);
+  const indexes = contents.map((bytes) => parseJson(bytes, 'a manifest', refuse)).filter(isIndex);
+  const entries = indexes.flatMap((index) => parseIndex(index, refuse));
+
+  const listed = entries.findLast(({ digest, platform }) => platform && digests.includes(digest))?.platform;
+  return listed === platformOf(parseJson(config, 'the image config', refuse)) ? undefined : listed;
+}
+
+function indexOf(manifest: Buffer, names: readonly string[], platform: Platform | undefined): unknown {
+  const described = {
+    mediaType: manifestType,
+    digest: digestOf(manifest),
+    size: manifest.length,
+    platform: platform && platformFields(platform),
+  };
   const annotated = names.map((name) => ({
     ...described,
     // containerd and Docker read the first annotation, skopeo and podman the second.

@@ -178,6 +178,6 @@ async function describe(registry: Endpoints, reference: Reference, signal: Abort
   const { digest, document } = await read(tagOrDigestOf(reference));
   const manifest = await chooseManifest(document, async (entry: Descriptor) => (await read(entry.digest)).document, refuse);
   if (manifest.config.sizeBytes > configBytesMax) throw refuse('the image config is too large');
-  const config = parseConfig(await registry.blob(manifest.config, signal), manifest.layers.length, refuse);
+  const config = parseConfig(await registry.blob(manifest.config, signal), manifest, refuse);
   return { config, known: { digest, documents, manifest } };
 }

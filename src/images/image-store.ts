@@ -175,7 +175,9 @@ class Store implements OwnImageStore {
       try {
         const names = imageIdOf(reference) === undefined ? [name] : this.#records.referencesOf(id);
         const layer = (diffId: string) => ({ recipe: this.#layers.recipe(diffId), dir: this.#layers.path(diffId) });
-        await take(await exportImage({ id, names, config: await this.#records.config(id), diffIds, layer }, signal));
+        const [digestName] = this.#records.digestsOf(id);
+        const documents = digestName === undefined ? undefined : await this.#records.documents(digestName);
+        await take(await exportImage({ id, names, config: await this.#records.config(id), documents, diffIds, layer }, signal));
       } finally {
         release();
       }

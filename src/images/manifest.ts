@@ -21,6 +21,8 @@ export interface Descriptor {
 export interface Manifest {
   config: Descriptor;
   layers: Descriptor[];
+  /** The platform under which an index lists it. */
+  platform?: Platform | undefined;
 }
 
 export interface ParsedConfig {
@@ -98,22 +100,22 @@ export async function chooseManifest(
 ): Promise<Manifest> {
   const seen = new Set<Platform>();
   let documents = 0;
-  const search = async (document: JsonObject, depth: number): Promise<JsonObject | undefined> => {
-    if (!isIndex(document)) return document;
+  const search = async (document: JsonObject, depth: number, listed?: Platform): Promise<Manifest | undefined> => {
+    if (!isIndex(document)) return { ...parseManifest(document, refuse), platform: listed };
     if (depth > indexDepthMax) throw refuse(`image indexes are nested more than ${indexDepthMax} levels deep`);
     const entries = parseIndex(document, refuse);
     for (const { platform } of entries) if (platform && platform !== unknownPlatform) seen.add(platform);
     const best = runnable.map((platform) => entries.find((entry) => entry.platform === platform)).find(Boolean);
     for (const entry of best ? [best] : entries.filter(({ platform }) => !platform)) {
       if (++documents > documentsMax) throw refuse(`image indexes reference more than ${documentsMax} manifests`);
-      const found = await search(await read(entry), depth + 1);
+      const found = await search(await read(entry), depth + 1, entry.platform ?? listed);
       if (found) return found;
     }
     return undefined;
   };
   const found = await search(top, 1);
   if (!found) throw refuse(noMatch(runnable, seen), wrongPlatform);
-  return parseManifest(found, refuse);
+  return found;
 }
 
 /** Other runtimes report `no match for platform in manifest`. */
@@ -152,10 +154,13 @@ function parseDescriptor(value: unknown, refuse: Refuse): Descriptor {
   };
 }
 
-/** Parses an image config, checking the platform and, if there is a manifest, the number of its layers. */
+/**
+ * Parses an image config, checking the platform and, if there is a manifest, the number of its layers. The index decides the
+ * platform, as in containerd: the config of a cross-compiled image often names that of the build host.
+ */
 export function parseConfig(
   bytes: Uint8Array,
-  layers: number | undefined,
+  manifest: { layers: readonly unknown[]; platform?: Platform | undefined } | undefined,
   refuse: Refuse,
   runnable = hostPlatforms(),
 ): ParsedConfig {
@@ -165,9 +170,10 @@ export function parseConfig(
   for (const diffId of diffIds) {
     if (typeof diffId !== 'string' || !digestPattern.test(diffId)) throw refuse('the image config has a malformed digest');
   }
+  const layers = manifest?.layers.length;
   if (diffIds.length !== (layers ?? diffIds.length))
     throw refuse(`the image config lists ${diffIds.length} layers, but the manifest lists ${layers}`);
-  const platform = platformOf(document);
+  const platform = manifest?.platform ?? platformOf(document);
   if (platform && !runnable.includes(platform)) throw refuse(noMatch(runnable, [platform]), wrongPlatform);
   return {
     id: digestOf(bytes),

@@ -30,6 +30,12 @@ export function platformOf({ os, architecture, variant }: Record<string, unknown
   return `${os}/${ownProperty(synonyms, whole) ?? whole}`;
 }
 
+/** The inverse of `platformOf`. */
+export function platformFields(platform: Platform): Record<'os' | 'architecture' | 'variant', string | undefined> {
+  const [os, architecture, variant] = platform.split('/');
+  return { os, architecture, variant };
+}
+
 /** What each level of x86-64 requires, in terms of /proc/cpuinfo (x86-64 psABI, 3.1.1). */
 const levels = [
   ['v2', 'cx16 lahf_lm popcnt sse4_1 sse4_2 ssse3'],

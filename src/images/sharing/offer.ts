@@ -26,7 +26,7 @@ export async function offerOf(node: ImagePeer, held: HeldImage, wantedDigest: st
     const known = documents?.[0] === undefined ? undefined : await knownOf(documents);
     if (wantedDigest !== undefined && known?.digest !== wantedDigest) return undefined;
     if (known && known.manifest.config.digest !== digestOf(config)) return undefined;
-    const parsed = parseConfig(config, known?.manifest.layers.length, refuse);
+    const parsed = parseConfig(config, known?.manifest, refuse);
     if (parsed.diffIds.length > layersMax) return undefined;
     return { peer: node, access, config: parsed, ...(known && { known }), addedAtMs: Number(addedAtMs) || 0 };
   } catch (error) {

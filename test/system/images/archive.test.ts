@@ -84,6 +84,21 @@ test('archives of every compression that docker load reads', async () => {
   assert.match(await refusal(), /^invalid image archive: decompression failed: xz: .*Unexpected end of input/);
 });
 
+test("the index decides the platform, and corrects a cross-compiled image's config", async () => {
+  const crossed = image(built.layers, {}, { architecture: 'arm', variant: 'v7' });
+  const platformIn = async () => {
+    const [found] = await readArchive(archive(), undefined, ['linux/amd64']);
+    return platformOf(JSON.parse(Buffer.from(found!.document).toString()));
+  };
+
+  ociArchive((add) => [{ ...add.image(crossed), platform: amd64, ...named('app:1') }]);
+  assert.is(await platformIn(), 'linux/amd64');
+  ociArchive((add) => [{ ...add.index([{ ...add.image(crossed), platform: amd64 }]), ...named('app:1') }]);
+  assert.is(await platformIn(), 'linux/amd64');
+  ociArchive((add) => [{ ...add.image(crossed), ...named('app:1') }]);
+  assert.match(await platformIn().then(String, String), 'no match for platform');
+});
+
 test('layers whose zstd begins with a frame to skip, and images without a layer', async () => {
   const { files } = ociFiles(built, 'app:1', (content) => Buffer.concat([skippable, zstdCompressSync(content)]));
   assert.is((await store.importArchive(pack(archive(), files), never))[0]?.id, built.id);

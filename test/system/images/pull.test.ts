@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -177,6 +178,23 @@ test('the image for this host is taken from an index, and the digest is that of 
   assert.equal(pulled.digests, [`${registry.host}/team/app@sha256:${sha256(bytes)}`]);
   registry.tags.set('none', { bytes: index([foreign]), type: 'application/vnd.oci.image.index.v1+json' });
   assert.match(await fails('ImagePull', pull(':none')), 'available: linux/s390x');
+});
+
+test('the index decides the platform of a cross-compiled image, also after an export', async () => {
+  const crossed = image(built.layers, {}, { architecture: 's390x' });
+  const digest = registry.add('1', crossed);
+  const platform = { os: 'linux', architecture: process.arch === 'x64' ? 'amd64' : process.arch };
+  const manifests = [{ digest, size: registry.blobs.get(digest)!.length, platform }];
+  registry.tags.set('all', {
+    bytes: Buffer.from(JSON.stringify({ manifests })),
+    type: 'application/vnd.oci.image.index.v1+json',
+  });
+  assert.is((await pull(':all')).id, crossed.id);
+
+  const file = join(dir, 'export.tar');
+  await store.exportArchive(crossed.id, never, ({ content }) => writeFile(file, content));
+  await store.remove(crossed.id);
+  assert.equal((await store.importArchive(file, never))[0]?.references, [`${registry.host}/team/app:all`]);
 });
 
 test('an image for another architecture is reported before its layers are fetched', async () => {

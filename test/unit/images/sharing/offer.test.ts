@@ -42,6 +42,13 @@ test('a digest is proved by the chain of documents from it to the config', async
   assert.is(await offer(held('no JSON', 'neither')), undefined);
 });
 
+test('the index decides the platform of an offer, and without one its config', async () => {
+  const config = configFor('cross-compiled').replace(architecture, 'wasm');
+  const manifest = manifestFor(config);
+  assert.is((await offerOf(node('a'), held(config, indexFor(manifest), manifest), undefined))?.config.id, digest(config));
+  assert.is(await offerOf(node('a'), held(config, manifest), undefined), undefined);
+});
+
 test('while no registry can be asked, the control plane is believed, or two others that agree', () => {
   const offer = (from: ImagePeer, id: string, addedAtMs: number) => ({ peer: from, config: { id }, addedAtMs }) as Offer;
   const ids = (...offers: Offer[]) => trustedOffers(offers).map(({ config }) => config.id);
