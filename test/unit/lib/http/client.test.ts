@@ -112,6 +112,21 @@ test("CIDRs in NO_PROXY and the cluster's Services get no tunnel", () => {
   }
 });
 
+test("a proxy's Unix socket replaces the variables, and tunnels plain HTTP too", async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'kontiki-tunnel-'));
+  const socketPath = join(directory, 'tunnel.sock');
+  const local = http.createServer().on('connect', ({ url = '' }, socket) => {
+    socket.write('HTTP/1.1 200 OK\r\n\r\n');
+    socket.once('data', () => socket.end(`HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n${url}`));
+  });
+  await once(local.listen(socketPath), 'listening');
+
+  const { message } = await new OutgoingClient({ proxy: socketPath }).send(new URL('http://plain.test:5000'), { signal });
+  assert.is(await text(message), 'plain.test:5000');
+  local.close();
+  rmSync(directory, { recursive: true });
+});
+
 test("a rehearsal's pulls use the proxy, but never reach the original cluster", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'kontiki-tunnel-'));
   const socketPath = join(directory, 'tunnel.sock');
