@@ -3,7 +3,7 @@
 import { errorMessage } from '../../lib/errors.ts';
 import type { Actor } from '../../machinery/client/client.ts';
 import type { Job, StatefulSet } from '../../machinery/kinds/kind-types.ts';
-import type { KubeObject, Pod, PodTemplateSpec, Secret } from '../../machinery/kinds/types.ts';
+import type { Deployment, KubeObject, Pod, PodTemplateSpec, Secret } from '../../machinery/kinds/types.ts';
 import { isConditionTrue } from '../../machinery/objects/conditions.ts';
 import { composeProjectLabel, composeServiceLabel } from '../../machinery/pods/anonymous-volumes.ts';
 import * as r from '../../machinery/resources/resources.ts';
@@ -60,6 +60,11 @@ interface Attempt {
 type Outcome = 'done' | 'unfinished' | { refusal: string };
 
 const projectOf = ({ metadata }: KubeObject) => metadata.labels?.[composeProjectLabel] ?? metadata.labels?.[standbyLabel];
+
+const isOwnedBy =
+  (workload: Workload) =>
+  ({ metadata }: KubeObject) =>
+    metadata.ownerReferences?.some(({ uid }) => uid === workload.metadata.uid);
 
 function withoutFallback(workload: Workload): Workload {
   const copy = structuredClone(workload);
@@ -181,8 +186,23 @@ export function composeRollbackController(context: ControllerContext): Controlle
     };
     const patch = Object.entries(fields).map(([path, value]) => ({ op: 'replace', path, value }));
     await client.patch(resource, name, 'json', patch, options);
-    if (hasChanged) reportRollback(workload);
+    if (!hasChanged) return 'done';
+
+    reportRollback(workload);
+    if (!(workload as Deployment).status?.readyReplicas) await stopOtherVersions(workload, template, options);
     return 'done';
+  }
+
+  /** A rolling update keeps the pods of other versions until one of its own is ready, even if those are not. */
+  async function stopOtherVersions(workload: Workload, kept: PodTemplateSpec, options: Attempt['options']): Promise<void> {
+    for (const { metadata, spec } of replicaSets.list(options.namespace).filter(isOwnedBy(workload))) {
+      if (!spec?.replicas || templateDigest(spec.template!) === templateDigest(kept)) continue;
+
+      // An author who may not patch ReplicaSets gets the same result from `up`.
+      await client.patch(r.replicaSets, metadata.name, 'merge', { spec: { replicas: 0 } }, options).catch((error: unknown) => {
+        if (!isReason(error, 'Forbidden') && !isReason(error, 'NotFound')) throw error;
+      });
+    }
   }
 
   /** Creates a deleted workload of the standby's own kind again. */
@@ -224,8 +244,8 @@ export function composeRollbackController(context: ControllerContext): Controlle
     queue.add(key);
   }
 
-  function revisionsOf({ metadata: { namespace, uid } }: Workload): PodTemplateSpec[] {
-    const isOwned = ({ metadata }: KubeObject) => metadata.ownerReferences?.some((owner) => owner.uid === uid);
+  function revisionsOf(workload: Workload): PodTemplateSpec[] {
+    const [{ namespace }, isOwned] = [workload.metadata, isOwnedBy(workload)];
     const ofSets = replicaSets.list(namespace).flatMap((set) => (isOwned(set) && set.spec?.template) || []);
     return [...ofSets, ...revisions.list(namespace).flatMap((revision) => (isOwned(revision) && templateOf(revision)) || [])];
   }

@@ -102,6 +102,26 @@ for (const failing of [
     }));
 }
 
+test('the cluster leaves no pod of an interrupted release beside a service that is never healthy', () =>
+  onStage(async (stage) => {
+    const project = (image: string) => ({ web: checked(image), other: checked('sick', { environment: { V: image } }) });
+    for (const image of ['one', 'two']) await stage.up(project(image));
+
+    let isDead = false;
+    const client = new Proxy(stage.ann.client, {
+      get: (real, verb: 'get') => (isDead ? () => new Promise(() => {}) : real[verb].bind(real)),
+    });
+    void stage.begin(project('slow'), { as: { ...stage.ann, client } });
+    await stage.until(() => stage.pods('other').length === 2);
+    isDead = true;
+    await stage.wait(40);
+
+    assert.equal(
+      stage.pods('other').map(({ spec }) => spec?.containers[0]?.env?.[0]?.value),
+      ['two'],
+    );
+  }));
+
 test('a task that a release has broken fails the next attempt too', () =>
   onStage(async (stage) => {
     const project = (image: string) => ({ task: { image, restart: 'no' }, web: checked(image === 'exit' ? 'two' : image) });
