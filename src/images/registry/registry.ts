@@ -244,7 +244,9 @@ export class Registry {
     // A mirror of several registries needs this to know which one is meant; others ignore it.
     const whose = endpoint.mirrorOf === undefined ? '' : `?ns=${encodeURIComponent(endpoint.mirrorOf)}`;
     const url = new URL(`${this.#withScheme(endpoint.api)}/${this.#repository}/${path}${whose}`);
-    const authorizationFor = ({ origin }: URL) => session.authorizations[origin];
+    // A copy, so that concurrent requests cannot change it.
+    const authorizations = { ...session.authorizations };
+    const authorizationFor = ({ origin }: URL) => authorizations[origin];
     const request = {
       method,
       headers: { ...headers, 'accept-encoding': 'identity' },
@@ -268,10 +270,15 @@ export class Registry {
       }
 
       await response[Symbol.asyncDispose]();
-      if (isChallenge) challengers.add(origin);
-      else mayHaveExpired = false;
-      const authorization = isChallenge ? await this.#authorize(url, response, signal) : undefined;
-      session.authorizations = { ...session.authorizations, [origin]: authorization };
+      if (isExpiry) {
+        mayHaveExpired = false;
+        authorizations[origin] = undefined;
+        continue;
+      }
+
+      challengers.add(origin);
+      authorizations[origin] = await this.#authorize(url, response, signal);
+      session.authorizations = { ...session.authorizations, [origin]: authorizations[origin] };
     }
   }
 
