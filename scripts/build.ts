@@ -50,7 +50,7 @@ export async function buildProgram(out: string): Promise<string[]> {
       witness: 'src/daemon/witness/linux/start.ts',
       backup: 'src/cluster/backup/linux/backup-process.ts',
       'volume-backup': 'src/storage/capture/capture-process.ts',
-      unpack: 'src/images/layers/unpack-process.ts',
+      puller: 'src/images/puller/main.ts',
       main: 'src/cli/main.ts',
     },
     out,

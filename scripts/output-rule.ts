@@ -15,7 +15,7 @@ const rawWriters = [
   // It writes a fixed prompt.
   'src/cluster/membership/linux/token-file.ts',
   // Helper processes, which answer their parent.
-  ...['src/cluster/backup/linux/backup-process.ts', 'src/images/layers/unpack-process.ts', 'src/storage/capture/tasks.ts'],
+  ...['src/cluster/backup/linux/backup-process.ts', 'src/storage/capture/tasks.ts'],
 ];
 
 const rawUses = [

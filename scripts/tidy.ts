@@ -108,7 +108,7 @@ const plainSpawners = [
   'src/daemon/witness/',
   'src/storage/local/disk-guard.ts',
   'src/storage/replication/linux/',
-  'src/images/layers/unpack-process.ts',
+  'src/images/layers/file-metadata.ts',
 ];
 const plainSpawn = /\b(spawn|fork|exec|execFile)(Sync)?\b[^{};]*\} from 'node:child_process'/;
 

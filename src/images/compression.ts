@@ -14,6 +14,6 @@ const signatures: [Compression, RegExp][] = [
 ];
 
 export function compressionOf(start: Buffer): Compression | undefined {
-  const hex = start.toString('hex');
+  const hex = start.toString('hex', 0, signatureBytes);
   return signatures.find(([, signature]) => signature.test(hex))?.[0];
 }

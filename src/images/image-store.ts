@@ -9,7 +9,7 @@ import { Semaphore } from '../lib/async/semaphore.ts';
 import { ignoring } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import type { Clock } from '../lib/time/clock.ts';
-import { Admission, distinctLayers } from './admission.ts';
+import { Admission } from './admission.ts';
 import { plainArchive, readArchive } from './archive.ts';
 import { ContainerRoots } from './container-roots.ts';
 import { ImageError, isImageError } from './errors.ts';
@@ -21,8 +21,12 @@ import type { ImageSpace } from './image-space.ts';
 import type { LoopbackRegistry } from './imported/loopback-registry.ts';
 import { LayerStore, type PackedLayer } from './layers/layer-store.ts';
 import { resolveName } from './names.ts';
+import type { PullProgress } from './pull-progress.ts';
+import { pullerProcesses } from './puller/puller-processes.ts';
+import type { Puller } from './puller/tasks.ts';
 import { Pulls } from './pulls.ts';
 import { imageIdOf } from './reference.ts';
+import { Downloads } from './sharing/downloads.ts';
 import type { ImagePeerClient } from './sharing/image-peer-client.ts';
 import { ServedImages } from './sharing/served-images.ts';
 import type {
@@ -47,6 +51,8 @@ export interface ImageStoreOptions extends RegistrySettings {
   loopback?: LoopbackRegistry;
   /** Unset: pulls may fill the disk. */
   space?: ImageSpace;
+  /** Gives a pull or an import its puller. Default: one of the puller processes. */
+  newPuller?: () => Puller;
   logger: Logger;
   clock: Clock;
 }
@@ -77,6 +83,7 @@ class Store implements OwnImageStore {
   readonly #roots: ContainerRoots;
   readonly #admission: Admission;
   readonly #pulls: Pulls;
+  readonly #newPuller: () => Puller;
   readonly lent: ServedImages;
   readonly #exports = new Semaphore(exportsAtOnce);
   readonly #marks: ImageMarks;
@@ -91,9 +98,10 @@ class Store implements OwnImageStore {
     this.#marks = new ImageMarks(this.#dir, options.logger);
     const stores = { records: this.#records, layers: this.#layers, marks: this.#marks };
     this.#keeping = new ImageRetention({ ...stores, roots: this.#roots, clock: options.clock });
-    const parts = { ...stores, keeping: this.#keeping };
+    this.#newPuller = options.newPuller ?? pullerProcesses(options.logger);
+    const parts = { ...stores, keeping: this.#keeping, downloads: new Downloads() };
     this.#admission = new Admission({ ...parts, space: options.space, clock: options.clock });
-    this.#pulls = new Pulls({ ...options, ...parts, admission: this.#admission });
+    this.#pulls = new Pulls({ ...options, ...parts, admission: this.#admission, newPuller: this.#newPuller });
     this.lent = new ServedImages(parts);
   }
 
@@ -143,18 +151,19 @@ class Store implements OwnImageStore {
     return this.#pulls.isOpenTo(image, reference, credentials);
   }
 
-  receivedBytes(reference: string): number {
-    return this.#pulls.receivedBytes(reference);
+  progress(reference: string): PullProgress | undefined {
+    return this.#pulls.progress(reference);
   }
 
   async importArchive(file: string, signal: AbortSignal, name?: string): Promise<Image[]> {
     const temporary = this.#layers.temporaryPath();
     try {
       const plain = await plainArchive(file, temporary, this.#options.executor, signal);
+      const puller = this.#newPuller();
       const images: Image[] = [];
       for (const { layers, references, ...config } of await readArchive(plain, name)) {
-        const fetch = async (at: number): Promise<PackedLayer> => ({ file: plain, ...layers[at]! });
-        images.push(await this.#admission.admit(config, { references }, signal, fetch));
+        const openLayer = async (at: number): Promise<PackedLayer> => ({ file: plain, ...layers[at]! });
+        images.push(await this.#admission.admit(config, { references }, signal, { puller, openLayer }));
         await this.#marks.importedByRoot(config.id);
       }
       return images;
@@ -234,7 +243,7 @@ class Store implements OwnImageStore {
     if (!record) throw new ImageError('ImageNotFound', `image ${image.id} not found on this node`, { image: image.id });
     const { id, diffIds } = record;
     const release = this.#keeping.claim(id);
-    const layers = distinctLayers(diffIds).map((diffId) => this.#layers.shortPath(diffId));
+    const layers = this.#layers.mountedPaths(diffIds);
     const unpin = this.#layers.pin(diffIds);
     try {
       return await this.#roots.mount(containerId, { imageId: id, diffIds }, layers, options);

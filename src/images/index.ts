@@ -56,3 +56,4 @@ export { ByteSource } from './byte-source.ts';
 
 export { layoutArchive } from './layout-archive.ts';
 export { programArchive } from './program-archive.ts';
+export { pullProgressText } from './pull-progress.ts';

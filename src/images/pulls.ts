@@ -1,16 +1,10 @@
-/** Pulls images: resolves the name (image-search.ts), then gets each missing layer from another node or the registry. */
+/** Pulls images: resolves the name (image-search.ts), then admits the image with the missing layers (pulled-layers.ts). */
 
-import { createHash } from 'node:crypto';
-import { appendFileSync, writeFileSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
-import { Semaphore } from '../lib/async/semaphore.ts';
 import { releasedLogFields } from '../lib/logging/codecs.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import type { Clock } from '../lib/time/clock.ts';
-import { receivedImageBytes } from '../machinery/metrics/agent-metrics.ts';
 import { importedDomain } from '../machinery/pods/imported-images.ts';
-import type { Admission } from './admission.ts';
-import { ImageError } from './errors.ts';
+import type { Admission, ImageSource } from './admission.ts';
 import { anonymousMark, holdersOf, type ImageMarks } from './image-marks.ts';
 import type { ImageRecords } from './image-records.ts';
 import type { ImageRetention } from './image-retention.ts';
@@ -18,12 +12,16 @@ import { type FoundImage, ImageSearch, tagOrDigestOf } from './image-search.ts';
 import type { ImageSpace } from './image-space.ts';
 import type { LoopbackRegistry } from './imported/loopback-registry.ts';
 import { layersOpenTo, repositoryGrant } from './layer-access.ts';
-import type { LayerStore, PackedLayer } from './layers/layer-store.ts';
+import type { LayerStore } from './layers/layer-store.ts';
+import type { PullProgress } from './pull-progress.ts';
+import { PulledLayers } from './pulled-layers.ts';
+import type { Puller } from './puller/tasks.ts';
 import { formatReference, parseReference, type Reference, repositoryName } from './reference.ts';
-import { type BlobSink, Endpoints, endpointsOf } from './registry/endpoints.ts';
+import { Endpoints, endpointsOf } from './registry/endpoints.ts';
 import { RegistriesFile } from './registry/registries-file.ts';
 import { SharedWork } from './shared-work.ts';
-import { type ImagePeerClient, peerTimeoutMs } from './sharing/image-peer-client.ts';
+import type { Downloads } from './sharing/downloads.ts';
+import type { ImagePeerClient } from './sharing/image-peer-client.ts';
 import { openTo } from './sharing/served-images.ts';
 import type { Image, Keyring, PullCredentials, PulledImage, PullOptions, RegistrySettings } from './types.ts';
 
@@ -33,6 +31,8 @@ export interface PullsOptions extends RegistrySettings {
   marks: ImageMarks;
   keeping: ImageRetention;
   admission: Admission;
+  downloads: Downloads;
+  newPuller: () => Puller;
   space?: ImageSpace | undefined;
   /** Unset: images are not shared. */
   peerClient?: ImagePeerClient;
@@ -41,48 +41,13 @@ export interface PullsOptions extends RegistrySettings {
   clock: Clock;
 }
 
-/** Concurrent layer downloads, over all pulls. */
-const downloadsAtOnce = 4;
-/** How long to wait in another node's upload queue, with and without a registry to fall back on. */
-const queueTimeoutMs = { first: 2_000, last: 60_000 };
-
-/** The sources of a pull in progress. */
-interface Origin {
-  nodes: Set<string>;
-  fromRegistry: boolean;
-}
-
-type FetchLayer = (layer: number, signal: AbortSignal) => Promise<PackedLayer>;
-
-function fileSink(file: string, progress: (bytes: number) => void): BlobSink {
-  let hash = createHash('sha256');
-  const sink = {
-    sizeBytes: 0,
-    write(part: Buffer) {
-      appendFileSync(file, part);
-      hash.update(part);
-      sink.sizeBytes += part.length;
-      progress(part.length);
-    },
-    digest: () => `sha256:${hash.digest('hex')}`,
-    reset() {
-      writeFileSync(file, '', { mode: 0o600 });
-      hash = createHash('sha256');
-      sink.sizeBytes = 0;
-    },
-  };
-  sink.reset();
-  return sink;
-}
-
 export class Pulls {
   readonly #options: PullsOptions;
   readonly #search: ImageSearch;
   readonly #registries: RegistriesFile;
-  /** Bytes received by current pulls, by reference. */
-  readonly #received = new Map<string, number>();
+  /** The current pulls, with their references. */
+  readonly #current = new Map<PulledLayers, string>();
   readonly #work = new SharedWork<PulledImage>();
-  readonly #downloads = new Semaphore(downloadsAtOnce);
 
   constructor(options: PullsOptions) {
     this.#options = options;
@@ -130,8 +95,9 @@ export class Pulls {
     return this.#options.marks.isOpenTo(id, holdersOf(this.#credentialsFor(parseReference(reference), credentials)));
   }
 
-  receivedBytes(reference: string): number {
-    return this.#received.get(formatReference(parseReference(reference))) ?? 0;
+  progress(reference: string): PullProgress | undefined {
+    const wanted = formatReference(parseReference(reference));
+    return [...this.#current].find(([, name]) => name === wanted)?.[0].progress();
   }
 
   async #registryOf(reference: Reference, credentials: Keyring): Promise<Endpoints> {
@@ -161,7 +127,7 @@ export class Pulls {
   }
 
   async #pull(reference: Reference, keyring: Keyring, { pointsTo }: PullOptions, signal: AbortSignal): Promise<PulledImage> {
-    const { clock, logger, records, marks, admission, loopback } = this.#options;
+    const { clock, logger, records, marks, admission, loopback, newPuller } = this.#options;
     const startMs = clock.monotonicMs();
     const name = formatReference(reference);
     const registry = await this.#registryOf(reference, keyring);
@@ -180,33 +146,35 @@ export class Pulls {
     const isVouched = found.by !== undefined || (loopback !== undefined && reference.domain === importedDomain);
     const references = reference.tag === undefined || reference.digest !== undefined || found.isUnconfirmed ? [] : [name];
     const proven = known && { name: `${repositoryName(reference)}@${known.digest}`, documents: known.documents };
-    const origin: Origin = { nodes: new Set(found.by && [found.by.nodeName]), fromRegistry: found.by === undefined };
-    const progress = (from: 'machines' | 'registry', bytes: number) => {
-      receivedImageBytes(from, bytes);
-      this.#received.set(name, (this.#received.get(name) ?? 0) + bytes);
-    };
+    const puller = newPuller();
+    const pulled = new PulledLayers({ ...this.#options, reference, found, isVouched, registry, puller });
+    const openLayer: ImageSource['openLayer'] = async (at, layerSignal) => ({
+      ...(await pulled.openLayer(at, layerSignal)),
+      grants,
+    });
 
     const admit = (signal: AbortSignal) => {
-      const download = this.#layerSource(name, registry, { ...found, isVouched }, origin, progress, signal);
-      const fetch: FetchLayer = async (at, fetchSignal) => ({ ...(await download(at, fetchSignal)), grants });
       const authorize = async () => {
-        if (!isVouched) await this.#verifyAccess(config.diffIds, grants, fetch, signal);
+        if (!isVouched) await this.#verifyAccess(config.diffIds, grants, { puller, openLayer }, signal);
         // Write the mark before the image: after a crash an unmarked image would count as imported.
         if (found.marks) await marks.pulledBy(config.id, found.marks, records.get(config.id) === undefined);
       };
-      return admission.admit(config, { references, ...(proven && { proven }) }, signal, fetch, authorize);
+      return admission.admit(config, { references, ...(proven && { proven }) }, signal, { puller, openLayer, authorize });
     };
 
+    this.#current.set(pulled, name);
     try {
       const image = await this.#withinSpace(found, signal, admit);
       const tookMs = Math.round(clock.monotonicMs() - startMs);
-      const nodes = [...origin.nodes].sort();
-      const receivedBytes = this.#received.get(name) ?? 0;
+      const nodes = [...new Set([...pulled.nodes, ...(found.by ? [found.by.nodeName] : [])])].sort();
+      const { receivedBytes } = pulled;
       logger.info(releasedLogFields({ reference: name, image: image.id, receivedBytes, nodes, tookMs }), 'pulled an image');
       if (nodes.length === 0) return image;
-      return { ...image, origin: { nodes, fromRegistry: origin.fromRegistry, ...(away !== undefined && { away }) } };
+
+      const fromRegistry = found.by === undefined || pulled.usedRegistry;
+      return { ...image, origin: { nodes, fromRegistry, ...(away !== undefined && { away }) } };
     } finally {
-      this.#received.delete(name);
+      this.#current.delete(pulled);
     }
   }
 
@@ -229,59 +197,15 @@ export class Pulls {
   async #verifyAccess(
     diffIds: readonly string[],
     grants: readonly string[],
-    fetch: FetchLayer,
+    { puller, openLayer }: ImageSource,
     signal: AbortSignal,
   ): Promise<void> {
     const { layers } = this.#options;
     const open = layersOpenTo(grants, this.#options);
 
     for (const [at, diffId] of diffIds.entries()) {
-      if (!open.has(diffId)) await layers.verifyAccess(diffId, [anonymousMark, ...grants], signal, () => fetch(at, signal));
+      const source = { puller, open: () => openLayer(at, signal) };
+      if (!open.has(diffId)) await layers.verifyAccess(diffId, [anonymousMark, ...grants], signal, source);
     }
-  }
-
-  /** Fetches each layer from a source that has it. */
-  #layerSource(
-    name: string,
-    registry: Endpoints,
-    { config: { diffIds }, known, by, away, isVouched }: FoundImage & { away?: string; isVouched: boolean },
-    origin: Origin,
-    progress: (from: 'machines' | 'registry', bytes: number) => void,
-    signal: AbortSignal,
-  ): FetchLayer {
-    const { layers, peerClient, logger } = this.#options;
-    const isLast = away !== undefined || !known;
-    const missing = diffIds.filter((diffId) => !layers.has(diffId));
-    const waitMs = isLast ? queueTimeoutMs.first : peerTimeoutMs;
-    const scope = { offered: by ? [by] : [], onlyPublic: !isVouched };
-    const sources = missing.length === 0 ? undefined : peerClient?.layers(missing, scope, waitMs, signal);
-    // Callers that need a layer get the same error.
-    sources?.catch(() => undefined);
-    return (at, fetchSignal) =>
-      this.#downloads.run(fetchSignal, async () => {
-        const file = layers.temporaryPath();
-        const release = () => rm(file, { force: true });
-        try {
-          const waiting = {
-            queueTimeoutMs: isLast ? queueTimeoutMs.last : queueTimeoutMs.first,
-            isLastResort: isLast,
-            progress: progress.bind(undefined, 'machines'),
-          };
-          const sent = await (await sources)?.download(diffIds[at]!, file, waiting, fetchSignal);
-          if (sent) {
-            for (const node of sent.nodes) origin.nodes.add(node);
-            return { file, offsetBytes: 0, lengthBytes: sent.sizeBytes, release };
-          }
-          const layer = known?.manifest.layers[at];
-          if (!layer) throw new ImageError('ImagePull', `${name}: layer ${diffIds[at]} is not available from any other node`);
-          await registry.download(layer, fileSink(file, progress.bind(undefined, 'registry')), fetchSignal);
-          origin.fromRegistry = true;
-          logger.debug({ layer: layer.digest, sizeBytes: layer.sizeBytes }, 'fetched a layer');
-          return { file, offsetBytes: 0, lengthBytes: layer.sizeBytes, release };
-        } catch (error) {
-          await release();
-          throw error;
-        }
-      });
   }
 }

@@ -4,6 +4,7 @@ import type { IdMapping } from '../host/linux/file-systems/user-namespaces.ts';
 import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { Healthcheck } from '../machinery/pods/image-inspection.ts';
 import type { ImageError } from './errors.ts';
+import type { PullProgress } from './pull-progress.ts';
 
 /** The relevant run settings of the OCI image config. */
 export interface ImageConfig {
@@ -136,8 +137,8 @@ export interface ImageStore {
    * pulled with the same credentials.
    */
   isOpenTo(image: Image, reference: string, credentials: Keyring | undefined): boolean;
-  /** The bytes received by a current pull; 0 when there is none. */
-  receivedBytes(reference: string): number;
+  /** How far a current pull is; undefined when there is none, or nothing is known. */
+  progress(reference: string): PullProgress | undefined;
   /**
    * Imports an OCI or Docker archive, a tar that may be compressed. Returns its images. `name` replaces their names: a repository, or one
    * with a tag. ImageError 'ImageImport' | 'InvalidImageName'.

@@ -149,8 +149,8 @@ export class CriImages implements ImageStore {
   }
 
   /** CRI does not report this. */
-  receivedBytes(): number {
-    return 0;
+  progress(): undefined {
+    return undefined;
   }
 
   importArchive(): Promise<Image[]> {

@@ -4,109 +4,84 @@
  * storing its layers twice (like Docker's tar-split). The file is gzip, in members of about 256 KiB, with frames: `L`, 4 bytes of
  * length, the bytes; `F`, 6 bytes of size, 2 bytes of length, the path (latin1, relative to the layer). Numbers are big-endian.
  */
-import { createReadStream } from 'node:fs';
-import { constants, type FileHandle, open } from 'node:fs/promises';
+import { closeSync, createReadStream, openSync, writeFileSync } from 'node:fs';
+import { constants, open } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, gzipSync } from 'node:zlib';
 import { OperationalError } from '../../host/errors.ts';
 import { ByteSource } from '../byte-source.ts';
 import { ImageError } from '../errors.ts';
-import type { LayerTap } from './layer-rewrite.ts';
 
 const memberBytes = 256 * 1024;
 /** A larger recipe is not kept, so the image works but cannot be exported. An archive may be followed by arbitrary data, for example. */
 const literalBytesMax = 1024 ** 3;
 const chunkBytes = 256 * 1024;
+const literalHeadBytes = 5;
+const fileHeadBytes = 9;
 
 /** Writes the recipe while the layer is unpacked. */
-export class RecipeWriter implements LayerTap {
-  readonly #handle: FileHandle;
-  readonly #overwritten: ReadonlySet<string>;
-  readonly #paths = new Set<string>();
-  #literals: Buffer[] = [];
+export class RecipeWriter implements Disposable {
+  readonly #descriptor: number;
+  readonly #member = Buffer.allocUnsafeSlow(memberBytes);
+  #usedBytes = 0;
+  /** The position of the last frame, if further literal bytes can join it. */
+  #literalAt: number | undefined;
   #literalBytes = 0;
-  #frames: Buffer[] = [];
-  #framesBytes = 0;
-  #allBytes = 0;
-  /** Paths whose content a later entry replaced. A second pass must store their content in the recipe. */
-  readonly lost = new Set<string>();
 
-  private constructor(handle: FileHandle, overwritten: ReadonlySet<string>) {
-    this.#handle = handle;
-    this.#overwritten = overwritten;
-  }
-
-  /** `overwritten` are the paths that an earlier pass found lost. */
-  static async open(file: string, overwritten: ReadonlySet<string>): Promise<RecipeWriter> {
-    return new RecipeWriter(await open(file, 'w', 0o600), overwritten);
+  constructor(file: string) {
+    this.#descriptor = openSync(file, 'w', 0o600);
   }
 
   /** False when too much of the layer is not in its files. */
-  get usable(): boolean {
-    return this.#allBytes <= literalBytesMax;
+  get isUsable(): boolean {
+    return this.#literalBytes <= literalBytesMax;
   }
 
+  /** Original bytes that are not in the unpacked files. */
   literal(part: Buffer): void {
-    this.#allBytes += part.length;
-    if (!this.usable) return;
-    // Copy the part, since it belongs to a larger buffer that must not be kept.
-    this.#literals.push(Buffer.from(part));
     this.#literalBytes += part.length;
-  }
+    if (!this.isUsable) return;
 
-  placed(path: string): void {
-    if (this.#paths.has(path)) this.lost.add(path);
-  }
-
-  body(path: string, sizeBytes: number): boolean {
-    if (this.#overwritten.has(path)) return false;
-    this.#paths.add(path);
-    this.#endLiteral();
-    const name = Buffer.from(path, 'latin1');
-    const head = Buffer.alloc(9);
-    head.write('F', 0, 'latin1');
-    head.writeUIntBE(sizeBytes, 1, 6);
-    head.writeUInt16BE(name.length, 7);
-    this.#add(head, name);
-    return true;
-  }
-
-  async settle(): Promise<void> {
-    if (this.#literalBytes + this.#framesBytes < memberBytes) return;
-    this.#endLiteral();
-    await this.#writeMember();
-  }
-
-  async close(): Promise<void> {
-    try {
-      this.#endLiteral();
-      await this.#writeMember();
-    } finally {
-      await this.#handle.close();
+    for (let from = 0; from < part.length; ) {
+      this.#makeRoom(literalHeadBytes + 1);
+      this.#literalAt ??= this.#beginFrame('L', literalHeadBytes);
+      const copied = part.copy(this.#member, this.#usedBytes, from);
+      from += copied;
+      this.#usedBytes += copied;
+      this.#member.writeUInt32BE(this.#usedBytes - this.#literalAt - literalHeadBytes, this.#literalAt + 1);
     }
   }
 
-  #endLiteral(): void {
-    if (this.#literalBytes === 0) return;
-    const head = Buffer.alloc(5);
-    head.write('L', 0, 'latin1');
-    head.writeUInt32BE(this.#literalBytes, 1);
-    this.#add(head, ...this.#literals);
-    this.#literals = [];
-    this.#literalBytes = 0;
+  /** The bytes that follow will be found in this file of the layer. */
+  file(path: string, sizeBytes: number): void {
+    this.#makeRoom(fileHeadBytes + path.length);
+    this.#literalAt = undefined;
+    const at = this.#beginFrame('F', fileHeadBytes + path.length);
+    this.#member.writeUIntBE(sizeBytes, at + 1, 6);
+    this.#member.writeUInt16BE(path.length, at + 7);
+    this.#member.write(path, at + fileHeadBytes, 'latin1');
   }
 
-  #add(...parts: Buffer[]): void {
-    this.#frames.push(...parts);
-    for (const part of parts) this.#framesBytes += part.length;
+  /** Writes the frames so far. */
+  flush(): void {
+    writeFileSync(this.#descriptor, gzipSync(this.#member.subarray(0, this.#usedBytes), { level: 2 }));
+    this.#usedBytes = 0;
+    this.#literalAt = undefined;
   }
 
-  async #writeMember(): Promise<void> {
-    if (this.#framesBytes === 0) return;
-    const member = gzipSync(Buffer.concat(this.#frames), { level: 3 });
-    this.#frames = [];
-    this.#framesBytes = 0;
-    await this.#handle.writeFile(member);
+  [Symbol.dispose](): void {
+    closeSync(this.#descriptor);
+  }
+
+  #makeRoom(bytes: number): void {
+    if (this.#usedBytes + bytes > memberBytes) this.flush();
+  }
+
+  #beginFrame(kind: 'L' | 'F', bytes: number): number {
+    const at = this.#usedBytes;
+    this.#member[at] = kind.charCodeAt(0);
+    this.#usedBytes += bytes;
+    return at;
   }
 }
 

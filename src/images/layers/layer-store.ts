@@ -1,20 +1,22 @@
 /**
  * Unpacked layers, each stored once, in `layers/<hex of its diffID>`. `l/<16 digits>` are symbolic links to them, short enough for mount
- * options; `recipes/<hex>` describe how to rebuild their tars. A layer gets its name only when it is complete and its digest is correct. It
- * counts from the moment an image record refers to it, and the record is written after the file system was flushed. Layers without a record
- * are removed when the store opens.
+ * options; `recipes/<hex>` describe how to rebuild their tars, and `implicit/<hex>` list their directories that have no entry. A layer
+ * gets its name only when it is complete and its digest is correct. It counts from the moment an image record refers to it, and the
+ * record is written after the file system was flushed. Layers without a record are removed when the store opens.
  */
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { Executor } from '../../host/executor.ts';
 import { deleteAll } from '../../host/linux/file-systems/deletion.ts';
-import { Semaphore } from '../../lib/async/semaphore.ts';
-import { ignoring } from '../../lib/errors.ts';
-import { oomScores, withOomScore } from '../../lib/process/oom-score.ts';
+import { mutex } from '../../lib/async/keyed-mutex.ts';
+import { succeeds } from '../../lib/async/promises.ts';
+import { errorMessage, ignoring } from '../../lib/errors.ts';
 import { ImageError } from '../errors.ts';
 import { SharedWork } from '../shared-work.ts';
-import type { UnpackRequest, UnpackResult } from './unpack-process.ts';
+import { ParentLayers } from './parent-layers.ts';
+import { PartialDownloads } from './partial-downloads.ts';
+import type { LayerFiles, Unpacked } from './unpack.ts';
 
 /** The compressed layer's location in a file. */
 export interface PackedLayer {
@@ -23,8 +25,30 @@ export interface PackedLayer {
   lengthBytes: number;
   /** The grants of the pull that got these bytes: see layer-access.ts. */
   grants?: readonly string[];
-  /** Called when the bytes are no longer needed. */
-  release?(): Promise<void>;
+  /** Writes the bytes that the file lacks, in the puller that unpacks it meanwhile. */
+  complete?(signal: AbortSignal): Promise<void>;
+  /** Called when the bytes are no longer needed. `isVerified`: they were the layer. */
+  release?(isVerified: boolean): Promise<void>;
+}
+
+export interface UnpackInput extends Pick<PackedLayer, 'file' | 'offsetBytes' | 'lengthBytes'> {
+  target: LayerFiles;
+}
+
+export interface InheritInput {
+  stack: readonly LayerFiles[];
+  target: string;
+}
+
+/** The store's part of ../puller/tasks.ts. */
+export interface Unpacker {
+  run(name: 'unpack', input: UnpackInput, signal: AbortSignal): Promise<Unpacked>;
+  run(name: 'inherit', input: InheritInput, signal: AbortSignal): Promise<number[]>;
+}
+
+export interface LayerSource {
+  puller: Unpacker;
+  open(signal: AbortSignal): Promise<PackedLayer>;
 }
 
 export interface LayerStoreOptions {
@@ -32,17 +56,13 @@ export interface LayerStoreOptions {
   executor: Executor;
 }
 
-/** The largest layer that is accepted: entries and unpacked bytes. */
-export const layerLimits = { entriesMax: 2_000_000, bytesMax: 64 * 1024 ** 3 };
-const unpackTimeoutMs = 30 * 60_000;
-const unpacksAtOnce = 2;
-
-function unpackEntry(): string {
-  const name = import.meta.url.endsWith('.ts') ? './unpack-process.ts' : './unpack.js';
-  return fileURLToPath(new URL(name, import.meta.url));
-}
+const flushTimeoutMs = 30 * 60_000;
+/** The directories with a file for each layer that has one. */
+const sideDirs = ['recipes', 'implicit'];
 
 export class LayerStore {
+  readonly partials: PartialDownloads;
+  readonly #parents: ParentLayers;
   readonly #dir: string;
   readonly #executor: Executor;
   /** The unpacked size of every stored layer, by diffID. */
@@ -55,7 +75,7 @@ export class LayerStore {
   readonly #work = new SharedWork<void>();
   /** Downloads and unpacks in progress, with their signals. */
   readonly #running = new Map<Promise<void>, AbortSignal>();
-  readonly #slots = new Semaphore(unpacksAtOnce);
+  readonly #inheriting = mutex();
   #temporaries = 0;
   /** The number of layers that were unpacked, and of those that were flushed since. */
   #unpacked = 0;
@@ -64,11 +84,13 @@ export class LayerStore {
   constructor({ dir, executor }: LayerStoreOptions) {
     this.#dir = dir;
     this.#executor = executor;
+    this.partials = new PartialDownloads(join(dir, 'partial'));
+    this.#parents = new ParentLayers(dir, (path) => this.#discard(path));
   }
 
   /** Keeps the layers in `known`, which has their sizes, and removes everything else, including unfinished work. */
   async open(known: ReadonlyMap<string, number>): Promise<void> {
-    for (const name of ['layers', 'l', 'recipes']) await mkdir(join(this.#dir, name), { recursive: true });
+    for (const name of ['layers', 'l', ...sideDirs]) await mkdir(join(this.#dir, name), { recursive: true });
     await deleteAll(this.#executor, this.temporaryDir);
     await mkdir(this.temporaryDir, { recursive: true });
     for (const hex of await readdir(join(this.#dir, 'layers'))) {
@@ -78,9 +100,14 @@ export class LayerStore {
       if (size === undefined) await this.#remove(diffId);
       else await this.#link(hex);
     }
-    for (const hex of await readdir(join(this.#dir, 'recipes'))) {
-      if (!this.has(`sha256:${hex}`)) await rm(join(this.#dir, 'recipes', hex), { force: true });
+
+    for (const name of sideDirs) {
+      for (const hex of await readdir(join(this.#dir, name))) {
+        if (!this.has(`sha256:${hex}`)) await rm(join(this.#dir, name, hex), { force: true });
+      }
     }
+    await this.#parents.open((diffId) => this.has(diffId));
+    await this.partials.open();
   }
 
   get temporaryDir(): string {
@@ -119,6 +146,12 @@ export class LayerStore {
     return `l/${hexOf(diffId).slice(0, 16)}`;
   }
 
+  /** What overlayfs must mount for an image, lowest first, relative to the store's directory. */
+  mountedPaths(diffIds: readonly string[]): string[] {
+    const added = this.#parents.above(diffIds);
+    return diffIds.flatMap((diffId, at) => (diffIds.lastIndexOf(diffId) === at ? [this.shortPath(diffId), ...added[at]!] : []));
+  }
+
   /** Keeps layers, even if they do not exist yet, until the returned function is called. */
   pin(diffIds: readonly string[]): () => void {
     for (const diffId of diffIds) this.#pins.set(diffId, (this.#pins.get(diffId) ?? 0) + 1);
@@ -132,16 +165,16 @@ export class LayerStore {
   }
 
   /**
-   * Unpacks the layer unless it exists. `fetch` provides its bytes, once for all concurrent callers. The caller must have pinned it.
+   * Unpacks the layer unless it exists. The source provides its bytes, once for all concurrent callers. The caller must have pinned it.
    * ImageError 'ImagePull' when the content does not match the digest or cannot be unpacked.
    */
-  async ensure(diffId: string, signal: AbortSignal, fetch: (signal: AbortSignal) => Promise<PackedLayer>): Promise<void> {
+  async ensure(diffId: string, signal: AbortSignal, source: LayerSource): Promise<void> {
     if (this.has(diffId) && !this.#removing.has(diffId)) return;
 
     const add = async (workSignal: AbortSignal) => {
       await this.#removing.get(diffId);
       if (this.has(diffId)) return;
-      await this.#consume(diffId, await fetch(workSignal), workSignal);
+      await this.#consume(diffId, source, workSignal);
     };
     await this.#work.run(diffId, signal, (workSignal) => {
       const work: Promise<void> = add(workSignal).finally(() => this.#running.delete(work));
@@ -155,22 +188,32 @@ export class LayerStore {
     await Promise.allSettled([...this.#running].flatMap(([work, signal]) => (signal.aborted ? [work] : [])));
   }
 
-  /** After `ensure`: unless the layer came with one of these grants, `fetch` must provide the same content. Fails like `ensure`. */
-  async verifyAccess(
-    diffId: string,
-    grants: readonly string[],
-    signal: AbortSignal,
-    fetch: () => Promise<PackedLayer>,
-  ): Promise<void> {
+  /** After `ensure`: unless the layer came with one of these grants, the source must provide the same content. Fails like `ensure`. */
+  async verifyAccess(diffId: string, grants: readonly string[], signal: AbortSignal, source: LayerSource): Promise<void> {
     if (this.#grants.get(diffId)?.some((grant) => grants.includes(grant))) return;
-    await this.#consume(diffId, await fetch(), signal);
+    await this.#consume(diffId, source, signal);
   }
 
-  async #consume(diffId: string, packed: PackedLayer, signal: AbortSignal): Promise<void> {
+  /** After `ensure`: adds the layers in which the image's directories inherit from lower layers (parents.ts), if it needs any. */
+  async inheritParents(diffIds: readonly string[], puller: Unpacker, signal: AbortSignal): Promise<void> {
+    const stack = diffIds.map((diffId) => this.#filesOf(diffId));
+    if (!stack.slice(1).some(({ implicit }) => existsSync(implicit)) || this.#parents.has(diffIds)) return;
+
+    const target = this.temporaryPath();
+    const flush = () => {
+      this.#unpacked++;
+      return this.flush();
+    };
     try {
-      await this.#slots.run(signal, () => this.#unpack(diffId, packed, signal));
+      const extended = await puller.run('inherit', { stack, target }, signal);
+      if (extended.length === 0) return;
+
+      await this.#inheriting(async () => {
+        if (!this.#parents.has(diffIds)) await this.#parents.add({ diffIds, extended }, target, flush);
+        this.#unpacked++;
+      });
     } finally {
-      await packed.release?.();
+      await deleteAll(this.#executor, target);
     }
   }
 
@@ -178,16 +221,16 @@ export class LayerStore {
   async flush(): Promise<void> {
     const unpacked = this.#unpacked;
     if (unpacked === this.#flushed) return;
-    await this.#executor.check('sync', ['-f', this.#dir], { timeoutMs: unpackTimeoutMs });
+    await this.#executor.check('sync', ['-f', this.#dir], { timeoutMs: flushTimeoutMs });
     this.#flushed = Math.max(this.#flushed, unpacked);
   }
 
-  /** Removes every layer that is neither in `used` nor pinned. Returns the freed bytes. */
+  /** Removes every layer that is neither in `used` nor pinned, and the downloads that broke off. Returns the freed bytes. */
   async removeExcept(used: ReadonlySet<string>): Promise<number> {
     const unused = [...this.#sizes.keys()].filter((diffId) => !used.has(diffId) && !this.#pins.has(diffId));
     const freedBytes = unused.reduce((sum, diffId) => sum + this.sizeBytes(diffId), 0);
     await Promise.all(unused.map((diffId) => this.#removing.get(diffId) ?? this.#startRemoval(diffId)));
-    return freedBytes;
+    return freedBytes + (await this.partials.removeAll());
   }
 
   async #startRemoval(diffId: string): Promise<void> {
@@ -199,45 +242,77 @@ export class LayerStore {
   async #remove(diffId: string): Promise<void> {
     this.#sizes.delete(diffId);
     this.#grants.delete(diffId);
-    const doomed = this.temporaryPath();
     await rm(join(this.#dir, this.shortPath(diffId)), { force: true });
-    await rm(this.recipe(diffId), { force: true });
-    await rename(this.path(diffId), doomed);
+    await this.#parents.removeWith(diffId);
+
+    const { dir, recipe, implicit } = this.#filesOf(diffId);
+    for (const file of [recipe, implicit]) await rm(file, { force: true });
+    await this.#discard(dir);
+  }
+
+  async #discard(path: string): Promise<void> {
+    const doomed = this.temporaryPath();
+    await rename(path, doomed);
     await deleteAll(this.#executor, doomed);
   }
 
-  async #unpack(diffId: string, packed: PackedLayer, signal: AbortSignal): Promise<void> {
-    const target = this.temporaryPath();
-    const recipe = this.temporaryPath();
-    await mkdir(target, { mode: 0o755 });
+  #filesOf(diffId: string): LayerFiles {
+    return { dir: this.path(diffId), recipe: this.recipe(diffId), implicit: join(this.#dir, 'implicit', hexOf(diffId)) };
+  }
+
+  async #consume(diffId: string, { puller, open }: LayerSource, signal: AbortSignal): Promise<void> {
+    const packed = await open(signal);
+    let isVerified = false;
     try {
-      const { file, offsetBytes, lengthBytes } = packed;
-      const request: UnpackRequest = { file, offsetBytes, lengthBytes, target, recipe, limits: layerLimits };
-      const args = ['--max-old-space-size=512', '--disable-warning=ExperimentalWarning', unpackEntry(), JSON.stringify(request)];
-      const line = withOomScore(oomScores.task, process.execPath, args);
-      const ended = await this.#executor.run(line.command, line.args, { timeoutMs: unpackTimeoutMs, signal });
-      if (ended.exitCode !== 0) {
-        const why = ended.stderr.trim().slice(-2_000) || `exit code ${ended.exitCode}, signal ${ended.signal}`;
-        throw new ImageError('ImagePull', `failed to unpack layer ${diffId}: ${why}`, { diffId });
-      }
-      const result = JSON.parse(ended.stdout) as UnpackResult;
+      await this.#unpackArriving(diffId, packed, puller, signal);
+      isVerified = true;
+    } finally {
+      await packed.release?.(isVerified);
+    }
+  }
+
+  async #unpackArriving(diffId: string, packed: PackedLayer, puller: Unpacker, signal: AbortSignal): Promise<void> {
+    const failed = new AbortController();
+    const arrived = packed.complete?.(signal).catch((error: unknown) => failed.abort(error));
+    if (arrived) {
+      const both = AbortSignal.any([signal, failed.signal]);
+      if (await succeeds(this.#unpack(diffId, packed, puller, both, arrived))) return;
+
+      // It may have read corrupt bytes that the download has replaced since. If not, the second attempt reports the error.
+      await arrived;
+      both.throwIfAborted();
+    }
+    await this.#unpack(diffId, packed, puller, signal);
+  }
+
+  async #unpack(diffId: string, packed: PackedLayer, puller: Unpacker, signal: AbortSignal, arrived?: Promise<void>) {
+    const { file, offsetBytes, lengthBytes, grants = [] } = packed;
+    const target: LayerFiles = { dir: this.temporaryPath(), recipe: this.temporaryPath(), implicit: this.temporaryPath() };
+    try {
+      const result = await puller.run('unpack', { file, offsetBytes, lengthBytes, target }, signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        throw new ImageError('ImagePull', `failed to unpack layer ${diffId}: ${errorMessage(error)}`, { diffId });
+      });
+      await arrived;
+      signal.throwIfAborted();
       if (result.diffId !== diffId) {
         const found = result.diffId;
         throw new ImageError('ImagePull', `digest mismatch for layer ${diffId}: got ${found}`, { diffId, found });
       }
 
-      this.#grants.set(diffId, packed.grants ?? []);
+      this.#grants.set(diffId, grants);
       if (this.has(diffId)) return;
 
-      // A recipe that was too large is missing, so the image cannot be exported.
-      await rename(recipe, this.recipe(diffId)).catch(ignoring('ENOENT'));
-      await rename(target, this.path(diffId));
+      // Without a recipe, which was too large, the image cannot be exported.
+      const stored = this.#filesOf(diffId);
+      for (const part of ['recipe', 'implicit'] as const) await rename(target[part], stored[part]).catch(ignoring('ENOENT'));
+      await rename(target.dir, stored.dir);
       await this.#link(hexOf(diffId));
       this.#unpacked++;
       this.#sizes.set(diffId, result.sizeBytes);
     } finally {
       // Nothing is left of a layer that was stored.
-      for (const path of [target, recipe]) await deleteAll(this.#executor, path);
+      for (const path of Object.values(target)) await deleteAll(this.#executor, path);
     }
   }
 

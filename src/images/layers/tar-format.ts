@@ -17,8 +17,7 @@ export interface TarHeader {
   gid: number;
   /** The size of the body. */
   sizeBytes: number;
-  /** The pax records of a sparse file, with the positions of its parts. */
-  sparse?: [name: string, value: Buffer][];
+  sparse?: SparseFile;
   /** Seconds since 1970 as decimal text, possibly with a fraction. */
   modified: string;
   deviceMajor: number;
@@ -26,6 +25,17 @@ export interface TarHeader {
   /** SCHILY.xattr.* by attribute name. */
   attributes: Map<string, Buffer>;
 }
+
+export interface SparseFile {
+  /** Including the holes. */
+  sizeBytes: number;
+  storedBytes: number;
+  /** Where the body's bytes belong, in their order. */
+  parts: { at: number; length: number }[];
+}
+
+/** Two blocks of zeros. */
+export const endMark = Buffer.alloc(2 * blockBytes);
 
 /** Thrown for invalid tar data; callers turn it into their own error. */
 export class TarError extends Error {}
@@ -185,7 +195,6 @@ export function encodeHeader(header: TarHeader): Buffer {
   if (header.gid > 0o7777777) records.push(['gid', latin(String(header.gid))]);
   if (!/^\d{1,10}$/.test(header.modified)) records.push(['mtime', latin(header.modified)]);
   for (const [name, value] of header.attributes) records.push([`${attributePrefix}${name}`, value]);
-  records.push(...(header.sparse ?? []));
   const plain = encodePlain(header);
   if (records.length === 0) return plain;
   const body = Buffer.concat(records.map(([key, value]) => encodeRecord(key, value)));

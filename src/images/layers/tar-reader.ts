@@ -1,6 +1,8 @@
-/** Reads a tar stream entry by entry. Read or skip the body of an entry before requesting the next one. */
-import { ByteSource } from '../byte-source.ts';
-import { readSparseFile } from './sparse-files.ts';
+/**
+ * Reads a tar stream entry by entry, synchronously: a promise for each entry would cost more than unpacking it. Its generators
+ * yield when the chunk is used up. Their caller then pushes the next one, or ends the stream, and resumes them.
+ */
+import { type Reading, readSparseFile } from './sparse-files.ts';
 import {
   blockBytes,
   decodeHeader,
@@ -11,29 +13,40 @@ import {
   type TarHeader,
 } from './tar-format.ts';
 
-/** The chunk size for data after the end mark. */
-const drainBytes = 256 * 1024;
+type Take = (part: Buffer) => void;
+
+const cutOff = () => new TarError('the archive ends in the middle of an entry');
 
 export class TarReader {
-  readonly #source: ByteSource;
-  readonly #tap: ((part: Buffer) => void) | undefined;
+  readonly #literal: Take;
+  #chunk: Buffer = Buffer.alloc(0);
+  #at = 0;
+  #hasEnded = false;
   /** The path of the entry that is being read. */
   #path: string | undefined;
   #bodyBytes = 0;
   #padding = 0;
 
-  /** `tap` receives all bytes in order, except those of bodies read as untapped. */
-  constructor(chunks: AsyncIterable<Buffer>, tap?: (part: Buffer) => void) {
-    this.#source = new ByteSource(chunks, () => new TarError('the archive ends in the middle of an entry'));
-    this.#tap = tap;
+  /** `literal` receives all bytes in order, except those that `body` passes on. */
+  constructor(literal: Take) {
+    this.#literal = literal;
+  }
+
+  push(chunk: Buffer): void {
+    this.#chunk = chunk;
+    this.#at = 0;
+  }
+
+  end(): void {
+    this.#hasEnded = true;
   }
 
   /** The next entry's header, with pax records and long names applied; undefined at the end. TarError. */
-  async next(): Promise<TarHeader | undefined> {
+  *next(): Reading<TarHeader | undefined> {
     const last = this.#path;
     this.#path = undefined;
     try {
-      const header = await this.#next();
+      const header = yield* this.#next();
       this.#path = header?.path;
       return header;
     } catch (error) {
@@ -43,71 +56,46 @@ export class TarReader {
     }
   }
 
-  async #next(): Promise<TarHeader | undefined> {
+  /** Passes on the body of the entry that `next` returned last. */
+  *body(take: Take): Reading<void> {
+    const length = this.#bodyBytes;
+    this.#bodyBytes = 0;
+    if ((yield* this.#pass(length, take)) < length) throw cutOff();
+  }
+
+  /** Reads to the end of the stream, since the digest also covers data after the end mark. */
+  *drain(): Reading<void> {
+    yield* this.#pass(Number.POSITIVE_INFINITY, this.#literal);
+  }
+
+  *#next(): Reading<TarHeader | undefined> {
     const metadata = new EntryMetadata();
     for (;;) {
-      await this.#skip();
-      const block = await this.#source.exactly(blockBytes);
-      if (block) this.#tap?.(block);
+      if (this.#bodyBytes > 0) yield* this.body(this.#literal);
+      if (this.#padding > 0) yield* this.#exactly(this.#padding);
+
       // Some programs leave out the end mark.
+      const block = yield* this.#exactly(blockBytes);
       const header = block && decodeHeader(block);
       if (!header) return undefined;
+
       this.#begin(header.sizeBytes);
       if (EntryMetadata.is(header)) {
-        metadata.add(header, await this.#metadata());
+        if (this.#bodyBytes > metadataBytesMax) throw new TarError('a header is too large');
+        metadata.add(header, yield* this.#read('body', this.#bodyBytes));
         continue;
       }
+
       metadata.complete(header);
       this.#path = header.path;
       this.#begin(header.sizeBytes);
-      const sparse = await readSparseFile(header, block, metadata.records, (of) => this.#block(of));
-      if (sparse) {
-        if (sparse.storedBytes !== this.#bodyBytes) throw new TarError('the size of a sparse file does not match its map');
-        Object.assign(header, { type: '0', sparse: sparse.records, sizeBytes: this.#bodyBytes });
-      }
-      if (header.type === '5') {
-        await this.#skip();
-        header.sizeBytes = 0;
-      }
+      const sparse = yield* readSparseFile(header, block, metadata.records, (of) => this.#read(of, blockBytes));
+      if (sparse && sparse.storedBytes !== this.#bodyBytes)
+        throw new TarError('the size of a sparse file does not match its map');
+      if (sparse) Object.assign(header, { type: '0', sparse, sizeBytes: this.#bodyBytes });
+      if (header.type === '5') header.sizeBytes = 0;
       return header;
     }
-  }
-
-  async #skip(): Promise<void> {
-    for await (const _ of this.body()) {
-      // Discard the data.
-    }
-  }
-
-  /** The body of the entry that `next` returned last. */
-  async *body(tapped = true): AsyncGenerator<Buffer> {
-    while (this.#bodyBytes > 0) {
-      const part = await this.#source.some(this.#bodyBytes);
-      if (!part) throw new TarError('the archive ends in the middle of an entry');
-      this.#bodyBytes -= part.length;
-      if (tapped) this.#tap?.(part);
-      yield part;
-    }
-    const padding = this.#padding;
-    this.#padding = 0;
-    const zeros = padding > 0 ? await this.#source.exactly(padding) : undefined;
-    if (zeros) this.#tap?.(zeros);
-  }
-
-  /** Reads to the end of the stream, including data after the end mark, since the digest covers that, too. Yields the number of bytes. */
-  async *drain(): AsyncGenerator<number> {
-    for (let part = await this.#source.some(drainBytes); part; part = await this.#source.some(drainBytes)) {
-      this.#tap?.(part);
-      yield part.length;
-    }
-  }
-
-  async #block(of: 'body' | 'headers'): Promise<Buffer> {
-    if (of === 'body') this.#bodyBytes -= blockBytes;
-    const block = this.#bodyBytes < 0 ? undefined : await this.#source.exactly(blockBytes);
-    if (!block) throw new TarError('the archive ends in the middle of an entry');
-    this.#tap?.(block);
-    return block;
   }
 
   #begin(sizeBytes: number): void {
@@ -115,10 +103,40 @@ export class TarReader {
     this.#padding = paddingBytes(sizeBytes);
   }
 
-  async #metadata(): Promise<Buffer> {
-    if (this.#bodyBytes > metadataBytesMax) throw new TarError('a header is too large');
+  *#read(of: 'body' | 'headers', length: number): Reading<Buffer> {
+    if (of === 'body') this.#bodyBytes -= length;
+    const bytes = this.#bodyBytes < 0 ? undefined : yield* this.#exactly(length);
+    if (!bytes) throw cutOff();
+    return bytes;
+  }
+
+  /** Undefined when the stream ends before the first byte. */
+  *#exactly(length: number): Reading<Buffer | undefined> {
     const parts: Buffer[] = [];
-    for await (const part of this.body()) parts.push(part);
-    return Buffer.concat(parts);
+    const passed = yield* this.#pass(length, (part) => parts.push(part));
+    if (passed === 0 && length > 0) return undefined;
+    if (passed < length) throw cutOff();
+
+    const bytes = parts.length === 1 ? parts[0]! : Buffer.concat(parts);
+    this.#literal(bytes);
+    return bytes;
+  }
+
+  /** Returns the number of bytes, which is less than `length` only at the end of the stream. */
+  *#pass(length: number, take: Take): Reading<number> {
+    let passed = 0;
+    while (passed < length) {
+      const partBytes = Math.min(length - passed, this.#chunk.length - this.#at);
+      if (partBytes === 0) {
+        if (this.#hasEnded) break;
+        yield;
+        continue;
+      }
+
+      take(this.#chunk.subarray(this.#at, this.#at + partBytes));
+      this.#at += partBytes;
+      passed += partBytes;
+    }
+    return passed;
   }
 }

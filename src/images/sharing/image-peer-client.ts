@@ -1,27 +1,25 @@
 /** Queries other nodes for images and layers, over the streams of the local peer thread. */
 
-import { connect } from 'node:net';
 import { errorMessage } from '../../lib/errors.ts';
 import { releasedLogFields } from '../../lib/logging/codecs.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import { ByteSource } from '../byte-source.ts';
 import type { ReadImageNodes, ReadTag } from '../cluster-queries.ts';
-import { configBytesMax, manifestBytesMax } from '../manifest.ts';
-import { type Answer, LayerSources } from './layer-sources.ts';
+import type { Download } from './downloads.ts';
 import {
   accessProof,
+  type DownloadOffer,
   type HeldImage,
   type HeldLayers,
   type ImagePeer,
   type ImagePeers,
   type ImageQuery,
-  imagesService,
   layerToken,
   peersQuery,
 } from './messages.ts';
 import { type Offer, offerOf, trustedOffers } from './offer.ts';
+import { type Answer, askPeer, askPeerThread } from './peer-streams.ts';
 
 export interface ImagePeerClientOptions {
   streamsSocket: string;
@@ -44,16 +42,35 @@ export interface WantedImage {
   isLastHope: boolean;
 }
 
+/** A node that has stored a layer, with its uploads in progress. */
+export interface Holder {
+  node: ImagePeer;
+  busy: number;
+}
+
+/** The other nodes, during one pull. */
+export interface LayerPeers {
+  streamsSocket: string;
+  /** This node's transport identity. */
+  own: string;
+  /** As of the pull's start. */
+  holdersOf(diffId: string): Holder[];
+  /** Asks who has stored this download's layer since, and whose download it can follow. */
+  offersOf(download: Download, signal: AbortSignal): Promise<{ holders: Holder[]; leader: ImagePeer | undefined }>;
+  /** The node is not followed or asked again. */
+  exclude(node: ImagePeer): void;
+}
+
 /** Nodes per query. In a larger cluster, those whose Nodes list the image come first. */
 const askedMax = 16;
 /** Limit on unconnected nodes to try. In a large cluster more nodes list an image than are needed. */
 const soughtMax = 16;
-/** A config and several manifests, in base64 and JSON. */
-const answerBytesMax = 2 * (configBytesMax + 4 * manifestBytesMax);
 /** The API may be in the middle of a leader change. */
 const tagMs = 5_000;
 /** Timeout for other nodes when a registry is available too. */
 export const peerTimeoutMs = 300;
+/** Longer, since nodes that begin the same pull at once are busy, and a missed answer costs a second download. */
+const downloadTimeoutMs = 2_000;
 
 export class ImagePeerClient {
   readonly #options: ImagePeerClientOptions;
@@ -120,48 +137,56 @@ export class ImagePeerClient {
     { offered, onlyPublic }: { offered: readonly ImagePeer[]; onlyPublic: boolean },
     waitMs: number,
     signal: AbortSignal,
-  ): Promise<LayerSources> {
+  ): Promise<LayerPeers> {
     const likely = new Set(offered.map(({ nodeName }) => nodeName));
     const { own, others } = await this.#nodes(signal, likely);
-    const found = await this.#each(selectPeers(others, likely, this.#options.random), waitMs, signal, async (node, one) => {
+    const asked = selectPeers(others, likely, this.#options.random);
+    const found = await this.#each(asked, waitMs, signal, async (node, one) => {
       const layers = diffIds.map((diffId) => layerToken(diffId, { from: own, to: node.id }));
       return (await this.ask<HeldLayers>(node, { layers, onlyPublic }, one)).head;
     });
-    const sources = new LayerSources({ ...this.#options, own, ask: this.ask.bind(this) });
-    for (const [node, held] of found) {
-      if (!held) continue;
-      const present = held.present.map((at) => diffIds[at]);
-      sources.add(node, present, held.busy);
-    }
-    return sources;
+
+    const holdersOf = (diffId: string) =>
+      found.flatMap(([node, held]) => (held?.present.some((at) => diffIds[at] === diffId) ? [{ node, busy: held.busy }] : []));
+    // A node that does not answer would delay each layer.
+    const excluded = new Set<string>();
+    const usable = (nodes: readonly ImagePeer[]) => nodes.filter(({ id }) => !excluded.has(id));
+    const offersOf = async (download: Download, offersSignal: AbortSignal) => {
+      const nodes = usable(asked);
+      const answers = await this.#each(nodes, downloadTimeoutMs, offersSignal, async (node, one) => {
+        return (await this.ask<DownloadOffer>(node, { download: download.id }, one)).head?.state;
+      });
+      for (const node of nodes) if (!answers.some(([answering]) => answering === node)) excluded.add(node.id);
+
+      const inState = (wanted: DownloadOffer['state']) => answers.flatMap(([node, state]) => (state === wanted ? [node] : []));
+      const higher = others.filter(({ id }) => download.leaders.has(id));
+      const [leader] = usable([...inState('downloading'), ...inState('waiting'), ...higher]);
+      return { holders: inState('stored').map((node) => ({ node, busy: 0 })), leader };
+    };
+    return { streamsSocket: this.#options.streamsSocket, own, holdersOf, offersOf, exclude: ({ id }) => excluded.add(id) };
   }
 
-  /** Rejects when there is no answer. The stream ends with the signal. */
-  async ask<T>(node: ImagePeer, question: ImageQuery, signal: AbortSignal): Promise<Answer<T>> {
-    const rest = this.#open(`${node.id} ${imagesService}\n${JSON.stringify(question)}\n`, signal);
-    return { head: await lineOf<T | null>(rest), rest };
+  /** See askPeer. */
+  ask<T>(node: ImagePeer, question: ImageQuery, signal: AbortSignal): Promise<Answer<T>> {
+    return askPeer(this.#options.streamsSocket, node, question, signal);
   }
 
   /** See peersQuery. */
   async #nodes(signal: AbortSignal, likely: ReadonlySet<string>, image = ''): Promise<ImagePeers> {
     const sought = shuffled(likely, this.#options.random).slice(0, soughtMax);
+    const answered = new AbortController();
     try {
       const question = `${peersQuery} ${sought.join()} ${image}`.trimEnd();
-      return await lineOf<ImagePeers>(this.#open(`${question}\n`, signal));
+      const both = AbortSignal.any([signal, answered.signal]);
+      return (await askPeerThread<ImagePeers>(this.#options.streamsSocket, question, both)).head!;
     } catch (error) {
       signal.throwIfAborted();
       // The daemon is starting or stopping.
       this.#options.logger.debug({ error: errorMessage(error) }, 'failed to list the other nodes');
       return { own: '', others: [] };
+    } finally {
+      answered.abort();
     }
-  }
-
-  #open(text: string, signal: AbortSignal): ByteSource {
-    const socket = connect({ path: this.#options.streamsSocket, allowHalfOpen: true, signal });
-    // Readers get the same error.
-    socket.on('error', () => undefined);
-    socket.write(text);
-    return new ByteSource(socket, () => new Error('the response is truncated'));
   }
 
   /** Collects the responses that arrive in time. */
@@ -195,12 +220,6 @@ export class ImagePeerClient {
       signal.throwIfAborted();
     }
   }
-}
-
-async function lineOf<T>(source: ByteSource): Promise<T> {
-  const line = await source.line(answerBytesMax);
-  if (!line) throw new Error('empty response');
-  return JSON.parse(String(line)) as T;
 }
 
 /** Likely nodes first, the rest in random order, so that concurrent requesters spread their load. */

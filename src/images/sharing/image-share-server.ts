@@ -4,7 +4,7 @@
  */
 import { rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
-import { Transform } from 'node:stream';
+import { Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { constants, createZstdCompress } from 'node:zlib';
 import { Semaphore } from '../../lib/async/semaphore.ts';
@@ -97,6 +97,14 @@ export class ImageShareServer {
       socket.end(lineOf((await images.image(question, asker)) ?? null));
     } else if ('has' in question) {
       socket.end(lineOf(images.has(question.has, asker)));
+    } else if ('download' in question) {
+      socket.end(lineOf(images.download(question.download, asker) ?? null));
+    } else if ('relay' in question) {
+      const content = images.relay(question, asker, signal);
+      if (!content) return void socket.end(lineOf(null));
+      // It takes no slot, since it lasts as long as a download over a slow line.
+      socket.write(lineOf({}));
+      await this.#pace([content], socket, signal);
     } else if ('layers' in question) {
       const found = await images.layersOf(question.layers, asker, question.onlyPublic);
       const held: HeldLayers = { present: found.flatMap((diffId, at) => (diffId === undefined ? [] : [at])), busy: this.#busy };
@@ -122,23 +130,28 @@ export class ImageShareServer {
       socket.write(lineOf(head));
       // The fastest level halves the traffic through two daemons and the network, for less CPU than it saves them.
       const packed = createZstdCompress({ chunkSize: chunkBytes, params: { [constants.ZSTD_c_compressionLevel]: 1 } });
-      const stall = () => this.#options.clock.setTimer(stallMs, () => socket.destroy());
-      let timer = stall();
-      const paced = new Transform({
-        transform: (part: Buffer, _encoding, done) => {
-          timer.cancel();
-          timer = stall();
-          this.#throttle.pass(part.length, signal).then(() => done(null, part), done);
-        },
-      });
-      try {
-        await pipeline(content, packed, paced, socket, { signal });
-      } finally {
-        timer.cancel();
-      }
+      await this.#pace([content, packed], socket, signal);
     });
     // The layer is gone.
     if (socket.writable) socket.end(lineOf(null));
+  }
+
+  /** Sends the content, through the transforms, within the rate limit. */
+  async #pace([content, ...transforms]: [AsyncIterable<Buffer>, ...Transform[]], socket: Socket, signal: AbortSignal) {
+    const stall = () => this.#options.clock.setTimer(stallMs, () => socket.destroy());
+    let timer = stall();
+    const paced = new Transform({
+      transform: (part: Buffer, _encoding, done) => {
+        timer.cancel();
+        timer = stall();
+        this.#throttle.pass(part.length, signal).then(() => done(null, part), done);
+      },
+    });
+    try {
+      await pipeline([Readable.from(content, { objectMode: false }), ...transforms, paced, socket], { signal });
+    } finally {
+      timer.cancel();
+    }
   }
 }
 

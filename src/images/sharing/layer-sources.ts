@@ -13,16 +13,9 @@ import { writeAll } from '../../lib/files/file-bytes.ts';
 import { releasedLogFields } from '../../lib/logging/codecs.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { ByteSource } from '../byte-source.ts';
-import { layerLimits } from '../layers/layer-store.ts';
+import { layerLimits } from '../layers/unpack.ts';
 import { type ImagePeer, type ImageQuery, type LayerHead, layerToken } from './messages.ts';
-
-export interface Answer<T> {
-  /** Null: not found. */
-  head: T | null;
-  /** What follows the first line. */
-  rest: ByteSource;
-}
+import type { Answer } from './peer-streams.ts';
 
 export interface LayerSourcesOptions {
   /** This node's transport identity. */
@@ -88,7 +81,7 @@ export class LayerSources {
   }
 
   add(node: ImagePeer, diffIds: readonly (string | undefined)[], busy: number): void {
-    this.#busy.set(node.id, busy);
+    if (!this.#busy.has(node.id)) this.#busy.set(node.id, busy);
     for (const diffId of diffIds) {
       if (diffId !== undefined) this.#holders.set(diffId, [...(this.#holders.get(diffId) ?? []), node]);
     }

@@ -45,7 +45,11 @@ export type ImageQuery =
   /** Which of these layers exist, by layerToken. Earlier releases ignore `onlyPublic`. */
   | { layers: string[]; onlyPublic?: boolean }
   /** The layer's tar from this byte on. */
-  | { layer: string; from: number };
+  | { layer: string; from: number }
+  /** Whether the requester can follow this node's download with this id: see downloads.ts. Earlier releases refuse it. */
+  | { download: string }
+  /** That download's blob from this byte on, as it arrives. `token` is the layerToken of its secret. */
+  | { relay: string; token: string; from: number };
 
 /**
  * Who may use an image: anyone, as it is public; anyone, as it was imported; or holders of a pull secret that the requester has
@@ -68,6 +72,11 @@ export interface HeldLayers {
   present: number[];
   /** Layer uploads in progress or queued. */
   busy: number;
+}
+
+export interface DownloadOffer {
+  /** It has unpacked the layer, it uses the registry, or it follows a node or has not chosen its source. */
+  state: 'stored' | 'downloading' | 'waiting';
 }
 
 export interface LayerHead {
@@ -121,7 +130,7 @@ function equal(expected: string, given: string): boolean {
 /** Undefined for malformed input: the requester may be compromised. */
 export function parseImageQuery(text: string): ImageQuery | undefined {
   const value = tryParse(text) as Record<string, unknown> | null | undefined;
-  const { image, proof, has, layers, onlyPublic, layer, from } = value ?? {};
+  const { image, proof, has, layers, onlyPublic, layer, download, relay, token, from } = value ?? {};
   if (typeof image === 'string' && image.length <= nameLengthMax) {
     return { image, ...(typeof proof === 'string' && { proof }) };
   }
@@ -129,7 +138,11 @@ export function parseImageQuery(text: string): ImageQuery | undefined {
   if (Array.isArray(layers) && layers.length <= layersMax && layers.every(isToken)) {
     return onlyPublic === true ? { layers, onlyPublic } : { layers };
   }
-  if (isToken(layer) && Number.isSafeInteger(from) && Number(from) >= 0) return { layer, from: Number(from) };
+  if (isToken(download)) return { download };
+
+  if (typeof from !== 'number' || !Number.isSafeInteger(from) || from < 0) return undefined;
+  if (isToken(layer)) return { layer, from };
+  if (isToken(relay) && isToken(token)) return { relay, token, from };
   return undefined;
 }
 

@@ -8,7 +8,8 @@ import type { ImageRecords } from '../image-records.ts';
 import { publicLayers } from '../layer-access.ts';
 import { rebuildLayer, recipeTarBytes } from '../layers/layer-recipe.ts';
 import type { LayerStore } from '../layers/layer-store.ts';
-import { accessOf, type HeldImage, layerToken, type Requester } from './messages.ts';
+import type { Downloads } from './downloads.ts';
+import { accessOf, type DownloadOffer, type HeldImage, layerToken, type Requester } from './messages.ts';
 
 export interface ServedLayer {
   sizeBytes: number;
@@ -20,6 +21,7 @@ export interface ServedImagesOptions {
   records: Pick<ImageRecords, 'all' | 'resolve' | 'config' | 'documents' | 'digestsOf'>;
   marks: Pick<ImageMarks, 'isOpenTo' | 'marksOf' | 'times'>;
   layers: Pick<LayerStore, 'all' | 'has' | 'recipe' | 'path' | 'pin'>;
+  downloads: Downloads;
 }
 
 /** The credential marks that may use an image. Undefined if an earlier release pulled it, so its access is unknown. */
@@ -75,6 +77,21 @@ export class ServedImages {
         return diffId !== undefined && (await succeeds(access(layers.recipe(diffId)))) ? diffId : undefined;
       }),
     );
+  }
+
+  /** See Downloads. */
+  download(id: string, asker: Requester): DownloadOffer | undefined {
+    const { downloads, layers } = this.#options;
+    return downloads.offer(id, asker, (diffId) => layers.has(diffId));
+  }
+
+  /** The rest of a blob that this node is downloading. Undefined if there is none, or the requester has no access. */
+  relay(
+    question: { relay: string; token: string; from: number },
+    asker: Requester,
+    signal: AbortSignal,
+  ): AsyncIterable<Buffer> | undefined {
+    return this.#options.downloads.find(question.relay, question.token, asker)?.read(question.from, signal);
   }
 
   /** Keeps the layer until `send` finishes. */

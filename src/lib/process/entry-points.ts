@@ -16,6 +16,7 @@ const sources = {
   'control-loops': '../../daemon/linux/controller-thread.ts',
   agent: '../../agent/main.ts',
   witness: '../../daemon/witness/linux/start.ts',
+  puller: '../../images/puller/main.ts',
   backup: '../../cluster/backup/linux/backup-process.ts',
 };
 

@@ -102,7 +102,11 @@ export class EventRecorder {
     const found = finding && JSON.stringify(finding, (_, value) => (typeof value === 'string' ? shortened(value) : value));
     const { uid, namespace, name } = about.metadata;
     const object = `${component} ${about.kind} ${uid ?? `${namespace}/${name}`}`;
-    const correlated = this.#correlator.correlate({ object, type, reason, message: text, fieldPath });
+    // The reports of a long pull would otherwise use up the object's limit, and hide the events that follow.
+    const correlated =
+      finding?.type === 'pull-progress'
+        ? { key: JSON.stringify([object, finding.image]), message: text }
+        : this.#correlator.correlate({ object, type, reason, message: text, fieldPath });
     if (!correlated) return;
     const { key, message: reported } = correlated;
     const queued = this.#queued.get(key);

@@ -1,7 +1,18 @@
 /** Why a container's image is not available. */
-import type { Finding } from '../../machinery/diagnosis/findings.ts';
+import { pullProgressText } from '../../images/index.ts';
+import { type Finding, findingOn } from '../../machinery/diagnosis/findings.ts';
 import type { Event } from '../../machinery/kinds/types.ts';
 import type { Cause } from '../explanation.ts';
+
+/** The progress of the pull that the pod waits for, if it is a long one. `events` begin with the latest. */
+export function currentPull(events: readonly Event[]): string | undefined {
+  const types = ['pull-progress', 'image-not-pulled'];
+  const last = events.find((event) => event.reason === 'Pulled' || types.includes(findingOn(event)?.type ?? ''));
+  const finding = last && findingOn(last);
+  return finding?.type === 'pull-progress'
+    ? `its node is pulling the image ${finding.image}: ${pullProgressText(finding)}`
+    : undefined;
+}
 
 /** `reason`: why the container waits. Registries answer alike for a wrong name and a missing login, so some fixes name both. */
 export function imageFix(

@@ -13,6 +13,7 @@ import { cause, causedBy } from '../explanation.ts';
 import { findingCode, findingFix } from '../finding-fixes.ts';
 import type { Sources } from '../sources.ts';
 import { restartText, stuckContainer, warningOf } from './containers.ts';
+import { currentPull } from './images.ts';
 import { memoryGrowthText, memoryKillOf, windowOf } from './memory-kill.ts';
 import { ended, leaving } from './pod-end.ts';
 import { pendingClaim, waiting } from './unplaced-pod.ts';
@@ -64,6 +65,8 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
   const isStarting = containers.length === 0 || stuck.some(({ state }) => state?.waiting?.reason === 'ContainerCreating');
   const claim = isStarting ? await pendingClaim(pod, sources) : undefined;
   if (claim) return { state: phase, why: [claim.why], fixes: claim.fixes, causes: claim.causes };
+  const pull = containers.some(({ state }) => state?.waiting) && currentPull(events);
+  if (pull) return { state: 'starting', why: [pull], fixes: ['wait until the image has arrived'] };
   if (stuck.length > 0) {
     const node = await sources.find(r.nodes, undefined, spec.nodeName);
     const images = node?.status?.images?.flatMap(({ names }) => names ?? []) ?? [];

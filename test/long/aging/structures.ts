@@ -168,6 +168,7 @@ const agent: Structure[] = [
   ]),
   { ...ownedMap('seccomp filters', 'CompiledFilters.#known', 16), seed: call(seeds.fillFilters, 'it.#known', 16) },
   boundedMap('registry connection pools', seeds.connectionPool),
+  boundedMap('completed downloads', (id) => [id, `sha256:${id}`]),
   // It keeps a sixteenth free, and drops a sixteenth at once.
   {
     name: 'usage history',

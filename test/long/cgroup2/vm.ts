@@ -114,7 +114,7 @@ export async function runInVm(entry: string, dir: string, signal: AbortSignal, o
 }
 
 async function buildGuest(entry: string, dir: string): Promise<void> {
-  await bundle({ guest: entry, unpack: 'src/images/layers/unpack-process.ts' }, relative('.', dir));
+  await bundle({ guest: entry, puller: 'src/images/puller/main.ts' }, relative('.', dir));
   for (const path of addOnFiles)
     cpSync(realpathSync(`node_modules/${path}`), join(dir, 'node_modules', path), { recursive: true });
   copyFileSync('dist/schemas.json', join(dir, 'schemas.json'));

@@ -28,6 +28,7 @@ import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
 import { ImageError } from '../../../src/images/errors.ts';
 import { rebuildLayer } from '../../../src/images/layers/layer-recipe.ts';
 import { LayerStore } from '../../../src/images/layers/layer-store.ts';
+import { pullerProcesses } from '../../../src/images/puller/puller-processes.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { test } from '../../support/uvu.ts';
 import { entry, hardLink, layer, sha256, symbolicLink } from './image-fixtures.ts';
@@ -50,6 +51,7 @@ test.after.each(() => {
   execFileSync('rm', ['-rf', dir]);
 });
 
+const puller = pullerProcesses(silentLogger)();
 const never = new AbortController().signal;
 
 /** Unpacks and returns the directory. `packed` is the file on disk, if not the plain tar. */
@@ -57,7 +59,7 @@ async function unpack(content: Buffer, packed = content): Promise<string> {
   const diffId = `sha256:${sha256(content)}`;
   const file = join(dir, 'packed');
   writeFileSync(file, packed);
-  await store.ensure(diffId, never, async () => ({ file, offsetBytes: 0, lengthBytes: packed.length }));
+  await store.ensure(diffId, never, { puller, open: async () => ({ file, offsetBytes: 0, lengthBytes: packed.length }) });
   return store.path(diffId);
 }
 
@@ -84,7 +86,7 @@ test('files keep content, mode, owner, time, links and capabilities, in every co
       gid: 12,
       attributes: new Map([['security.capability', capability]]),
     }),
-    hardLink('bin/same', 'bin/tool'),
+    entry('bin/same', '', { type: '1', linkPath: 'bin/tool', mode: 0o4755, uid: 70_000, gid: 12 }),
     symbolicLink('bin/link', '/bin/tool'),
     entry(`${'long/'.repeat(40)}name`, 'deep'),
     entry('caf\xe9', 'bytes'),
@@ -283,14 +285,14 @@ test('many who want one layer unpack it once; a pinned layer is kept, an unpinne
     return { file, offsetBytes: 0, lengthBytes: content.length };
   };
   const unpin = store.pin([diffId]);
-  await Promise.all([1, 2, 3].map(() => store.ensure(diffId, never, fetch)));
+  await Promise.all([1, 2, 3].map(() => store.ensure(diffId, never, { puller, open: fetch })));
   assert.is(fetched, 1);
   await store.removeExcept(new Set());
   assert.ok(store.has(diffId));
   unpin();
   await Promise.all([store.removeExcept(new Set()), store.removeExcept(new Set())]);
   assert.not(existsSync(store.path(diffId)));
-  await store.ensure(diffId, never, fetch);
+  await store.ensure(diffId, never, { puller, open: fetch });
   assert.is(fetched, 2);
 });
 
@@ -305,8 +307,8 @@ test('one who gives up does not hurt another who wants the same layer', async ()
     return { file, offsetBytes: 0, lengthBytes: content.length };
   };
   const abort = new AbortController();
-  const first = store.ensure(diffId, abort.signal, fetch);
-  const second = store.ensure(diffId, never, fetch);
+  const first = store.ensure(diffId, abort.signal, { puller, open: fetch });
+  const second = store.ensure(diffId, never, { puller, open: fetch });
   abort.abort(new Error('enough'));
   await first.then(
     () => assert.unreachable(),

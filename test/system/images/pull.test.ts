@@ -12,6 +12,7 @@ import type { Executor } from '../../../src/host/executor.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
 import { ImageError, type ImageErrorCode } from '../../../src/images/errors.ts';
 import { createImageStore } from '../../../src/images/image-store.ts';
+import { localPuller } from '../../../src/images/puller/local-puller.ts';
 import { parseChallenges } from '../../../src/images/registry/registry-token.ts';
 import type { ImageStore } from '../../../src/images/types.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
@@ -49,7 +50,9 @@ test.before.each(async () => {
   registry = new TestRegistry();
   await registry.start();
   const insecureRegistries = [registry.host];
-  store = await createImageStore({ dataDir: dir, executor, insecureRegistries, logger: silentLogger, clock });
+  // A puller process would not use this clock.
+  const newPuller = () => localPuller({ clock, logger: silentLogger });
+  store = await createImageStore({ dataDir: dir, executor, insecureRegistries, newPuller, logger: silentLogger, clock });
 });
 test.after.each(async () => {
   await registry.stop();
@@ -155,14 +158,14 @@ test('while a pull is under way, what has come can be asked for', async () => {
     if (content?.[0] !== 0x1f) return false; // Not a compressed layer.
     response.writeHead(200).write(content.subarray(0, 1));
     const timer = setInterval(() => {
-      if (store.receivedBytes(name) === 0) return;
+      if (!store.progress(name)?.arrivedBytes) return;
       clearInterval(timer);
       response.end(content.subarray(1));
     }, 5);
     return true;
   };
   await pull(':1');
-  assert.is(store.receivedBytes(name), 0);
+  assert.is(store.progress(name), undefined);
 });
 
 test('the image for this host is taken from an index, and the digest is that of the index', async () => {

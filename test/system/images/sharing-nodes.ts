@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { Executor } from '../../../src/host/executor.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import { createImageStore, type OwnImageStore } from '../../../src/images/image-store.ts';
+import type { Puller } from '../../../src/images/puller/tasks.ts';
 import { ImagePeerClient } from '../../../src/images/sharing/image-peer-client.ts';
 import { ImageShareServer } from '../../../src/images/sharing/image-share-server.ts';
 import type { ImagePeer, ImagePeers, Requester } from '../../../src/images/sharing/messages.ts';
@@ -32,6 +33,7 @@ export interface NodeOptions {
   insecureRegistries: string[];
   bytesPerSecond?: number;
   clock?: Clock;
+  newPuller?: () => Puller;
 }
 
 export class SharingNodes {
@@ -48,7 +50,7 @@ export class SharingNodes {
   }
 
   async add(name: string, options: NodeOptions): Promise<TestNode> {
-    const { speaksForCluster = true, insecureRegistries, bytesPerSecond = 1e9, clock = systemClock } = options;
+    const { speaksForCluster = true, insecureRegistries, bytesPerSecond = 1e9, clock = systemClock, newPuller } = options;
     const dir = join(this.dir, name);
     mkdirSync(dir);
     const streamsSocket = join(dir, 'streams.sock');
@@ -66,6 +68,7 @@ export class SharingNodes {
       executor: this.#executor,
       insecureRegistries,
       peerClient: nodes,
+      newPuller,
     });
     const shareEndpoint = new ImageShareServer({
       ...parts,
@@ -104,7 +107,10 @@ export class SharingNodes {
   /** Does what the peer threads do. */
   #pass(asking: TestNode, socket: Socket): void {
     socket.on('error', () => undefined);
+    const endUnused = () => socket.destroy();
+    socket.once('end', endUnused);
     socket.once('data', (first: Buffer) => {
+      socket.off('end', endUnused);
       const end = first.indexOf('\n');
       const [to = '', names = '', image] = first.subarray(0, end).toString().split(' ');
       if (to === '?') {

@@ -73,18 +73,20 @@ test('a WireGuard key that never reached the disk is replaced', async () => {
 test('layers that a failed pull has unpacked are flushed before an image refers to them', async () => {
   const diffId = `sha256:${'1'.repeat(64)}`;
   const steps: string[] = [];
-  const tools = {
-    run: async () => ({ exitCode: 0, stdout: JSON.stringify({ diffId, sizeBytes: 1 }) }),
-    check: async (command: string) => void steps.push(command),
-  } as never;
+  const tools = { check: async (command: string) => void steps.push(command) } as never;
+  const unpack = async (_name: string, { target }: { target: { dir: string } }) => {
+    mkdirSync(target.dir);
+    return { diffId, sizeBytes: 1 };
+  };
   const layers = new LayerStore({ dir: dataDir, executor: tools });
   await layers.open(new Map());
   const { signal } = new AbortController();
   const fetch = async () => ({ file: '', offsetBytes: 0, lengthBytes: 1 });
-  await layers.ensure(diffId, signal, fetch);
-  const records = { add: async () => void steps.push('record'), referencesOf: () => [], digestsOf: () => [] };
+  const source = { puller: { run: unpack } as never, open: fetch, openLayer: fetch };
+  await layers.ensure(diffId, signal, source);
+  const records = { get() {}, add: async () => void steps.push('record'), referencesOf: () => [], digestsOf: () => [] };
   const parts = { layers, records, keeping: { claim: () => () => undefined }, marks: { added() {} }, clock: systemClock };
-  const admit = () => new Admission(parts as never).admit({ diffIds: [diffId] } as never, { references: [] }, signal, fetch);
+  const admit = () => new Admission(parts as never).admit({ diffIds: [diffId] } as never, { references: [] }, signal, source);
   await admit();
   await admit();
   assert.equal(steps, ['sync', 'record', 'record']);

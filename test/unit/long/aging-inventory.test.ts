@@ -26,7 +26,9 @@ const exempt: Record<string, string> = {
 };
 
 test('the aging test observes every BoundedMap', () => {
-  const creations = sources.flatMap(({ text }) => [...text.matchAll(/new BoundedMap\b[^(]*\(\s*'?([^',]*)/g)]);
+  // Its process ends when it is idle.
+  const lasting = sources.filter(({ file }) => file !== 'src/images/puller/local-puller.ts');
+  const creations = lasting.flatMap(({ text }) => [...text.matchAll(/new BoundedMap\b[^(]*\(\s*'?([^',]*)/g)]);
   const missing = creations.map(([, name]) => name!).filter((name) => !isObserved(name));
 
   assert.ok(creations.length > 0);

@@ -11,6 +11,7 @@ import {
   type Keyring,
   type PulledImage,
   parseReference,
+  pullProgressText,
 } from '../../../images/index.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
@@ -57,7 +58,7 @@ export const isAboutImage = (reason: string): boolean => Object.values(reasons).
 /** A pull with this error will probably fail again, but is retried by its back-off. */
 const retryNeverMs = 60_000;
 /** The interval of events about a long pull. */
-const progressMs = 30_000;
+const progressMs = 10_000;
 
 export class ImagePuller {
   readonly #options: ImagePullerOptions;
@@ -126,8 +127,11 @@ export class ImagePuller {
   async #withProgress<T>(pod: Pod, reference: string, fieldPath: string | undefined, pulling: Promise<T>): Promise<T> {
     const { images, events, clock } = this.#options;
     const reportProgress = () => {
-      const received = Math.floor(images.receivedBytes(reference) / 2 ** 20);
-      events.record(pod, 'Normal', 'Pulling', `Pulling image "${reference}": ${received} MiB received`, fieldPath);
+      const progress = images.progress(reference);
+      if (progress) {
+        const message = `Pulling image "${reference}": ${pullProgressText(progress)}`;
+        events.record(pod, 'Normal', 'Pulling', message, fieldPath, { type: 'pull-progress', image: reference, ...progress });
+      }
       timer = clock.setTimer(progressMs, reportProgress);
     };
     let timer = clock.setTimer(progressMs, reportProgress);

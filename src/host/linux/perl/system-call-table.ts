@@ -15,6 +15,9 @@ export const systemCalls = {
   fsopen: { x64: 430, arm64: 430 },
   fsync: { x64: 74, arm64: 82 },
   kill: { x64: 62, arm64: 129 },
+  lgetxattr: { x64: 192, arm64: 9 },
+  llistxattr: { x64: 195, arm64: 12 },
+  lsetxattr: { x64: 189, arm64: 6 },
   mknodat: { x64: 259, arm64: 33 },
   mount: { x64: 165, arm64: 40 },
   mount_setattr: { x64: 442, arm64: 442 },
@@ -39,6 +42,7 @@ export const systemCalls = {
   syncfs: { x64: 306, arm64: 267 },
   umount2: { x64: 166, arm64: 39 },
   unshare: { x64: 272, arm64: 97 },
+  utimensat: { x64: 280, arm64: 88 },
   wait4: { x64: 61, arm64: 260 },
   write: { x64: 1, arm64: 64 },
 };

@@ -127,7 +127,7 @@ export function fakeImages(agent: SimProcess): ImageStore {
       return images.get(reference)!;
     },
     isOpenTo: () => true,
-    receivedBytes: () => 0,
+    progress: () => undefined,
     setUsers: () => undefined,
     writableLayer: (id) => id,
     volumesDir: undefined,

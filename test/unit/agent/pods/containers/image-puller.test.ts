@@ -14,7 +14,10 @@ test('the progress of a long pull is reported', async () => {
   const reported: string[] = [];
   const pulling = Promise.withResolvers<Image>();
   let received = 0;
-  const images = { pull: () => pulling.promise, receivedBytes: () => received } as unknown as ImageStore;
+  const images = {
+    pull: () => pulling.promise,
+    progress: () => ({ arrivedBytes: received, totalBytes: 2 ** 30 }),
+  } as unknown as ImageStore;
   const puller = new ImagePuller({
     images,
     secret: (name) => (name === 'there' ? ({ data: {} } as unknown as Secret) : undefined),
@@ -24,16 +27,16 @@ test('the progress of a long pull is reported', async () => {
   const imagePullSecrets = [{ name: 'there' }, { name: 'one' }, { name: 'two' }];
   const pod = { metadata: { name: 'p' }, spec: { containers: [], imagePullSecrets } } as unknown as Pod;
   const image = puller.ensure(pod, { reference: 'large', policy: 'Always' }, new AbortController().signal);
-  await clock.advance(29_000);
+  await clock.advance(9_000);
   assert.equal(reported.splice(0), ['Normal Pulling: Pulling image "large"'], 'and of missing secrets nothing yet');
   received = 300 * 2 ** 20;
-  await clock.advance(31_000);
-  const progress = 'Normal Pulling: Pulling image "large": 300 MiB received';
+  await clock.advance(11_000);
+  const progress = 'Normal Pulling: Pulling image "large": 300 MiB of 1 GiB received';
   assert.equal(reported.splice(0), [progress, progress]);
   pulling.resolve({ id: 'i', sizeBytes: 5 } as Image);
   await image;
   assert.equal(reported.splice(0), [
-    'Normal Pulled: Successfully pulled image "large" in 1m0s (1m0s including waiting). Image size: 5 bytes.',
+    'Normal Pulled: Successfully pulled image "large" in 20s (20s including waiting). Image size: 5 bytes.',
   ]);
   await clock.advance(60_000);
   assert.equal(reported, [], 'nothing more when it is there');
@@ -42,7 +45,7 @@ test('the progress of a long pull is reported', async () => {
 test("an image's source is reported, unless it came from its registry alone", async () => {
   const reported = async (origin: PulledImage['origin']) => {
     const messages: string[] = [];
-    const images = { pull: async () => ({ id: 'i', sizeBytes: 5, origin }), receivedBytes: () => 0 } as unknown as ImageStore;
+    const images = { pull: async () => ({ id: 'i', sizeBytes: 5, origin }), progress: () => undefined } as unknown as ImageStore;
     const events = { record: (...[, , , message]: unknown[]) => messages.push(String(message)) };
     const puller = new ImagePuller({ images, secret: () => undefined, events, clock: new ManualClock() });
     const pod = { metadata: { name: 'p' }, spec: { containers: [] } } as unknown as Pod;
@@ -66,7 +69,7 @@ test('only those who could pull an image may run it', async () => {
     pull: async () => {
       throw new ImageError('ImagePull', 'denied');
     },
-    receivedBytes: () => 0,
+    progress: () => undefined,
   } as unknown as ImageStore;
   const login = JSON.stringify({ auths: { 'example.com': { username: 'u', password: 'p' } } });
   const data = { '.dockerconfigjson': Buffer.from(login).toString('base64') };
@@ -136,7 +139,7 @@ test('a pod that was made because its tag has moved needs the image to which it 
       present = newer;
       return newer;
     },
-    receivedBytes: () => 0,
+    progress: () => undefined,
   } as unknown as ImageStore;
   const events = { record: () => undefined };
   const puller = new ImagePuller({ images, secret: () => undefined, events, clock: new ManualClock() });

@@ -1,0 +1,168 @@
+/** Unpacks one layer: decompresses it, digests its tar, and writes its files and its recipe. */
+
+import { createHash } from 'node:crypto';
+import { chmodSync, closeSync, ftruncateSync, mkdirSync, rmSync, writeFileSync, writeSync } from 'node:fs';
+import { Readable, type Transform, Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip, createZstdDecompress } from 'node:zlib';
+import { removeScratch } from '../../lib/removal.ts';
+import { compressionOf } from '../compression.ts';
+import { RecipeWriter } from './layer-recipe.ts';
+import { LayerTree } from './layer-tree.ts';
+import type { Reading } from './sparse-files.ts';
+import { TarError, type TarHeader } from './tar-format.ts';
+import { TarReader } from './tar-reader.ts';
+
+/** The largest layer that is accepted: entries and unpacked bytes. */
+export const layerLimits = { entriesMax: 2_000_000, bytesMax: 64 * 1024 ** 3 };
+
+/** New paths, for the parts of a layer. */
+export interface LayerFiles {
+  dir: string;
+  /** See layer-recipe.ts. Not written if too much of the layer is outside of its files. */
+  recipe: string;
+  /** The list of its directories that have no entry: see parents.ts. Not written if there are none. */
+  implicit: string;
+}
+
+export interface Unpacked {
+  /** sha256:… of the uncompressed tar. */
+  diffId: string;
+  sizeBytes: number;
+}
+
+const chunkBytes = 256 * 1024;
+
+/** Reads the layer from its start: gzip, zstd or a plain tar. Its first chunk shows which. */
+type Open = (stop: AbortSignal) => AsyncGenerator<Buffer>;
+
+export async function unpackLayer(open: Open, files: LayerFiles): Promise<Unpacked> {
+  const first = await unpackOnce(open, files, new Set());
+  if (first.replaced.size === 0) return first.unpacked;
+
+  // The replaced content is in no file, so the recipe must contain it.
+  await removeScratch(files.dir);
+  return (await unpackOnce(open, files, first.replaced)).unpacked;
+}
+
+async function unpackOnce(
+  open: Open,
+  files: LayerFiles,
+  replaced: ReadonlySet<string>,
+): Promise<{ unpacked: Unpacked; replaced: ReadonlySet<string> }> {
+  mkdirSync(files.dir);
+  chmodSync(files.dir, 0o755);
+  using recipe = new RecipeWriter(files.recipe);
+  const tree = new LayerTree(files.dir);
+  const reader = new TarReader((part) => recipe.literal(part));
+  const hash = createHash('sha256');
+  const steps = extract(reader, tree, recipe, replaced);
+  const stop = new AbortController();
+  const packed = open(stop.signal);
+
+  let sizeBytes: number;
+  try {
+    await decompress(packed, (chunk) => {
+      hash.update(chunk);
+      reader.push(chunk);
+      steps.next();
+    });
+    reader.end();
+    sizeBytes = steps.next().value ?? 0;
+  } finally {
+    // Closes the file that was being written.
+    steps.return(0);
+    stop.abort();
+    await packed.return(undefined);
+  }
+
+  const implicit = tree.finish();
+  if (implicit.length > 0) writeFileSync(files.implicit, implicit.join('\0'), 'latin1');
+  if (recipe.isUsable) recipe.flush();
+  else rmSync(files.recipe);
+  return { unpacked: { diffId: `sha256:${hash.digest('hex')}`, sizeBytes }, replaced: tree.replaced };
+}
+
+async function decompress(packed: AsyncGenerator<Buffer>, take: (chunk: Buffer) => void): Promise<void> {
+  const { value: start, done } = await packed.next();
+  if (done) throw new TarError('the layer is empty');
+
+  async function* whole() {
+    yield start;
+    yield* packed;
+  }
+  const sink = new Writable({
+    highWaterMark: 4 * chunkBytes,
+    // By the next tick, another thread is decompressing the next chunk.
+    write: (chunk: Buffer, _encoding, written) =>
+      process.nextTick(() => {
+        try {
+          if (!sink.destroyed) take(chunk);
+        } catch (error) {
+          return written(error as Error);
+        }
+        written();
+      }),
+  });
+  await pipeline([Readable.from(whole(), { highWaterMark: 1 }), ...decompressorFor(start), sink]);
+}
+
+function decompressorFor(start: Buffer): Transform[] {
+  const compression = compressionOf(start);
+  if (compression === 'gzip') return [createGunzip({ chunkSize: chunkBytes })];
+  if (compression === 'zstd') return [createZstdDecompress({ chunkSize: chunkBytes })];
+  if (compression) throw new TarError(`it is compressed with ${compression}; only gzip and zstd are supported`);
+  return [];
+}
+
+/** Returns the sum of the files' sizes. */
+function* extract(reader: TarReader, tree: LayerTree, recipe: RecipeWriter, replaced: ReadonlySet<string>): Reading<number> {
+  const { entriesMax, bytesMax } = layerLimits;
+  let [entries, sizeBytes] = [0, 0];
+  for (let header = yield* reader.next(); header; header = yield* reader.next()) {
+    sizeBytes += header.sizeBytes;
+    if (++entries > entriesMax) throw new TarError(`more than ${entriesMax} entries`);
+    if (sizeBytes > bytesMax) throw new TarError(`more than ${bytesMax} bytes`);
+    if (!/^[0-6]$/.test(header.type)) throw new TarError(`${header.path}: entries of type ${header.type} are not supported`);
+
+    const path = tree.place(header);
+    if (path === undefined) continue;
+    if (header.type !== '0') {
+      tree.add(path, header);
+      continue;
+    }
+
+    const descriptor = tree.createFile(path);
+    try {
+      const isInFile = header.sizeBytes > 0 && !header.sparse && !replaced.has(path);
+      if (isInFile) recipe.file(path, header.sizeBytes);
+      const write = bodyWriter(descriptor, header);
+      yield* reader.body((part) => {
+        if (!isInFile) recipe.literal(part);
+        write(part);
+      });
+      tree.completeFile(path, descriptor, header);
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+
+  yield* reader.drain();
+  return sizeBytes;
+}
+
+function bodyWriter(descriptor: number, { sparse, sizeBytes }: TarHeader): (part: Buffer) => void {
+  if (sparse) ftruncateSync(descriptor, sparse.sizeBytes);
+  const extents = sparse?.parts ?? [{ at: 0, length: sizeBytes }];
+  let [index, doneBytes] = [0, 0];
+
+  return (part) => {
+    for (let from = 0; from < part.length; ) {
+      const { at, length } = extents[index]!;
+      const written = writeSync(descriptor, part, from, Math.min(part.length - from, length - doneBytes), at + doneBytes);
+      from += written;
+      doneBytes += written;
+      if (doneBytes === length) [index, doneBytes] = [index + 1, 0];
+    }
+  };
+}
