@@ -59,6 +59,24 @@ const built = image([base, layer(entry('etc/'), entry('etc/greeting', 'hello\n')
   StopSignal: 'SIGQUIT',
 });
 
+test('a directory without an entry keeps what it has in the lower layers of each image, also after a restart', async () => {
+  const top = layer(entry('tmp/note', 'x'), entry('data/app/settings', 'y'));
+  const owned = (uid: number) => layer(entry('tmp/', '', { mode: 0o1777 }), entry('data/', '', { uid, gid: uid, mode: 0o750 }));
+  const images = [1000, 2000].map((uid) => ({ image: image([base, owned(uid), top]), tags: [`app:${uid}`] }));
+  await store.importArchive(dockerArchive(archive(), images), never);
+  store = await openStore();
+
+  for (const uid of [1000, 2000]) {
+    const root = await store.mountRoot('c', (await store.find(`app:${uid}`))!);
+    const listed = inRoot(root, 'busybox stat -c "%a %u" /tmp /data /data/app; cat /tmp/note /data/app/settings');
+    assert.is(listed, `1777 0\n750 ${uid}\n755 0\nxy`);
+  }
+
+  await store.removeRoot('c');
+  await store.prune({ all: true });
+  for (const name of ['p', 'implicit']) assert.equal(readdirSync(join(dir, 'images', name)), []);
+});
+
 test('a Docker archive is imported with its config, found by every form of its name, and runs', async () => {
   for (const options of [[], ['--gzip']]) {
     const images = await store.importArchive(

@@ -431,6 +431,22 @@ test('an image that is there does not help a pod that always asks the registry',
   assert.match(fixes[0] ?? '', 'IfNotPresent');
 });
 
+test('a pod that waits for a long pull shows its progress, until the pull has ended', async () => {
+  const { ask, add } = await world();
+  await add(r.nodes, nodeNamed('a'));
+  const waiting = { reason: 'ContainerCreating' };
+  await add(r.pods, pod('p', { phase: 'Pending', containerStatuses: [container({ state: { waiting } })] }));
+
+  const finding: Finding = { type: 'pull-progress', image: 'web:1', arrivedBytes: 2 ** 20, totalBytes: 2 ** 30 };
+  await add(r.events, {
+    ...eventOf('Pod', 'p', { reason: 'Pulling', message: '', finding, lastTimestamp: ago(9) }),
+    type: 'Normal',
+  });
+  assert.equal((await ask({ of: 'pod/p' })).why, ['its node is pulling the image web:1: 1 MiB of 1 GiB received']);
+  await add(r.events, { ...eventOf('Pod', 'p', { reason: 'Pulled', message: '', lastTimestamp: ago(1) }), type: 'Normal' });
+  assert.equal((await ask({ of: 'pod/p' })).why, ['container web is being created']);
+});
+
 test('a Deployment shows its rollout and why its new pods are not ready; a service and an Ingress why they route nowhere', async () => {
   const { ask, add } = await world();
   const progress = { type: 'Progressing', status: 'False', reason: 'ProgressDeadlineExceeded' };

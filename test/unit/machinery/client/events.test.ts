@@ -116,6 +116,20 @@ test('endless events about one object are rate-limited, and others still get thr
   assert.equal(counts(), [26, 1]);
 });
 
+test('the progress of a long pull stays one event, and does not suppress the next', async () => {
+  const { client, recorder } = await setUp();
+  for (let arrivedBytes = 1; arrivedBytes <= 40; arrivedBytes++) {
+    const finding = { type: 'pull-progress', image: 'web', arrivedBytes, totalBytes: 40 } as const;
+    recorder.record(pod, 'Normal', 'Pulling', `${arrivedBytes} of 40`, undefined, finding);
+    await recorder.flush();
+  }
+  recorder.record(pod, 'Normal', 'Pulled', 'pulled');
+  await recorder.flush();
+
+  const messages = client.all(events, 'n').map(({ message }) => message);
+  assert.equal(messages.sort(), ['40 of 40', 'pulled']);
+});
+
 test('normal events that reach the limit do not suppress a warning', async () => {
   const { client, recorder } = await setUp();
   for (let time = 0; time < 30; time++) recorder.record(pod, 'Normal', 'SuccessfulCreate', 'created');
