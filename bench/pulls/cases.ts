@@ -34,7 +34,7 @@ export const cases: Record<string, Case> = {
   gzip: { images: small },
   zstd: { images: { zstd: [{ ...base, compression: 'zstd' }] } },
   large: { images: large },
-  five: { images: Object.fromEntries(layers('app', 5, 40, 400).map((top) => [top.name, [base, top]])) },
+  five: { images: Object.fromEntries(layers('app', 5, 40, 2_000).map((top) => [top.name, [base, top]])) },
   layers: { images: { layers: layers('tiny', 39, 0.1, 20) } },
   // The window is the largest of Linux' defaults.
   distant: { images: small, line: { roundTripMs: 100, windowBytes: 6 * 2 ** 20 } },
