@@ -1,12 +1,16 @@
 /** Turns system and library error codes into plain messages. */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { errorMessage } from '../../lib/errors.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
 
 /** Such as `ENOENT: no such file or directory, open '/a'`, also within a longer message; some calls name no path. */
 const systemError = /\b(E[A-Z]+): [^,:]+, [a-z]+(?: '([^']*)')?(?: -> '([^']*)')?/g;
 
 export function failureText(error: unknown): string {
+  // All that node:http says about a response that is cut off.
+  if (errorCode(error) === 'ECONNRESET' && errorMessage(error) === 'aborted')
+    return "the transfer broke off before its end. Try again; if it fails again, the node's log has the cause";
+
   return errorMessage(error).replaceAll(systemError, (whole, code: string, path = 'a file', target?: string) => {
     if (code === 'ENOENT') {
       const dir = dirname(target ?? path);

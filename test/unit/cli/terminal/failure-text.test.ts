@@ -1,9 +1,11 @@
 /** Error output of commands: the cause and the fix, not a library's message. */
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { get } from 'node:http';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { accessError } from '../../../../src/cli/client/api-access.ts';
 import { callDaemon } from '../../../../src/cli/client/control-client.ts';
@@ -105,6 +107,15 @@ test('a subcommand known from other tools suggests the intended command', async 
 test('a node that never reported is not shown as silent for decades', () => {
   const decision = { type: 'failed-over', node: 'a', silentSeconds: 1_797_900_000, fenced: false } as const;
   assert.is(decisionText(decision), 'failed over from a, which never reported');
+});
+
+test('a response that is cut off says so', async () => {
+  const server = createServer((socket) => socket.resume().end('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nx'));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const [response] = await once(get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port }), 'response');
+
+  assert.match(await text(response).catch(failureText), 'the transfer broke off');
+  server.close();
 });
 
 test.run();
