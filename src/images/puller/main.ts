@@ -1,6 +1,7 @@
 /** A puller process: runs the agent's downloads and unpacks, so that neither their load nor a malicious layer affects it. */
 import { errorCode, errorMessage, KontikiError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { trustCas } from '../../lib/net/system-trust.ts';
 import { systemClock } from '../../lib/time/clock.ts';
 import { localPuller } from './local-puller.ts';
 import type { Progress, Reply, Request } from './tasks.ts';
@@ -45,6 +46,10 @@ async function run({ task, name, input }: Extract<Request, { task: number }>): P
   }
 }
 
-process.on('message', (request: Request) => ('abort' in request ? running.get(request.abort)?.abort() : run(request)));
+process.on('message', (request: Request) => {
+  if ('cas' in request) trustCas(request.cas);
+  else if ('abort' in request) running.get(request.abort)?.abort();
+  else void run(request);
+});
 // The agent needs it no longer, or has ended.
 process.on('disconnect', () => process.exit());

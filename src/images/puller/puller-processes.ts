@@ -6,6 +6,7 @@ import type { ChildProcess } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { spawn } from '../../host/linux/processes/spawn.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { trustedCas } from '../../lib/net/system-trust.ts';
 import { entryFile } from '../../lib/process/entry-points.ts';
 import { oomScores, setOomScore } from '../../lib/process/oom-score.ts';
 import { ImageError } from '../errors.ts';
@@ -65,6 +66,9 @@ class PullerProcess {
     this.#child.on('message', (reply: Reply) => this.#receive(reply));
     this.#child.on('error', (error) => this.#fail(error.message));
     this.#child.on('exit', (code, signal) => this.#fail(signal ? `signal ${signal}` : `exit code ${code}`));
+
+    const cas = trustedCas();
+    if (cas) this.#send({ cas });
   }
 
   get tasks(): number {

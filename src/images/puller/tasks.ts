@@ -55,7 +55,7 @@ export interface Puller {
   ): Promise<Result<Name>>;
 }
 
-export type Request = { task: number; name: TaskName; input: Input<TaskName> } | { abort: number };
+export type Request = { task: number; name: TaskName; input: Input<TaskName> } | { abort: number } | { cas: readonly string[] };
 
 export type Reply =
   | { task: number; progress: Progress }

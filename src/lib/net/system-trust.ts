@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import tls from 'node:tls';
 import { errorCode, errorMessage } from '../errors.ts';
 
-let trusted = false;
+let trusted: readonly string[] | undefined;
 
 /**
  * Makes every TLS client of this thread that sets no `ca`, including fetch, trust the host's CAs. The first call takes 60 ms of
@@ -12,10 +12,18 @@ let trusted = false;
  */
 export function trustSystemCas(): void {
   if (trusted) return;
-  trusted = true;
   const system = systemCas();
   // Debian's directory has three copies of each certificate.
-  if (system.length > 0) tls.setDefaultCACertificates([...new Set([...system, ...tls.getCACertificates('extra')])]);
+  trustCas(system.length > 0 ? [...new Set([...system, ...tls.getCACertificates('extra')])] : []);
+}
+
+/** What `trustSystemCas` has found, if it has run. */
+export const trustedCas = (): readonly string[] | undefined => trusted;
+
+/** Takes the `trustedCas` of a parent process, which saves most of that time. */
+export function trustCas(cas: readonly string[]): void {
+  trusted = cas;
+  if (cas.length > 0) tls.setDefaultCACertificates([...cas]);
 }
 
 /** Node.js prints an error for a missing directory, so without one the bundles of the distributions are read here. */
