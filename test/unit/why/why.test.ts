@@ -78,6 +78,7 @@ const eventOf = (kind: string, name: string, { finding, fieldPath, ...event }: E
   }) as never;
 
 interface EventFacts {
+  type?: 'Normal';
   reason: string;
   message: string;
   finding?: Finding;
@@ -438,12 +439,9 @@ test('a pod that waits for a long pull shows its progress, until the pull has en
   await add(r.pods, pod('p', { phase: 'Pending', containerStatuses: [container({ state: { waiting } })] }));
 
   const finding: Finding = { type: 'pull-progress', image: 'web:1', arrivedBytes: 2 ** 20, totalBytes: 2 ** 30 };
-  await add(r.events, {
-    ...eventOf('Pod', 'p', { reason: 'Pulling', message: '', finding, lastTimestamp: ago(9) }),
-    type: 'Normal',
-  });
+  await add(r.events, eventOf('Pod', 'p', { type: 'Normal', reason: 'Pulling', message: '', finding, lastTimestamp: ago(9) }));
   assert.equal((await ask({ of: 'pod/p' })).why, ['its node is pulling the image web:1: 1 MiB of 1 GiB received']);
-  await add(r.events, { ...eventOf('Pod', 'p', { reason: 'Pulled', message: '', lastTimestamp: ago(1) }), type: 'Normal' });
+  await add(r.events, eventOf('Pod', 'p', { type: 'Normal', reason: 'Pulled', message: '' }));
   assert.equal((await ask({ of: 'pod/p' })).why, ['container web is being created']);
 });
 
