@@ -346,7 +346,7 @@ backup:
     # CA bundle (PEM) for verifying the S3 server. Default: the host's trusted CAs.
     #caFile: /etc/kontiki/s3-ca.pem  # example
 
-# Alert notifications: see docs/user/monitoring.md. Cluster setting.
+# Alert notifications: see docs/user/alerts.md. Cluster setting.
 alerts:
   # Notification receivers. `type` is webhook (Alertmanager's format), ntfy, slack, discord or telegram. Keep secrets in
   # ClusterSettings, which only administrators can read, or in files that are not world-readable.

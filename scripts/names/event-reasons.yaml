@@ -11,19 +11,19 @@ own:
     ExitWatchLost: [Warning, the agent's watch for container exits has failed]
     FailedMirrorPod: [Warning, the API refused a static pod's mirror pod]
     HostLogsNotWritable:
-      [Warning, "the agent cannot write to /var/log, which affects [log shippers](../user/logs.md#log-shippers)"]
+      [Warning, "the agent cannot write to /var/log, which affects [log shippers](behavior/monitoring.md#log-files)"]
     IngressNotServed: [Warning, the node cannot apply an Ingress configuration]
     InvalidStaticPod: [Warning, a static pod's file is ignored]
     KubeletPortUnavailable: [Warning, the agent cannot serve the kubelet port]
     NetworkProbeFailed: [Warning, "the probe cannot run, so the pod network is not monitored"]
     NetworkUnavailable: [Warning, the probe found the node's pod network broken]
-    NodeLeaseLost: [Warning, "the node has lost its [fencing](../user/high-availability.md#fencing) lease"]
+    NodeLeaseLost: [Warning, "the node has lost its [fencing](behavior/failover.md#fencing) lease"]
     NodeLeaseRegained: [Normal, the node has its lease again]
     PortOfPod: [Warning, "a pod's `hostPort` takes the traffic of a host process"]
     ReplicationProcessOutdated:
       [
         Warning,
-        "pods still use the replication process of an [earlier release](../user/replicas.md#after-an-upgrade-from-100-or-earlier); drain the node once",
+        "pods still use the replication process of an [earlier release](../user/upgrading/from-1.0.0.md#replicated-volumes); drain the node once",
       ]
     ReplicationSecretExposed: [Warning, an outdated replication process shows its secret to local users; drain the node once]
     RuntimeNotChanged: [Warning, the node keeps its previous container runtime until it is drained and restarted]
@@ -38,10 +38,10 @@ own:
     ImageChanged: [Normal, a moved image tag started an automatic rollout]
     ImageNotFollowed: [Warning, the check for a new image has failed]
     ImageVolumeNotKept:
-      [Warning, "a Compose container's `VOLUME` has [no PVC](../user/compose.md#anonymous-volumes), so its data will be lost"]
-    LeaseLost: [Warning, "the container was [fenced](../user/high-availability.md#fencing)"]
+      [Warning, "a Compose container's `VOLUME` has [no PVC](behavior/compose.md#anonymous-volumes), so its data will be lost"]
+    LeaseLost: [Warning, "the container was [fenced](behavior/failover.md#fencing)"]
     MountNotShared: [Warning, "`mountPropagation` does not work, since the host's mount is not shared"]
-    MountUnresponsive: [Warning, "the file system of a volume [hangs](../user/storage.md#a-mount-that-hangs)"]
+    MountUnresponsive: [Warning, "the file system of a volume [hangs](behavior/volumes.md#a-mount-that-hangs)"]
     NoExclusiveCPUs: [Warning, "the pod, or every pod of the Node, runs without exclusive CPUs"]
     Rebalanced: [Normal, the pod was evicted to rebalance the nodes]
     UnsupportedOption: [Warning, the node rejected the pod for a field that it cannot honor]
@@ -57,20 +57,20 @@ own:
     FillsUp: [Warning, "the volume, or the Node's disk, will soon be full"]
     NoPlaceForCopy: [Warning, no node can host a missing replica]
     RecordOutdated:
-      [Warning, "a replica has [newer data than recorded](../user/replicas.md#after-a-restore), and the volume continues from it"]
+      [Warning, "a replica has [newer data than recorded](../user/replica-recovery.md#after-a-restore), and the volume continues from it"]
     ReplicaDifferencesKept:
-      [Warning, "a resync has [overwritten unexpected differences](../user/replicas.md#overwritten-differences), and kept a copy"]
-    ReplicaFileDeleted: [Warning, "the open file of a replica was [deleted](../user/replicas.md#a-deleted-replica-file)"]
+      [Warning, "a resync has [overwritten unexpected differences](../user/replica-recovery.md#overwritten-differences), and kept a copy"]
+    ReplicaFileDeleted: [Warning, "the open file of a replica was [deleted](behavior/replicas.md#a-deleted-replica-file)"]
     ReplicaFileNotSaved: [Warning, "a replica's deleted file cannot be saved yet, as on a full disk; do not reboot the node"]
     ReplicaFileSaved: [Warning, a replica's deleted file was saved with all of its data]
     ReplicaForPod: [Normal, a replica is built on a node where a pending pod fits]
     SharedOnOneNode: [Warning, all pods of a ReadWriteMany or ReadOnlyMany PVC run on one node]
-    ReplicaOrphaned: [Warning, "a replica was kept as an [orphan](../user/replicas.md#orphans)"]
+    ReplicaOrphaned: [Warning, "a replica was kept as an [orphan](../user/replica-recovery.md#orphans)"]
     ReplicaOutdated: [Warning, the disk of the only replica was rolled back; later writes are lost]
     ReplicaUnverified: [Warning, "the volume continues from a replica that may be outdated, since the others are gone"]
-    ReplicasDiffer: [Warning, "a [scrub](../user/replicas.md#scrubbing) found a difference"]
-    ReplicasDiverged: [Warning, "replicas have different writes; [choose one](../user/replicas.md#diverged-replicas)"]
-    VolumeLost: [Warning, "the volume's node or file is [gone](../user/storage.md#lost-volumes)"]
+    ReplicasDiffer: [Warning, "a [scrub](behavior/replicas.md#scrubbing) found a difference"]
+    ReplicasDiverged: [Warning, "replicas have different writes; [choose one](../user/replica-recovery.md#diverged-replicas)"]
+    VolumeLost: [Warning, "the volume's node or file is [gone](../user/lost-volumes.md)"]
     VolumeMoveFailed: [Warning, the volume stays on its node]
     VolumeMoveWaits: [Warning, a pod that cannot be evicted delays a move]
     VolumeMoved: [Normal, a move has finished]
@@ -81,7 +81,7 @@ own:
     AccessClosed:
       [
         Warning,
-        "all requests are refused, because an [access rule](../user/ingress.md#unsupported-access-rules) cannot be enforced",
+        "all requests are refused, because an [access rule](behavior/ingress.md#unsupported-access-rules) cannot be enforced",
       ]
     BackendMissing: [Warning, a backend Service or port is missing; requests get HTTP 503]
     BackendNotSupported: [Warning, this type of backend is not served]
@@ -92,10 +92,10 @@ own:
     CertificateOrderWaiting: [Warning, "the namespace has reached its bound of ACME orders, or its quota of Secrets"]
     ClassNotServed: [Warning, "the built-in controller is disabled, or the class has an invalid node selector"]
     EntryPointMissing: [Warning, an IngressRoute has no entry point that is served]
-    ExternalIPUnavailable: [Warning, "another holds the address or port of an [external IP](../user/services.md#external-ips)"]
-    ErrorPagesMissing: [Warning, "the Service for [error pages](../user/ingress.md#error-pages) is unusable"]
+    ExternalIPUnavailable: [Warning, "another holds the address or port of an [external IP](behavior/services.md#external-ips)"]
+    ErrorPagesMissing: [Warning, "the Service for [error pages](behavior/ingress.md#error-pages) is unusable"]
     FailedToUpdateEndpointSlices: [Warning, a quota or a policy refuses a Service's EndpointSlice]
-    HostShared: [Warning, "[another namespace](../user/ingress.md#hosts-and-namespaces) uses the same host"]
+    HostShared: [Warning, "[another namespace](behavior/ingress.md#hosts-and-namespaces) uses the same host"]
     InvalidRoute: [Warning, "a route, or an object that routes use, is [left out](kubernetes.md#malformed-routes)"]
     NameAnnounced: [Normal, an mDNS name is announced]
     NameTaken: [Warning, another device has the mDNS name]
@@ -121,7 +121,7 @@ own:
 
   ClusterSettings and GitOps:
     ManifestsApplied: [Normal, a source was applied]
-    ManifestsNotPruned: [Warning, "[pruning](../user/gitops.md#pruning) is blocked, or needs a confirmation"]
+    ManifestsNotPruned: [Warning, "[pruning](behavior/gitops.md#pruning) is blocked, or needs a confirmation"]
     ManifestsPruned: [Normal, objects were pruned]
     ManifestsRefused: [Warning, a source has an error; its objects are kept]
     ManifestsRemoved: [Normal, a removed source has no objects left]

@@ -5,29 +5,29 @@ Annotations that you set:
   acme-directory:
     [
       IngressClass or GatewayClass,
-      "the CA's directory URL; turns on [ACME certificates](../user/ingress.md#tls-certificates-acme-lets-encrypt)",
+      "the CA's directory URL; turns on [ACME certificates](../user/certificates.md)",
     ]
   acme-dns-credentials: [IngressClass or GatewayClass, "the Secret in `kube-system` with lego's environment variables"]
   acme-dns-flags: [IngressClass or GatewayClass, further flags for lego]
   acme-dns-image: [IngressClass or GatewayClass, lego's image]
   acme-dns-names: [IngressClass or GatewayClass, which namespaces may order which names]
   acme-dns-provider:
-    [IngressClass or GatewayClass, "lego's DNS provider; turns on [DNS-01](../user/ingress.md#dns-01-and-wildcards)"]
+    [IngressClass or GatewayClass, "lego's DNS provider; turns on [DNS-01](behavior/certificates.md#dns-01-and-wildcards)"]
   acme-dns-resolvers: [IngressClass or GatewayClass, DNS servers that see the public zone]
   acme-orders-per-namespace: [IngressClass or GatewayClass, how many orders a namespace may place in 3 hours]
   address:
     [
       "IngressClass, Gateway or Service",
-      "IP addresses of the load balancer's pool, or `auto`: a [dedicated address](../user/load-balancers.md#addresses-for-ingresses-and-gateways)",
+      "IP addresses of the load balancer's pool, or `auto`: a [dedicated address](behavior/load-balancers.md#addresses-for-ingresses-and-gateways)",
     ]
-  backup: [PVC, "`true` or `false`: whether it gets [scheduled backups](../user/volume-backups.md)"]
+  backup: [PVC, "`true` or `false`: whether it gets [scheduled backups](../user/backups.md)"]
   backup-request: [PVC, each new value requests one backup]
   needs-caller:
-    ["Compose service, Service", "whether it must be [reachable](../user/compose.md#names-and-traffic) to become healthy"]
+    ["Compose service, Service", "whether it must be [reachable](behavior/compose-releases.md#traffic) to become healthy"]
   bind-mounts:
     [
       "Pod; a label in Compose files",
-      "`shared`: all nodes have the same data in its [bind mounts](../user/compose.md#bind-mounts), so it may move",
+      "`shared`: all nodes have the same data in its [bind mounts](behavior/compose.md#bind-mounts), so it may move",
     ]
   dns-aliases: [Service, "more DNS names in its namespace, comma-separated"]
   follow-image: [workload, "a poll interval such as `10m`: [roll out](../user/automatic-rollouts.md) when an image tag moves"]
@@ -35,20 +35,20 @@ Annotations that you set:
     [PVC, "`None`: a pod's `fsGroup` changes no file of a built-in volume; set by a [migration](../user/migration.md)"]
   image-quota: [Namespace, "the total size of its [images](../user/images.md), such as `50Gi`"]
   state-bytes:
-    [ResourceQuota, "in `spec.hard`: the [size of the namespace's objects](../user/requirements.md#a-quota-for-a-namespace)"]
-  kept-images: ["Secret, ConfigMap", "imported [images](../user/images.md#remove-images) that count as used, separated by commas"]
+    [ResourceQuota, "in `spec.hard`: the [size of the namespace's objects](../user/quotas.md#a-quota-for-a-namespace)"]
+  kept-images: ["Secret, ConfigMap", "imported [images](behavior/images.md#remove-images) that count as used, separated by commas"]
   local-name: [LoadBalancer Service, "its [mDNS name](../user/home-network.md#mdns-names-local)"]
   machines:
     [
       IngressClass or GatewayClass,
       "a label selector for the [nodes that serve it](../user/ingress.md#serve-ingresses-on-selected-nodes); default: all",
     ]
-  on-lease-loss: [Pod, "`Stop` or `Keep`: whether it is [fenced](../user/high-availability.md#fencing)"]
-  on-removal: [any object, "`Keep`: GitOps [never prunes it](../user/gitops.md#exclude-an-object-from-pruning)"]
+  on-lease-loss: [Pod, "`Stop` or `Keep`: whether it is [fenced](behavior/failover.md#fencing)"]
+  on-removal: [any object, "`Keep`: GitOps [never prunes it](behavior/gitops.md#exclude-an-object-from-pruning)"]
   restart-on-change: [workload, "`true`: [roll out](../user/automatic-rollouts.md) when one of its ConfigMaps or Secrets changes"]
-  side-cars: [CSIDriver, "`none`: the [driver](../user/csi-drivers.md) has no sidecars, so Kontiki does their work"]
+  side-cars: [CSIDriver, "`none`: the [driver](behavior/csi.md#sidecars) has no sidecars, so Kontiki does their work"]
   start-after:
-    ["Pod, with a scheduling gate of the same name", "its [startup order](../user/compose.md#startup-order), such as `db=ready`"]
+    ["Pod, with a scheduling gate of the same name", "its [startup order](behavior/compose.md#startup-order), such as `db=ready`"]
 
 Controller names, taints and finalizers:
   AddressAssigned: [condition of a Service, why it lacks the load balancer address that it requests]
@@ -58,8 +58,8 @@ Controller names, taints and finalizers:
   ingress: [controller of an IngressClass, the built-in Ingress controller]
   local: [provisioner of a StorageClass, "[local and replicated volumes](../user/storage.md)"]
   local-volume: [finalizer of a PV, waits until the node has removed the volume's files]
-  restoring: [taint, "`NoSchedule` while a [full restore](../user/recovery.md#restore-everything) waits for nodes"]
-  unsteady: [taint, "`PreferNoSchedule` on a [flapping node](../user/high-availability.md#pod-failover)"]
+  restoring: [taint, "`NoSchedule` while a [full restore](../user/restore-everything.md) waits for nodes"]
+  unsteady: [taint, "`PreferNoSchedule` on a [flapping node](behavior/failover.md#pod-failover)"]
 
 Labels that Kontiki sets:
   acme-order: ["Secret, Job or Pod", belongs to an unfinished ACME order]
@@ -68,7 +68,7 @@ Labels that Kontiki sets:
   compose-anonymous: [PVC, holds anonymous volumes of a Compose service]
   compose-inspection: [Pod, "a temporary pod with which `kontiki compose up` inspects an image"]
   compose-project: [Compose objects, the project]
-  compose-release: [Secret, "the record of a [release](../user/compose.md#releases-and-rollbacks) of this Compose project"]
+  compose-release: [Secret, "the record of a [release](../user/compose-updates.md#releases-and-rollbacks) of this Compose project"]
   compose-run: [Pod, "a pod of `kontiki compose run`"]
   compose-service: [Compose objects, the service]
   helm-chart: [Helm release, the HelmChart that owns it]
@@ -107,7 +107,7 @@ Annotations that Kontiki sets on workloads:
   compose-release-holder: [Secret, the command that works on a Compose release]
   compose-release-renewed: [Secret, the last heartbeat of that command]
   compose-release-state: [Secret, the state of a Compose release]
-  compose-network: [Compose objects, "`isolated`: the project has [its own network](../user/compose.md#several-projects)"]
+  compose-network: [Compose objects, "`isolated`: the project has [its own network](behavior/compose.md#several-projects)"]
   compose-options: [Pod, "Compose options that a pod's spec cannot express, as JSON"]
   compose-restart-with: ["workload, Pod", "its Compose dependencies with `restart: true`"]
   compose-started: [Service, the versions of a Compose service whose dependencies have been met]
@@ -119,16 +119,16 @@ Annotations that Kontiki sets on workloads:
   first-ready: [Service, "with `prefer-ready`: a pod has been ready; `after-trial` if only once it was reachable"]
   health-gate: [Service, "with `prefer-ready`: the cluster has the default `compose-health-gate`"]
   withhold-updates: [Service, "with `prefer-ready`: a new version is no endpoint until it is ready"]
-  prefer-ready: [Service, "its unready pods get [traffic](../user/compose.md#names-and-traffic) as a last resort"]
+  prefer-ready: [Service, "its unready pods get [traffic](behavior/compose.md#names-and-traffic) as a last resort"]
   virtual-ip: [Service, the Service whose cluster IP its names resolve to]
   virtual-ip-of: [Service, the headless Service to whose pods it forwards all ports]
   dns-pod-aliases: [Service, DNS names that resolve to its pods despite a virtual IP]
   own-names: [Service, names that each of its pods resolves to itself]
-  prefer-local: [Service, "nodes that have one of its pods keep [client addresses](../user/compose.md#client-addresses)"]
+  prefer-local: [Service, "nodes that have one of its pods keep [client addresses](behavior/compose.md#client-addresses)"]
   configuration: [pod template, a new value starts an automatic rollout]
   configuration-seen: [workload, the last seen state of its ConfigMaps and Secrets]
   fencing-exemption:
-    [Pod, "`TiedToNode`, `FencingDisabled` or `Revoked`: why it is [not fenced](../user/high-availability.md#fencing)"]
+    [Pod, "`TiedToNode`, `FencingDisabled` or `Revoked`: why it is [not fenced](behavior/failover.md#fencing)"]
   fits-on: [Pod, the nodes where it would fit if its volumes had replicas there]
   image-digests: [Pod, "the digest that each image must have, as JSON"]
   inspect-image: [Pod, "the agent pulls the image, and reports on it in the container's status"]
@@ -160,11 +160,11 @@ Annotations that Kontiki sets on volumes:
   full-disk: [Node, "the largest users of its disk while that is full, as JSON"]
   io-fault: [PV, "`ReadOnly/NODE` or `Stalled/NODE`, while that fault lasts"]
   kept-differences:
-    [PV, "where nodes keep [data that a resync has overwritten](../user/replicas.md#overwritten-differences), as JSON"]
-  last-scrub: [PV, "the result of the last [scrub](../user/replicas.md#scrubbing), as JSON"]
+    [PV, "where nodes keep [data that a resync has overwritten](../user/replica-recovery.md#overwritten-differences), as JSON"]
+  last-scrub: [PV, "the result of the last [scrub](behavior/replicas.md#scrubbing), as JSON"]
   local-size: [PV, its file system's size in bytes]
   made-with: [PVC, "the same pod's new PVCs, which are provisioned on one node"]
-  missing: [PV, "its file is [missing](../user/storage.md#lost-volumes) on its node"]
+  missing: [PV, "its file is [missing](../user/lost-volumes.md) on its node"]
   move-from: [PV, the node whose replica a move replaces]
   move-step: [PV, the current step of a move]
   move-to: [PV, "the destination of `kontiki volume move`"]
@@ -191,7 +191,7 @@ Annotations that Kontiki sets on other objects:
   awaits-owner: [restored object, "its former UID, until it has its owner references again"]
   awaits-status: [imported Job, "it has finished, and is suspended until it has its status again"]
   backup-of-files: [ClusterSettings, "a digest of the `backup` section that was imported from a node's file"]
-  claim-ranks: [Service, "the addresses and ports that it [asked for after another Service](../user/services.md#external-ips)"]
+  claim-ranks: [Service, "the addresses and ports that it [asked for after another Service](behavior/services.md#external-ips)"]
   confirmed-upgrade:
     [
       ClusterSettings,

@@ -39,7 +39,7 @@ function keysPage(): string {
   return `${notice(keysFile)}
 # Annotations, labels and taints
 
-These are all names under \`kontiki.io/\`. Do not edit those that Kontiki sets, or copy them into manifests. [Hardening](../user/security.md) lists what a namespace's editor can do with them.
+These are all names under \`kontiki.io/\`. Do not edit those that Kontiki sets, or copy them into manifests. [Security](behavior/security.md#labels-and-annotations) lists what a namespace's editor can do with them.
 
 ${tables(keys, '| key | on | meaning |', (name) => code(fullKey(name)))}
 `;

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Signs packages/SHA256SUMS with the SSH key that KONTIKI_SIGNING_KEY names, and verifies the signature as docs/user/install.md does.
+# Signs packages/SHA256SUMS with the SSH key that KONTIKI_SIGNING_KEY names, and verifies the signature as
+# docs/reference/behavior/installation.md does.
 # With --check it only tries the key, so that a release does not fail for it after hours.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -20,7 +20,7 @@ import { deletedVolumes } from './trashed-volumes.ts';
 const deletedMax = 200;
 const lately = 86_400_000;
 
-/** Handlers by path, all for GET; see docs/user/history.md. */
+/** Handlers by path, all for GET; see docs/reference/behavior/history.md. */
 export function historyRoutes(context: HistoryContext): OwnPaths {
   const { source, table, store, authorizer, clock } = context;
   const recent = new RecentChanges(context);

@@ -1,4 +1,4 @@
-/** The API's paths below /kontiki. RBAC decides who may use each: see docs/user/dashboard.md. */
+/** The API's paths below /kontiki. RBAC decides who may use each: see docs/reference/behavior/dashboard.md. */
 
 import { whatIfPath } from '../../api/requests/authorization.ts';
 import type { OwnPath, OwnPaths } from '../../api/requests/types.ts';

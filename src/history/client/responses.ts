@@ -1,4 +1,4 @@
-/** The history API's responses (docs/user/history.md), for the CLI and the dashboard. It imports no Kubernetes types. */
+/** The history API's responses (docs/reference/behavior/history.md), for the CLI and the dashboard. It imports no Kubernetes types. */
 import type { RestorationFailure } from './restore-text.ts';
 
 export interface FieldChange {

@@ -2,7 +2,7 @@
  * The changes that can stop a working setup (docs/adr/0080-changed-defaults.md). First look for one behavior that serves old and
  * new users: it needs no row. An adoptable default is the last resort, for an input that must give two results.
  *
- * To add a change: its row here and in docs/user/changed-defaults.md. An adoptable one also has its old behavior under
+ * To add a change: its row here and in docs/user/upgrading. An adoptable one also has its old behavior under
  * `pendingDefaults.includes(NAME)`, and its case in test/long/upgrade/behaviors.ts.
  */
 import { isAtLeast } from '../../lib/version.ts';

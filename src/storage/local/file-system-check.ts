@@ -101,7 +101,7 @@ export const needsRepair = (file: string): StorageError =>
   new StorageError(
     'Volume',
     'its file system has errors that e2fsck does not repair automatically. Back it up with "kontiki volume backup create", then run on this node: ' +
-      `flock ${quoted(file)} e2fsck -f ${quoted(file)} (see "Repair a volume" in docs/user/storage.md)`,
+      `flock ${quoted(file)} e2fsck -f ${quoted(file)} (see docs/user/repair-volume.md)`,
   );
 
 const quoted = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`);

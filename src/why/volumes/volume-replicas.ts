@@ -48,7 +48,7 @@ export function describeReplicas(volume: PersistentVolume, isReady: (node: strin
   }
   for (const [node, dir] of Object.entries(keptDifferencesOf(volume))) {
     why.push(`its replica on ${node} differed unexpectedly; a resync has overwritten that data, and kept a copy`);
-    fixes.push(`check the application's data, then delete ${dir} on ${node} (docs/user/replicas.md)`);
+    fixes.push(`check the application's data, then delete ${dir} on ${node} (docs/user/replica-recovery.md)`);
   }
   return { why, fixes };
 }

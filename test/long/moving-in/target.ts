@@ -72,7 +72,7 @@ export class Target {
     assert.is(await this.#statusOf('public', ips.internal), '404');
   }
 
-  /** Follows "DNS-01 and wildcards" and "Take over a Secret from cert-manager" in ingress.md. */
+  /** Follows "DNS-01 and wildcards" and "Take over a Secret from cert-manager" in certificates.md. */
   async takeOverCertificate(acme: AcmeDns): Promise<void> {
     const pairs = (values: object) => Object.entries(values).map((pair) => pair.join('='));
     const credentials = pairs(acme.credentials()).map((pair) => `--from-literal=${pair}`);

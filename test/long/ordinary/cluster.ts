@@ -48,7 +48,7 @@ export class Cluster {
     const server = await Server.create(this.servers.length + 1);
     this.servers.push(server);
     // The second rule is for the node exporter, which uses the host's network.
-    await server.run(`${documented('requirements.md', 'ufw allow')}\nufw allow 9100/tcp`);
+    await server.run(`${documented('firewall.md', 'ufw allow')}\nufw allow 9100/tcp`);
     return server;
   }
 

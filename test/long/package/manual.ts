@@ -59,8 +59,7 @@ async function joinOverSsh(kubectl: string): Promise<void> {
       const host = await hostPool.add(name, root);
       await host.run(`mkdir -p .ssh; echo '${key.trim()}' >.ssh/authorized_keys`);
     }
-    // The page says to replace the first two lines.
-    await first.run(['sh kontiki install', ...block('Install the first node').split('\n').slice(2)].join('\n'));
+    await first.run(block('Install the first node'));
     await first.run(block('Join over SSH'));
     assert.is((await first.run('kubectl get nodes')).match(/^node-\d +Ready /gm)?.length, 3);
   } finally {
@@ -89,7 +88,8 @@ await countChecks(30, async (dir, signal, say) => {
     first.give(kubectl, 'kubectl');
     await first.run('install kubectl /usr/local/bin; ln -s /usr/local/bin/kubectl /usr/bin');
     await check('the first node bootstraps a cluster', async () => {
-      assert.match(await first.run(block('Install the first node')), /^machine-1 +(Not)?Ready /m);
+      const commands = block('Install the first node').replace(/^sh kontiki install.*\n/, block('Use the Debian package'));
+      assert.match(await first.run(commands), /^machine-1 +(Not)?Ready /m);
     });
     let untouched = '';
     for (const name of ['machine-2', 'machine-3']) {
@@ -99,7 +99,9 @@ await countChecks(30, async (dir, signal, say) => {
       untouched = await node.run(traces);
       await check(`${name} joins by a token`, async () => {
         const token = (await first.run('kontiki token create --nodes 1')).trim();
-        await node.run(block('Join with a token').replace('kontiki.…', token));
+        const [installPackage] = block('Use the Debian package').split('\n');
+        const joinCluster = block('Join with a token').replace('kontiki.…', token).replace('sh kontiki', 'kontiki');
+        await node.run(`${installPackage}\n${joinCluster}`);
       });
     }
     await check('pods run on all three', async () => {

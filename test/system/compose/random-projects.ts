@@ -86,7 +86,7 @@ export function randomProject(random: Random): RandomProject {
         { type: 'tmpfs', target: '/b' },
         { type: 'bind', source: '../up', target: '/c', read_only: true },
       ]);
-      // Compose skips a long entry that an earlier file has too, so a short one with its target would win. See known-issues.md.
+      // Compose skips a long entry that an earlier file has too, so a short one with its target would win. See behavior/compose.md.
       return [...short.filter((one) => one.split(':')[1] !== long.target), long];
     },
     secrets: () => [pick(['key', { source: 'key', target: 'other', mode: pick([unquoted('0440'), '0400', unquoted('0o600')]) }])],

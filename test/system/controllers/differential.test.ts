@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { test } from '../../support/uvu.ts';
-import { rows } from './exceptions.ts';
+import { manualRows } from './exceptions.ts';
 import { type Oracle, startOracle } from './kubernetes.ts';
 import { compareAll, describeFault, type Result } from './run.ts';
 import { aimedStories } from './stories/aimed.ts';
@@ -26,10 +26,10 @@ async function compare(names: string[]): Promise<Result[]> {
   return results;
 }
 
-test('each exception names a row of the manual', () => {
+test('each exception names a row of the manual, unless it only depends on timing', () => {
   const manual = readFileSync('docs/reference/kubernetes.md', 'utf8');
   assert.equal(
-    rows.filter((row) => !manual.includes(`\n| ${row} |`)),
+    manualRows.filter((row) => !manual.includes(`\n| ${row} |`)),
     [],
   );
 });

@@ -1,4 +1,4 @@
-/** The differences from Kubernetes 1.34 that the test accepts. Each names its row in docs/reference/kubernetes.md. */
+/** The differences from Kubernetes 1.34 that the test accepts. */
 
 import { isFinished } from '../../../src/controllers/pod-state.ts';
 import type { Json } from '../differential/servers.ts';
@@ -11,17 +11,22 @@ export interface Context {
   steps: readonly string[];
 }
 
-/** Lines that differ without changing what happens next. They are left out, and the comparison goes on. */
-interface KnownLines {
+interface Exception {
+  /** Its row in docs/reference/kubernetes.md. */
   row: string;
+  /** What both systems leave to timing. Only a comparison notices that, so the manual has no such row. */
+  timing?: string;
+}
+
+/** Lines that differ without changing what happens next. They are left out, and the comparison goes on. */
+interface KnownLines extends Exception {
   kontiki?: RegExp;
   kubernetes?: RegExp;
   onlyIf?: (context: Context) => boolean;
 }
 
 /** A different decision, after which the clusters cannot be compared any more. All differing lines of a side must match its pattern. */
-interface Divergence {
-  row: string;
+interface Divergence extends Exception {
   kontiki: RegExp;
   kubernetes: RegExp;
   onlyIf: (context: Context, difference: Difference) => boolean;
@@ -65,6 +70,7 @@ const knownLines: KnownLines[] = [
   },
   {
     row: 'reason of `Progressing` while `Recreate` waits for the old pods',
+    timing: 'it is NewReplicaSetAvailable or ReplicaSetUpdated',
     ...onBothSides(/^Deployment web Progressing=True\/(NewReplicaSetAvailable|ReplicaSetUpdated)$/),
     onlyIf: (context) =>
       one(context, 'Deployment')?.spec.strategy.type === 'Recreate' &&
@@ -72,12 +78,14 @@ const knownLines: KnownLines[] = [
   },
   {
     row: 'reason of `Progressing` once a new ReplicaSet has a pod',
+    timing: 'it becomes ReplicaSetUpdated, but Kubernetes can keep NewReplicaSetCreated on a busy host',
     kontiki: /^Deployment web Progressing=True\/ReplicaSetUpdated$/,
     kubernetes: /^Deployment web Progressing=True\/NewReplicaSetCreated$/,
     onlyIf: (context) => one(context, 'Deployment')?.status.updatedReplicas > 0,
   },
   {
     row: '`currentHealthy` of a PodDisruptionBudget with the reason `SyncFailed`',
+    timing: 'it keeps its last count, and no disruption is allowed',
     ...onBothSides(/^PodDisruptionBudget web currentHealthy=/),
     onlyIf: (context) => one(context, 'PodDisruptionBudget')?.status.conditions?.[0]?.reason === 'SyncFailed',
   },
@@ -171,6 +179,7 @@ const divergences: Divergence[] = [
   },
   {
     row: 'dependent without `blockOwnerDeletion`, whose owner is deleted in the foreground but has another finalizer',
+    timing: 'it is collected at once, or when the owner is gone',
     ...onBothSides(/^ConfigMap /),
     onlyIf: (context) =>
       all(context, 'ConfigMap').some(({ metadata: { name, deletionTimestamp } }) => {
@@ -180,6 +189,7 @@ const divergences: Divergence[] = [
   },
   {
     row: 'terminating dependent whose owners were deleted together',
+    timing: 'it still names one or several of them',
     ...onBothSides(/^ConfigMap \S+ of-.* Terminating$/),
     onlyIf: (_, { kontiki, kubernetes }) => withoutOwners(kontiki) === withoutOwners(kubernetes),
   },
@@ -236,7 +246,8 @@ function onBothSides(pattern: RegExp): Record<keyof Difference, RegExp> {
   return { kontiki: pattern, kubernetes: pattern };
 }
 
-export const rows = [resynced, ...knownLines, ...divergences].map(({ row }) => row);
+const exceptions: Exception[] = [resynced, ...knownLines, ...divergences];
+export const manualRows = exceptions.filter(({ timing }) => !timing).map(({ row }) => row);
 
 export function withoutKnownLines(difference: Difference, context: Context): { difference: Difference; rows: string[] } {
   const left = { ...difference };

@@ -1,6 +1,6 @@
 /**
  * The differences from kube-apiserver 1.34 that the test accepts. Each has a pattern for the line of a finding, and most also a condition on
- * the requests that led to it. docs/reference/kubernetes.md gives the reasons for those that are not version skew.
+ * the requests that led to it. docs/reference/kubernetes.md and README.md give the reasons for those that are not version skew.
  */
 
 import { messageName } from '../../../src/api/protobuf/decoding.ts';

@@ -15,7 +15,7 @@ const succeeds = (command: string) =>
 const signs = (key: string, option = '') => succeeds(`KONTIKI_SIGNING_KEY=${key} bash ${script} ${option}`);
 
 function verifies(): boolean {
-  const [commands] = /^ssh-keygen -Y verify[^`]+/m.exec(readFileSync('docs/user/install.md', 'utf8')) ?? [];
+  const [commands] = /^ssh-keygen -Y verify[^`]+/m.exec(readFileSync('docs/reference/behavior/installation.md', 'utf8')) ?? [];
   assert.ok(commands);
   return succeeds(`cp release-signers packages; cd packages; ${commands}`);
 }

@@ -35,7 +35,7 @@ test('unknown commands and options are found', () => {
 });
 
 test('the manual names only commands and options that --help lists', () => {
-  const pages = markdownFiles().filter((file) => file === 'README.md' || file.startsWith('docs/user/'));
+  const pages = markdownFiles().filter((file) => /^(README\.md|docs\/(user|reference\/behavior)\/)/.test(file));
   const found = pages.flatMap((page) => invocationsIn(readFileSync(page, 'utf8')).map((line) => ({ page, line })));
   assert.ok(found.length > 100);
   const problems = found.flatMap(({ page, line }) => {

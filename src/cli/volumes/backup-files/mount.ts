@@ -156,7 +156,7 @@ function failureOf(code: number | null, path: string, message: string): CliError
     case exit.outside:
       return usageError(`${path} goes through a symlink that leaves the volume: pass the path of its target in the volume`);
     case exit.notMounted:
-      return commandFailed(`cannot mount the backup (see "Repair a volume" in docs/user/storage.md): ${message}`);
+      return commandFailed(`cannot mount the backup (see docs/user/repair-volume.md): ${message}`);
     default:
       return commandFailed(message || 'the command that reads the backup was killed');
   }

@@ -77,7 +77,10 @@ export async function askForReplacement(options: ReplacementOptions): Promise<Me
   const others = members.filter(({ id }) => id !== identity.id);
   if (others.length === 0) {
     const what = 'no other cluster member is known. No file was changed';
-    throw new NodeError('LogDamaged', `${reason}; ${what}: restore a backup (kontiki backup restore), see docs/user/recovery.md`);
+    throw new NodeError(
+      'LogDamaged',
+      `${reason}; ${what}: restore a backup (kontiki backup restore), see docs/user/restore-state.md`,
+    );
   }
   const next = identity.replacement ?? (await newReplacement(host, reason));
   // Persisted before any request: from here on the old identity must not be used, even if the log is readable next time.

@@ -1,6 +1,6 @@
 /**
  * Mutually authenticated connections between a volume's replicas. The pre-shared key is valid for one volume and one term, and is
- * exchanged only through the cluster's API: see docs/user/security.md.
+ * exchanged only through the cluster's API: see docs/reference/behavior/security.md.
  */
 import { once } from 'node:events';
 import { chmod, rm } from 'node:fs/promises';

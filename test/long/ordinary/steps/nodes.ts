@@ -1,4 +1,4 @@
-/** What the administrator does to nodes, by docs/user/nodes.md. */
+/** What the administrator does to nodes, by docs/user/nodes.md and maintenance.md. */
 import { applicationOf, applications } from '../applications.ts';
 import { eventually, say } from '../commands.ts';
 import type { Month, Step } from '../month.ts';

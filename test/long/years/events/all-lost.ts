@@ -3,7 +3,7 @@ import type { YearEvent } from '../event.ts';
 
 export const allLost: YearEvent = {
   name: 'a fire: all nodes are lost, and new ones are bought',
-  manual: 'recovery.md: Restore a cluster from a snapshot; storage.md: Lost volumes',
+  manual: 'restore-state.md: Restore the cluster state; lost-volumes.md: Lost volumes',
   needsBackup: true,
   happen: async (owner, first) => {
     await Promise.all(owner.nodes.map((node) => node.switchOff()));

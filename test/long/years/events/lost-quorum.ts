@@ -2,7 +2,7 @@ import type { YearEvent } from '../event.ts';
 
 export const lostQuorum: YearEvent = {
   name: 'a flood: all nodes but one seem to be lost, and are dry again weeks later',
-  manual: 'recovery.md: Recover from quorum loss',
+  manual: 'lost-quorum.md: Recover from quorum loss',
   happen: async (owner, survivor) => {
     const lost = owner.nodes.filter((node) => node !== survivor);
     await Promise.all(lost.map((node) => node.switchOff()));

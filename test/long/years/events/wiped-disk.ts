@@ -2,7 +2,7 @@ import type { YearEvent } from '../event.ts';
 
 export const wipedDisk: YearEvent = {
   name: 'a data directory is deleted',
-  manual: 'recovery.md: data directory was wiped; storage.md: Lost volumes',
+  manual: 'recovery.md: data directory was wiped; lost-volumes.md: Lost volumes',
   needsBackup: true,
   happen: async (owner, victim) => {
     await victim.switchOff();

@@ -1,4 +1,4 @@
-/** The quota of docs/user/requirements.md bounds a namespace, for every kind. */
+/** The quota of docs/user/quotas.md bounds a namespace, for every kind. */
 import { readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
@@ -22,7 +22,7 @@ import { isStored } from '../kinds/support.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
 import { failureOf } from '../widgets.ts';
 
-const manual = readFileSync(new URL('../../../../docs/user/requirements.md', import.meta.url), 'utf8');
+const manual = readFileSync(new URL('../../../../docs/user/quotas.md', import.meta.url), 'utf8');
 const quota = [...manual.matchAll(/```yaml\n(.*?)```/gs)]
   .map(([, yaml]) => parse(yaml!))
   .find(({ kind }) => kind === 'ResourceQuota');

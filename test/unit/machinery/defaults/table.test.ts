@@ -1,6 +1,6 @@
 /** Each changed default finds its objects and no others. */
 
-import { readFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { version } from '../../../../src/lib/version.ts';
 import type { Survey } from '../../../../src/machinery/defaults/survey.ts';
@@ -174,8 +174,8 @@ test('a pod is listed itself if its owner belongs to another API group', async (
 });
 
 test('each is documented, and belongs to this release or an earlier one', () => {
-  const page = readFileSync('docs/user/changed-defaults.md', 'utf8');
-  for (const name of defaultNames) assert.match(page, `| \`${name}\` |`);
+  const pages = globSync('docs/user/upgrading/*.md').map((page) => readFileSync(page, 'utf8'));
+  for (const name of defaultNames) assert.match(pages.join(''), `| \`${name}\` |`);
   assert.equal(defaultsOf(version), defaultNames);
 });
 

@@ -68,7 +68,7 @@ spec:
   template:
     spec:
       restartPolicy: Never
-      # The NetworkPolicy can refuse a new pod's first connection: docs/user/known-issues.md.
+      # The NetworkPolicy can refuse a new pod's first connection: docs/reference/behavior/networking.md.
       initContainers:
         - name: wait
           image: registry.example.test/postgres:15

@@ -1,0 +1,30 @@
+/** The manual stays short. CONTRIBUTING.md says where a fact goes that does not fit. */
+import { globSync, readFileSync } from 'node:fs';
+import * as assert from 'uvu/assert';
+import { test } from '../../support/uvu.ts';
+
+const wordsMax = 28_000;
+const pageWordsMax = 1_000;
+
+/** Lists for look-up, which nobody reads through. */
+const lists = ['releases', 'known-issues', 'tested-platforms'].map((name) => `docs/user/${name}.md`);
+
+/** The start pages, guides and emergencies, with their words as `wc -w` counts them. */
+const pages = globSync('docs/user/*.md')
+  .filter((file) => !lists.includes(file))
+  .map((file) => ({ file, words: readFileSync(file, 'utf8').trim().split(/\s+/).length }));
+
+test(`no guide has more than ${pageWordsMax} words`, () => {
+  assert.ok(pages.some(({ file }) => file === 'docs/user/install.md'));
+  assert.equal(
+    pages.filter(({ words }) => words > pageWordsMax),
+    [],
+  );
+});
+
+test(`the guides together have at most ${wordsMax} words`, () => {
+  const total = pages.reduce((sum, { words }) => sum + words, 0);
+  assert.ok(total <= wordsMax, `they have ${total}; move rules to docs/reference/behavior`);
+});
+
+test.run();
