@@ -70,12 +70,12 @@ export function makeDebianPackage(file: string, tree: string, made: DebianPackag
     symlinkSync('../lib/kontiki/kontiki', targetPath('usr/bin/kontiki'));
     write(
       'usr/lib/systemd/system/kontiki.service',
-      systemdUnit('/usr/bin/kontiki', 'man:kontiki(1) file:///usr/share/doc/kontiki/INSTALL.md'),
+      systemdUnit('/usr/bin/kontiki', 'man:kontiki(1) file:///usr/lib/kontiki/docs/README.md'),
     );
     copy('scripts/package/config.yaml', 'etc/kontiki/config.yaml');
     for (const name of ['reference.yaml', 'joining.yaml'])
       copy(`cluster-config/${name}`, `usr/share/doc/kontiki/examples/${name}`);
-    copy('docs/user/install.md', 'usr/share/doc/kontiki/INSTALL.md');
+    symlinkSync('../../../lib/kontiki/docs/user/install.md', targetPath('usr/share/doc/kontiki/INSTALL.md'));
     copy('LICENSE', 'usr/share/doc/kontiki/copyright');
     symlinkSync(`../../../lib/kontiki/dist/${noticesFile}`, targetPath(`usr/share/doc/kontiki/${noticesFile}`));
     const program = kontikiProgram();

@@ -56,6 +56,7 @@ export function manualPage(program: Command, version: string): string {
       '.BR "kontiki up" ,',
       'and KONTIKI_TOKEN.',
     ],
+    ...['.TP', '.I /usr/lib/kontiki/docs/README.md', 'The index of the manual.'],
     ...['.TP', '.I /var/lib/kontiki', 'State of the cluster, images, volumes and pods.'],
     '',
   ].join('\n');

@@ -1,9 +1,11 @@
-/** The directory tree in every package: the launcher, the build, and its npm dependencies for one architecture. */
+/** The directory tree in every package: the launcher, the build, the manual, and the npm dependencies for one architecture. */
+
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
+import { copyDocs } from './docs.ts';
 import { isLicenseFile } from './npm-libraries.ts';
 
 /** Debian's architecture names, mapped to Node.js'. */
@@ -47,6 +49,7 @@ export function makeTree(dir: string, architecture: Architecture, dist: string, 
     cpSync(modules, join(dir, 'node_modules'), { recursive: true, verbatimSymlinks: true });
     cpSync(dist, join(dir, 'dist'), { recursive: true });
     for (const file of ['kontiki', 'LICENSE']) copyFileSync(file, join(dir, file));
+    copyDocs(dir);
     // Drops checkout-only fields: npm would ask users to allow the package's scripts.
     const { scripts, devDependencies, ...rest } = manifest;
     writeFileSync(join(dir, 'package.json'), `${JSON.stringify({ ...rest, version }, undefined, 2)}\n`);

@@ -3,6 +3,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { tolerating } from '../lib/errors.ts';
+import { guidePath } from '../lib/manual.ts';
 import { isQualifiedDevice } from '../machinery/devices/cdi-names.ts';
 import { type ConfiguredDevice, devicePath } from '../machinery/settings/devices.ts';
 import { type Finding, good, warning } from './finding.ts';
@@ -55,7 +56,7 @@ export function examineDevices(configured: readonly ConfiguredDevice[], root = '
   });
   const nvidia = filesIn(root, /^nvidia\d+$/).map((path) => ({
     ...good('device', `GPU ${path}`),
-    fix: 'to expose it to pods, see docs/user/devices.md',
+    fix: `to expose it to pods, see ${guidePath('devices.md')}`,
   }));
   return [
     ...missing.map(({ name, path }) =>

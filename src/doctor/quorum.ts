@@ -1,4 +1,5 @@
 /** Reports a lost quorum, and a changed IP address as its cause. Pure. */
+import { guidePath } from '../lib/manual.ts';
 import { type QuorumLoss, quorumCause, quorumFix, stateAgeText } from '../machinery/diagnosis/quorum-loss.ts';
 import type { MemberView } from '../rpc/messages/membership.ts';
 import { type Finding, problem } from './finding.ts';
@@ -25,7 +26,7 @@ export function examineAddressChange({ recorded, current, peerPort }: Addresses,
     'on every node: systemctl stop kontiki',
     `put KONTIKI_OPTIONS="--join ADDRESS:${peerPort}" into /etc/default/kontiki, with the new address of any other node`,
     'systemctl start kontiki',
-    'remove that line when kontiki member list shows the new addresses (docs/user/nodes.md, "Change IP addresses")',
+    `remove that line when kontiki member list shows the new addresses (${guidePath('nodes.md')}, "Change IP addresses")`,
   ];
   return [problem('IP address', message, steps.join('; '))];
 }

@@ -1,4 +1,5 @@
 /** Explains why no node accepts a pod, and how to fix it. Pure. */
+import { guidePath } from '../lib/manual.ts';
 import type { Refusal, RefusalCause, Unplaced } from '../machinery/diagnosis/decisions.ts';
 import { amountText, counted, listed } from '../machinery/values/words.ts';
 import { deviceShortageMessage } from './devices/shortage-messages.ts';
@@ -210,7 +211,7 @@ function holderMessage(holders: NonNullable<Refusal['holders']>, count: number):
       case 'ingress':
         return {
           who: `port ${port} in use for Ingresses and Gateways`,
-          fix: 'disable the built-in ingress controller on that node (see docs/user/ingress.md)',
+          fix: `disable the built-in ingress controller on that node (see ${guidePath('ingress.md')})`,
         };
       case 'program':
         return { who: `port ${port} in use by a process on the host`, fix: `stop the process that listens on port ${port}` };

@@ -1,4 +1,5 @@
 /** Finds configuration for an add-on that a built-in replaces. It has no effect, so it gets a warning and an Event. Pure. */
+import { guidePath } from '../../lib/manual.ts';
 import { helmCharts } from '../helm/helm-charts.ts';
 import type { KubeObject, Service } from '../kinds/types.ts';
 import { requestKeys, sharingKeys } from '../network/address-requests.ts';
@@ -47,7 +48,7 @@ export function ignoredConfiguration(kind: string, object: KubeObject): IgnoredC
   if (kind !== 'HelmChartConfig' || !packagedChart.test(name)) return undefined;
 
   const why = `there is no HelmChart ${name}, because Kontiki has built-ins in place of the charts of k3s`;
-  const message = `This object has no effect, including any access restrictions in it: ${why}. See docs/user/add-ons.md`;
+  const message = `This object has no effect, including any access restrictions in it: ${why}. See ${guidePath('add-ons.md')}`;
   return { reader: { resource: helmCharts, name }, message };
 }
 

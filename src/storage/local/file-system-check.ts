@@ -2,6 +2,7 @@
  * Checks a volume's file system before it is mounted, if it has recorded errors. Only the repairs that e2fsck calls safe (-p) are made. The file
  * of a mirrored volume is its FUSE file, so repairs reach every replica.
  */
+
 import { type FileHandle, open, readFile, statfs } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { isHostError } from '../../host/errors.ts';
@@ -10,6 +11,7 @@ import { readLoopDevices } from '../../host/linux/file-systems/loop-devices.ts';
 import { sparedName } from '../../host/linux/processes/orphans.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { guidePath } from '../../lib/manual.ts';
 import { StorageError } from '../errors.ts';
 import { fullDisk } from './volume-files.ts';
 
@@ -101,7 +103,7 @@ export const needsRepair = (file: string): StorageError =>
   new StorageError(
     'Volume',
     'its file system has errors that e2fsck does not repair automatically. Back it up with "kontiki volume backup create", then run on this node: ' +
-      `flock ${quoted(file)} e2fsck -f ${quoted(file)} (see docs/user/repair-volume.md)`,
+      `flock ${quoted(file)} e2fsck -f ${quoted(file)} (see ${guidePath('repair-volume.md')})`,
   );
 
 const quoted = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`);

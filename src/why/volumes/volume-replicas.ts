@@ -1,5 +1,6 @@
 /** Describes the replicas of a PVC's volume. Pure. */
 
+import { guidePath } from '../../lib/manual.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import { listed, sinceText } from '../../machinery/values/words.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
@@ -48,7 +49,7 @@ export function describeReplicas(volume: PersistentVolume, isReady: (node: strin
   }
   for (const [node, dir] of Object.entries(keptDifferencesOf(volume))) {
     why.push(`its replica on ${node} differed unexpectedly; a resync has overwritten that data, and kept a copy`);
-    fixes.push(`check the application's data, then delete ${dir} on ${node} (docs/user/replica-recovery.md)`);
+    fixes.push(`check the application's data, then delete ${dir} on ${node} (${guidePath('replica-recovery.md')})`);
   }
   return { why, fixes };
 }

@@ -48,7 +48,16 @@ test('the package for npm holds what runs and nothing else', () => {
   const packOutput = npm('pack', '--json', '--pack-destination', dir);
   const [packed] = JSON.parse(packOutput.slice(packOutput.search(/^\[$/m))) as [Packed];
   const tops = new Set(packed.files.map(({ path }) => path.split('/')[0]));
-  assert.equal([...tops].sort(), ['LICENSE', 'README.md', 'cluster-config', 'dist', 'kontiki', 'node_modules', 'package.json']);
+  assert.equal([...tops].sort(), [
+    'LICENSE',
+    'README.md',
+    'cluster-config',
+    'dist',
+    'docs',
+    'kontiki',
+    'node_modules',
+    'package.json',
+  ]);
   npm('install', '--global', '--prefix', join(dir, 'prefix'), '--prefer-offline', join(dir, packed.filename));
   assert.is(version(join(dir, 'prefix/bin/kontiki')), buildVersion());
   removeNeedless(join(tree, 'node_modules'), 'amd64');

@@ -2,6 +2,7 @@
  * Runs a command on the files of a backup. The kernel mounts it in the command's own mount namespace, so other processes do not
  * see the files, and no mount or loop device outlives the command.
  */
+
 import { spawn } from 'node:child_process';
 import { addAbortListener, once } from 'node:events';
 import { openSync } from 'node:fs';
@@ -11,6 +12,7 @@ import type { ReadRange } from '../../../backup/volumes/random-access.ts';
 import { abortable } from '../../../lib/async/deferred.ts';
 import { errorCode, errorMessage, tolerating } from '../../../lib/errors.ts';
 import { silentLogger } from '../../../lib/logging/logger.ts';
+import { guidePath } from '../../../lib/manual.ts';
 import { readWhole } from '../../../lib/streams/read-all.ts';
 import { CliError, commandFailed, usageError } from '../../terminal/errors.ts';
 import type { VolumeContent } from '../volume-backups.ts';
@@ -156,7 +158,7 @@ function failureOf(code: number | null, path: string, message: string): CliError
     case exit.outside:
       return usageError(`${path} goes through a symlink that leaves the volume: pass the path of its target in the volume`);
     case exit.notMounted:
-      return commandFailed(`cannot mount the backup (see docs/user/repair-volume.md): ${message}`);
+      return commandFailed(`cannot mount the backup (see ${guidePath('repair-volume.md')}): ${message}`);
     default:
       return commandFailed(message || 'the command that reads the backup was killed');
   }

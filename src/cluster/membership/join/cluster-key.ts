@@ -8,6 +8,7 @@ import { ClusterKeyFile, clusterKeyBytes, newClusterKey } from '../../../data-di
 import type { Host } from '../../../host/host.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
+import { guidePath } from '../../../lib/manual.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { delay } from '../../../lib/time/clock.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
@@ -91,7 +92,7 @@ export async function askForClusterKey(
   if (others.length === 0) {
     throw new NodeError(
       'ClusterKeyMissing',
-      `Secrets are encrypted with cluster key ${name}, which is missing from ${file}: copy it there, see docs/user/recovery.md`,
+      `Secrets are encrypted with cluster key ${name}, which is missing from ${file}: copy it there, see ${guidePath('recovery.md')}`,
     );
   }
   for (const { id, addresses } of others) {

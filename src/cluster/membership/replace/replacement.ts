@@ -12,6 +12,7 @@ import type { Files } from '../../../host/host.ts';
 import { isCorruption } from '../../../lib/corruption.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
+import { guidePath } from '../../../lib/manual.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { delay } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
@@ -79,7 +80,7 @@ export async function askForReplacement(options: ReplacementOptions): Promise<Me
     const what = 'no other cluster member is known. No file was changed';
     throw new NodeError(
       'LogDamaged',
-      `${reason}; ${what}: restore a backup (kontiki backup restore), see docs/user/restore-state.md`,
+      `${reason}; ${what}: restore a backup (kontiki backup restore), see ${guidePath('restore-state.md')}`,
     );
   }
   const next = identity.replacement ?? (await newReplacement(host, reason));
@@ -121,7 +122,7 @@ function hopeless(reason: string, refusals: readonly Reply[]): string {
   const fix = refusals.some(({ hasTried }) => hasTried)
     ? 'If a majority of the voters is lost or corrupt, recover from a node whose Raft log is intact: kontiki quorum recover'
     : 'Run kontiki status on another node. If the cluster is healthy, check the network, or remove this node and add it again';
-  return `${reason}; no member could readmit this node (${causes}). It retries at its next start. ${fix}, see docs/user/recovery.md`;
+  return `${reason}; no member could readmit this node (${causes}). It retries at its next start. ${fix}, see ${guidePath('recovery.md')}`;
 }
 
 /** Returns the refusals, unless a member has made the replacement. */
