@@ -5,11 +5,8 @@ import { test } from '../../support/uvu.ts';
 import { anchors, markdownFiles, relativeLinks } from './markdown.ts';
 
 const read = (file: string): string => readFileSync(file, 'utf8');
-/** The notes of a past release are not edited, so their links lead into the manual of that release. */
-const currentText = (file: string): string =>
-  file === 'docs/user/releases.md' ? read(file).replace(/^## \d.*/ms, '') : read(file);
 const linksOf = (file: string): { path: string; anchor: string | undefined }[] =>
-  relativeLinks(currentText(file)).map((link) => {
+  relativeLinks(read(file)).map((link) => {
     const [path, anchor] = link.split('#');
     return { path: path ? join(dirname(file), path) : file, anchor };
   });
