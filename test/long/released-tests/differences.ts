@@ -39,6 +39,13 @@ export const differences: readonly Difference[] = [
     reason: 'compose-releases',
     edit: { file: 'docs/user/deploy.md', from: 'version 3, start 3', to: 'version 3, start 4' },
   },
+  {
+    versions: ['1.0.0', '1.1.0'],
+    file: 'compose/volumes',
+    kind: 'corrected',
+    reason: "the owner and mode in a hard link's tar entry were ignored, while containerd applies them",
+    edit: { file: 'test/system/compose/volumes.test.ts', from: "'version 999:998 640 ", to: "'version 0:0 644 " },
+  },
   ...[
     { from: "'rows:/data'", to: "'rows:/data:ro'" },
     { from: "'keys:/data'", to: "'keys:/data:ro'" },

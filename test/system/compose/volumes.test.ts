@@ -9,7 +9,7 @@ import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { execute, Lab, type Outcome } from '../../support/lab.ts';
 import { test } from '../../support/uvu.ts';
-import { busyboxLayer, dockerArchive, entry, hardLink, image, layer, symbolicLink } from '../images/image-fixtures.ts';
+import { busyboxLayer, dockerArchive, entry, image, layer, symbolicLink } from '../images/image-fixtures.ts';
 
 const lab = new Lab();
 const owner = { uid: 999, gid: 998 };
@@ -21,7 +21,7 @@ async function importImage(tag: string, volumes: string[], version = '1'): Promi
     entry('var/db/', '', { ...owner, mode: 0o700 }),
     entry('var/db/version', version, { ...owner, mode: 0o640 }),
     entry('var/db/sub/', '', { ...owner, mode: 0o2750 }),
-    hardLink('var/db/sub/same', 'var/db/version'),
+    entry('var/db/sub/same', '', { ...owner, mode: 0o640, type: '1', linkPath: 'var/db/version' }),
     symbolicLink('var/db/link', '/etc/hostname'),
     symbolicLink('alias', '/var/db'),
   );
