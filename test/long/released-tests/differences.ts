@@ -51,7 +51,10 @@ export const differences: readonly Difference[] = [
     { from: "'keys:/data'", to: "'keys:/data:ro'" },
     {
       from: "await runs('store', '1');",
-      to: "await new Promise((resolve) => setTimeout(resolve, 40_000));\n  await runs('store', 'bad');",
+      to: `await new Promise((resolve) => setTimeout(resolve, 40_000));
+        await runs('store', 'bad');
+        await ok('rollback');
+        await runs('store', '1');`,
     },
   ].map(
     (edit): Difference => ({
