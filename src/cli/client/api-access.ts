@@ -5,13 +5,13 @@ import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
-import { errorMessage } from '../../lib/errors.ts';
 import { isUnknownCaError } from '../../lib/net/system-trust.ts';
 import { readWhole } from '../../lib/streams/read-all.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { createHttpClient, type RemoteServer } from '../../machinery/client/http-client.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import { CliError, commandFailed } from '../terminal/errors.ts';
+import { failureText } from '../terminal/failure-text.ts';
 import { withConfig } from '../terminal/output.ts';
 import {
   type Cluster,
@@ -125,7 +125,7 @@ export const namespaceOf = ({ namespace, ...options }: AccessOptions): string =>
 
 export function accessError(error: unknown, { url }: Pick<RemoteServer, 'url'>): CliError {
   const fix = 'to get new ones, run kontiki kubeconfig on a node of your cluster';
-  let text = errorMessage(error);
+  let text = failureText(error);
   if (isUnknownCaError(error)) text = `the API server at ${url} belongs to a different cluster than these credentials: ${fix}`;
   if (isReason(error, 'Unauthorized')) text = `these credentials have expired or were revoked: ${fix}`;
   return commandFailed(text, error);

@@ -113,9 +113,11 @@ test('a response that is cut off says so', async () => {
   const server = createServer((socket) => socket.resume().end('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nx'));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const [response] = await once(get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port }), 'response');
-
-  assert.match(await text(response).catch(failureText), 'the transfer broke off');
+  const error = await text(response).catch((cause: unknown) => cause);
   server.close();
+
+  assert.match(failureText(error), 'the transfer broke off');
+  assert.match(accessError(error, { url: 'https://a' }).message, 'the transfer broke off');
 });
 
 test.run();
