@@ -4,6 +4,9 @@ import { parseArgs } from 'node:util';
 import { Vm } from '../../system/vm/support/vm.ts';
 import { guestPackages, mainPaths, unsupported } from './selection.ts';
 
+/** A minute more than run-file.sh allows. */
+const fileTimeoutMs = 40 * 60_000;
+
 /** `path` is below test/system, or is `vm`, or a file of it, for this directory. */
 function filesAt(path: string): string[] {
   const root = path.split('/')[0] === 'vm' ? 'test/long' : 'test/system';
@@ -29,7 +32,7 @@ try {
   await vm.boot();
   for (const file of files) {
     const startedMs = performance.now();
-    const { status, output } = await vm.run(`bash test/long/vm/run-file.sh ${file}`);
+    const { status, output } = await vm.run(`bash test/long/vm/run-file.sh ${file}`, fileTimeoutMs);
     console.log(`${status === 0 ? 'ok  ' : 'FAIL'} ${file} (${Math.round((performance.now() - startedMs) / 1_000)} s)`);
     if (status !== 0) failed++;
     if (status !== 0 || output.includes('left open:')) console.log(output);

@@ -46,7 +46,9 @@ function pod(claimName: string, script: string) {
   const volumeMounts = volumes.map(({ name }) => ({ name, mountPath: `/${name}` }));
   const resources = { limits: { memory: '128Mi' } };
   const containers = [{ name: 'main', image, command: ['sh', '-ec', script], resources, volumeMounts }];
-  const spec = { restartPolicy: 'Never', terminationGracePeriodSeconds: 0, containers, volumes };
+  // Backups use this node's API. On the VM's one busy CPU the nodes lose their connection at times, which ends a relayed transfer.
+  const nodeSelector = { 'kubernetes.io/hostname': 'peer-1' };
+  const spec = { restartPolicy: 'Never', terminationGracePeriodSeconds: 0, nodeSelector, containers, volumes };
   return { apiVersion: 'v1', kind: 'Pod', metadata: { name: claimName }, spec };
 }
 
@@ -120,13 +122,13 @@ for (const name of ['local', 'mirrored']) {
     await apply({ apiVersion: `${snapshot.apiGroup}/v1`, kind: snapshot.kind, metadata: { name }, spec });
     await lab.prints('true', ['get', 'volumesnapshot', name, '-o', 'jsonpath={.status.readyToUse}']);
 
+    const config = join(peerOf(lab.state, '1').dataDir, '..', 'config.yaml');
     const backup = join(lab.dir, `${name}.zst`);
-    await kontiki('volume', 'backup', 'create', name, backup);
+    await kontiki('volume', 'backup', 'create', name, backup, '--config', config);
     await completesRound(name);
 
     await apply(claim(`${name}-snapshot`, 'local', { dataSource: snapshot }));
     await hasTable(`${name}-snapshot`);
-    const config = join(peerOf(lab.state, '1').dataDir, '..', 'config.yaml');
     await kontiki('volume', 'backup', 'restore', `${name}-backup`, backup, '--class', 'local', '--config', config);
     await hasTable(`${name}-backup`);
 

@@ -93,9 +93,9 @@ export class Vm {
   }
 
   /** Runs a script with `bash -e` as root, in the checkout. Only one can run at a time. After a timeout the VM is off. */
-  async run(script: string): Promise<Result> {
+  async run(script: string, timeoutMs = stepMs): Promise<Result> {
     this.#submit(script);
-    await this.#until(script, () => this.#read('status') !== '');
+    await this.#until(script, () => this.#read('status') !== '', timeoutMs);
     return { status: Number(this.#read('status')), output: this.#read('output') };
   }
 
@@ -137,8 +137,8 @@ export class Vm {
     return readIfExists(join(this.shared, name))?.trim() ?? '';
   }
 
-  async #until(what: string, isDone: () => boolean): Promise<void> {
-    const deadlineMs = performance.now() + stepMs;
+  async #until(what: string, isDone: () => boolean, timeoutMs = stepMs): Promise<void> {
+    const deadlineMs = performance.now() + timeoutMs;
     while (!isDone()) {
       if (!this.#isOn || performance.now() > deadlineMs) {
         const cause = this.#isOn ? 'timed out' : 'the VM is off';
