@@ -57,9 +57,15 @@ own:
     FillsUp: [Warning, "the volume, or the Node's disk, will soon be full"]
     NoPlaceForCopy: [Warning, no node can host a missing replica]
     RecordOutdated:
-      [Warning, "a replica has [newer data than recorded](../user/replica-recovery.md#after-a-restore), and the volume continues from it"]
+      [
+        Warning,
+        "a replica has [newer data than recorded](../user/replica-recovery.md#after-a-restore), and the volume continues from it",
+      ]
     ReplicaDifferencesKept:
-      [Warning, "a resync has [overwritten unexpected differences](../user/replica-recovery.md#overwritten-differences), and kept a copy"]
+      [
+        Warning,
+        "a resync has [overwritten unexpected differences](../user/replica-recovery.md#overwritten-differences), and kept a copy",
+      ]
     ReplicaFileDeleted: [Warning, "the open file of a replica was [deleted](behavior/replicas.md#a-deleted-replica-file)"]
     ReplicaFileNotSaved: [Warning, "a replica's deleted file cannot be saved yet, as on a full disk; do not reboot the node"]
     ReplicaFileSaved: [Warning, a replica's deleted file was saved with all of its data]

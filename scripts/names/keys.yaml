@@ -2,11 +2,7 @@
 Annotations that you set:
   acme-account-binding: [IngressClass or GatewayClass, "the Secret in `kube-system` with the CA's external account binding"]
   acme-contact: [IngressClass or GatewayClass, the ACME account's email address]
-  acme-directory:
-    [
-      IngressClass or GatewayClass,
-      "the CA's directory URL; turns on [ACME certificates](../user/certificates.md)",
-    ]
+  acme-directory: [IngressClass or GatewayClass, "the CA's directory URL; turns on [ACME certificates](../user/certificates.md)"]
   acme-dns-credentials: [IngressClass or GatewayClass, "the Secret in `kube-system` with lego's environment variables"]
   acme-dns-flags: [IngressClass or GatewayClass, further flags for lego]
   acme-dns-image: [IngressClass or GatewayClass, lego's image]
@@ -34,9 +30,9 @@ Annotations that you set:
   fs-group-policy:
     [PVC, "`None`: a pod's `fsGroup` changes no file of a built-in volume; set by a [migration](../user/migration.md)"]
   image-quota: [Namespace, "the total size of its [images](../user/images.md), such as `50Gi`"]
-  state-bytes:
-    [ResourceQuota, "in `spec.hard`: the [size of the namespace's objects](../user/quotas.md#a-quota-for-a-namespace)"]
-  kept-images: ["Secret, ConfigMap", "imported [images](behavior/images.md#remove-images) that count as used, separated by commas"]
+  state-bytes: [ResourceQuota, "in `spec.hard`: the [size of the namespace's objects](../user/quotas.md#a-quota-for-a-namespace)"]
+  kept-images:
+    ["Secret, ConfigMap", "imported [images](behavior/images.md#remove-images) that count as used, separated by commas"]
   local-name: [LoadBalancer Service, "its [mDNS name](../user/home-network.md#mdns-names-local)"]
   machines:
     [
@@ -68,7 +64,8 @@ Labels that Kontiki sets:
   compose-anonymous: [PVC, holds anonymous volumes of a Compose service]
   compose-inspection: [Pod, "a temporary pod with which `kontiki compose up` inspects an image"]
   compose-project: [Compose objects, the project]
-  compose-release: [Secret, "the record of a [release](../user/compose-updates.md#releases-and-rollbacks) of this Compose project"]
+  compose-release:
+    [Secret, "the record of a [release](../user/compose-updates.md#releases-and-rollbacks) of this Compose project"]
   compose-run: [Pod, "a pod of `kontiki compose run`"]
   compose-service: [Compose objects, the service]
   helm-chart: [Helm release, the HelmChart that owns it]
@@ -127,8 +124,7 @@ Annotations that Kontiki sets on workloads:
   prefer-local: [Service, "nodes that have one of its pods keep [client addresses](behavior/compose.md#client-addresses)"]
   configuration: [pod template, a new value starts an automatic rollout]
   configuration-seen: [workload, the last seen state of its ConfigMaps and Secrets]
-  fencing-exemption:
-    [Pod, "`TiedToNode`, `FencingDisabled` or `Revoked`: why it is [not fenced](behavior/failover.md#fencing)"]
+  fencing-exemption: [Pod, "`TiedToNode`, `FencingDisabled` or `Revoked`: why it is [not fenced](behavior/failover.md#fencing)"]
   fits-on: [Pod, the nodes where it would fit if its volumes had replicas there]
   image-digests: [Pod, "the digest that each image must have, as JSON"]
   inspect-image: [Pod, "the agent pulls the image, and reports on it in the container's status"]
