@@ -1,4 +1,4 @@
-/** The long tests, which belong to neither tier: `npm run test:long -- NAME`. docs/contributing/testing.md describes each. */
+/** The long tests, which belong to neither tier: `npm run test:long -- NAME`. docs/contributing/long-tests.md describes each. */
 import { type Command, install, nodeScript } from './steps.ts';
 import { systemTestPackages } from './test-host.ts';
 

@@ -57,7 +57,7 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
   const config = loadConfig(file);
   requireUnlocked(pathsOf(config.dataDir));
   const { clearNode, resetNode, volumesOf } = await loadReset();
-  if (!keepData) stdout.write(resetText(config, volumesOf(config), deleteVolumes === true));
+  if (!keepData) stdout.write(resetText(config, volumesOf(config), deleteVolumes === true) + clusterKeyText(config.dataDir));
   if (!keepData && !deleteVolumes && existsSync(config.backupTargetFile)) {
     stdout.write(
       `${config.backupTargetFile} is kept: it records the backup target for kontiki backup restore latest; --delete-volumes deletes it.\n`,
@@ -77,6 +77,14 @@ export async function reset({ config: file, yes, keepData, deleteVolumes }: Rese
     }
   }
   if (!keepData) await resetNode(config, deleteVolumes ? 'delete' : 'keep', commandLogger());
+}
+
+/** Empty on a node without the key, such as a worker. */
+export function clusterKeyText(dataDir: string): string {
+  const { clusterKey } = pathsOf(dataDir);
+  if (!existsSync(clusterKey)) return '';
+
+  return `${clusterKey} is deleted. If no other node has it, copy it first: the Secrets of an unencrypted backup need it.\n`;
 }
 
 export function resetText(
