@@ -5,11 +5,15 @@ export interface PullProgress {
   arrivedBytes: number;
   /** 0: unknown. */
   totalBytes: number;
+  /** Nothing has arrived since the previous report. */
+  isStalled?: true;
 }
 
 /** `300 MiB of 1.2 GiB received`. */
-export function pullProgressText({ arrivedBytes, totalBytes }: PullProgress): string {
+export function pullProgressText({ arrivedBytes, totalBytes, isStalled }: PullProgress): string {
   const total = totalBytes > 0 ? ` of ${amountText('storage', totalBytes)}` : '';
-  const rest = totalBytes > 0 && arrivedBytes >= totalBytes ? ', and being unpacked' : '';
-  return `${amountText('storage', arrivedBytes)}${total} received${rest}`;
+  const received = `${amountText('storage', arrivedBytes)}${total} received`;
+
+  if (totalBytes > 0 && arrivedBytes >= totalBytes) return `${received}, and being unpacked`;
+  return isStalled ? `${received}, and no more data is arriving` : received;
 }

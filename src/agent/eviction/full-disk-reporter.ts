@@ -55,7 +55,8 @@ export class FullDiskReporter {
     const { disk, diskShares, pressure, users, isPublished, publish, clock } = this.#options;
     const { capacityBytes, freeBytes, usedBytes } = await disk();
     const isFull = freeBytes < diskShares(capacityBytes).volumes + slackBytes;
-    const state = pressure() ?? (isFull ? 'full' : undefined);
+    // Waiting ends DiskPressure, but not a full disk.
+    const state = isFull && pressure() !== 'pressure' ? 'full' : pressure();
     if (!state) {
       if (this.#last || isPublished()) await publish(undefined, signal);
       this.#last = undefined;

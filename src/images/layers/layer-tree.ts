@@ -144,7 +144,7 @@ export class LayerTree {
     const original = this.#resolve(header.linkPath);
     // tar writes such an entry when it is given a file twice.
     if (original === path) return;
-    if (!this.#dirs.has(parentOf(original)))
+    if (!this.#dirs.has(parentOf(original)) || !lstatSync(this.#at(original), { throwIfNoEntry: false }))
       throw new TarError(`${header.path}: hard link to ${original}, which the layer lacks`);
 
     if (this.#standIns.has(original)) this.#flush();

@@ -288,7 +288,8 @@ export class Registry {
     const reason = await reasonOf(response);
     if (status === 401 || status === 403) {
       const denied = 'access denied: the repository may not exist, or may require other credentials (imagePullSecrets)';
-      throw this.#refuseImage(`${denied}${reason}`);
+      const tried = this.#options.endpoint.credentials ? 'tried with' : 'there are no';
+      throw this.#refuseImage(`${denied}${reason}; ${tried} credentials for ${new URL(this.#base).host}`);
     }
     if (status === 404) throw this.#refuseImage(`not found${reason}`);
     const answered = `${this.#base} returned status ${status}${reason}`;

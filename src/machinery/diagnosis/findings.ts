@@ -31,7 +31,7 @@ export type Finding =
   /** `isAway`: the registry is unavailable; it has not refused. `lacksSpace`: the image does not fit on the node's disk. */
   | { type: 'image-not-pulled'; image: string; why: string; isAway?: boolean; lacksSpace?: true }
   /** A pull is running. `totalBytes` is 0 if unknown. One Event holds the latest progress. */
-  | { type: 'pull-progress'; image: string; arrivedBytes: number; totalBytes: number }
+  | { type: 'pull-progress'; image: string; arrivedBytes: number; totalBytes: number; isStalled?: true }
   /** The API refused an object that a controller needs. */
   | { type: 'not-created'; why: string; check?: AdmissionCheck }
   | { type: 'port-taken'; why: string }

@@ -34,7 +34,16 @@ export function stuckContainer(
     case 'InvalidImageName':
     case 'ErrImageNeverPull': {
       const wanted = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].find((each) => each.name === name);
-      const failure = findingsOn(events, 'image-not-pulled').find((one) => one.image === wanted?.image);
+      const failures = findingsOn(events, 'image-not-pulled');
+      const failure = failures.find((one) => one.image === wanted?.image);
+      // A container also waits for the images of its pod's volumes.
+      const [latest] = failures;
+      const volume = latest && spec?.volumes?.find((each) => each.image?.reference === latest.image);
+      if (volume) {
+        const why = `the image ${latest.image} of volume ${volume.name} is not available: ${withoutPeriod(latest.why)}`;
+        return { state: reason, why, ...imageFix(reason, latest, events) };
+      }
+
       const why = withoutPeriod(failure?.why ?? message);
       if (wanted?.imagePullPolicy === 'Always' && images.includes(fullName(wanted.image ?? ''))) {
         return {

@@ -31,7 +31,7 @@ export function imageFix(
     return { code: 'image-not-pulled', fix };
   }
   if (failure?.isAway) {
-    const fix = 'make its registry reachable from the node, or import the image (kontiki image import)';
+    const fix = "check the registry's name, and make it reachable from the node; or import the image (kontiki image import)";
     return { code: 'registry-unreachable', fix };
   }
   if (events.some((event) => event.reason === 'FailedToRetrieveImagePullSecret')) {

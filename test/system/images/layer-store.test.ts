@@ -252,6 +252,7 @@ test('hostile and broken layers are refused and leave nothing', async () => {
   assert.match(await refused(layer(entry('odd', 'x', { type: 'S' }))), 'the size of a sparse file does not match its map');
   assert.match(await refused(Buffer.from('no tar at all'.repeat(100))), /a header has a/);
   assert.match(await refused(layer(hardLink('h', '../../etc/hostname'))), 'hostname');
+  assert.match(await refused(layer(hardLink('h', 'lower'))), 'hard link to lower, which the layer lacks');
   const fine = layer(entry('x', 'y'));
   assert.match(await refused(fine, gzipSync(fine).subarray(0, -12)), 'unexpected end of file');
 });

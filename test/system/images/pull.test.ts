@@ -213,7 +213,7 @@ test('what is missing or forbidden fails at once, in words', async () => {
     response.writeHead(403).end();
     return true;
   };
-  assert.match(await fails('ImagePull', pull(':1')), 'access denied');
+  assert.match(await fails('ImagePull', pull(':1')), /access denied.*there are no credentials for 127/);
   await fails('InvalidImageName', pull(':-'));
 });
 

@@ -432,6 +432,18 @@ test('an image that is there does not help a pod that always asks the registry',
   assert.match(fixes[0] ?? '', 'IfNotPresent');
 });
 
+test("a volume's image that cannot be pulled is not taken for the container's", async () => {
+  const { ask, add } = await world();
+  await add(r.nodes, nodeNamed('a'));
+  const containerStatuses = [container({ state: { waiting: { reason: 'ImagePullBackOff' } } })];
+  const volumes = [{ name: 'model', image: { reference: 'model:2' } }];
+  await add(r.pods, pod('p', { phase: 'Pending', containerStatuses }, { volumes }));
+  const finding: Finding = { type: 'image-not-pulled', image: 'model:2', why: 'not found' };
+  await add(r.events, eventOf('Pod', 'p', { reason: 'Failed', message: '', finding }));
+
+  assert.equal((await ask({ of: 'pod/p' })).why, ['the image model:2 of volume model is not available: not found']);
+});
+
 test('a pod that waits for a long pull shows its progress, until the pull has ended', async () => {
   const { ask, add } = await world();
   await add(r.nodes, nodeNamed('a'));

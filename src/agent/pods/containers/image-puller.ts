@@ -126,9 +126,13 @@ export class ImagePuller {
   /** Reports the progress of a large image. */
   async #withProgress<T>(pod: Pod, reference: string, fieldPath: string | undefined, pulling: Promise<T>): Promise<T> {
     const { images, events, clock } = this.#options;
+    let reportedBytes: number | undefined;
     const reportProgress = () => {
-      const progress = images.progress(reference);
-      if (progress) {
+      const found = images.progress(reference);
+      if (found) {
+        const progress = found.arrivedBytes === reportedBytes ? { ...found, isStalled: true as const } : found;
+        reportedBytes = found.arrivedBytes;
+
         const message = `Pulling image "${reference}": ${pullProgressText(progress)}`;
         events.record(pod, 'Normal', 'Pulling', message, fieldPath, { type: 'pull-progress', image: reference, ...progress });
       }

@@ -17,7 +17,8 @@ test('a disk on which volumes cannot grow is reported with its largest users, an
   const reporter = new FullDiskReporter({
     disk: async () => ({ capacityBytes: 100 * gib, freeBytes: freeGib * gib, usedBytes: (100 - freeGib) * gib }),
     diskShares: (capacity) => shareDisk(capacity, installedAgentOptions()),
-    pressure: () => undefined,
+    // The condition outlasts its cause, and must not hide that the disk is still full.
+    pressure: () => (freeGib === 18 ? 'recovering' : undefined),
     users: async () => [
       { type: 'pod', name: 'web/idle', bytes: 4_096 },
       { type: 'volume', name: 'web/media', bytes: 30 * gib },

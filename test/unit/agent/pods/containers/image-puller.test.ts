@@ -32,7 +32,7 @@ test('the progress of a long pull is reported', async () => {
   received = 300 * 2 ** 20;
   await clock.advance(11_000);
   const progress = 'Normal Pulling: Pulling image "large": 300 MiB of 1 GiB received';
-  assert.equal(reported.splice(0), [progress, progress]);
+  assert.equal(reported.splice(0), [progress, `${progress}, and no more data is arriving`]);
   pulling.resolve({ id: 'i', sizeBytes: 5 } as Image);
   await image;
   assert.equal(reported.splice(0), [
