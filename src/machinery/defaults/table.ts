@@ -282,8 +282,14 @@ export type PendingDefaults = readonly DefaultName[];
 
 export const defaultNames = Object.keys(changedDefaults) as DefaultName[];
 
-export const pendingBeside = (adopted: readonly string[]): DefaultName[] =>
-  defaultNames.filter((name) => !adopted.includes(name));
+export function pendingBeside(adopted: readonly string[]): DefaultName[] {
+  const pending = defaultNames.filter((name) => !adopted.includes(name));
+
+  // A new cluster of 1.1.0 had this change, but stored only the other names.
+  const unstored = 'compose-releases';
+  const lacksOthers = defaultsOf('1.1.0').some((name) => name !== unstored && pending.includes(name));
+  return lacksOthers ? pending : pending.filter((name) => name !== unstored);
+}
 
 /** The defaults that a new cluster of this version has. */
 export const defaultsOf = (version: string): DefaultName[] =>

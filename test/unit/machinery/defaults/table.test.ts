@@ -4,7 +4,13 @@ import { globSync, readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { version } from '../../../../src/lib/version.ts';
 import type { Survey } from '../../../../src/machinery/defaults/survey.ts';
-import { changedDefaults, type DefaultName, defaultNames, defaultsOf } from '../../../../src/machinery/defaults/table.ts';
+import {
+  changedDefaults,
+  type DefaultName,
+  defaultNames,
+  defaultsOf,
+  pendingBeside,
+} from '../../../../src/machinery/defaults/table.ts';
 import { backupWanted } from '../../../../src/machinery/volumes/backups.ts';
 import { refusedRoutes } from '../../../../src/routing/refused-routes.ts';
 import { suite } from '../../../support/uvu.ts';
@@ -177,6 +183,12 @@ test('each is documented, and belongs to this release or an earlier one', () => 
   const pages = globSync('docs/user/upgrading/*.md').map((page) => readFileSync(page, 'utf8'));
   for (const name of defaultNames) assert.match(pages.join(''), `| \`${name}\` |`);
   assert.equal(defaultsOf(version), defaultNames);
+});
+
+test('a cluster that 1.1.0 has created need not adopt its Compose releases', () => {
+  const stored = defaultsOf('1.1.0').filter((name) => name !== 'compose-releases');
+  assert.not.ok(pendingBeside(stored).includes('compose-releases'));
+  assert.ok(pendingBeside(defaultsOf('1.0.0')).includes('compose-releases'));
 });
 
 test.run();
