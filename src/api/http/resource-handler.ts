@@ -32,6 +32,7 @@ import { type Asked, type Form, isTrue, nameOfView, negotiate } from './negotiat
 import { checkInitialEvents, deleteOptions, integer, listRequest, programOf, writeOptions } from './options.ts';
 import { type ObjectResponse, sendList, sendObject } from './responses.ts';
 import { isPodStream, type ResourceRoute } from './routes.ts';
+import { UnreadWatches } from './unread-watches.ts';
 import { warningHeaders } from './warnings.ts';
 import { type ConnectionBatch, WatchBatcher } from './watch-batcher.ts';
 import { EncodedEvents, streamWatch, type WatchOutput, watchTimeoutMs } from './watch-stream.ts';
@@ -72,12 +73,14 @@ export class ResourceHandler {
   readonly #bundles: BundledWatches;
   /** Time slicing for watch events and long lists. */
   readonly #slicer: TimeSlicer;
+  readonly #unread: UnreadWatches;
 
   constructor(options: { registry: Registry; agents: AgentConnector; upstreams: Upstreams; logger: Logger }) {
     this.#upstreams = options.upstreams;
     this.#registry = options.registry;
     this.#bundles = new BundledWatches(options.registry.context);
     this.#slicer = new TimeSlicer(options.registry.context.clock);
+    this.#unread = new UnreadWatches(options.registry.context.clock);
     this.#agents = options.agents;
     this.#logger = options.logger;
   }
@@ -243,7 +246,8 @@ export class ResourceHandler {
           ...timing,
         });
     const { resolved, lane } = target;
-    const shared = { encoded: this.#encoded, turns: this.#slicer, lane, clock: this.#registry.context.clock };
+    const { clock } = this.#registry.context;
+    const shared = { encoded: this.#encoded, unread: this.#unread, turns: this.#slicer, lane, clock };
     const isSelection = fieldSelector !== '' || list.labelSelector !== '' || route.objects !== undefined;
     const collection = `${resolved.kind.group}/${resolved.kind.plural}/${target.namespace ?? ''}/${nameOfView(form.view)}`;
     const ofNodes = resolved.kind.plural === 'nodes' ? 'nodes' : 'routes';

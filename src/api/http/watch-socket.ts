@@ -63,4 +63,8 @@ class SocketOutput implements WatchOutput {
   destroy(): void {
     this.#socket.terminate();
   }
+
+  reset(): void {
+    this.destroy();
+  }
 }

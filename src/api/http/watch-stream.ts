@@ -25,6 +25,7 @@ import type { Exchange } from '../requests/exchange.ts';
 import { type Form, nameOfView } from './negotiation.ts';
 import { networkEventJson } from './network-json.ts';
 import { copiesStored, objectJson, storedJson } from './object-json.ts';
+import type { UnreadWatches } from './unread-watches.ts';
 import { ConnectionBatch, type WatchGroup } from './watch-batcher.ts';
 
 /** Limit for one client's unsent events, excluding initial ones. Beyond it the watch ends with 410. */
@@ -84,7 +85,7 @@ function heldBytes({ record, previous }: StoreEvent, encodings: readonly Encodin
 }
 
 /** The destination of events: an HTTP response or a WebSocket. */
-export interface WatchOutput extends Pick<Exchange, 'open' | 'writeAtOnce' | 'pendingBytes' | 'end' | 'destroy'> {
+export interface WatchOutput extends Pick<Exchange, 'open' | 'writeAtOnce' | 'pendingBytes' | 'end' | 'destroy' | 'reset'> {
   /** Each write is a message, so events must not share one. */
   readonly messages?: true;
   /** See Exchange. */
@@ -97,6 +98,7 @@ export interface WatchStreamOptions {
   resolved: ResolvedKind;
   form: Form;
   encoded: EncodedEvents;
+  unread: UnreadWatches;
   clock: Clock;
   /** Shared by all watches, so that an event with many watchers is written over several event loop iterations. */
   turns: TimeSlicer;
@@ -118,6 +120,7 @@ export interface WatchStreamOptions {
 export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   const { exchange, prepared, form, clock, turns, lane, batch, gathering = new ConnectionBatch(), signal } = options;
   exchange.open(200, contentTypeOf(options));
+  const tracked = options.unread.track(exchange);
   const over = Promise.withResolvers<void>();
   const finish = () => over.resolve();
   const errorLine = ({ status }: StatusError) => eventBytes(options, 'ERROR', Buffer.from(JSON.stringify(status)));
@@ -141,7 +144,10 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
     const writes = waiting.length === 1 || exchange.messages ? waiting : [Buffer.concat(waiting, waitingBytes)];
     waiting = [];
     waitingBytes = 0;
-    for (const bytes of writes) exchange.writeAtOnce(bytes);
+    for (const bytes of writes) {
+      exchange.writeAtOnce(bytes);
+      tracked.wrote(bytes.length);
+    }
     if (initialBytes > 0) initialBytes = Math.min(initialBytes, exchange.pendingBytes);
     if (behind || exchange.pendingBytes <= pendingBytesMax + initialBytes) return;
     behind = true;
@@ -209,6 +215,7 @@ export async function streamWatch(options: WatchStreamOptions): Promise<void> {
   await over.promise;
   stop();
   flush();
+  tracked.end();
   exchange.end();
   if (!behind || signal.aborted) return;
   const timer = clock.setTimer(lastReadMs, () => exchange.destroy());

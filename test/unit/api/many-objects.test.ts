@@ -5,6 +5,7 @@ import * as assert from 'uvu/assert';
 import type { Form } from '../../../src/api/http/negotiation.ts';
 import { ResourceHandler } from '../../../src/api/http/resource-handler.ts';
 import { sendList } from '../../../src/api/http/responses.ts';
+import { UnreadWatches } from '../../../src/api/http/unread-watches.ts';
 import { ConnectionBatch, WatchBatcher } from '../../../src/api/http/watch-batcher.ts';
 import { EncodedEvents, streamWatch } from '../../../src/api/http/watch-stream.ts';
 import { encodeObject, objectOf, parseValue } from '../../../src/api/objects/stored-objects.ts';
@@ -54,6 +55,13 @@ const numbered = (count: number) => Array.from({ length: count }, (_, index) => 
 
 const summarize = (notices: (ObjectNotice | BookmarkNotice)[]) =>
   notices.map((notice) => (notice.type === 'BOOKMARK' ? 'BOOKMARK' : `${notice.type} ${notice.record.key.split('/').at(-1)}`));
+
+const sharedByWatches = (clock: Clock) => ({
+  encoded: new EncodedEvents(),
+  unread: new UnreadWatches(clock),
+  clock,
+  turns: new TimeSlicer(clock),
+});
 
 test('one name is one key: neither a list nor a watch scans its neighbours', async () => {
   const { client, registry, scanned, target } = await withWidgets(['fan', 'fan-1', 'fan2', 'other']);
@@ -185,12 +193,18 @@ test('a watch that begins with many objects writes them as fast as its client re
     pretty: false,
     contentType: 'application/json',
   };
-  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new TimeSlicer(clock) };
+  const shared = { resolved: target.resolved, form, ...sharedByWatches(clock) };
   const closing = new AbortController();
   let written = '';
   let read = deferred<void>();
   const exchange = {
-    ...{ pendingBytes: 1024 * 1024, open: () => undefined, end: () => undefined, destroy: () => undefined },
+    ...{
+      pendingBytes: 1024 * 1024,
+      open: () => undefined,
+      end: () => undefined,
+      destroy: () => undefined,
+      reset: () => undefined,
+    },
     writeAtOnce: (bytes: Buffer) => {
       written += bytes.toString();
       return false;
@@ -220,7 +234,7 @@ test('an event that many watch is written to some of them at a time, and to each
     pretty: false,
     contentType: 'application/json',
   };
-  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new TimeSlicer(clock) };
+  const shared = { resolved: target.resolved, form, ...sharedByWatches(clock) };
   const written = Array.from({ length: 20 }, () => '');
   const ended = written.map(async (_, index) => {
     const exchange = {
@@ -229,6 +243,7 @@ test('an event that many watch is written to some of them at a time, and to each
         open: () => undefined,
         end: () => undefined,
         destroy: () => undefined,
+        reset: () => undefined,
       },
       writeAtOnce: (bytes: Buffer) => {
         written[index] += bytes.toString();
@@ -272,7 +287,7 @@ test('an event that cannot be written down ends its watch with an error, and not
   const encoded = Object.assign(new EncodedEvents(), { get: () => assert.unreachable('odd content') });
   let written = '';
   const exchange = {
-    ...{ pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined },
+    ...{ pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined, reset: () => undefined },
     writeAtOnce: (bytes: Buffer) => {
       written += bytes;
       return true;
@@ -286,9 +301,8 @@ test('an event that cannot be written down ends its watch with an error, and not
     signal,
     resolved: target.resolved,
     form,
+    ...sharedByWatches(clock),
     encoded,
-    clock,
-    turns: new TimeSlicer(clock),
   });
   for (const x of ['1', '2']) await client.patch(widgets, 'fan', 'merge', { metadata: { labels: { x } } }, { namespace });
   await over;
@@ -315,10 +329,10 @@ test('a widely shared watch gets consecutive events in batches', async () => {
     pretty: false,
     contentType: 'application/json',
   };
-  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new TimeSlicer(clock), batch };
+  const shared = { resolved: target.resolved, form, ...sharedByWatches(clock), batch };
   const written: string[] = [];
   const exchange = {
-    ...{ pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined },
+    ...{ pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined, reset: () => undefined },
     writeAtOnce: (bytes: Buffer) => written.push(bytes.toString()) > 0,
   };
   const prepared = await registry.watch(target, { resourceVersion: '0' });
@@ -360,13 +374,20 @@ test('gathered events of watches that share a connection leave together, and bef
     contentType: 'application/json',
   };
   const batchMembership = { pauseMs: () => 200, leave: () => undefined };
-  const shared = { resolved: target.resolved, form, encoded: new EncodedEvents(), clock, turns: new TimeSlicer(clock) };
+  const shared = { resolved: target.resolved, form, ...sharedByWatches(clock) };
   const gathering = new ConnectionBatch();
   const beganMs = clock.monotonicMs();
   const written: string[] = [];
   const watches = ['a', 'b', 'own'].map(async (name) => {
     const writeAtOnce = () => written.push(`${name} ${clock.monotonicMs() - beganMs}`) > 0;
-    const exchange = { pendingBytes: 0, open: () => undefined, end: () => undefined, destroy: () => undefined, writeAtOnce };
+    const exchange = {
+      pendingBytes: 0,
+      open: () => undefined,
+      end: () => undefined,
+      destroy: () => undefined,
+      reset: () => undefined,
+      writeAtOnce,
+    };
     const prepared = await registry.watch(target, { fieldSelector: `metadata.name=${name}`, sendInitialEvents: false });
     await streamWatch({
       exchange,

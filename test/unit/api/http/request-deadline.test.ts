@@ -210,6 +210,23 @@ test('a watch with unread initial events frees its seat and goes on', async () =
   response.destroy();
 });
 
+test('watches that stay unread are reset once they hold too much together; one that is read goes on', async () => {
+  const path = `${list}?watch=true&fieldSelector=metadata.name=c0`;
+  const streams = await Promise.all(Array.from({ length: 80 }, () => unread(http2Session(), path)));
+  const read = await unread(http2Session({ initialWindowSize: 2 ** 21 }), path);
+  let bytes = 0;
+  read.on('data', (chunk: Buffer) => {
+    bytes += chunk.length;
+  });
+  read.resume();
+  await until(() => bytes > 1_000_000);
+
+  await clock.advance(3 * deadlineMs);
+  const resetCount = () => streams.filter(({ rstCode }) => rstCode === http2.constants.NGHTTP2_INTERNAL_ERROR).length;
+  await until('the resets', () => resetCount() === 16);
+  assert.equal([streams.filter(({ closed }) => !closed).length, read.closed], [64, false]);
+});
+
 test('a watch that has ended is reset if its rest stays unread', async () => {
   const stream = await unread(http2Session(), `${list}?watch=true&timeoutSeconds=100`);
   await clock.advance(100_000 + deadlineMs);
