@@ -25,7 +25,7 @@ interface Rule {
   ofItsPods?: true;
   /** Only if the selector limits the request to the node's pods or devices. */
   selectsItsPods?: true;
-  /** Only the fields that other nodes need for network policies. */
+  /** Only the fields that `networkPart` keeps. */
   networkPart?: true;
 }
 
@@ -66,6 +66,8 @@ const nodeRules: Rule[] = [
   { group: gatewayGroup, resources: gatewayResources, verbs: reading },
   ...traefikGroups.map((group) => ({ group, resources: traefikResources, verbs: reading })),
   { group: kongGroup, resources: kongResources, verbs: reading },
+  // Only their names, by which a node learns that one of these kinds was installed.
+  { group: 'apiextensions.k8s.io', resources: ['customresourcedefinitions'], verbs: ['list', 'watch'], networkPart: true },
   { group: networkAttachmentGroup, resources: [networkAttachmentDefinitions.resource], verbs: ['get'] },
   { group: 'node.k8s.io', resources: ['runtimeclasses'], verbs: reading },
   { group: devicesGroup, resources: ['resourceclaims'], verbs: ['get'], ofItsPods: true },

@@ -1,7 +1,7 @@
 /**
  * Reduces objects that every node watches to the fields it needs: pods for network policies, without commands, environment and
  * annotations, which may contain secrets; Nodes for routes, names and load balancer addresses, without their frequently changing
- * images and times; Services, EndpointSlices and Ingresses for routing, or for DNS alone. Pure.
+ * images and times; Services, EndpointSlices and Ingresses for routing, or for DNS alone; CRDs to their names. Pure.
  */
 
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
@@ -11,11 +11,18 @@ import { currentProbeAnnotation } from '../../machinery/network/network-probe.ts
 import { servedAddressesAnnotation } from '../../machinery/network/served-addresses.ts';
 import { headlessLabel, managedByLabel, serviceNameLabel, sliceManager } from '../../machinery/network/slice-labels.ts';
 import { meshAnnotation, wireguardKeyAnnotation } from '../../machinery/network/tunnel-ports.ts';
-import { withLabelsOnly } from '../../machinery/network-checks/values.ts';
+import { emptied, withLabelsOnly } from '../../machinery/network-checks/values.ts';
 
 type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 
-const reduced = new Set(['/pods', '/nodes', '/services', 'discovery.k8s.io/endpointslices', 'networking.k8s.io/ingresses']);
+const reduced = new Set([
+  '/pods',
+  '/nodes',
+  '/services',
+  'discovery.k8s.io/endpointslices',
+  'networking.k8s.io/ingresses',
+  'apiextensions.k8s.io/customresourcedefinitions',
+]);
 
 /** A custom resource may have the same name, and any content. */
 export const hasNetworkPart = ({ group, plural }: { group: string; plural: string }) => reduced.has(`${group}/${plural}`);
@@ -41,6 +48,8 @@ function partOf(object: KubeObject, namesOnly: boolean): KubeObject {
       return withStatusIf(hasLocalName(object), object);
     case 'EndpointSlice':
       return partOfSlice(object as EndpointSlice, namesOnly);
+    case 'CustomResourceDefinition':
+      return emptied(object);
     default:
       return partOfPod(object);
   }

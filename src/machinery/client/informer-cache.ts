@@ -32,6 +32,8 @@ export interface InformerCacheOptions<T extends KubeObject> extends Selection {
   readonly logger: Logger;
   /** The resource's CRD may be deleted. That is no fault, and may last forever. */
   readonly isOptional?: boolean;
+  /** A control plane of an earlier release forbids the request. That is no fault either. */
+  readonly mayBeForbidden?: boolean;
 }
 
 export interface Change<T> {
@@ -121,7 +123,7 @@ export class InformerCache<T extends KubeObject> {
         // A list would only add to the load of a server that has no time for a watch.
         const lost = (isReason(error, 'ServiceUnavailable') || isReason(error, 'TooManyRequests')) && this.#version !== undefined;
         if (!lost) this.#version = undefined;
-        const isExpected = (error instanceof StatusError && error.code === 410) || this.#lacksCrd(error);
+        const isExpected = (error instanceof StatusError && error.code === 410) || this.#isUnavailable(error);
         // A watch that resumes gives no sign of its success.
         if (isExpected) this.#health.succeeded();
         else if (!lost) this.#health.failed(error);
@@ -300,14 +302,15 @@ export class InformerCache<T extends KubeObject> {
     for (const reader of this.#readers) reader.onChange(change);
   }
 
-  #lacksCrd(failure: unknown): boolean {
-    return this.#options.isOptional === true && isReason(failure, 'NotFound');
+  #isUnavailable(failure: unknown): boolean {
+    const { isOptional = false, mayBeForbidden = false } = this.#options;
+    return (isOptional && isReason(failure, 'NotFound')) || (mayBeForbidden && isReason(failure, 'Forbidden'));
   }
 
   /** Jittered exponential backoff, so that many caches do not reconnect at once. */
   async #pause(failure: unknown, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options;
-    const bound = backoffMs(this.#failures, retryMsMin, this.#lacksCrd(failure) ? missingRetryMsMax : retryMsMax);
+    const bound = backoffMs(this.#failures, retryMsMin, this.#isUnavailable(failure) ? missingRetryMsMax : retryMsMax);
     this.#failures = Math.min(this.#failures + 1, 10);
     try {
       await delay(clock, retryDelayMs(bound, failure, random), signal);

@@ -18,7 +18,13 @@ import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { ConfigMap, EndpointSlice, KubeObject, Secret, Service } from '../../machinery/kinds/types.ts';
 import type { ServedAddress } from '../../machinery/network/served-addresses.ts';
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
-import { configMaps, ingressClasses, ingresses, secrets } from '../../machinery/resources/resources.ts';
+import {
+  configMaps,
+  customResourceDefinitions,
+  ingressClasses,
+  ingresses,
+  secrets,
+} from '../../machinery/resources/resources.ts';
 import type { BuiltIn } from '../../machinery/settings/built-ins.ts';
 import { StatusError } from '../../machinery/values/status.ts';
 import { GatewayObjects } from '../../routing/gateway/objects.ts';
@@ -98,6 +104,7 @@ export class IngressServer {
   readonly #health: LoopHealth;
   readonly #ingresses: Informer<Ingress>;
   readonly #classes;
+  readonly #definitions;
   readonly #gateways: GatewayObjects;
   readonly #traefik: TraefikObjects;
   readonly #kong: KongObjects;
@@ -134,9 +141,16 @@ export class IngressServer {
       // Loaded lazily, to save memory on nodes without Ingresses.
       (await import('./default-certificate.ts')).defaultCertificate(join(dataDir, 'ingress-default.pem'), clock);
     this.#haproxy = new Haproxy({ ...options, defaultCertificate });
-    this.#gateways = new GatewayObjects({ ...options, onChange: this.#onChange });
-    this.#traefik = new TraefikObjects({ ...options, onChange: this.#onChange });
-    this.#kong = new KongObjects({ ...options, onChange: this.#onChange });
+    this.#definitions = new Informer({
+      ...options,
+      resource: customResourceDefinitions,
+      networkOnly: true,
+      mayBeForbidden: true,
+    });
+    const custom = { ...options, definitions: this.#definitions, onChange: this.#onChange };
+    this.#gateways = new GatewayObjects(custom);
+    this.#traefik = new TraefikObjects(custom);
+    this.#kong = new KongObjects(custom);
     this.#secrets = new ReferencedObjects({ ...options, resource: secrets, onChange: this.#onChange });
     this.#configMaps = new ReferencedObjects({ ...options, resource: configMaps, onChange: this.#onChange });
     this.#ingresses = new Informer({ ...options, resource: ingresses, networkOnly: true });
@@ -150,7 +164,7 @@ export class IngressServer {
   /** Resolves after the signal was aborted; haproxy continues. */
   async start(signal: AbortSignal): Promise<void> {
     const { services, slices, clock } = this.#options;
-    const all = [this.#ingresses, this.#classes, this.#gateways, this.#traefik, this.#kong];
+    const all = [this.#ingresses, this.#classes, this.#definitions, this.#gateways, this.#traefik, this.#kong];
     const watchesDone = Promise.all(all.map((one) => one.start(signal)));
     const filled = [this.#ingresses, this.#classes, services, slices].map((informer) => informer.synced(signal));
     try {

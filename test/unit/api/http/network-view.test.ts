@@ -134,4 +134,22 @@ test('with many nodes, consecutive changes are batched; a watch with a selector 
   }
 });
 
+test('a node may read the names of CRDs, and no more', async ({ it }) => {
+  const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+  const version = { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object' } } };
+  const spec = { group: 'shop.test', scope: 'Cluster', names: { plural: 'carts', kind: 'Cart' }, versions: [version] };
+  const body = JSON.stringify({ metadata: { name: 'carts.shop.test', annotations: { note: 'x' } }, spec });
+  const made = await it.request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body });
+  const { apiVersion, kind, metadata } = made.json<KubeObject>();
+
+  const node = it.as(await it.issuer.issue('CN=system:node:n1, O=system:nodes'));
+  const { items } = (await it.request(`${path}?view=routes`, {}, node)).json<{ items: KubeObject[] }>();
+  const { name, uid, resourceVersion } = metadata;
+  assert.equal(
+    items.filter((item) => item.metadata.name === name),
+    [{ apiVersion, kind, metadata: { name, uid, resourceVersion } }],
+  );
+  for (const refused of [path, `${path}/${name}?view=routes`]) assert.is((await it.request(refused, {}, node)).code, 403);
+});
+
 test.run();
