@@ -13,12 +13,20 @@ import { ifFound, unless } from '../../machinery/values/status.ts';
 import { backupChange } from '../../machinery/volumes/backups.ts';
 import { selectedNode, storageProvisioners } from '../../machinery/volumes/binding.ts';
 import { podsNaming, volumesFor, volumesNaming } from '../../machinery/volumes/by-claim.ts';
-import { localFinalizer, localSize, localVolumeOf, madeWith, wantedSize } from '../../machinery/volumes/local.ts';
+import {
+  localFinalizer,
+  localProvisioner,
+  localSize,
+  localVolumeOf,
+  madeWith,
+  wantedSize,
+} from '../../machinery/volumes/local.ts';
 import { lossEvent, lossOf, volumeLost } from '../../machinery/volumes/lost.ts';
 import { moveTarget } from '../../machinery/volumes/moving.ts';
 import { oneNodeWarning, sharedModeOf } from '../../machinery/volumes/shared.ts';
-import { cloneTarget, dataSourceOf } from '../../machinery/volumes/snapshots.ts';
+import { cloneTarget, dataSourceOf, needsPopulator } from '../../machinery/volumes/snapshots.ts';
 import type { Controller, ControllerContext, PlannedEvent } from '../context.ts';
+import { controllerOf } from '../ownership.ts';
 import { deleteUnchanged, objectRefOf, queueController } from '../queue-controller.ts';
 import { withoutFinalizer } from '../storage-protection/plan.ts';
 import { type ClaimStep, planClaim, provisionedEvent } from './claim-plan.ts';
@@ -32,6 +40,7 @@ type Volume = PersistentVolume;
 
 const claimKey = (key: string) => `claim/${key}`;
 const volumeKey = (name: string) => `volume/${name}`;
+const selectedFor = ({ metadata }: Claim) => metadata.annotations?.[selectedNode];
 /** PVCs by volume name, '' for none. */
 const partnerIndex = 'partner';
 /** The pause before a node that has failed is tried again. Each attempt may copy a whole volume. */
@@ -56,6 +65,8 @@ export function persistentVolumeController(context: ControllerContext): Controll
     for (const claim of [object, ...companionsOf(object)]) queue.add(claimKey(keyOf(claim)));
     for (const { metadata } of volumesNaming(volumes, keyOf(object))) queue.add(volumeKey(metadata.name));
     if (object.spec?.volumeName) queue.add(volumeKey(object.spec.volumeName));
+    else if (needsPopulator(object))
+      for (const claim of unbound()) if (populatedBy(claim) === object) queue.add(claimKey(keyOf(claim)));
   });
   volumes.onChange(({ object: { metadata, spec, status } }) => {
     queue.add(volumeKey(metadata.name));
@@ -89,6 +100,9 @@ export function persistentVolumeController(context: ControllerContext): Controll
     }
     const claim = claims.get(namespace, name);
     if (!claim) return;
+    const populated = populatedBy(claim);
+    if (populated && selectedFor(populated) !== selectedFor(claim)) return select(claim, selectedFor(populated), signal);
+
     const named = claim.spec?.volumeName;
     const companions = companionsOf(claim);
     const candidates = named ? [volumes.get(undefined, named) ?? []].flat() : volumesFor(volumes, [claim, ...companions]);
@@ -106,6 +120,16 @@ export function persistentVolumeController(context: ControllerContext): Controll
     const others = annotations?.[madeWith]?.split(',').filter((other) => other !== name) ?? [];
     const named = others.flatMap((other) => claims.get(namespace, other) ?? []);
     return named.filter(({ spec, metadata }) => !spec?.volumeName && !metadata.deletionTimestamp);
+  }
+
+  /** The PVC for which a volume populator has created this clone, while both are unbound. It decides the clone's node. */
+  function populatedBy(clone: Claim): Claim | undefined {
+    const reference = controllerOf(clone);
+    const owner = reference && claims.get(clone.metadata.namespace, reference.name);
+    if (!owner || owner.metadata.uid !== reference.uid || !needsPopulator(owner)) return undefined;
+
+    const isBuiltIn = classes.get(undefined, storageClassOf(clone))?.provisioner === localProvisioner;
+    return isBuiltIn && dataSourceOf(clone) && !clone.spec?.volumeName && !owner.spec?.volumeName ? owner : undefined;
   }
 
   async function take(claim: Claim, next: ClaimStep, signal: AbortSignal): Promise<void> {
@@ -173,11 +197,12 @@ export function persistentVolumeController(context: ControllerContext): Controll
     }
   }
 
-  /** A populator selects the node of its own PVC only once, and no pod of that PVC passes the scheduler. So it keeps its node. */
+  /** A PVC keeps its node if no pod would have the scheduler select another. A populator selects one only once. */
   async function retry(claim: Claim, signal: AbortSignal): Promise<void> {
-    const pods = podsNaming(context.pods, keyOf(claim));
+    const awaited = populatedBy(claim) ?? claim;
+    const pods = podsNaming(context.pods, keyOf(awaited));
     const isPinned = pods.length > 0 ? pods.every(({ spec }) => spec?.nodeName) : dataSourceOf(claim) !== undefined;
-    if (!isPinned || !hasNode(claim.metadata.annotations?.[selectedNode] ?? '')) return release(claim, signal);
+    if (!isPinned || !hasNode(selectedFor(claim) ?? '')) return release(awaited, signal);
 
     retriesMs.set(keyOf(claim), context.clock.monotonicMs() + retryMs);
   }
@@ -185,6 +210,12 @@ export function persistentVolumeController(context: ControllerContext): Controll
   async function annotate({ metadata }: Volume, annotations: object, signal: AbortSignal): Promise<void> {
     const { name, resourceVersion } = metadata;
     await client.patch(r.persistentVolumes, name, 'merge', { metadata: { resourceVersion, annotations } }, { signal });
+  }
+
+  async function select({ metadata }: Claim, node: string | undefined, signal: AbortSignal): Promise<void> {
+    const { namespace = '', name, resourceVersion } = metadata;
+    const patch = { metadata: { resourceVersion, annotations: { [selectedNode]: node ?? null } } };
+    await client.patch(r.persistentVolumeClaims, name, 'merge', patch, { namespace, signal });
   }
 
   /** Lets the scheduler choose another node for the PVC. */

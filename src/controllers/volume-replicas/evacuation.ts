@@ -5,6 +5,7 @@ import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { evacuatedNodesOf } from '../../machinery/volumes/replica-requests.ts';
+import { isUnboundClone } from '../../machinery/volumes/snapshots.ts';
 import type { VolumeUsers } from '../volume-move/volume-users.ts';
 import type { ReplicasStep } from './plan.ts';
 import type { ReplicaCandidates } from './replica-candidates.ts';
@@ -22,9 +23,17 @@ export class Evacuation {
     this.#options = options;
   }
 
-  /** The nodes that the volume has yet to leave. `kubectl uncordon` cancels an evacuation. */
+  /** The nodes that the volume has yet to leave. `kubectl uncordon` cancels an evacuation, unless the volume excludes that node. */
   leaving(volume: PersistentVolume, record: ReplicaRecord): string[] {
-    return evacuatedNodesOf(volume).filter((name) => replicaNodesOf(record).includes(name) && this.#options.isCordoned(name));
+    const { candidates, isCordoned } = this.#options;
+    const holders = replicaNodesOf(record);
+    const isExcluded = (name: string) => candidates.excludes(volume, name);
+    const begun = evacuatedNodesOf(volume).filter((name) => holders.includes(name) && (isCordoned(name) || isExcluded(name)));
+    if (begun.length > 0 || !isUnboundClone(volume)) return begun;
+
+    // A clone is made on its source's node, to which its pods may be unable to fail over.
+    const hasOther = candidates.of(volume).some(({ name, isOpen }) => isOpen && !holders.includes(name));
+    return hasOther ? record.current.filter(isExcluded) : [];
   }
 
   /** Evicts pods if the plan says so. Returns what blocks the evacuation; undefined while it makes progress. */

@@ -126,6 +126,18 @@ export class ReplicaCandidates {
     });
   }
 
+  /** Whether the volume's class, or each of its pods, excludes the node, whatever state it is in. */
+  excludes(volume: PersistentVolume, name: string): boolean {
+    const node = this.#context.nodes.get(undefined, name);
+    if (!node) return false;
+    const storageClass = this.classOf(volume);
+    if (storageClass && !isAllowedOn(storageClass, node)) return true;
+
+    const users = this.usersOf(volume);
+    const lasting = blockingTaintsOf(node).filter(({ key }) => !key.startsWith('node.kubernetes.io/'));
+    return users.length > 0 && !users.some((pod) => pod.spec?.nodeName === name || suits(node, lasting, pod));
+  }
+
   classOf(volume: PersistentVolume): StorageClass | undefined {
     return this.#classes.get(undefined, storageClassOf(volume));
   }
@@ -200,15 +212,18 @@ export function sizesOf({ metadata, spec }: PersistentVolume): { size: number; u
 /** Ready and schedulable for the volume's pods; otherwise a replica there would be useless to them. */
 function takes(node: Node, users: readonly Pod[]): boolean {
   if (readiness(node) !== 'True' || node.spec?.unschedulable) return false;
-  const taints = (node.spec?.taints ?? []).filter(({ effect }) => effect !== 'PreferNoSchedule');
-  if (users.length === 0) return taints.length === 0;
-  return users.every(({ spec }) => {
-    const { nodeSelector = {}, affinity, tolerations } = spec ?? {};
-    const required = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-    return (
-      taints.every((taint) => toleratesAll(tolerations, taint)) &&
-      Object.entries(nodeSelector).every(([label, value]) => node.metadata.labels?.[label] === value) &&
-      (!required || matchesRequired(required.nodeSelectorTerms, node))
-    );
-  });
+  const taints = blockingTaintsOf(node);
+  return users.length === 0 ? taints.length === 0 : users.every((pod) => suits(node, taints, pod));
+}
+
+const blockingTaintsOf = ({ spec }: Node) => (spec?.taints ?? []).filter(({ effect }) => effect !== 'PreferNoSchedule');
+
+function suits(node: Node, taints: ReturnType<typeof blockingTaintsOf>, { spec }: Pod): boolean {
+  const { nodeSelector = {}, affinity, tolerations } = spec ?? {};
+  const required = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
+  return (
+    taints.every((taint) => toleratesAll(tolerations, taint)) &&
+    Object.entries(nodeSelector).every(([label, value]) => node.metadata.labels?.[label] === value) &&
+    (!required || matchesRequired(required.nodeSelectorTerms, node))
+  );
 }

@@ -6,6 +6,7 @@ import * as r from '../../../../src/machinery/resources/resources.ts';
 import { selectedNode } from '../../../../src/machinery/volumes/binding.ts';
 import { localProvisioner } from '../../../../src/machinery/volumes/local.ts';
 import { moveStep, moveTarget, noMove } from '../../../../src/machinery/volumes/moving.ts';
+import { evacuatedNodesOf } from '../../../../src/machinery/volumes/replica-requests.ts';
 import { suite } from '../../../support/uvu.ts';
 import { type Mirrored, namespace, withNodes } from '../volume-replicas/mirrored-cluster.ts';
 
@@ -63,6 +64,37 @@ test('a replicated clone is bound once the selected node is in sync', () =>
     assert.equal(cluster.copies()?.current, ['a', 'c']);
   }));
 
+for (const [what, change] of [
+  ['a label', { metadata: { labels: { tier: 'web' } } }],
+  ['a taint', { spec: { taints: [{ key: 'dedicated', effect: 'NoSchedule' }] } }],
+] as const) {
+  test(`a replicated clone leaves the node of its source if ${what} keeps its pod from there`, () =>
+    withClone('mirrored', async (cluster) => {
+      await cluster.cordon('a', false);
+      for (const node of ['a', 'b', 'c'])
+        await cluster.client.patch(r.nodes, node, 'merge', { metadata: { labels: { tier: 'db' } } });
+      await cluster.client.patch(r.nodes, 'a', 'merge', change);
+      await cluster.pod('db', 'data', { nodeSelector: { tier: 'db' } });
+      await settlesAt(cluster, 'Pending');
+      assert.equal(cluster.copies()?.current, ['a']);
+
+      await cluster.sync();
+      await settlesAt(cluster, 'Bound');
+      assert.equal(cluster.copies()?.current.toSorted(), ['b', 'c']);
+      assert.equal(evacuatedNodesOf(cluster.volumeOf()!), []);
+    }));
+}
+
+test('a replicated clone stays on the node of its source if no third node suits its pod', () =>
+  withClone('mirrored', async (cluster) => {
+    await cluster.client.patch(r.nodes, 'c', 'merge', { metadata: { labels: { tier: 'db' } } });
+    await cluster.pod('db', 'data', { nodeSelector: { tier: 'db' } });
+    await settlesAt(cluster, 'Pending');
+    await cluster.sync();
+    await settlesAt(cluster, 'Bound');
+    assert.equal([cluster.copies()?.current, evacuatedNodesOf(cluster.volumeOf()!)], [['a', 'c'], []]);
+  }));
+
 test('a clone waits while the node of its source is down', () =>
   withClone('local', async (cluster) => {
     cluster.silent.add('a');
@@ -86,6 +118,39 @@ test("a populator's PVC keeps its node while either disk is full", () =>
     await settlesAt(cluster, 'Pending');
     assert.is(targetOf(cluster), 'c');
   }));
+
+/** As VolSync does: `data` is the populator's own PVC, with the node that was first selected for `restored`. */
+async function populate(cluster: Mirrored): Promise<string> {
+  const dataSourceRef = { apiGroup: 'volsync.backube', kind: 'ReplicationDestination', name: 'db' };
+  const { metadata } = await cluster.claim('restored', { storageClassName: 'local', dataSourceRef });
+  await cluster.pod('db', 'restored');
+  await settlesAt(cluster, 'Pending', 'restored');
+
+  const node = claimOf(cluster, 'restored')!.metadata.annotations![selectedNode]!;
+  const owner = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', name: 'restored', uid: metadata.uid, controller: true };
+  const patch = { metadata: { ownerReferences: [owner], annotations: { [selectedNode]: node } } };
+  await cluster.client.patch(r.persistentVolumeClaims, 'data', 'merge', patch, { namespace });
+  await settlesAt(cluster, 'Pending');
+  assert.is(targetOf(cluster), node);
+  return node;
+}
+
+for (const [fault, cause] of [
+  ['is full', failMove],
+  ['goes down', (cluster: Mirrored, node: string) => cluster.health.set(node, 'dead')],
+] as const) {
+  test(`a populator's PVC follows its owner to another node if the first ${fault}`, () =>
+    withClone('local', async (cluster) => {
+      const first = await populate(cluster);
+      await cause(cluster, first);
+      await cluster.clock.advance(10 * 60_000);
+
+      const second = 'bc'.replace(first, '');
+      assert.equal([targetOf(cluster), claimOf(cluster, 'restored')?.metadata.annotations?.[selectedNode]], [second, second]);
+      await cluster.annotate({ [moveStep]: 'verified' });
+      await settlesAt(cluster, 'Bound');
+    }));
+}
 
 test('a PVC that waits for a populator gets no empty volume and no warning', () =>
   withNodes(['a'], async (cluster) => {
