@@ -322,7 +322,7 @@ backup:
   # Back up every local and replicated volume, except ephemeral ones and those whose PVC has the annotation kontiki.io/backup:
   # "false". Default: only PVCs where it is "true".
   #allVolumes: true  # example
-  # How often a node reads all backups of its volumes to verify them. Default: 7d.
+  # How often the backups of volumes and images are read in full to verify them. Default: 7d.
   #verifyEvery: 30d  # example
   # Allow a target directory on the root disk. By default it is rejected, so that backups do not fill that disk when the NAS is
   # not mounted.

@@ -75,6 +75,9 @@ export interface PruneGuard {
   clocksDiffer?: true;
 }
 
+/** The default of `backup.verifyEvery`. */
+export const verifyEveryMsDefault = 7 * 24 * 3_600_000;
+
 export interface BackupSettings {
   skipImages?: boolean;
   place: TargetSettings;

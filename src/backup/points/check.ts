@@ -22,8 +22,8 @@ export interface CheckOptions {
   depthOf?: Partial<Record<PointFault['part'], CheckDepth>>;
   /** If set, these keys must decrypt what is read. */
   secrets?: Secrets;
-  /** The paths of the manifests in whose data an earlier verification has found damage. */
-  damaged?: Iterable<string>;
+  /** The paths of the manifests and image archives in whose data an earlier verification has found damage. */
+  damaged?: readonly string[];
   /** Reads an unencrypted state that has no recorded checksum. TargetError 'Damaged' if it is corrupt. */
   verifyState?: Verify;
 }
@@ -131,12 +131,12 @@ export async function checkImages(target: BackupTarget, files: Set<string>, opti
 async function checkFile(
   target: BackupTarget,
   { path, size, checksums, verify }: { path: string; size?: number; checksums: readonly Measure[]; verify?: Verify },
-  { depth, secrets }: CheckOptions,
+  { depth, secrets, damaged }: CheckOptions,
 ): Promise<Verdict> {
   const hasChecksum = checksums.length > 0;
   if (size === undefined) return 'Missing';
   if (hasChecksum && !checksums.some(({ bytes }) => bytes === size)) return 'Damaged';
-  if (depth !== 'data') return undefined;
+  if (depth !== 'data') return damaged?.includes(path) ? 'Damaged' : undefined;
 
   if (hasChecksum) {
     const found = await measured(target.read(path));

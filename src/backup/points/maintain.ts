@@ -8,12 +8,13 @@ import { expiredBackups, type Retention } from '../retention.ts';
 import { isOfCluster } from '../state-names.ts';
 import type { BackupTarget } from '../target.ts';
 import { Audit } from '../volumes/audit.ts';
+import { type ArchiveVerification, type VerificationOptions, verifyArchives } from './archive-verification.ts';
 import { listPoints } from './catalog.ts';
 import { checkPoints } from './check.ts';
 import { type CheckedPoint, hasLoss, isLoss, type PointFault, type RecoveryPoint } from './point.ts';
 import { assertDeletable, nextStep, type PruneState, pointsAsKnown } from './prune-plan.ts';
 import { pointNameOf, pointNames, recordPath, recordsDir } from './record-file.ts';
-import { type ReadOptions, type ReadProgress, ReplacementCheck } from './replacement.ts';
+import { type ReadOptions, type ReadProgress, ReplacementCheck, roundBytesMax } from './replacement.ts';
 
 export interface MaintenanceOptions extends ReadOptions {
   clusterId: string;
@@ -22,6 +23,7 @@ export interface MaintenanceOptions extends ReadOptions {
   expected?: readonly string[];
   /** The paths of the manifests in whose data a verification has found damage. */
   damaged?: readonly string[];
+  verification?: VerificationOptions;
   /** It only checks and locks. */
   isHeld?: boolean;
 }
@@ -34,6 +36,7 @@ export interface Maintenance {
   losses: (PointFault & { point: string })[];
   /** Set if expired points stay until a further round has read their replacement. */
   progress?: ReadProgress;
+  archives?: ArchiveVerification;
   /** Why pruning failed. With append-only credentials, it always does. */
   unremoved?: string;
   /** Why object locks were not extended. */
@@ -41,11 +44,14 @@ export interface Maintenance {
 }
 
 export async function maintainPoints(target: BackupTarget, options: MaintenanceOptions): Promise<Maintenance> {
-  const { clusterId, retention, expected, damaged, isHeld } = options;
+  const { clusterId, retention, expected, verification, isHeld, readBytesMax = roundBytesMax } = options;
   const stored = await pointNames(target);
   const listed = await listPoints(target, { cluster: clusterId, expected });
   const present = listed.filter(({ name }) => stored.includes(name));
   const oldAmong = (points: readonly RecoveryPoint[]) => expiredBackups(points, retention).map(({ name }) => name);
+
+  const archives = verification && (await verifyArchives(target, present, verification, readBytesMax));
+  const damaged = [...(options.damaged ?? []), ...(archives?.damaged ?? [])];
 
   const state: PruneState = {
     points: await checkPoints(target, listed.toReversed(), { depth: 'names', damaged }),
@@ -55,14 +61,14 @@ export async function maintainPoints(target: BackupTarget, options: MaintenanceO
     waiting: options.progress?.expired,
     isUnfinished: false,
   };
-  const { expired, progress } = await readUntilDecided(target, state, options);
+  const { expired, progress } = await readUntilDecided(target, state, { ...options, damaged });
 
   const points = pointsAsKnown(state);
   // A point of which nothing is left expires too, but displaces no other.
   const forgotten = oldAmong(listed).filter((name) => !stored.includes(name));
   const remaining = points.filter(({ name }) => !expired.includes(name) && !forgotten.includes(name));
   const kept = remaining.map(({ name }) => name).filter((name) => stored.includes(name));
-  const outcome: Maintenance = { removed: [], kept, losses: remaining.flatMap(firstLoss), progress };
+  const outcome: Maintenance = { removed: [], kept, losses: remaining.flatMap(firstLoss), progress, archives };
 
   try {
     if (!isHeld) await removePoints(target, clusterId, state, expired, outcome.removed);

@@ -26,6 +26,8 @@ export interface ReadOptions {
   readBytesMax?: number;
 }
 
+export const roundBytesMax = 1 << 30;
+
 export class ReplacementCheck {
   /** The points that this check is for, newest first. */
   readonly expired: readonly RecoveryPoint[];
@@ -35,7 +37,7 @@ export class ReplacementCheck {
   readonly #target: BackupTarget;
   #bytesLeft: number;
 
-  constructor(target: BackupTarget, expired: readonly RecoveryPoint[], { progress, readBytesMax = 1 << 30 }: ReadOptions) {
+  constructor(target: BackupTarget, expired: readonly RecoveryPoint[], { progress, readBytesMax = roundBytesMax }: ReadOptions) {
     const names = expired.map(({ name }) => name);
     this.expired = expired;
     this.progress =

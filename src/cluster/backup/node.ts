@@ -7,6 +7,7 @@ import type { ReadProgress } from '../../backup/points/replacement.ts';
 import { locationOf } from '../../backup/repository.ts';
 import { keepsFewer } from '../../backup/retention.ts';
 import { backupName, backupOf } from '../../backup/state-names.ts';
+import { verifyEveryMsDefault } from '../../backup/target.ts';
 import type { BackupSettings } from '../../backup/targets/index.ts';
 import { attempts } from '../../lib/async/attempts.ts';
 import { poll } from '../../lib/async/poll.ts';
@@ -84,6 +85,8 @@ export class BackupScheduler {
   #isRetentionLower = false;
   /** Set while pruning needs further rounds. Not in the target, which may be full. */
   #progress: ReadProgress | undefined;
+  /** Pruning, or the verification of image archives, needs a further round. */
+  #hasRound = false;
 
   constructor(options: BackupSchedulerOptions) {
     this.#options = options;
@@ -112,6 +115,7 @@ export class BackupScheduler {
       this.#targetChanged.abort(new NodeError('BackupFailed', 'the backup target has changed'));
       this.#targetChanged = new AbortController();
       this.#progress = undefined;
+      this.#hasRound = false;
     }
 
     if (settings && this.#settings && keepsFewer(retentionOf(settings), retentionOf(this.#settings)))
@@ -154,7 +158,7 @@ export class BackupScheduler {
       const made = this.#lease.isFree(turn)
         ? await this.#lease.hold(turn, (lost, confirm) => this.#make(settings, lost, confirm), signal)
         : undefined;
-      if (this.#progress) this.#task.now();
+      if (this.#hasRound) this.#task.now();
       if (made) return made.result;
       throw new NodeError('BackupFailed', `a backup is already running on ${turn?.nodeName ?? 'another node'}`);
     });
@@ -205,7 +209,7 @@ export class BackupScheduler {
       this.#newVolumes.dueInMs(backupState, waitMs),
     );
     const dueMs = Math.max(nextMs, this.#pausedUntilMs - clock.monotonicMs());
-    if (dueMs > 0 && !this.#progress) return isNext ? Math.min(dueMs, newVolumesPollMs) : dueMs;
+    if (dueMs > 0 && !this.#hasRound) return isNext ? Math.min(dueMs, newVolumesPollMs) : dueMs;
     if (!this.#lease.isFree(backupState.turn)) return pollMs.due;
     if (dueMs > 0) return Math.min(dueMs, await this.#continuePruning(settings, backupState, signal));
 
@@ -353,16 +357,19 @@ export class BackupScheduler {
   }
 
   async #updatePoints(task: BackupTask, update: PointUpdate, signal: AbortSignal): Promise<void> {
-    const { nodeName, run, records } = this.#options;
+    const { nodeName, run, records, clock } = this.#options;
     const state = await records.read(signal);
     const { last } = state;
     const check = { guard: guardOf(task.clusterId, state), memory: stateMemory(last, !update.added) };
-    const content = oneChunk(Buffer.from(JSON.stringify({ ...update, last, progress: this.#progress })));
+    const verification = { everyMs: this.#settings?.verifyEveryMs ?? verifyEveryMsDefault, nowMs: clock.wallMs() };
+    const content = oneChunk(Buffer.from(JSON.stringify({ ...update, last, progress: this.#progress, verification })));
     const { status, problem, progress } = await run<UpdatedPoints>({ ...task, check }, content, signal);
-    this.#progress = progress;
-
     // A worker may write only its own records.
-    if (status && last?.nodeName === nodeName) await records.setLast({ ...last, points: status }, signal);
+    const isRecorded = status !== undefined && last?.nodeName === nodeName;
+    this.#progress = progress;
+    this.#hasRound = progress !== undefined || (isRecorded && status.archives?.after !== undefined);
+
+    if (isRecorded) await records.setLast({ ...last, points: status }, signal);
     if (problem) throw new NodeError('BackupFailed', problem);
   }
 

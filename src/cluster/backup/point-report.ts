@@ -14,7 +14,7 @@ import type { LastBackup } from '../../rpc/messages/backup.ts';
 
 /** What the cluster knows of the target. */
 export interface PointQuery {
-  last?: Pick<LastBackup, 'nodeName' | 'repositoryId'>;
+  last?: Pick<LastBackup, 'nodeName' | 'repositoryId' | 'points'>;
   /** The paths of the manifests in whose data a verification has found damage. */
   damaged: string[];
 }
@@ -22,13 +22,18 @@ export interface PointQuery {
 /** Older points are left out, so that the report fits into the output of a backup process. */
 const bytesMax = 768 * 1024;
 
-export async function reportPoints(target: BackupTarget, to: string, { last, damaged }: PointQuery): Promise<ReportedPoints> {
+export async function reportPoints(
+  target: BackupTarget,
+  to: string,
+  { last, damaged: manifests }: PointQuery,
+): Promise<ReportedPoints> {
   // An unmounted directory must not look like a target without backups.
   if (last?.repositoryId && !(await repositoryIds(target)).includes(last.repositoryId)) {
     const fix = `check that it is mounted, or run kontiki backup list on ${last.nodeName}`;
     throw new NodeError('BackupFailed', `${to} lacks the repository of the last backup on this node: ${fix}`);
   }
 
+  const damaged = [...manifests, ...(last?.points?.archives?.damaged ?? [])];
   const checked = await checkPoints(target, await listPoints(target), { depth: 'sizes', damaged });
   // A point that was pruned during the check is not damaged.
   const remaining = new Set(await pointNames(target));

@@ -17,6 +17,8 @@ export interface PointUpdate {
   inventory?: BackupInventory;
   last?: Partial<Pick<LastBackup, 'name' | 'regularMs' | 'repositoryId' | 'points'>>;
   progress?: ReadProgress;
+  /** If unset, image archives are not verified. */
+  verification?: { everyMs: number; nowMs: number };
 }
 
 export interface UpdatedPoints {
@@ -29,9 +31,10 @@ export interface UpdatedPoints {
 
 export async function updatePoints(
   target: BackupTarget,
-  { clusterId, retention, added, inventory, last, progress: earlier }: PointUpdate & { clusterId: string; retention: Retention },
+  update: PointUpdate & { clusterId: string; retention: Retention },
   { hold, clocksDiffer }: { hold?: Hold; clocksDiffer?: true } = {},
 ): Promise<UpdatedPoints> {
+  const { clusterId, retention, added, inventory, last, progress: earlier } = update;
   const ids = await repositoryIds(target);
   const isHere = (memory?: { repositoryId?: string }) => ids.includes(memory?.repositoryId ?? '');
 
@@ -54,8 +57,9 @@ export async function updatePoints(
   // An interrupted run may have pruned the extra point that a newer one replaces.
   const isExpected = (name: string) => name !== remembered?.extra || name === last?.name;
   const expected = remembered && [...remembered.kept.filter(isExpected), ...(added ? [] : remembered.damaged)];
-  const options = { clusterId, retention, expected, damaged: inventory?.damaged, progress: earlier };
-  const { kept, losses, unremoved, unlocked, progress } = await maintainPoints(target, {
+  const verification = update.verification && { ...update.verification, earlier: remembered?.archives, rechecks: !!added };
+  const options = { clusterId, retention, expected, damaged: inventory?.damaged, progress: earlier, verification };
+  const { kept, losses, unremoved, unlocked, progress, archives } = await maintainPoints(target, {
     ...options,
     isHeld: !!hold || clocksDiffer,
   });
@@ -70,6 +74,7 @@ export async function updatePoints(
     loss: losses[0] && faultText(losses[0]),
     unlocked,
     hold,
+    archives,
   };
   const problem = unrecorded ?? (unremoved && `failed to delete old backups: ${unremoved}`);
   return { status: added || isHere(last) ? status : undefined, problem, progress };

@@ -1,5 +1,7 @@
 /** Messages about backups. */
+
 import type { Hold } from '../../backup/hold.ts';
+import type { ArchiveVerification } from '../../backup/points/archive-verification.ts';
 import type { NodeImage, PointVolume } from '../../backup/points/point.ts';
 import type { Acceptance } from '../../backup/target.ts';
 import type { BackupKey, VolumeBackupTarget } from '../../machinery/volumes/backups.ts';
@@ -66,6 +68,7 @@ export interface PointStatus {
   unlocked?: string;
   /** Why none was pruned. */
   hold?: Hold;
+  archives?: ArchiveVerification;
 }
 
 /** What belongs into a recovery point now. */

@@ -1,7 +1,9 @@
 /** Decides which volumes are backed up together, and what each backup records. Pure. */
+
 import { isOpen } from '../../backup/hold.ts';
 import { locationOf, withUse } from '../../backup/repository.ts';
 import type { BackupSettings, TargetSettings } from '../../backup/target.ts';
+import { verifyEveryMsDefault } from '../../backup/target.ts';
 import type { SavedClaim } from '../../backup/volumes/manifest.ts';
 import type { SeriesOptions } from '../../backup/volumes/series.ts';
 import { periodLeftMs } from '../../lib/time/stored-time.ts';
@@ -20,8 +22,6 @@ import {
 import { madeWith } from '../../machinery/volumes/local.ts';
 import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
 
-/** The default of `backup.verifyEvery`. */
-const verifyEveryMsDefault = 7 * 24 * 3_600_000;
 /** Between verifications, each backup reads this much of the earlier ones. That finds a failing target early. */
 const sampleBytes = 64 << 20;
 /** These describe the PVC's binding to its current volume. */

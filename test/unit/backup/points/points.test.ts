@@ -16,6 +16,7 @@ import * as assert from 'uvu/assert';
 import { ImageChoice } from '../../../../src/backup/choice/images.ts';
 import { oneChunk } from '../../../../src/backup/chunks.ts';
 import { newRecoveryKey } from '../../../../src/backup/encryption.ts';
+import type { ArchiveVerification, VerificationOptions } from '../../../../src/backup/points/archive-verification.ts';
 import { listPoints } from '../../../../src/backup/points/catalog.ts';
 import { type CheckDepth, checkPoints } from '../../../../src/backup/points/check.ts';
 import { markDeleted } from '../../../../src/backup/points/deletions.ts';
@@ -510,6 +511,50 @@ testPoints('the loss of its checksum file hides neither damage to an image archi
   assert.equal([await repo.faults(), choice.problems.size], [['image Damaged'], 1]);
   rmSync(archive);
   assert.equal(await repo.faults('names'), ['image Missing']);
+});
+
+for (const isEncrypted of [false, true]) {
+  testPoints(
+    `a corrupt image archive is a loss from its verification until it is replaced (encrypted: ${isEncrypted})`,
+    async (repo) => {
+      const recipient = isEncrypted ? (await newRecoveryKey()).recipient : undefined;
+      const archive = await repo.saveImage(recipient);
+      await repo.record(1, [], recipient);
+      let earlier: ArchiveVerification | undefined;
+      const lossesAt = async (hour: number, rechecks = true) => {
+        const verification = { earlier, everyMs: 10 * hourMs, nowMs: hour * hourMs, rechecks };
+        const { losses, archives } = await repo.maintain(9, { verification });
+        earlier = archives;
+        return losses.map(({ part, reason }) => `${part} ${reason}`).join();
+      };
+
+      assert.is(await lossesAt(1), '');
+      flipLastBit(archive);
+      assert.is(await lossesAt(10), '', 'nothing is read before the period is over');
+      assert.equal([await lossesAt(11), await lossesAt(12, false), await lossesAt(13)], Array(3).fill('image Damaged'));
+      const last = { nodeName: 'one', points: { kept: [], damaged: [], archives: earlier } };
+      assert.is((await reportPoints(repo.target, 'nas', { last, damaged: [] })).items[0]?.faults.length, 1);
+
+      rmSync(archive);
+      await repo.saveImage(recipient);
+      assert.is(await lossesAt(14), '');
+    },
+  );
+}
+
+testPoints('the rounds of a verification read each image archive once', async (repo) => {
+  await repo.saveImagesAt(0, ['a', 'b', 'c']);
+  await repo.record(1, []);
+  for (const archive of globSync(`${repo.dir}/images/*/*.image`)) flipLastBit(archive);
+
+  let earlier: ArchiveVerification | undefined = { startedMs: 0, damaged: [] };
+  const rounds = [];
+  for (let round = 0; round < 4; round++) {
+    const verification: VerificationOptions = { earlier, everyMs: hourMs, nowMs: 2 * hourMs, rechecks: false };
+    earlier = (await repo.maintain(9, { verification, readBytesMax: 1 })).archives;
+    rounds.push(`${earlier?.damaged.length} ${earlier?.after === undefined ? 'done' : 'more'}`);
+  }
+  assert.equal(rounds, ['1 more', '2 more', '3 done', '3 done']);
 });
 
 for (const isRecorded of [true, false]) {

@@ -37,8 +37,16 @@ const [minute, hour] = [60_000, 3_600_000];
 const noInventory = async () => undefined;
 const names = ['one', 'two', 'three'];
 
+interface Options {
+  everyMs: number;
+  takesMs: number;
+  pruneRounds?: number;
+  /** A verification reads one of these per round. */
+  archives?: string[];
+}
+
 /** Nodes whose backups take a while. `fails` gives the reason why one cannot make any; a node in `cut` is partitioned. */
-async function cluster({ everyMs, takesMs, pruneRounds = 1 }: { everyMs: number; takesMs: number; pruneRounds?: number }) {
+async function cluster({ everyMs, takesMs, pruneRounds = 1, archives = [] }: Options) {
   const clock = new ManualClock();
   const { store, put } = await storeOfOne();
   for (const nodeName of names) await put(memberKey(nodeName), Buffer.from(JSON.stringify({ id: nodeName, nodeName })));
@@ -73,7 +81,12 @@ async function cluster({ everyMs, takesMs, pruneRounds = 1 }: { everyMs: number;
         (name ? saved : pruned).push(nodeName);
         if (name) return { bytes: 7 };
 
-        const rounds = 1 + (((await json(content)) as PointUpdate).progress?.done.rounds ?? 0);
+        const { progress, last, verification } = (await json(content)) as PointUpdate;
+        if (archives.length > 0) {
+          const after = archives[archives.indexOf(last?.points?.archives?.after ?? '') + 1];
+          return { status: { kept: [], damaged: [], archives: { startedMs: verification?.nowMs, damaged: [], after } } };
+        }
+        const rounds = 1 + (progress?.done.rounds ?? 0);
         return rounds < pruneRounds ? { progress: { done: { rounds } } } : {};
       } finally {
         busy.delete(nodeName);
@@ -150,6 +163,13 @@ test('pruning goes on between backups until it has finished', async () => {
   const { clock, saved, pruned, stop } = await cluster({ everyMs: hour, takesMs: 1_000, pruneRounds: 4 });
   await clock.advance(10 * minute);
   assert.equal([saved.length, pruned.length], [1, 4]);
+  await stop();
+});
+
+test('the verification of image archives goes on between backups until it has finished', async () => {
+  const { clock, saved, pruned, stop } = await cluster({ everyMs: hour, takesMs: 1_000, archives: ['a', 'b'] });
+  await clock.advance(10 * minute);
+  assert.equal([saved.length, pruned.length], [1, 3]);
   await stop();
 });
 
