@@ -123,6 +123,8 @@ export class InformerCache<T extends KubeObject> {
         // A list would only add to the load of a server that has no time for a watch.
         const lost = (isReason(error, 'ServiceUnavailable') || isReason(error, 'TooManyRequests')) && this.#version !== undefined;
         if (!lost) this.#version = undefined;
+        // The watch may end before it has sent the deletions. The server answers 404 only after a barrier.
+        if (this.#lacksCrd(error)) for (const object of this.all()) this.#remove(object);
         const isExpected = (error instanceof StatusError && error.code === 410) || this.#isUnavailable(error);
         // A watch that resumes gives no sign of its success.
         if (isExpected) this.#health.succeeded();
@@ -302,9 +304,12 @@ export class InformerCache<T extends KubeObject> {
     for (const reader of this.#readers) reader.onChange(change);
   }
 
+  #lacksCrd(failure: unknown): boolean {
+    return this.#options.isOptional === true && isReason(failure, 'NotFound');
+  }
+
   #isUnavailable(failure: unknown): boolean {
-    const { isOptional = false, mayBeForbidden = false } = this.#options;
-    return (isOptional && isReason(failure, 'NotFound')) || (mayBeForbidden && isReason(failure, 'Forbidden'));
+    return this.#lacksCrd(failure) || (this.#options.mayBeForbidden === true && isReason(failure, 'Forbidden'));
   }
 
   /** Jittered exponential backoff, so that many caches do not reconnect at once. */

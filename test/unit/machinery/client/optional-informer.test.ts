@@ -5,7 +5,7 @@ import type { Change } from '../../../../src/machinery/client/informer.ts';
 import { OptionalInformer } from '../../../../src/machinery/client/optional-informer.ts';
 import type { KubeObject } from '../../../../src/machinery/kinds/types.ts';
 import { configMaps } from '../../../../src/machinery/resources/resources.ts';
-import { notFound } from '../../../../src/machinery/values/status.ts';
+import { notFound, serviceUnavailable } from '../../../../src/machinery/values/status.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { bareTestClient } from '../../api/test-client.ts';
@@ -54,6 +54,34 @@ test('a deleted CRD causes few requests and no warnings, and is found when it is
 
   client.intercept = () => undefined;
   await clock.until(() => informer.list().length === 1, 'the new object');
+  stop.abort(new Error('over'));
+  await ended;
+});
+
+test('the objects of a deleted CRD are gone, even if the watch has missed their deletion', async () => {
+  const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
+  const client = await bareTestClient({ namespaces: ['n'] });
+  await client.create(configMaps, { metadata: { name: 'a' } }, { namespace: 'n' });
+  const counts: number[] = [];
+  const onChange = () => void counts.push(informer.list().length);
+  const informer = new OptionalInformer({ client, resource: configMaps, clock, random, logger: silentLogger, onChange });
+  const ended = informer.start(stop.signal);
+  await clock.until(() => counts.at(-1) === 1, 'the list');
+
+  client.hold(configMaps);
+  await client.delete(configMaps, 'a', { namespace: 'n' });
+  let failure = serviceUnavailable('no quorum');
+  client.intercept = () => {
+    throw failure;
+  };
+  client.compact();
+  client.release(configMaps);
+  await clock.advance(60_000);
+  assert.is(counts.at(-1), 1, 'another error says nothing about them');
+
+  failure = notFound(configMaps, '');
+  await clock.advance(60_000);
+  assert.is(counts.at(-1), 0);
   stop.abort(new Error('over'));
   await ended;
 });
