@@ -3,12 +3,16 @@ import { listPoints } from '../../backup/points/catalog.ts';
 import { checkPoints } from '../../backup/points/check.ts';
 import { pointNames } from '../../backup/points/record-file.ts';
 import type { BackupTarget, Stored } from '../../backup/target.ts';
+import { claimDir } from '../../backup/volumes/catalog.ts';
+import type { NodeConfig } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import type { BackupStatus } from '../../rpc/messages/backup.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
 import { type ListedBackup, listedBackups, pointTable } from './point-text.ts';
+import { backupStatusFor } from './point-verify.ts';
 import { backupsAt } from './snapshot-source.ts';
 
 export async function listRecoveryPoints(
@@ -16,9 +20,10 @@ export async function listRecoveryPoints(
   options: { config?: string; output?: string },
 ): Promise<void> {
   const isJson = wantsJson(options);
-  const { to, target, stored } = await backupsAt(named, loadConfig(options.config));
+  const config = loadConfig(options.config);
+  const { to, target, stored } = await backupsAt(named, config);
   // An account may be allowed to list the backups, but not to read them.
-  const listed = await withProgress(`checking ${to}`, checkedBackups(target, stored)).catch((error: unknown) => {
+  const listed = await withProgress(`checking ${to}`, checkedBackups(target, stored, config)).catch((error: unknown) => {
     say(`WARNING: cannot check whether the backups are complete: ${errorMessage(error)}`, stderr);
     return listedBackups(stored, []);
   });
@@ -28,9 +33,19 @@ export async function listRecoveryPoints(
   stdout.write(pointTable(listed));
 }
 
-async function checkedBackups(target: BackupTarget, stored: readonly Stored[]): Promise<ListedBackup[]> {
-  const checked = await checkPoints(target, await listPoints(target), { depth: 'sizes' });
+async function checkedBackups(target: BackupTarget, stored: readonly Stored[], config: NodeConfig): Promise<ListedBackup[]> {
+  const damaged = knownDamage(await backupStatusFor(target, config));
+  const checked = await checkPoints(target, await listPoints(target), { depth: 'sizes', damaged });
   const remaining = await pointNames(target);
   const pruned = checked.map(({ name }) => name).filter((name) => !remaining.includes(name));
   return listedBackups(stored, checked).filter(({ name }) => !pruned.includes(name));
+}
+
+/** The files that the cluster's verifications have found corrupt, which sizes do not show. */
+function knownDamage(status: BackupStatus | undefined): string[] {
+  const manifests = (status?.damagedVolumes ?? []).flatMap(({ claim: key, backups }) => {
+    const [namespace = '', claim = ''] = key.split('/');
+    return backups.map((name) => `${claimDir({ namespace, claim })}/${name}`);
+  });
+  return [...manifests, ...(status?.last?.points?.archives?.damaged ?? [])];
 }

@@ -36,7 +36,7 @@ export async function neverBackedUp(target: BackupTarget, config: NodeConfig): P
 }
 
 /** Undefined unless the cluster's last backup went to this repository. */
-async function backupStatusFor(target: BackupTarget, config: NodeConfig): Promise<BackupStatus | undefined> {
+export async function backupStatusFor(target: BackupTarget, config: NodeConfig): Promise<BackupStatus | undefined> {
   // Verification needs no cluster.
   const status = await callDaemon(pathsOf(config.dataDir).controlSocket, 'GET /status').catch(() => undefined);
   const id = status?.backups?.last?.repositoryId;

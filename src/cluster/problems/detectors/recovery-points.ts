@@ -16,7 +16,7 @@ export function pointProblems({ makers, last }: Pick<BackupStatus, 'makers' | 'l
       name: 'RecoveryPointDamaged',
       severity: damaged.includes(last.name) ? 'critical' : 'warning',
       cause: `${damaged.length} of the recovery points in ${last.to} cannot be restored in full: ${loss}`,
-      fix: 'check the backup target, then run kontiki backup verify; for a new point: kontiki backup create --volumes',
+      fix: 'check the backup target, run kontiki backup verify and follow its advice, then run kontiki backup create --volumes',
     });
   }
   if (unlocked) {

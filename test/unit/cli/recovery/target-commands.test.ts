@@ -4,8 +4,10 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { dirname } from 'node:path';
 import * as assert from 'uvu/assert';
+import { oneChunk } from '../../../../src/backup/chunks.ts';
 import { listPoints } from '../../../../src/backup/points/catalog.ts';
 import { checkPoints } from '../../../../src/backup/points/check.ts';
+import { saveImages } from '../../../../src/backup/points/image-backups.ts';
 import type { PointVolume } from '../../../../src/backup/points/point.ts';
 import { recordPoint } from '../../../../src/backup/points/record.ts';
 import { recordPath } from '../../../../src/backup/points/record-file.ts';
@@ -23,6 +25,7 @@ import { errorCode } from '../../../../src/lib/errors.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../src/machinery/kinds/kind-types.ts';
 import { backupWanted } from '../../../../src/machinery/volumes/backups.ts';
 import { test } from '../../../support/uvu.ts';
+import { backUpImage } from '../../../support/volume-backups.ts';
 import { withDir } from '../../cluster/backup/recovery/cluster-files.ts';
 import { printed } from '../printed.ts';
 
@@ -76,6 +79,32 @@ test('verify fails if the cluster has a PVC whose first backup is overdue', () =
     overdueVolumes.push({ claim: 'a/never' });
     const { json, code } = await run(dir, 'verify', '--volumes');
     assert.equal([json.neverBackedUp, code], [['a/never'], 1]);
+  }));
+
+test('list shows a point as incomplete if the cluster has found its volume backup or image corrupt', () =>
+  withDir(async (dir) => {
+    const target = new DirectoryTarget({ dir, onRootDisk: true });
+    const repositoryId = await claimRepository(target, { to: dir, isExpected: false, newId: crypto.randomUUID() });
+    const backup = await backUpImage(target, 0, Buffer.alloc(4_096, 1), { about: { clusterId: 'aaaaaaaa' } });
+    const images = [{ id: 'web', references: [], sizeBytes: 1, pinned: false, addedAtMs: 0 }];
+    await saveImages(target, { clusterId: 'aaaaaaaa', nodeName: 'one', images }, () => oneChunk(Buffer.from('web')), 0);
+    writeFileSync(`${dir}/${name}`, state);
+    const volumes = [{ namespace: 'a', claim: 'b', series: [['01234567']], group: 'pod' }];
+    const point = await recordPoint(target, { name, state: await measured(target.read(name)), volumes });
+
+    let backups = {};
+    const { controlSocket } = pathsOf(`${dir}/data`);
+    mkdirSync(dirname(controlSocket), { recursive: true });
+    await using daemon = createServer((_, response) => response.end(JSON.stringify({ backups })));
+    await once(daemon.listen(controlSocket), 'listening');
+    const isCompleteWith = async (points?: object, damagedVolumes?: object[]) => {
+      backups = { last: { name, repositoryId, points }, damagedVolumes };
+      return (await run(dir, 'list')).json[0].complete;
+    };
+
+    assert.is(await isCompleteWith(), true);
+    assert.is(await isCompleteWith({ archives: { damaged: point.images.filter((path) => path.endsWith('.image')) } }), false);
+    assert.is(await isCompleteWith(undefined, [{ claim: 'a/b', backups: [backup.name] }]), false);
   }));
 
 test('list names the PVCs that a point lacks, unless someone has excluded them', () =>
