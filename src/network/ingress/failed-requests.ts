@@ -97,6 +97,8 @@ function refusalOf(status: number, state: string, { sources, denied }: RoutedBac
   if (!state.startsWith('P')) return undefined;
   if (status === 413) return 'body-too-large';
   if (status === 429) return 'rate-limited';
+  // An empty allowlist closes a broken route, which is a problem of its own.
+  if (sources?.length === 0) return undefined;
   return status === 403 && (sources || denied) ? 'source-denied' : undefined;
 }
 

@@ -94,7 +94,9 @@ export async function inspectClaim(
   }
   const impossible = storageClass?.provisioner === localProvisioner && (await whyNever(claim, storageClass, sources));
   if (impossible) {
-    const fix = 'recreate the PVC with settings that this StorageClass supports, or with another StorageClass';
+    const fix = dataSourceOf(claim)
+      ? "check that its data source exists and is ready; a new PVC needs the source's volumeMode, and at least its size"
+      : 'recreate the PVC with settings that this StorageClass supports, or with another StorageClass';
     return causedBy(
       state,
       cause('volume-not-provisioned', `StorageClass ${name} cannot provision a volume for it: ${impossible}`, fix),

@@ -30,7 +30,7 @@ function emptyCluster(askAgent?: SourcesOptions['askAgent']): Sources {
   return new Sources({ client, askAgent, records: () => [], signal: new AbortController().signal } as unknown as SourcesOptions);
 }
 
-function trafficCodes(requests: number, failure: string, times: number, idleSeconds = -1) {
+function countersOf(requests: number, failure: string, times: number, idleSeconds = -1, treatment = {}) {
   const report = {
     info: 'Uptime_sec: 60',
     stat: `# pxname,req_tot,hrsp_3xx,hrsp_4xx,lastsess\nspare_1,${requests},0,0,${idleSeconds}`,
@@ -38,13 +38,20 @@ function trafficCodes(requests: number, failure: string, times: number, idleSeco
     spares: new Map([['team_web_80', 'spare_1']]),
     servers: new Map([['spare_1', ['pod']]]),
   };
-  const backends = backendCounters(
-    [{ name: 'team_web_80', namespace: 'team', service: 'web', port: 80, treatment: {} } as never],
+  return backendCounters(
+    [{ name: 'team_web_80', namespace: 'team', service: 'web', port: 80, treatment } as never],
     report,
     1_000_000,
   );
-  return trafficFindings({ backends, silentNodes: 0 }).causes?.map(({ code }) => code);
 }
+
+const trafficCodes = (...counts: Parameters<typeof countersOf>) =>
+  trafficFindings({ backends: countersOf(...counts), silentNodes: 0 }).causes?.map(({ code }) => code);
+
+test('the 403 of a route that is closed for a mistake is not blamed on an allowlist', () => {
+  const failuresWith = (sources: object[]) => countersOf(100, '990 spare_1 <NOSRV> 403 PR', 100, -1, { sources })[0]?.failures;
+  assert.equal([failuresWith([{}]), failuresWith([])], [{ 'source-denied': 100 }, {}]);
+});
 
 test('failed requests count if they are frequent, recent, and at a present pod', () => {
   assert.equal(trafficCodes(100, '990 spare_1 pod 500 --', 5), ['backend-errors']);

@@ -940,6 +940,13 @@ test('a PVC, a job, a cron job, an autoscaler and a node', async () => {
   } as never);
   const never = 'node-local volumes do not support VolumeAttributesClass';
   assert.equal((await ask({ of: 'pvc/files' })).why, [`StorageClass disks cannot provision a volume for it: ${never}`]);
+  const mistyped = { storageClassName: 'disks', dataSource: { kind: 'PersistentVolumeClaim', name: 'dta' } };
+  await add(r.persistentVolumeClaims, {
+    metadata: { ...metadata, name: 'clone' },
+    spec: mistyped,
+    status: { phase: 'Pending' },
+  } as never);
+  assert.match(JSON.stringify(await ask({ of: 'pvc/clone' })), 'check that its data source exists');
   const failed = {
     type: 'Failed',
     status: 'True',
