@@ -42,6 +42,7 @@ interface Endpoint extends ServiceBackend {
   ready: boolean;
   /** Its pod is ready and stays. A Service may publish other pods as `ready`, too. */
   healthy: boolean;
+  terminating: boolean;
   /** Not ready but still serving: used only if there is no other backend. */
   fallback: boolean;
   nodes: readonly string[];
@@ -167,6 +168,7 @@ function endpointsOf(
         port,
         ready: ready !== false,
         healthy: serving !== false && !terminating,
+        terminating: terminating === true,
         fallback: terminating ? serving === true : readyBeforeOutage?.has(targetRef?.uid ?? '') === true,
         local: node === nodeName,
         reachable: !unreachable?.has(node ?? ip),
@@ -180,10 +182,14 @@ function endpointsOf(
   return [...found.values()].sort((a, b) => (a.ip < b.ip ? -1 : 1));
 }
 
-/** Endpoints on unreachable nodes are the last resort: the verdict may be wrong, and a refusal helps no client. */
+/**
+ * Endpoints on unreachable nodes are the last resort: the verdict may be wrong, and a refusal helps no client. But a ready one goes
+ * before a terminating one: a node that was cut off still avoids all others while it stops its own evicted pods.
+ */
 function choose(endpoints: readonly Endpoint[], topology?: NodeTopology): ServiceBackend[] {
-  const reachable = endpoints.filter((endpoint) => endpoint.reachable);
-  const chosen = usable(reachable, topology);
+  const hasReady = endpoints.some(({ ready }) => ready);
+  const preferred = endpoints.filter(({ reachable, ready, terminating }) => reachable && (ready || !terminating || !hasReady));
+  const chosen = usable(preferred, topology);
   return chosen.length > 0 ? chosen : usable(endpoints, topology);
 }
 

@@ -109,4 +109,23 @@ test('Services and Ingresses use endpoints on unreachable nodes only if no other
   assert.equal(without('n1', 'n2', '10.0.0.3'), ['10.42.1.2']);
 });
 
+test('a node that was cut off does not prefer its evicted pod to ready pods on the nodes that it still avoids', () => {
+  const port = { port: 80 };
+  const service = { metadata: { name: 'web' }, spec: { clusterIP: '10.43.0.2', ports: [port] } } as Service;
+  const topology = { nodeName: 'n0', zone: undefined, unreachable: new Set(['n1']), readyBeforeOutage: new Set(['own']) };
+  const chosen = (own: object, other: object) => {
+    const endpoints = [
+      { addresses: ['10.42.0.2'], nodeName: 'n0', conditions: own, targetRef: { uid: 'own' } },
+      { addresses: ['10.42.1.2'], nodeName: 'n1', conditions: other },
+    ];
+    const slices = [{ addressType: 'IPv4', ports: [port], endpoints } as EndpointSlice];
+    return frontendsOf(service, slices, topology)[0]!.backends.map(({ ip }) => ip);
+  };
+
+  const terminating = { ready: false, serving: true, terminating: true };
+  assert.equal(chosen(terminating, { ready: true }), ['10.42.1.2']);
+  assert.equal(chosen(terminating, terminating), ['10.42.0.2'], 'no pod is ready');
+  assert.equal(chosen({ ready: false }, { ready: true }), ['10.42.0.2'], 'its pod was not evicted');
+});
+
 test.run();
