@@ -81,7 +81,7 @@ export class AddressAnnouncer {
     const announced = this.#announced;
     const wanted = new Set(this.#wanted);
     const unproven = new Set([...this.#unproven, ...this.#conflicts.keys()].filter((ip) => !announced.has(ip)));
-    for (const ip of [...announced.keys()]) if (!wanted.has(ip)) await this.#withdraw(ip);
+    await this.#withdraw([...announced.keys()].filter((ip) => !wanted.has(ip)));
 
     const due = [...wanted].filter((ip) => kernel || !announced.has(ip));
     const links = await this.#linksFor(due);
@@ -127,11 +127,18 @@ export class AddressAnnouncer {
     });
   }
 
-  async #withdraw(ip: string): Promise<void> {
-    const { executor } = this.#options;
-    await executor.run('ip', ['neighbour', 'delete', 'proxy', ip, 'dev', this.#announced?.get(ip) ?? '']);
-    await executor.run('ip', ['route', 'delete', route(ip), 'dev', bridgeName]);
-    this.#announced?.delete(ip);
+  /** Uses one process for all addresses, since the next announcement waits for it. */
+  async #withdraw(ips: readonly string[]): Promise<void> {
+    if (ips.length === 0) return;
+
+    // The kernel drops entries with their link. -force continues after a missing route or device, but ip exits at a missing
+    // proxy entry. So each one is replaced first.
+    const lines = ips.flatMap((ip) => {
+      const proxy = `proxy ${ip} dev ${this.#announced?.get(ip)}`;
+      return [`neighbour replace ${proxy}`, `neighbour delete ${proxy}`, `route delete ${route(ip)} dev ${bridgeName}`];
+    });
+    await this.#options.executor.run('ip', ['-force', '-batch', '-'], { stdin: `${lines.join('\n')}\n` });
+    for (const ip of ips) this.#announced?.delete(ip);
   }
 
   async #configure(ifname: string, ips: readonly string[]): Promise<void> {
@@ -144,7 +151,7 @@ export class AddressAnnouncer {
     const { ifname } = link;
     if (ips.length === 0) return;
 
-    for (const ip of ips) if ((this.#announced?.get(ip) ?? ifname) !== ifname) await this.#withdraw(ip);
+    await this.#withdraw(ips.filter((ip) => (this.#announced?.get(ip) ?? ifname) !== ifname));
     await this.#configure(ifname, ips);
     await this.#ip.batch(
       ips.flatMap((ip) => [`route replace ${route(ip)} dev ${bridgeName}`, `neighbour replace proxy ${ip} dev ${ifname}`]),

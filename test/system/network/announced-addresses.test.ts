@@ -2,6 +2,7 @@
 
 import * as assert from 'uvu/assert';
 import { VipAssigner } from '../../../src/cluster/vip/linux/assigner.ts';
+import type { Executor } from '../../../src/host/executor.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
@@ -87,6 +88,31 @@ test('a load balancer IP answers with arp_ignore, and is restored after a link f
   await announcer.set([]);
   await announcer.repair();
   assert.is(node.run('ip', 'neighbour', 'show', 'proxy'), '');
+});
+
+test('many addresses are withdrawn with as few commands as one, also if the kernel has dropped some', async () => {
+  let commands = 0;
+  const counted = <T>(result: T): T => {
+    commands++;
+    return result;
+  };
+  const executor = {
+    run: (...words) => counted(node.executor.run(...words)),
+    check: (...words) => counted(node.executor.check(...words)),
+  } as Executor;
+  const announcer = new AddressAnnouncer({ ...node, executor, pool: new AddressPool(['10.99.0.128/26']) });
+
+  async function commandsToWithdraw(count: number): Promise<number> {
+    await announcer.set(Array.from({ length: count }, (_, index) => `10.99.0.${130 + index}`));
+    node.run('ip', 'neighbour', 'delete', 'proxy', '10.99.0.130', 'dev', 'eth0');
+    node.run('ip', 'route', 'delete', '10.99.0.130');
+    commands = 0;
+    await announcer.set([]);
+    assert.is(node.run('ip', 'neighbour', 'show', 'proxy'), '');
+    assert.is(node.run('ip', 'route', 'show', 'root', '10.99.0.128/26'), '');
+    return commands;
+  }
+  assert.is(await commandsToWithdraw(40), await commandsToWithdraw(1));
 });
 
 const bothFamilies = ['10.99.0.201', 'fd99::201'];
