@@ -5,7 +5,7 @@ import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { evacuatedNodesOf } from '../../machinery/volumes/replica-requests.ts';
-import { isUnboundClone } from '../../machinery/volumes/snapshots.ts';
+import { copyOf, isUnboundClone } from '../../machinery/volumes/snapshots.ts';
 import type { VolumeUsers } from '../volume-move/volume-users.ts';
 import type { ReplicasStep } from './plan.ts';
 import type { ReplicaCandidates } from './replica-candidates.ts';
@@ -23,11 +23,12 @@ export class Evacuation {
     this.#options = options;
   }
 
-  /** The nodes that the volume has yet to leave. `kubectl uncordon` cancels an evacuation, unless the volume excludes that node. */
+  /** The nodes that the volume has yet to leave. `kubectl uncordon` cancels an evacuation, unless a clone excludes that node. */
   leaving(volume: PersistentVolume, record: ReplicaRecord): string[] {
     const { candidates, isCordoned } = this.#options;
     const holders = replicaNodesOf(record);
-    const isExcluded = (name: string) => candidates.excludes(volume, name);
+    const isClone = volume.metadata.annotations?.[copyOf] !== undefined;
+    const isExcluded = (name: string) => isClone && candidates.excludes(volume, name);
     const begun = evacuatedNodesOf(volume).filter((name) => holders.includes(name) && (isCordoned(name) || isExcluded(name)));
     if (begun.length > 0 || !isUnboundClone(volume)) return begun;
 

@@ -6,9 +6,9 @@ import * as r from '../../../../src/machinery/resources/resources.ts';
 import { selectedNode } from '../../../../src/machinery/volumes/binding.ts';
 import { localProvisioner } from '../../../../src/machinery/volumes/local.ts';
 import { moveStep, moveTarget, noMove } from '../../../../src/machinery/volumes/moving.ts';
-import { evacuatedNodesOf } from '../../../../src/machinery/volumes/replica-requests.ts';
+import { evacuatedNodesOf, evacuateFrom } from '../../../../src/machinery/volumes/replica-requests.ts';
 import { suite } from '../../../support/uvu.ts';
-import { type Mirrored, namespace, withNodes } from '../volume-replicas/mirrored-cluster.ts';
+import { type Mirrored, mirrored, namespace, withNodes } from '../volume-replicas/mirrored-cluster.ts';
 
 const test = suite('clones across nodes');
 
@@ -93,6 +93,20 @@ test('a replicated clone stays on the node of its source if no third node suits 
     await cluster.sync();
     await settlesAt(cluster, 'Bound');
     assert.equal([cluster.copies()?.current, evacuatedNodesOf(cluster.volumeOf()!)], [['a', 'c'], []]);
+  }));
+
+test('an uncordon cancels the evacuation of a volume that is no clone, even if its pod excludes that node', () =>
+  withNodes(['a', 'b', 'c'], async (cluster) => {
+    const [, other] = await mirrored(cluster);
+    await cluster.client.patch(r.nodes, other, 'merge', { spec: { taints: [{ key: 'dedicated', effect: 'NoSchedule' }] } });
+    await cluster.cordon(other);
+    await cluster.annotate({ [evacuateFrom]: other });
+    await settlesAt(cluster, 'Bound');
+    assert.equal(evacuatedNodesOf(cluster.volumeOf()!), [other]);
+
+    await cluster.cordon(other, false);
+    await settlesAt(cluster, 'Bound');
+    assert.equal(evacuatedNodesOf(cluster.volumeOf()!), []);
   }));
 
 test('a clone waits while the node of its source is down', () =>
