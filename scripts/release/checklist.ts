@@ -26,7 +26,7 @@ function inParts(name: string, command: string, parts: Record<string, string>): 
   return Object.entries(parts).map(([part, words]) => ({ name: `${name}-${part}`, command: `${command} ${words}` }));
 }
 
-const upgrades = ['32b177d', '1061250c', 'e16c4e04', '6004f112', '9fdb4c3e', '0f24e4e4', '7df0dd35', 'replicas'];
+const upgrades = ['32b177d', '1061250c', 'e16c4e04', '6004f112', '9fdb4c3e', '0f24e4e4', '7df0dd35', 'c84f8321', 'replicas'];
 
 export const checklist: readonly Step[] = [
   { name: 'lock', command: 'npm run lock -- --check', alwaysRuns: true },
