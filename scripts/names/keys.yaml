@@ -26,6 +26,11 @@ Annotations that you set:
       "Pod; a label in Compose files",
       "`shared`: all nodes have the same data in its [bind mounts](behavior/compose.md#bind-mounts), so it may move",
     ]
+  detach-fences:
+    [
+      CSIDriver,
+      "`true`: its detach cuts a node off, so its disks [fail over in seconds](behavior/failover.md#drivers-whose-detach-fences)",
+    ]
   dns-aliases: [Service, "more DNS names in its namespace, comma-separated"]
   follow-image: [workload, "a poll interval such as `10m`: [roll out](../user/automatic-rollouts.md) when an image tag moves"]
   fs-group-policy:
@@ -126,7 +131,8 @@ Annotations that Kontiki sets on workloads:
   prefer-local: [Service, "nodes that have one of its pods keep [client addresses](behavior/compose.md#client-addresses)"]
   configuration: [pod template, a new value starts an automatic rollout]
   configuration-seen: [workload, the last seen state of its ConfigMaps and Secrets]
-  fencing-exemption: [Pod, "`TiedToNode`, `FencingDisabled` or `Revoked`: why it is [not fenced](behavior/failover.md#fencing)"]
+  fencing-exemption:
+    [Pod, "`TiedToNode`, `OutsideStorage`, `FencingDisabled` or `Revoked`: why it is [not fenced](behavior/failover.md#fencing)"]
   fits-on: [Pod, the nodes where it would fit if its volumes had replicas there]
   image-digests: [Pod, "the digest that each image must have, as JSON"]
   inspect-image: [Pod, "the agent pulls the image, and reports on it in the container's status"]

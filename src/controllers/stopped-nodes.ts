@@ -42,13 +42,13 @@ export class StoppedNodes {
   }
 
   /** Time until a host without a Node object counts as missing; undefined while it has one. A Node may re-register. */
-  missingInMs(name: string): number | undefined {
+  missingInMs(name: string, graceMs = missingNodeGraceMs): number | undefined {
     const { clock, nodes } = this.#context;
     if (nodes.get(undefined, name)) return undefined;
     const nowMs = clock.monotonicMs();
     const sinceMs = this.#missingSinceMs.get(name) ?? nowMs;
     this.#missingSinceMs.set(name, sinceMs);
-    return Math.max(0, sinceMs + missingNodeGraceMs - nowMs);
+    return Math.max(0, sinceMs + graceMs - nowMs);
   }
 
   /** Forgets missing nodes that are not in `names`. */

@@ -93,11 +93,11 @@ export class SchedulingSimulation {
     return this.#world.pods.get(node) ?? [];
   }
 
-  /** The node fails, and stays down until its pods have left. */
-  async failing(node: Node): Promise<Outcome & { staying: readonly Pod[] }> {
+  /** The node fails, and stays down until its pods have left. `isHeld`: the pod waits for the node in any case. */
+  async failing(node: Node, isHeld: (pod: Pod) => boolean): Promise<Outcome & { staying: readonly Pod[] }> {
     const { name } = node.metadata;
     const stays = (pod: Pod) =>
-      lacksFencing(pod) || toleratedSeconds(pod.spec?.tolerations, unreachableTaint) === Number.POSITIVE_INFINITY;
+      isHeld(pod) || lacksFencing(pod) || toleratedSeconds(pod.spec?.tolerations, unreachableTaint) === Number.POSITIVE_INFINITY;
     const pods = this.podsOn(name);
     const leaving = pods.filter((pod) => !stays(pod));
     const after = withTaints(node, { ...unreachableTaint, effect: 'NoSchedule' }, unreachableTaint);

@@ -27,7 +27,7 @@ export interface FenceParts {
   logger: Logger;
   mirrors?: Pick<Mirrors, 'isNeededBy' | 'leasedFilesOf'>;
   replicaLeases?: Pick<HeldLeases, 'isValid' | 'isLost'>;
-  driverVolumes: Pick<DriverVolumes, 'hasAttached'>;
+  driverVolumes: Pick<DriverVolumes, 'hasAttached' | 'attachedDirsOf'>;
   /** Undefined on a node without a lease. */
   leaseGuard: LeaseGuard | undefined;
   gate: LeaseGate;
@@ -52,8 +52,9 @@ export class PodFence {
     this.#parts = parts;
     this.#cgroupDir = cgroupDir;
     this.#leasedFiles = parts.leaseGuard?.leasedFilesOf(context.uid) ?? [];
-    // An earlier agent may have recorded an exemption without applying it.
-    this.#applied = mayRunUnfenced(context.pod()) ? undefined : policyOf(context.pod());
+    // An earlier agent may have recorded an exemption without applying it. Up to 1.2.0, it gave the guard no mounts.
+    const isInDoubt = mayRunUnfenced(context.pod()) || parts.driverVolumes.hasAttached(context.uid);
+    this.#applied = isInDoubt ? undefined : policyOf(context.pod());
   }
 
   /** A node that is back may see a revocation before it has a lease. Nothing counts on fencing yet, so the pod keeps running. */
@@ -101,12 +102,19 @@ export class PodFence {
   sync(cgroupDir: string): void {
     const { leaseGuard } = this.#parts;
     const { uid } = this.#context;
-    if (this.#needsLease) leaseGuard?.guard(uid, cgroupDir);
+    if (this.#needsLease) leaseGuard?.guard(uid, cgroupDir, this.#attachedDirs());
     else leaseGuard?.release(uid);
 
     const files = this.#wantedLeases();
     if (files.join() !== this.#leasedFiles.join()) leaseGuard?.setLeasedFiles(uid, files);
     this.#leasedFiles = files;
+  }
+
+  /** Sub-paths and ID-mapped mounts keep a file system mounted too. */
+  #attachedDirs(): string[] {
+    const { uid, paths } = this.#context;
+    const dirs = this.#parts.driverVolumes.attachedDirsOf(uid);
+    return dirs.length > 0 ? [...dirs, paths.subPaths, paths.mapped] : [];
   }
 
   /** Replica leases protect no CSI volume, nor whatever made the pod's author ask for `Stop`. */

@@ -11,8 +11,11 @@ import { type Clock, timeoutSignal } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { Node, Pod } from '../../machinery/kinds/types.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
-import { pods } from '../../machinery/resources/resources.ts';
+import { pods, type Resource, replicaSets } from '../../machinery/resources/resources.ts';
+import { ifFound } from '../../machinery/values/status.ts';
+import { readOutsideWrite } from '../../machinery/volumes/outside-lookups.ts';
 import type { AddressHandover } from '../../network/index.ts';
+import type { DriverVolumes } from '../../storage/index.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { isCritical } from '../eviction/rank.ts';
 import type { NodeStatusUpdater } from '../node-status/node-status-updater.ts';
@@ -24,6 +27,7 @@ export interface GracefulShutdownParts {
   client: Client;
   clock: Clock;
   logger: Logger;
+  driverVolumes: Pick<DriverVolumes, 'inUse' | 'detached'>;
 }
 
 /** The time after the last SIGKILL: for mounts, addresses and the last status. */
@@ -31,6 +35,11 @@ const releaseMs = 3_000;
 /** A pod whose deletion the API has not accepted by then stops here, and moves later. */
 const apiMs = 3_000;
 const pollIntervalMs = 20;
+const terminated = {
+  reason: 'Terminated',
+  message: 'Pod was terminated in response to imminent node shutdown.',
+  disruption: true,
+} as const;
 
 export class GracefulShutdown {
   readonly #parts: GracefulShutdownParts;
@@ -97,20 +106,16 @@ export class GracefulShutdown {
   }
 
   async #stopPod(worker: PodWorker, secondsMax: number): Promise<void> {
-    const { options, clock } = this.#parts;
+    const { clock } = this.#parts;
     const pod = worker.pod();
     const graceSeconds = Math.min(Number(pod.spec?.terminationGracePeriodSeconds ?? 30), secondsMax);
 
     const gone = worker.start();
     if (worker.terminating) return gone;
 
-    const action = worker.record.static
-      ? 'returns'
-      : shutdownActionOf(pod, this.#nodeStatus.nodes.list().some(canTakePods(options.nodeName)));
-    if (action === 'fails') {
-      const message = 'Pod was terminated in response to imminent node shutdown.';
-      await worker.evict({ reason: 'Terminated', message, graceSeconds, disruption: true });
-    }
+    const action = worker.record.static ? 'returns' : await this.#actionOf(pod);
+    if (action === 'movesOnceStopped') return this.#stopThenMove(worker, graceSeconds, secondsMax);
+    if (action === 'fails') await worker.evict({ ...terminated, graceSeconds });
 
     const moved = action === 'moves' && this.#move(pod, graceSeconds, secondsMax);
     if (moved && (await waitAtMost(clock, apiMs, moved))) return gone;
@@ -118,6 +123,39 @@ export class GracefulShutdown {
     if (action !== 'fails') worker.stopForNodeShutdown(graceSeconds);
     await Promise.race([worker.stopped, gone]);
     if (moved && (await waitAtMost(clock, apiMs, moved))) await gone;
+  }
+
+  /** A ReplicaSet replaces a pod as soon as its deletion begins, which would give outside storage a second writer. */
+  async #actionOf(pod: Pod): Promise<ReturnType<typeof shutdownActionOf> | 'movesOnceStopped'> {
+    const { options, client, clock, logger } = this.#parts;
+    const action = shutdownActionOf(pod, this.#nodeStatus.nodes.list().some(canTakePods(options.nodeName)));
+    if (action !== 'moves') return action;
+
+    const signal = timeoutSignal(clock, apiMs);
+    // A node may not read ReplicaSets.
+    const read = async (resource: Resource, namespace: string | undefined, name: string) =>
+      resource === replicaSets ? undefined : ifFound(client.get(resource, name, { namespace, signal }));
+    try {
+      return (await readOutsideWrite(pod, read)) ? 'movesOnceStopped' : 'moves';
+    } catch (error) {
+      logger.warn({ error, pod: pod.metadata.name }, 'failed to read the volumes of a pod during node shutdown; it stays here');
+      return 'returns';
+    }
+  }
+
+  /** The pod fails once its volumes are unmounted, as in Kubernetes. The leader detaches them only if this node still answers. */
+  async #stopThenMove(worker: PodWorker, graceSeconds: number, secondsMax: number): Promise<void> {
+    const { driverVolumes, clock, logger } = this.#parts;
+    const pod = worker.pod();
+    const volumes = (await driverVolumes.inUse()).filter(({ podUid }) => podUid === worker.uid);
+
+    if (!(await worker.evict({ ...terminated, graceSeconds }))) worker.stopForNodeShutdown(graceSeconds);
+    await worker.stopped;
+
+    await driverVolumes.detached(volumes, timeoutSignal(clock, apiMs)).catch((error: unknown) => {
+      logger.warn({ error, pod: pod.metadata.name }, 'the volumes of a pod are still attached at node shutdown');
+    });
+    if (await waitAtMost(clock, apiMs, this.#move(pod, graceSeconds, secondsMax))) await worker.start();
   }
 
   /** False when the API does not accept it. */

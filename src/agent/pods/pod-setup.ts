@@ -133,6 +133,8 @@ export class PodSetup {
       nodeName: parts.options.nodeName,
       disk: parts.localDisk,
       driverVolumes: parts.driverVolumes,
+      // The daemon may stop between the mount and the end of the setup.
+      onAttached: () => this.#cgroupParent && this.fence.sync(parts.cgroups.dirOf(this.#cgroupParent)),
       kubeletDir: parts.kubeletDir,
       logMounts: parts.layout.logMounts,
       claim: (name) => client.get(persistentVolumeClaims, name, { namespace: context.pod().metadata.namespace! }),

@@ -1,4 +1,4 @@
-/** Exempts pods from fencing while no other node could take them over, or while fencing is disabled. */
+/** Exempts pods from fencing while no other node could or may take them over, or while fencing is disabled. */
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
@@ -9,6 +9,7 @@ import { isAttachedExclusively } from '../../machinery/volumes/exclusive-attachm
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
+import { OutsideStorage } from '../outside-storage.ts';
 import { isFinished } from '../pod-state.ts';
 import { objectController } from '../queue-controller.ts';
 import { NodeTies } from './node-ties.ts';
@@ -18,10 +19,13 @@ export function fencingController(context: ControllerContext): Controller {
   const { client, options } = context;
   const drivers = context.informer(r.csiDrivers);
   const ties = new NodeTies(context);
+  const outside = new OutsideStorage(context);
   const controller = objectController(context, r.pods, { name: 'fencing', concurrency: 4, wants, reconcile });
-  ties.onChange((pods) => {
+  const enqueue = (pods: readonly Pod[]) => {
     for (const pod of pods.filter(wants)) controller.queue.add(keyOf(pod));
-  });
+  };
+  ties.onChange(enqueue);
+  outside.onChange(enqueue);
 
   async function reconcile(pod: Pod, signal: AbortSignal): Promise<void> {
     if (!wants(pod)) return;
@@ -30,6 +34,8 @@ export function fencingController(context: ControllerContext): Controller {
       isEnabled: options.isFencingEnabled ?? true,
       hasAttached: ties.volumesOf(pod, claimNamesOf(pod)).some(isAttachable),
       isTied: () => ties.isTied(pod),
+      // An unknown volume may turn out to be replicated, and only the node can end an exemption.
+      writesOutside: () => (outside.writeOf(pod)?.storage ?? 'unknown') !== 'unknown',
     });
     if (exemption === exemptionOf(pod)) return;
 

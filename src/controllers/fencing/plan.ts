@@ -43,12 +43,15 @@ export interface FencingFacts {
   /** The pod has a volume that may be attached elsewhere. */
   hasAttached: boolean;
   isTied(): boolean;
+  /** The pod waits for its node in any case, so stopping it would gain nothing. */
+  writesOutside(): boolean;
 }
 
 /** The exemption that the pod should have. One that has ended becomes `Revoked`, since only the node may remove it. */
-export function planExemption(pod: Pod, { isEnabled, hasAttached, isTied }: FencingFacts): Exemption | undefined {
+export function planExemption(pod: Pod, { isEnabled, hasAttached, isTied, writesOutside }: FencingFacts): Exemption | undefined {
   if (!ownPolicyOf(pod) && runsAtMostOnce(pod, hasAttached)) {
     if (isTied()) return 'TiedToNode';
+    if (writesOutside()) return 'OutsideStorage';
     if (!isEnabled) return 'FencingDisabled';
   }
   return exemptionOf(pod) && 'Revoked';

@@ -13,6 +13,7 @@ import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { NodeTies } from '../fencing/node-ties.ts';
+import { OutsideStorage } from '../outside-storage.ts';
 import { addPodCondition } from '../pod-condition.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { graceLeftMs, type KubeletHeartbeats, observeHeartbeats, silentConditions } from './kubelet-heartbeats.ts';
@@ -57,6 +58,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
   /** Without their Node, ready pods would return to their Services until they are deleted. */
   const deletedUnreachable = new Set<string>();
   const ties = new NodeTies(context);
+  const outside = new OutsideStorage(context);
   const leases = context.informer(r.leases, { namespace: nodeLeaseNamespace });
   const signs = new Map<string, KubeletHeartbeats>();
   pods.addIndex(nodeIndex, ({ spec }) => (spec?.nodeName ? [spec.nodeName] : []));
@@ -208,7 +210,7 @@ export function nodeLifecycleController(context: ControllerContext): Controller 
     if (ownPolicyOf(pod) === 'Stop') return true;
     // It keeps running while its node reaches the other replicas.
     if (ties.volumesOf(pod, claimNamesOf(pod)).some((volume) => replicaRecordOf(volume))) return false;
-    return needsLease(pod) || (isReplacedEarly(pod) && !ties.isTied(pod));
+    return needsLease(pod) || (isReplacedEarly(pod) && !ties.isTied(pod) && !outside.writeOf(pod));
   }
 
   async function markPodsNotReady(nodeName: string, signal: AbortSignal, isDue = (_: Pod) => true): Promise<void> {

@@ -8,7 +8,7 @@ import type { Node, NodeCondition, Pod, Taint } from '../../machinery/kinds/type
 import { staleProbeCondition } from '../../machinery/network/network-probe.ts';
 import type { NodeHealthView } from '../../machinery/nodes/node-health.ts';
 import { conditionOf } from '../../machinery/objects/conditions.ts';
-import { toleratedSeconds, unreachableTaint } from '../../machinery/pods/tolerations.ts';
+import { kubernetesLagMs, toleratedSeconds, unreachableTaint } from '../../machinery/pods/tolerations.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import { timestamp } from '../../machinery/values/timestamps.ts';
 import { controllerOf } from '../ownership.ts';
@@ -87,7 +87,7 @@ export function wasLostWithQuorum(health: NodeHealthView | undefined, wallMs: nu
  * How long a pod that may still be serving stays Ready on an unreachable node. Kubernetes reports it 40 to 50 s after a partition,
  * and operators rely on an isolated primary having stopped itself by then.
  */
-export const podGraceMs = 45_000;
+export const podGraceMs = kubernetesLagMs;
 
 /** Whether the pod is an interchangeable replica that is evicted within `podGraceMs` anyway. */
 export function isReplacedEarly(pod: Pod): boolean {

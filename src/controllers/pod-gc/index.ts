@@ -8,6 +8,7 @@ import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { IsolatedWriters } from '../isolated-writers.ts';
+import { OutsideStorage } from '../outside-storage.ts';
 import { isFinished } from '../pod-state.ts';
 import { deleteObject, queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { StoppedNodes } from '../stopped-nodes.ts';
@@ -19,11 +20,14 @@ const intervalMs = 20_000;
 const finishedPodsMax = 12_500;
 /** The most pods deleted in one run; the next run follows immediately. */
 const removalsMax = 100;
+/** How long Kubernetes keeps the pods of a deleted Node. */
+const quarantineMs = 40_000;
 
 export function podGcController(context: ControllerContext): Controller {
   const { client, clock, pods, nodes, nodeHealth } = context;
   const hosts = new StoppedNodes(context);
   const isolated = new IsolatedWriters(context);
+  const outside = new OutsideStorage(context);
   const claims = context.informer(r.persistentVolumeClaims);
   const volumes = context.informer(r.persistentVolumes);
   const controller = queueController(context, {
@@ -58,6 +62,8 @@ export function podGcController(context: ControllerContext): Controller {
       mayRun: (name: string) => hosts.mayRun(name),
       isAbandoned: (name: string) => hosts.isAbandoned(name),
       hasMirrored,
+      writesOutside: (pod: Pod) => outside.writeOf(pod) !== undefined,
+      isLongMissing: (name: string) => hosts.missingInMs(name, quarantineMs) === 0,
     };
     const plan = planPodGc(all, node, finishedPodsMax);
     const stopped = plan.fenced.filter((pod) => !isolated.holds(pod) || hosts.isAbandoned(pod.spec?.nodeName ?? ''));

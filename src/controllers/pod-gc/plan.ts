@@ -25,6 +25,10 @@ export interface NodeStates {
   isAbandoned(name: string): boolean;
   /** The pod has a replicated volume, which fails over when its node is partitioned, so the pod stops there too. */
   hasMirrored(pod: Pod): boolean;
+  /** The pod is the only writer of storage outside its node, so fencing does not suffice to replace it. */
+  writesOutside(pod: Pod): boolean;
+  /** The Node has been missing for as long as Kubernetes waits. */
+  isLongMissing(name: string): boolean;
 }
 
 export function planPodGc(pods: readonly Pod[], node: NodeStates, finishedMax: number): PodGcPlan {
@@ -36,7 +40,10 @@ export function planPodGc(pods: readonly Pod[], node: NodeStates, finishedMax: n
     if (isReleased(pod) && (isFinished(pod) || (nodeName && node.isFenced(nodeName)))) continue;
     if (nodeName && node.isMissing(nodeName)) {
       // The Node may have been deleted while only its agent is down: a pod of the same name must not start beside this one.
-      if (!runsAtMostOnce(pod) || !node.mayRun(nodeName)) plan.orphaned.push(pod);
+      const mustWait = node.writesOutside(pod)
+        ? node.mayRun(nodeName) || !node.isLongMissing(nodeName)
+        : runsAtMostOnce(pod) && node.mayRun(nodeName);
+      if (!mustWait) plan.orphaned.push(pod);
     } else if (!nodeName && pod.metadata.deletionTimestamp) plan.unscheduled.push(pod);
     else if (nodeName && pod.metadata.deletionTimestamp && node.isFenced(nodeName) && stopsWithLease(pod, node))
       plan.fenced.push(pod);
@@ -48,7 +55,8 @@ export function planPodGc(pods: readonly Pod[], node: NodeStates, finishedMax: n
   return plan;
 }
 
-const stopsWithLease = (pod: Pod, node: NodeStates) => !mayRunUnfenced(pod) && runsAtMostOnce(pod, node.hasMirrored(pod));
+const stopsWithLease = (pod: Pod, node: NodeStates) =>
+  !mayRunUnfenced(pod) && runsAtMostOnce(pod, node.hasMirrored(pod)) && !node.writesOutside(pod);
 
 function isReleased({ metadata: { deletionTimestamp, deletionGracePeriodSeconds } }: Pod): boolean {
   return deletionTimestamp !== undefined && deletionGracePeriodSeconds === 0;

@@ -16,11 +16,12 @@ import { NodeTies } from '../fencing/node-ties.ts';
 import { IsolatedWriters, isolationRecheckMs } from '../isolated-writers.ts';
 import { nodeIndex } from '../node-lifecycle/index.ts';
 import { isFlappingNode, readiness } from '../node-lifecycle/plan.ts';
+import { OutsideStorage } from '../outside-storage.ts';
 import { addPodCondition } from '../pod-condition.ts';
 import { queueController } from '../queue-controller.ts';
 import { StoppedNodes } from '../stopped-nodes.ts';
 import { OutagePacer } from './outage-pacer.ts';
-import { adjustedEvictionMs, datedTaints, evictionTimeMs, untaintMs } from './plan.ts';
+import { adjustedEvictionMs, datedTaints, evictionTimeMs, untaintMs, withKubernetesTiming } from './plan.ts';
 
 const isUnreachable = ({ key }: Taint) => key === unreachableTaint.key;
 
@@ -35,6 +36,7 @@ export function taintEvictionController(context: ControllerContext): Controller 
   const taints = new Map<string, Taint[]>();
   const pacer = new OutagePacer();
   const ties = new NodeTies(context);
+  const outside = new OutsideStorage(context);
   const stopped = new StoppedNodes(context);
   const isolated = new IsolatedWriters(context);
   pods.addIndex(nodeIndex, ({ spec }) => (spec?.nodeName ? [spec.nodeName] : []));
@@ -68,9 +70,12 @@ export function taintEvictionController(context: ControllerContext): Controller 
     else if (planned.has(key) && !sameJson(object.spec?.tolerations, previous?.spec?.tolerations)) controller.queue.add(key);
     else if (previous && mayRunUnfenced(object) !== mayRunUnfenced(previous)) controller.queue.add(key);
   });
-  ties.onChange((changed) => {
+  ties.onChange(enqueueUnreachable);
+  outside.onChange(enqueueUnreachable);
+
+  function enqueueUnreachable(changed: readonly Pod[]): void {
     for (const pod of changed) if (taints.get(pod.spec?.nodeName ?? '')?.some(isUnreachable)) controller.queue.add(keyOf(pod));
-  });
+  }
 
   function enqueuePodsOf(nodeName: string): void {
     for (const pod of pods.byIndex(nodeIndex, nodeName)) controller.queue.add(keyOf(pod));
@@ -110,7 +115,9 @@ export function taintEvictionController(context: ControllerContext): Controller 
     const all = taints.get(name) ?? [];
     if (!all.some(isUnreachable) || !staysWhileUnreachable(pod, name)) {
       spared.delete(keyOf(pod));
-      return all;
+      const timed = (taint: Taint) =>
+        isUnreachable(taint) && outside.writeOf(pod) ? withKubernetesTiming(taint, pod, clock.wallMs()) : taint;
+      return all.map(timed);
     }
 
     spared.add(keyOf(pod));
@@ -126,7 +133,7 @@ export function taintEvictionController(context: ControllerContext): Controller 
     }
 
     if (!hasFailoverToleration(pod)) return false;
-    if (mayRunUnfenced(pod) || ties.isTied(pod)) return true;
+    if (ties.isTied(pod) || (mayRunUnfenced(pod) && !outside.writeOf(pod))) return true;
 
     // A node that is back may end an exemption before it loses its taint.
     const health = nodeHealth.get(nodeName);

@@ -4,7 +4,7 @@ import { isInFuture } from '../../lib/time/stored-time.ts';
 import type { Pod, Taint } from '../../machinery/kinds/types.ts';
 import type { NodeHealthView } from '../../machinery/nodes/node-health.ts';
 import { conditionOf } from '../../machinery/objects/conditions.ts';
-import { toleratedSeconds } from '../../machinery/pods/tolerations.ts';
+import { kubernetesLagMs, secondsInKubernetes, toleratedSeconds } from '../../machinery/pods/tolerations.ts';
 import { timeMs } from '../pod-state.ts';
 
 /**
@@ -25,6 +25,15 @@ export function evictionTimeMs(pod: Pod, taints: readonly Taint[], nowMs: number
     soonestMs = Math.min(soonestMs ?? atMs, atMs);
   }
   return soonestMs;
+}
+
+/** The taint `unreachable`, dated so that the pod's toleration ends when it would in Kubernetes. */
+export function withKubernetesTiming(taint: Taint, pod: Pod, nowMs: number): Taint {
+  const ownSeconds = toleratedSeconds(pod.spec?.tolerations, taint) ?? 0;
+  if (ownSeconds === Number.POSITIVE_INFINITY) return taint;
+
+  const laterMs = kubernetesLagMs + (secondsInKubernetes(pod) - ownSeconds) * 1_000;
+  return { ...taint, timeAdded: new Date((timeMs(taint.timeAdded) ?? nowMs) + laterMs).toISOString() };
 }
 
 /** Upper bound, even under load, for removing the taints of a node whose heartbeats have resumed. */

@@ -16,10 +16,13 @@ import { isComposePod } from '../pods/anonymous-volumes.ts';
 import { confinesNothing, localProfileOf } from '../pods/apparmor.ts';
 import { dataPathsOf } from '../pods/bind-mounts.ts';
 import { permissionUses } from '../pods/compose-permissions.ts';
+import { exemptionOf } from '../pods/lease-loss.ts';
 import { claimsToBeStatic, isMirrorPod } from '../pods/mirror-pods.ts';
 import * as r from '../resources/resources.ts';
 import type { ManifestsConfig } from '../settings/repositories.ts';
 import { wantsBackup } from '../volumes/backups.ts';
+import { listedLookup } from '../volumes/outside-lookups.ts';
+import { outsideWriteOf } from '../volumes/outside-writers.ts';
 import { sharedModeOf } from '../volumes/shared.ts';
 import { isSnapshot, volumeSnapshots } from '../volumes/snapshots.ts';
 import { anyOf, containers, type Finder, objects, type Survey, workloads } from './survey.ts';
@@ -172,6 +175,19 @@ export const usingComposePermissions = workloads((pod) => permissionUses(pod).so
 export const withBindMounts: Finder = async (survey) => {
   const canMove = (await survey.list(r.nodes)).length > 1;
   return canMove ? workloads((pod) => dataPathsOf(pod).length > 0)(survey) : [];
+};
+
+/** Leaves out the pods that never fail over. An opt-in counts, since all nodes are about to support it. */
+export const writingOutside: Finder = async (survey) => {
+  if ((await survey.list(r.nodes)).length < 2) return [];
+
+  const find = await listedLookup(survey.list);
+  return objects(r.pods, (pod) => {
+    const hasEnded = pod.status?.phase === 'Succeeded' || pod.status?.phase === 'Failed';
+    const isTied = exemptionOf(pod) === 'TiedToNode' || pod.metadata.ownerReferences?.some(({ kind }) => kind === 'DaemonSet');
+    const { storage = 'unknown' } = outsideWriteOf(pod, find, () => true) ?? {};
+    return !hasEnded && !isTied && storage !== 'unknown';
+  })(survey);
 };
 
 export const choosingSecretNamespace = objects(r.storageClasses, ({ parameters = {} }) =>

@@ -274,6 +274,14 @@ export const changedDefaults = {
     affected: find.claimingPrivileges,
     isEnforced: true,
   },
+  'outside-storage': {
+    release: '1.3.0',
+    change:
+      'the only writer of a CSI or NFS volume is not fenced, and leaves a lost node only when Kubernetes would move it: after 5 minutes, or by the taint out-of-service',
+    fix: "read the advisory in the release notes; if a driver's detach cuts a node off, annotate its CSIDriver with kontiki.io/detach-fences=true",
+    affected: find.writingOutside,
+    isEnforced: true,
+  },
 } satisfies Record<string, ChangedDefault>;
 
 export type DefaultName = keyof typeof changedDefaults;

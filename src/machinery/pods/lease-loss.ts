@@ -11,7 +11,7 @@ export const leaseLossAnnotation = 'kontiki.io/on-lease-loss';
 export const exemptionAnnotation = 'kontiki.io/fencing-exemption';
 
 /** `Revoked`: the pod must be fenced again, and its node has not confirmed that yet. */
-export type Exemption = 'TiedToNode' | 'FencingDisabled' | 'Revoked';
+export type Exemption = 'TiedToNode' | 'OutsideStorage' | 'FencingDisabled' | 'Revoked';
 
 type PodMetadata = Pick<Pod, 'metadata'>;
 
@@ -23,7 +23,7 @@ export const mayRunUnfenced = (pod: PodMetadata): boolean => exemptionOf(pod) !=
 export const isExempt = (pod: PodMetadata): boolean => mayRunUnfenced(pod) && exemptionOf(pod) !== 'Revoked';
 
 /** Another node could run the pod, but it does not fail over, because it may not be fenced. */
-export const lacksFencing = (pod: PodMetadata): boolean => mayRunUnfenced(pod) && exemptionOf(pod) !== 'TiedToNode';
+export const lacksFencing = (pod: PodMetadata): boolean => ['FencingDisabled', 'Revoked'].includes(exemptionOf(pod) ?? '');
 
 /** The policy that the pod's author has chosen. */
 export function ownPolicyOf(pod: PodMetadata): 'Stop' | 'Keep' | undefined {

@@ -27,6 +27,9 @@ export function toleratedSeconds(tolerations: readonly Toleration[] | undefined,
 
 export const unreachableTaint = { key: 'node.kubernetes.io/unreachable', effect: 'NoExecute' } as const;
 
+/** Kubernetes finds a node unreachable 40 to 50 s after a partition. This is about that much later than Kontiki. */
+export const kubernetesLagMs = 45_000;
+
 /** How long a pod stays on a NotReady or unreachable node, as in Kubernetes' DefaultTolerationSeconds. */
 const defaultSeconds = 300;
 /**
@@ -43,6 +46,10 @@ const isReplaceable = ({ ownerReferences }: Pod['metadata']) =>
 /** Whether the pod has the short default toleration, whose only purpose is a fast failover. */
 export const hasFailoverToleration = ({ metadata, spec }: Pod): boolean =>
   isReplaceable(metadata) && toleratedSeconds(spec?.tolerations, unreachableTaint) === replaceableSeconds;
+
+/** How long Kubernetes would leave the pod on an unreachable node. Infinity: forever. */
+export const secondsInKubernetes = (pod: Pod): number =>
+  hasFailoverToleration(pod) ? defaultSeconds : (toleratedSeconds(pod.spec?.tolerations, unreachableTaint) ?? 0);
 
 /**
  * Adds the default tolerations in place, unless the pod already tolerates these taints. A pod keeps running while only its node's

@@ -50,8 +50,8 @@ export class DriverVolumes {
   readonly #records: VolumeRecords;
   readonly #objects: VolumeObjects;
   readonly #serial = new KeyedMutex();
-  /** The pods with attached volumes. */
-  readonly #attached = new Set<string>();
+  /** The pods with attached volumes, and the directories in which those are mounted. */
+  readonly #attached = new Map<string, Set<string>>();
   /** When each pod's volumes are due for republishing (monotonic time). */
   readonly #republishAtMs = new Map<string, number>();
 
@@ -63,10 +63,16 @@ export class DriverVolumes {
 
   /** Call once, before any pod is handled. */
   async start(): Promise<void> {
-    for (const { podUid, republish, attached } of await this.inUse()) {
-      if (republish) this.#republishAtMs.set(podUid, 0);
-      if (attached) this.#attached.add(podUid);
+    for (const record of await this.inUse()) {
+      if (record.republish) this.#republishAtMs.set(record.podUid, 0);
+      if (record.attached) this.#noteAttached(record);
     }
+  }
+
+  #noteAttached(record: VolumeRecord): void {
+    const { podUid, driver, handle } = record;
+    const dirs = this.#attached.get(podUid) ?? new Set();
+    this.#attached.set(podUid, dirs.add(this.#records.dirOf(record)).add(this.#options.dir.stagingOf(driver, handle)));
   }
 
   /** The volumes that pods on this node use, or are about to. */
@@ -94,6 +100,16 @@ export class DriverVolumes {
   /** Whether the pod has a volume that other nodes can attach once this one is fenced. */
   hasAttached(podUid: string): boolean {
     return this.#attached.has(podUid);
+  }
+
+  /** The directories in which the pod's attached volumes are published and staged. */
+  attachedDirsOf(podUid: string): string[] {
+    return [...(this.#attached.get(podUid) ?? [])];
+  }
+
+  /** Resolves when none of these volumes is attached to this node any more. Rejects with the signal's reason or the API's error. */
+  async detached(records: readonly VolumeRecord[], signal: AbortSignal): Promise<void> {
+    for (const record of records) if (record.attached) await this.#objects.detached(record, signal);
   }
 
   /** The usage of the volume at a path, if its driver reports it. */
@@ -131,8 +147,11 @@ export class DriverVolumes {
     return wallTimeOf(clock, this.#republishAtMs.get(podUid) ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Returns the path. Rejects with StorageError 'Volume', GrpcError or the signal's reason. */
-  async mount(pod: Pod, request: VolumeRequest, pods: AbortSignal): Promise<string> {
+  /**
+   * Returns the path. Calls `onAttached` before it mounts a volume that `attachedDirsOf` lists. Rejects with StorageError 'Volume',
+   * GrpcError or the signal's reason.
+   */
+  async mount(pod: Pod, request: VolumeRequest, pods: AbortSignal, onAttached?: () => void): Promise<string> {
     const { drivers, clock } = this.#options;
     const signal = AbortSignal.any([pods, this.#options.signal]);
     const { uid = '' } = pod.metadata;
@@ -147,7 +166,8 @@ export class DriverVolumes {
     const needsAttachment = request.mode === 'Persistent' && about?.spec.attachRequired !== false;
     if (needsAttachment && !request.use.accessModes.some((mode) => mode.endsWith('Many'))) {
       record.attached = true;
-      this.#attached.add(uid);
+      this.#noteAttached(record);
+      onAttached?.();
     }
     const known = (await this.#records.ofPod(uid)).find((each) => each.name === name);
     await this.#options.dir.prepare();

@@ -8,7 +8,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import type { CsiDriver, VolumeAttachment } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import { csiDrivers, secrets, volumeAttachments } from '../../machinery/resources/resources.ts';
-import { ifFound } from '../../machinery/values/status.ts';
+import { ifFound, unless } from '../../machinery/values/status.ts';
 import { timestamp } from '../../machinery/values/timestamps.ts';
 import { attachmentName } from '../../protocols/csi/volumes.ts';
 import { StorageError } from '../errors.ts';
@@ -59,6 +59,13 @@ export class VolumeObjects {
 
   async isAttached(volume: Named, signal: AbortSignal): Promise<boolean> {
     return isUsable(await this.#attachment(volume, signal));
+  }
+
+  async detached(volume: Named, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    // A node may read only its own attachments, so not one that is gone.
+    const isGone = async () => !(await unless('Forbidden', this.#attachment(volume, signal)));
+    await poll({ clock, intervalMs: pollIntervalMs.min, signal }, isGone);
   }
 
   async secret(named: SecretName | undefined, signal: AbortSignal): Promise<Record<string, string>> {

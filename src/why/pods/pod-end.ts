@@ -5,6 +5,7 @@ import { mayRunUnfenced, needsLease } from '../../machinery/pods/lease-loss.ts';
 import { durationText, listed, withoutPeriod } from '../../machinery/values/words.ts';
 import { exitText } from '../decision-text.ts';
 import type { Explanation } from '../explanation.ts';
+import { outOfServiceFix } from './outside-storage.ts';
 
 export function leaving(pod: Pod, lost: boolean, nowMs: number): Explanation {
   const { metadata, spec } = pod;
@@ -12,10 +13,7 @@ export function leaving(pod: Pod, lost: boolean, nowMs: number): Explanation {
   const { finalizers = [], deletionTimestamp, deletionGracePeriodSeconds = 0 } = metadata;
   if (lost) {
     const why = `its node ${spec?.nodeName} is unreachable, so it is unknown whether the pod has stopped`;
-    if (mayRunUnfenced(pod)) {
-      const taint = `kubectl taint node ${spec?.nodeName} node.kubernetes.io/out-of-service:NoExecute`;
-      return { state, why: [why], fixes: [`bring the node back online, or power it off and run: ${taint}`] };
-    }
+    if (mayRunUnfenced(pod)) return { state, why: [why], fixes: [outOfServiceFix(spec?.nodeName)] };
     if (needsLease(pod))
       return {
         state,

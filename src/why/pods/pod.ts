@@ -17,6 +17,7 @@ import type { Sources } from '../sources.ts';
 import { restartText, stuckContainer, warningOf } from './containers.ts';
 import { currentPull } from './images.ts';
 import { memoryGrowthText, memoryKillOf, windowOf } from './memory-kill.ts';
+import { withOutsideWait } from './outside-storage.ts';
 import { ended, leaving } from './pod-end.ts';
 import { pendingClaim, waiting } from './unplaced-pod.ts';
 import { withVolumeFaults } from './volume-faults.ts';
@@ -24,7 +25,7 @@ import { withVolumeFaults } from './volume-faults.ts';
 export async function explainPod(pod: Pod, sources: Sources): Promise<Explanation> {
   const present = await presentState(pod, sources);
   const diagnosed = present.state === 'unknown' ? present : await withDiagnosis(present, pod, sources);
-  const explanation = await withVolumeFaults(diagnosed, pod, sources);
+  const explanation = await withOutsideWait(await withVolumeFaults(diagnosed, pod, sources), pod, sources);
   const killedMs = memoryKillOf(pod);
   const words = killedMs && memoryGrowthText(pod, killedMs, await sources.usage(pod, windowOf(killedMs).fromMs));
   return words ? { ...explanation, why: [...explanation.why, words] } : explanation;

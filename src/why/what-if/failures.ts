@@ -4,7 +4,7 @@ import { linesText } from '../../lib/text/printable.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import { listed } from '../../machinery/values/words.ts';
 import type { NodeFailure } from '../explanation.ts';
-import { type Effects, effectsOf, type NodesOptions, readCluster } from './node-effects.ts';
+import { type Effects, effectsOf, failing, type NodesOptions, readCluster } from './node-effects.ts';
 
 /** Minimum cache time; longer for slow results, so that computing them takes at most 2 % of the time. */
 const freshMs = 5_000;
@@ -44,7 +44,7 @@ export class NodeFailures {
     const found: Effects[] = [];
     for (const node of known.rehearsal.nodes.filter(isReady)) {
       signal.throwIfAborted();
-      found.push(effectsOf(node, await known.rehearsal.failing(node), known));
+      found.push(effectsOf(node, await failing(node, known), known));
     }
     return found
       .sort((a, b) => b.weight - a.weight || a.node.localeCompare(b.node, 'en', { numeric: true }))

@@ -5,20 +5,23 @@ import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { keyOf } from '../../machinery/client/informer-cache.ts';
 import type { CsiDriver, PersistentVolume, PodDisruptionBudget } from '../../machinery/kinds/kind-types.ts';
-import type { Node, Pod } from '../../machinery/kinds/types.ts';
+import type { KubeObject, Node, Pod } from '../../machinery/kinds/types.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
-import { lacksFencing } from '../../machinery/pods/lease-loss.ts';
+import { exemptionOf, lacksFencing } from '../../machinery/pods/lease-loss.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { counted, listed } from '../../machinery/values/words.ts';
 import { isReachable } from '../../machinery/volumes/binding.ts';
 import { drainBlockers, lastReplicaText, writesTo } from '../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
-import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
+import { listedLookup } from '../../machinery/volumes/outside-lookups.ts';
+import { type Lookup, type OutsideWrite, outsideWriteOf } from '../../machinery/volumes/outside-writers.ts';
+import { claimKeysOf, claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { placementMessage } from '../../scheduler/placement-messages.ts';
 import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/simulation.ts';
 import { belongsToNode, controllerOf, isReplaced, type Outcome, type UnschedulablePod } from '../../scheduler/trial.ts';
 import type { NodeFailure } from '../explanation.ts';
+import { secondsUntilReleased } from '../pods/outside-storage.ts';
 import { stoppedWithoutQuorum } from './quorum-loss.ts';
 
 export interface Voter {
@@ -41,19 +44,22 @@ export interface ClusterSnapshot {
   volumes: ReadonlyMap<string | undefined, readonly PersistentVolume[]>;
   allVolumes: readonly PersistentVolume[];
   drivers: readonly CsiDriver[];
+  find: Lookup;
   /** The nodes with ready pods of each workload. */
   readyNodes: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
 export async function readCluster({ voters, client, ...options }: NodesOptions, signal: AbortSignal): Promise<ClusterSnapshot> {
   const simulation = await SchedulingSimulation.open({ ...options, client: client() }, signal);
-  const volumes = (await client().list(r.persistentVolumes, { signal })).items;
+  const list = async <T extends KubeObject>(resource: r.Resource<T>) => (await client().list(resource, { signal })).items;
+  const volumes = await list(r.persistentVolumes);
   return {
     rehearsal: simulation,
     voting: await voters(),
     volumes: Map.groupBy(volumes, (volume) => onlyNodeOf(volume, simulation.nodes)),
     allVolumes: volumes,
-    drivers: (await client().list(r.csiDrivers, { signal })).items,
+    drivers: await list(r.csiDrivers),
+    find: await listedLookup(async (resource) => (resource === r.persistentVolumes ? volumes : list(resource))),
     readyNodes: await readyNodesByWorkload(simulation, options.clock),
   };
 }
@@ -99,6 +105,22 @@ export function heldByReplicas(
   return { volumes, pods };
 }
 
+/** The outside storage for which a pod would wait on its failed node. Undefined too if no other node could run the pod. */
+export function awaitedStorage(pod: Pod, { volumes, find }: ClusterSnapshot): OutsideWrite | undefined {
+  const write = belongsToNode(pod) || exemptionOf(pod) === 'TiedToNode' ? undefined : outsideWriteOf(pod, find);
+  if (!write || write.storage === 'unknown') return undefined;
+
+  const claims = claimKeysOf(pod);
+  return volumes.get(pod.spec?.nodeName)?.some((volume) => claims.includes(claimOf(volume))) ? undefined : write;
+}
+
+export function failing(node: Node, known: ClusterSnapshot): ReturnType<SchedulingSimulation['failing']> {
+  return known.rehearsal.failing(node, (pod) => {
+    const write = awaitedStorage(pod, known);
+    return write !== undefined && secondsUntilReleased(pod, write) === Number.POSITIVE_INFINITY;
+  });
+}
+
 /** `staying`: pods that are not replaced although their node is down. Omitted for a drain, where the node is reachable. */
 export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Pod[] }, known: ClusterSnapshot): Effects {
   const { rehearsal, volumes, voting, readyNodes } = known;
@@ -123,7 +145,11 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   const leaving = pods.filter(
     (pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && readyNodes.get(workloadOf(pod))?.has(name),
   );
-  const down = leaving.filter((pod) => readyNodes.get(workloadOf(pod))?.size === 1);
+  const writers = isDown ? pods.filter((pod) => awaitedStorage(pod, known)) : [];
+  const lateWriters = writers.filter((pod) => leaving.includes(pod));
+  const heldWriters = writers.filter((pod) => staying?.includes(pod));
+  const others = staying?.filter((pod) => !writers.includes(pod)) ?? [];
+  const down = leaving.filter((pod) => readyNodes.get(workloadOf(pod))?.size === 1 && !writers.includes(pod));
   const back = isDown ? 'the node recovers' : 'the node is uncordoned';
   const effects = [
     ...majority,
@@ -134,9 +160,14 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
       `could not be scheduled on another node: ${crowded[0] && placementMessage(crowded[0].decision).why}`,
     ),
     ...describePods(forDisk, `would be down until ${back}, because no other node has the volume data`),
-    ...describePods(staying?.filter(lacksFencing) ?? [], 'would be down until the node recovers: no failover without fencing'),
     ...describePods(
-      staying?.filter((pod) => !lacksFencing(pod)) ?? [],
+      heldWriters,
+      'would be down until the node confirms the unmount or is out of service: the only writer of storage outside the node',
+    ),
+    ...describePods(lateWriters, 'would be replaced only as late as in Kubernetes: the only writer of storage outside the node'),
+    ...describePods(others.filter(lacksFencing), 'would be down until the node recovers: no failover without fencing'),
+    ...describePods(
+      others.filter((pod) => !lacksFencing(pod)),
       'would be down until the node recovers, because of tolerations for an unreachable node',
     ),
     ...[...Map.groupBy(kept, ({ budgets }) => whyKept(budgets))].flatMap(([why, held]) =>
@@ -160,7 +191,7 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
     node: name,
     effects: effects.length > 0 ? effects : ['all workloads would keep running'],
     harm: majority.length > 0 ? 'all' : stuckCount > 0 ? 'some' : 'none',
-    weight: majority.length * 1e9 + stuckCount * 1e3 + down.length + delayed.length,
+    weight: majority.length * 1e9 + stuckCount * 1e3 + down.length + lateWriters.length + delayed.length,
     forDisk,
   };
 }

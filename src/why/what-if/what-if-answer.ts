@@ -60,10 +60,18 @@ const identityOf = ({ metadata, spec }: Pod) => ({
 export const waitingOutcomes = (pods: readonly Pod[], why: string): PodOutcome[] =>
   pods.map((pod) => ({ ...identityOf(pod), fate: 'waits', why }));
 
+/** `writers`: the only writers of storage outside a failed node. */
+type PodGroup = 'staying' | 'held' | 'writers';
+
 export function podOutcomesOf(
-  { moved, homeless, gone, kept, staying = [], held = [] }: Outcome & { staying?: readonly Pod[]; held?: readonly Pod[] },
+  { moved, homeless, gone, kept, staying = [], held = [], writers = [] }: Outcome & Partial<Record<PodGroup, readonly Pod[]>>,
   delayOf: (pod: Pod) => number,
 ): PodOutcome[] {
+  const whyStaying = (pod: Pod) => {
+    if (writers.includes(pod)) return 'its node must confirm the unmount of storage outside it';
+    return lacksFencing(pod) ? 'it is not fenced' : 'it tolerates an unreachable node';
+  };
+
   return [
     ...homeless.map(({ pod, decision }) => ({ ...identityOf(pod), fate: 'waits' as const, why: placementMessage(decision).why })),
     ...kept.map(({ pod, budgets }) => {
@@ -78,7 +86,7 @@ export function podOutcomesOf(
     ...staying.map((pod) => ({
       ...identityOf(pod),
       fate: 'stays' as const,
-      why: lacksFencing(pod) ? 'it is not fenced' : 'it tolerates an unreachable node',
+      why: whyStaying(pod),
     })),
     ...gone.map((pod) => ({ ...identityOf(pod), fate: 'ends' as const, why: 'no controller recreates it' })),
     ...moved.map(({ pod, node }) => ({ ...identityOf(pod), fate: 'moves' as const, to: node, afterSeconds: delayOf(pod) })),

@@ -6,13 +6,24 @@ import { toleratedSeconds, unreachableTaint } from '../../machinery/pods/tolerat
 import * as r from '../../machinery/resources/resources.ts';
 import { badRequest, notFound } from '../../machinery/values/status.ts';
 import { counted } from '../../machinery/values/words.ts';
+import type { OutsideWrite } from '../../machinery/volumes/outside-writers.ts';
 import { placementMessage } from '../../scheduler/placement-messages.ts';
 import { SchedulingSimulation } from '../../scheduler/simulation.ts';
 import { limitConcurrency, type Question } from '../concurrency-limit.ts';
+import { optInFix, outOfServiceFix, secondsUntilReleased } from '../pods/outside-storage.ts';
 import { objectAsked } from '../question.ts';
 import { requireNodeImpactAccess } from '../rights.ts';
 import { newPods } from './new-pods.ts';
-import { effectsOf, heldByReplicas, lostMajority, type NodesOptions, readCluster, stoppedOnSurvivors } from './node-effects.ts';
+import {
+  awaitedStorage,
+  effectsOf,
+  failing,
+  heldByReplicas,
+  lostMajority,
+  type NodesOptions,
+  readCluster,
+  stoppedOnSurvivors,
+} from './node-effects.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';
 import { effectsOnNew, podOutcomesOf, textOf, type WhatIfAnswer, waitingOutcomes } from './what-if-answer.ts';
 
@@ -52,16 +63,20 @@ async function nodeChange(
   if (!node) throw notFound({ group: '', resource: 'nodes' }, name);
   const fails = change === 'fails';
   const held = fails ? [] : heldByReplicas(name, known).pods;
-  const outcome = await (fails ? known.rehearsal.failing(node) : known.rehearsal.draining(node, held));
+  const outcome = await (fails ? failing(node, known) : known.rehearsal.draining(node, held));
   const { effects, harm, forDisk } = effectsOf(node, outcome, known);
-  const delayOf = (pod: Pod) => (fails && pod.spec?.nodeName === name ? secondsUntilReplaced(pod, options) : 0);
+  const writeOf = (pod: Pod) => awaitedStorage(pod, known);
+  const writers = fails ? known.rehearsal.podsOn(name).filter(writeOf) : [];
+  const delayOf = (pod: Pod) => (fails && pod.spec?.nodeName === name ? secondsUntilReplaced(pod, writeOf(pod), options) : 0);
   const fixes = outcome.homeless
     .filter(({ pod }) => !forDisk.includes(pod))
     .flatMap(({ decision }) => placementMessage(decision).fixes);
+  if (writers.length > 0) fixes.push(outOfServiceFix(name));
+  if (writers.some((pod) => writeOf(pod)?.storage === 'attached')) fixes.push(optInFix);
   const about = `If ${name} ${fails ? 'failed' : 'were drained'} now`;
 
   const losesQuorum = fails && lostMajority(name, known.voting).length > 0;
-  const shown = { ...outcome, held, moved: losesQuorum ? [] : outcome.moved };
+  const shown = { ...outcome, held, writers, moved: losesQuorum ? [] : outcome.moved };
   const pods = podOutcomesOf(shown, delayOf);
   if (losesQuorum) {
     const unscheduled = outcome.moved.map(({ pod }) => pod).filter(({ spec }) => spec?.nodeName === name);
@@ -117,7 +132,9 @@ async function scaling(
 }
 
 /** The time until a failed node, and the pod with it, is given up. */
-function secondsUntilReplaced(pod: Pod, { deadAfterMs, fencedAfterMs }: WhatIfOptions): number {
+function secondsUntilReplaced(pod: Pod, write: OutsideWrite | undefined, { deadAfterMs, fencedAfterMs }: WhatIfOptions): number {
+  if (write) return Math.ceil(deadAfterMs / 1_000 + secondsUntilReleased(pod, write));
+
   const toleratedMs = (toleratedSeconds(pod.spec?.tolerations, unreachableTaint) ?? 0) * 1_000;
   return Math.ceil((deadAfterMs + Math.max(toleratedMs, needsLease(pod) ? fencedAfterMs : 0)) / 1_000);
 }

@@ -66,6 +66,7 @@ export const fencingGuards: GuardedFile[] = [
     [
       ['the longest replica lease counts', 'sort { $a <=> $b }', 'sort { $b <=> $a }'],
       ['the next lease of the node saves a spared pod', 'map { /^(.+)\\.spared$/ } @names', '()'],
+      ['a stopped daemon leaves a disk mounted', 'unmount(@fenced);', ''],
       ['an announced downtime outlasts the return of the daemon', '$expected ne $returned_from &&', ''],
     ],
   ),
@@ -97,7 +98,7 @@ export const fencingGuards: GuardedFile[] = [
     [
       ['a dead node counts as fenced at once', '?.fenced === true', "?.verdict === 'dead'"],
       ['a node with heartbeats counts as out of service', "&& nodeHealth.get(name)?.verdict !== 'alive'", ''],
-      ['a deleted Node counts as stopped at once', 'sinceMs + missingNodeGraceMs - nowMs', '0'],
+      ['a deleted Node counts as stopped at once', 'sinceMs + graceMs - nowMs', '0'],
     ],
   ),
   guarded(
@@ -106,8 +107,45 @@ export const fencingGuards: GuardedFile[] = [
     [
       ['an exempt pod is replaced while it may run', '!mayRunUnfenced(pod) &&', ''],
       ['a pod is replaced before its node is fenced', '&& node.isFenced(nodeName) && stopsWithLease', '&& stopsWithLease'],
-      ['deleting a Node replaces pods that still run', '!node.mayRun(nodeName)', 'true'],
+      ['deleting a Node replaces pods that still run', 'runsAtMostOnce(pod) && node.mayRun(nodeName)', 'false'],
     ],
+  ),
+  guarded(
+    'machinery/volumes/outside-writers.ts',
+    ['unit/machinery/volumes/outside-writers'],
+    [
+      ['an unknown volume counts as safe', "return { volume: name, storage: 'unknown' };", 'return undefined;'],
+      ['an unknown Deployment counts as a rolling one', '!deployment || deployment.spec', 'deployment?.spec'],
+      ['one disk with the opt-in suffices', 'writes.every(isFenced)', 'writes.length === 0 || writes.some(isFenced)'],
+      ['the opt-in counts for a node that does not unmount', '&& isGuarded()', ''],
+      ['the opt-in counts without an attachment', '&& isAttachedExclusively(volume, [driver])', ''],
+    ],
+  ),
+  guarded(
+    'controllers/taint-eviction/index.ts',
+    ['simulator/cluster/tests/outside-storage'],
+    [['outside storage gets a second writer within seconds', 'return all.map(timed);', 'return all;']],
+  ),
+  guarded(
+    'controllers/pod-gc/plan.ts',
+    ['unit/controllers/outside-storage'],
+    [
+      ['fencing releases a writer of outside storage', '&& !node.writesOutside(pod);', ';'],
+      ['a deleted Node releases such a writer early', '|| !node.isLongMissing(nodeName)', ''],
+    ],
+  ),
+  guarded(
+    'controllers/csi/attacher/index.ts',
+    ['unit/controllers/outside-storage'],
+    [
+      ['time alone releases a disk', 'isFenced && outside.detachFences(volume, nodeName)', 'isFenced'],
+      ['a disk is taken from a Ready node', 'return isHealthy ||', 'return'],
+    ],
+  ),
+  guarded(
+    'agent/pods/graceful-shutdown.ts',
+    ['simulator/cluster/tests/outside-storage'],
+    [['a shutdown replaces a writer that still runs', "? 'movesOnceStopped' : 'moves'", "? 'moves' : 'moves'"]],
   ),
   guarded(
     'cluster/membership/leave/vote-transfer.ts',

@@ -41,6 +41,7 @@ type Elsewhere =
   | 'checked-routes'
   | 'external-ips'
   | 'one-address'
+  | 'outside-storage'
   | 'certificate-orders';
 
 /** Each resolves with whether the new behavior applies, or with undefined if it cannot be observed on the running release. */

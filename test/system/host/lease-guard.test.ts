@@ -1,14 +1,15 @@
 /** The lease guard fences at-most-once pods when no agent is running. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { LeaseGuard, type LeaseGuardOptions } from '../../../src/agent/fencing/linux/lease-guard.ts';
 import type { Executor } from '../../../src/host/executor.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
+import { unmountBelow } from '../../../src/host/linux/file-systems/mounts.ts';
 import { linuxHost } from '../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
@@ -107,6 +108,29 @@ test('a pod that must not run twice is stopped with the lease, others go on', as
   while (!(await guard.hasStopped('guarded'))) await delay(systemClock, 20);
   guard.guard('guarded', guarded!.cgroup);
   assert.not(await guard.hasStopped('guarded'), 'that is for the next run');
+});
+
+test("a fenced pod's attached volumes are unmounted, in other mount namespaces too", async () => {
+  const { cgroup } = podProcess('pod');
+  const [staged, other] = [join(dir, 'disk 1', 'globalmount'), join(dir, 'disk 10', 'globalmount')];
+  for (const point of [staged, other]) {
+    mkdirSync(point, { recursive: true });
+    await executor.check('mount', ['-t', 'tmpfs', 'disk', point]);
+  }
+  const holder = spawn('unshare', ['--mount', 'sh', '-c', 'echo; exec sleep 1000']);
+  processes.push(holder);
+  await once(holder.stdout, 'data');
+  const mounted = () =>
+    ['self', holder.pid].map((pid) => readFileSync(`/proc/${pid}/mountinfo`, 'utf8').split(`${dir}/disk`).length - 1);
+
+  try {
+    assert.equal(mounted(), [2, 2]);
+    (await guardOf()).guard('pod', cgroup, [dirname(staged)]);
+    await until('one of the two is unmounted', () => `${mounted()}` === '1,1');
+    assert.equal([existsSync(staged), existsSync(other)], [false, true]);
+  } finally {
+    await unmountBelow(dir, executor);
+  }
 });
 
 test('a pod that has outlived a lease of its node is not saved by the next one', async () => {

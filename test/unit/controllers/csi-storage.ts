@@ -40,8 +40,10 @@ export class Storage extends Cluster {
         return { error: { code: error.code, description: String(error.fields.description) } };
       }
     };
-    const driverVolumesOn = async (node: string) =>
-      [...(mounted.get(node) ?? [])].map((handle) => ({ driver: name, handle, begun: true }));
+    const driverVolumesOn = async (node: string) => {
+      if (this.silent.has(node)) throw new Error(`${node} does not answer`);
+      return [...(mounted.get(node) ?? [])].map((handle) => ({ driver: name, handle, begun: true }));
+    };
     super({ scheduler, drivers: { callDriver, driverVolumesOn } });
     Object.assign(this, { store, state: driverState, drivers, mounted });
   }

@@ -400,6 +400,8 @@ test('a flapping node gets more time to return', () => {
   assert.is(adjustedEvictionMs(1_000, { verdict: 'alive', agentReady: true }, true), 6_000);
 });
 
+const withoutVolumes = { hasMirrored: () => false, writesOutside: () => false, isLongMissing: () => false };
+
 test('of too many finished pods the oldest go; a deleted pod without a node goes', () => {
   const pods = ['3', '1', '2'].map((day) =>
     podWith(`done-${day}`, { node: 'n', phase: 'Succeeded', created: `2030-01-0${day}T00:00:00Z` }),
@@ -408,7 +410,7 @@ test('of too many finished pods the oldest go; a deleted pod without a node goes
   unscheduled.metadata.deletionTimestamp = '2030-01-01T00:00:00Z';
   const plan = planPodGc(
     [...pods, unscheduled, podWith('runs', { node: 'n' })],
-    { isMissing: () => false, isFenced: () => false, mayRun: () => true, isAbandoned: () => false, hasMirrored: () => false },
+    { isMissing: () => false, isFenced: () => false, mayRun: () => true, isAbandoned: () => false, ...withoutVolumes },
     1,
   );
   assert.equal(
@@ -432,7 +434,7 @@ test('pods that nothing but finalizers hold are left to those', () => {
   });
   const is = (state: string) => (name: string) => name === state;
   const nodeFlags = { isFenced: is('fenced'), isAbandoned: is('abandoned') };
-  const node = { isMissing: is('missing'), mayRun: () => false, hasMirrored: () => false, ...nodeFlags };
+  const node = { isMissing: is('missing'), mayRun: () => false, ...withoutVolumes, ...nodeFlags };
   assert.equal(planPodGc(held, node, 0), { orphaned: [], unscheduled: [], fenced: [], abandoned: [], finished: [] });
 });
 

@@ -8,6 +8,7 @@ import type { Executor } from '../../../host/executor.ts';
 import { readOptional } from '../../../host/linux/durable-file.ts';
 import { linuxFiles } from '../../../host/linux/index.ts';
 import { perlProgram } from '../../../host/linux/perl/programs.ts';
+import { callNumbers } from '../../../host/linux/perl/system-call-table.ts';
 import { DetachedProcess, versionOf } from '../../../host/linux/processes/detached-process.ts';
 import { makeProcessRealTime } from '../../../host/linux/processes/real-time.ts';
 import { errorCode } from '../../../lib/errors.ts';
@@ -46,7 +47,7 @@ export class LeaseGuard {
   /** Ensures that the guard process is running. */
   async keep(): Promise<void> {
     const { leaseSocket, awayFile, aloneFile = '', stopAfterMs } = this.#options;
-    const args = [program, leaseSocket, awayFile, this.#dir, String(stopAfterMs / 1000), aloneFile];
+    const args = [program, leaseSocket, awayFile, this.#dir, String(stopAfterMs / 1000), aloneFile, ...callNumbers('umount2')];
     if (await this.#process.keep('perl', args, versionOf(program))) this.#isPrioritized = false;
     if (!this.#isPrioritized) await this.#prioritize();
   }
@@ -63,8 +64,12 @@ export class LeaseGuard {
     });
   }
 
-  /** Must be called before any of the pod's processes run. `cgroup` is the pod's cgroup directory. */
-  guard(podUid: string, cgroup: string): void {
+  /**
+   * Must be called before any of the pod's processes run. `cgroup` is the pod's cgroup directory. When the guard fences the pod, it
+   * unmounts everything in `mountDirs`.
+   */
+  guard(podUid: string, cgroup: string, mountDirs: readonly string[] = []): void {
+    if (mountDirs.length > 0) linuxFiles.replace(join(this.#dir, `${podUid}.mounts`), mountDirs.join('\0'));
     writeFileSync(join(this.#dir, podUid), `${cgroup}\n`, { mode: 0o600 });
   }
 
@@ -91,6 +96,6 @@ export class LeaseGuard {
 
   /** Call once the pod has fully stopped, or may run without the lease. */
   release(podUid: string): void {
-    for (const suffix of ['', '.leases', '.spared']) rmSync(join(this.#dir, podUid + suffix), { force: true });
+    for (const suffix of ['', '.leases', '.mounts', '.spared']) rmSync(join(this.#dir, podUid + suffix), { force: true });
   }
 }

@@ -42,6 +42,8 @@ export interface ClaimVolumesOptions {
   executor: Executor;
   disk: LocalDisk;
   driverVolumes: DriverVolumes;
+  /** Called before a volume that is attached to one node at a time is mounted. */
+  onAttached?: () => void;
   /** Reads a PVC in the pod's namespace. Rejects with a StatusError when it does not exist. */
   claim: (name: string) => Promise<PersistentVolumeClaim>;
   /** Rejects like `claim`. */
@@ -57,7 +59,8 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
     volume: PersistentVolume,
     signal: AbortSignal,
   ) {
-    const path = await driverVolumes.mount(pod, persistentRequest(volume, persistentVolumeClaim?.readOnly === true), signal);
+    const request = persistentRequest(volume, persistentVolumeClaim?.readOnly === true);
+    const path = await driverVolumes.mount(pod, request, signal, options.onAttached);
     await mkdir(dirname(dir), { recursive: true });
     // After a reboot the symlink exists, but the mount does not.
     await rm(dir, { force: true });

@@ -1,6 +1,6 @@
 /**
  * Attaches CSI volumes to the nodes whose pods need them, and detaches them when no longer needed. The node must release a volume
- * first; a partitioned node has done so some time after it is fenced.
+ * first. Without its confirmation, a volume is detached only when Kubernetes would, or if its driver's detach fences the node.
  */
 
 import { errorMessage } from '../../../lib/errors.ts';
@@ -15,8 +15,11 @@ import { claimKeysOf } from '../../../machinery/volumes/pod-claims.ts';
 import { controllerCapabilities } from '../../../protocols/csi/calls.ts';
 import { capabilityOf, useOf } from '../../../protocols/csi/volumes.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
+import { readiness } from '../../node-lifecycle/plan.ts';
+import { OutsideStorage } from '../../outside-storage.ts';
 import { OwnWrites } from '../../own-writes.ts';
 import { queueController } from '../../queue-controller.ts';
+import { StoppedNodes } from '../../stopped-nodes.ts';
 import { uses, withoutFinalizer } from '../../storage-protection/plan.ts';
 import { can, type DriverServices, rediscoverMs } from '../driver-service.ts';
 import {
@@ -31,8 +34,10 @@ import {
 
 const volumeIndex = 'volume';
 const againMs = 1_000;
-/** A fenced node stops its pods at once, then releases their volumes. */
+/** Lets a fenced node unmount cleanly before a detach cuts it off. Safety does not depend on it. */
 const releaseMs = 10_000;
+/** How long a node that is not Ready keeps a volume whose pods are gone, as in Kubernetes. Then it is detached by force. */
+const forceDetachMs = 6 * 60_000;
 
 export function csiAttacher(context: ControllerContext, services: DriverServices): Controller {
   const { client, clock, nodes, nodeHealth, pods } = context;
@@ -47,6 +52,10 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   const beginning = new Set<string>();
   /** When each fenced node was first seen as such (monotonic time). */
   const fencedSinceMs = new Map<string, number>();
+  /** Since when each attachment has waited for its node to release it (monotonic time), by uid. */
+  const unneededSinceMs = new Map<string | undefined, number>();
+  const outside = new OutsideStorage(context);
+  const stopped = new StoppedNodes(context);
   const begun = new OwnWrites(clock, attachments);
   attachments.addIndex(volumeIndex, ({ spec }) => [spec?.source?.persistentVolumeName ?? []].flat());
   const attachmentsOf = (volume: string) => attachments.byIndex(volumeIndex, volume);
@@ -71,11 +80,18 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   });
   attachments.onChange(({ type, object }) => {
     const volume = object.spec?.source?.persistentVolumeName ?? '';
-    if (type === 'deleted') begun.ended(volume, object);
+    if (type === 'deleted') {
+      begun.ended(volume, object);
+      unneededSinceMs.delete(object.metadata.uid);
+    }
     enqueueVolume(volume);
   });
   volumes.onChange(({ object }) => {
     if (driverVolumeOf(object)) enqueueVolume(object.metadata.name);
+  });
+
+  outside.onChange(() => {
+    for (const { spec } of attachments.list()) enqueueVolume(spec?.source?.persistentVolumeName ?? '');
   });
 
   /** A partitioned node releases its volumes without reporting it. */
@@ -100,11 +116,13 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     const [node = '', name = ''] = key.split('/');
     const volume = volumes.get(undefined, name);
     const users = usersOf(volume);
-    // A pod on a fenced node has stopped, even if its object still waits for the node.
-    const isCutOff = nodeHealth.get(node)?.fenced === true;
-    const hasStopped = (pod: Pod) => isCutOff && pod.metadata.deletionTimestamp && !mayRunUnfenced(pod);
+    // A fenced pod has stopped, even if its object still waits for the node.
+    const isCutOff = stopped.isFenced(node) && outside.detachFences(volume, node);
+    const hasStopped = (pod: Pod) => isCutOff && pod.metadata.deletionTimestamp && !mayRunUnfenced(pod) && !outside.writeOf(pod);
     const here = users.filter((pod) => pod.spec?.nodeName === node && !hasStopped(pod));
     const attachment = attachmentsOf(name).find(({ spec }) => spec?.nodeName === node);
+    if (here.length > 0 && !attachment?.metadata.deletionTimestamp) unneededSinceMs.delete(attachment?.metadata.uid);
+
     if (!attachment) {
       if (volume && here.length > 0) await begin(volume, node, here, users, signal);
     } else if (attachment.metadata.deletionTimestamp) await detach(attachment, key, signal);
@@ -220,21 +238,39 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   const nodeIdOf = ({ metadata, spec }: VolumeAttachment) =>
     metadata.annotations?.[nodeIdAnnotation] ?? services.entry(spec?.attacher ?? '', spec?.nodeName ?? '')?.nodeID ?? '';
 
-  /** Whether the node may still write to the volume. */
+  /** Whether an attachment that is no longer wanted must stay, because its node may still write to the volume. */
   async function isInUse(attachment: VolumeAttachment): Promise<boolean> {
+    const { nodeName = '', source } = attachment.spec ?? {};
+    const { uid } = attachment.metadata;
+    const sinceMs = unneededSinceMs.get(uid) ?? clock.monotonicMs();
+    unneededSinceMs.set(uid, sinceMs);
+
+    const isMounted = await askNode(attachment);
+    if (isMounted !== undefined) return isMounted;
+    if (stopped.isAbandoned(nodeName)) return false;
+
+    const nowMs = clock.monotonicMs();
+    const volume = volumes.get(undefined, source?.persistentVolumeName ?? '');
+    const isFenced = nowMs >= (fencedSinceMs.get(nodeName) ?? Number.POSITIVE_INFINITY) + releaseMs;
+    if (isFenced && outside.detachFences(volume, nodeName)) return false;
+
+    const node = nodes.get(undefined, nodeName);
+    const isHealthy = node !== undefined && readiness(node) === 'True';
+    return isHealthy || nowMs < sinceMs + forceDetachMs;
+  }
+
+  /** Whether the node has the volume mounted. Undefined: it does not answer. */
+  async function askNode(attachment: VolumeAttachment): Promise<boolean | undefined> {
     const { nodeName = '', attacher } = attachment.spec ?? {};
-    if (!nodes.get(undefined, nodeName)) return false;
-    const health = nodeHealth.get(nodeName);
-    if (health?.verdict === 'dead') {
-      return !health.fenced || clock.monotonicMs() < (fencedSinceMs.get(nodeName) ?? Number.POSITIVE_INFINITY) + releaseMs;
-    }
+    if (nodeHealth.get(nodeName)?.verdict === 'dead') return undefined;
+
     const handle = handleOf(attachment);
     try {
       const found = await context.options.driverVolumesOn?.(nodeName);
       return found?.some((volume) => volume.begun && volume.driver === attacher && volume.handle === handle) ?? false;
     } catch (error) {
       context.logger.debug({ nodeName, error }, 'failed to get the volumes in use from a node');
-      return true;
+      return undefined;
     }
   }
 

@@ -1,21 +1,26 @@
 # Fences pods that must never run twice when this node's lease expires and no agent stops them, since other nodes then start them.
-# `perl lease-guard.pl SOCKET AWAY PODS SECONDS ALONE`
+# `perl lease-guard.pl SOCKET AWAY PODS SECONDS ALONE UMOUNT2`
 #   SOCKET   reports the remaining lease time
 #   AWAY     AWAY.uptime holds the end (uptime, ms) of the downtime announced by a clean daemon stop
 #   PODS     is a directory with a file per pod that names its cgroup; a second line is added if any of its processes were killed
 #            POD.leases lists the volumes whose replica leases stand in for the node's; leases.sock beside PODS reports those
+#            POD.mounts lists the directories, separated by NUL, in which the pod's attached volumes are mounted
 #            POD.spared: the pod has outlived the node's lease, and needs the replica leases until the agent removes this file
 #   SECONDS  the grace period after the lease is lost
 #   ALONE    while this file exists no other node can start anything, which is as good as a lease
+#   UMOUNT2  the number of that system call
 # Writes a line to fd 3 once it is watching, and exits on SIGTERM.
 use strict;
 BEGIN { $^W = 1 }    # As the module warnings, which takes time and memory to load.
 
 my $AF_UNIX = 1;
+my $MNT_DETACH = 2;
 my $SOCK_NONBLOCK = 0x800;
 my $SOCK_STREAM = 1;
+my $UMOUNT_NOFOLLOW = 8;
+my $WNOHANG = 1;
 
-my ($socket, $away, $pods_dir, $grace, $alone) = @ARGV;
+my ($socket, $away, $pods_dir, $grace, $alone, $umount2) = @ARGV;
 $away .= '.uptime';      # AWAY itself holds a wall time, which may step.
 my $poll_interval = 1;   # In seconds. A check also runs exactly when the lease expires.
 my $timeout = 1;         # Of a query. It never extends beyond the end of the lease.
@@ -33,6 +38,8 @@ my $feed_text = '';      # Its incomplete last line.
 my %replica_lease;       # When the replica lease of each volume ends.
 my $never = 9**9**9;
 my $next_expiry = $never;    # Of the replica leases that spared pods run on.
+
+my %unmounting;          # The process that unmounts each mount point.
 
 # In seconds, including time spent suspended.
 sub now { return (split ' ', first_line('/proc/uptime'))[0]; }
@@ -113,6 +120,37 @@ sub note {
   close $handle and rename("$file.new", $file);
 }
 
+# The mount points at or below these directories.
+sub mounts_in {
+  my (@dirs) = @_;
+  open(my $table, '<', '/proc/self/mountinfo') or return;
+  my @points = map { (split / /)[4] =~ s/\\([0-7]{3})/chr oct $1/ger } <$table>;
+  return grep {
+    my $point = $_;
+    grep { index("$point/", "$_/") == 0 } @dirs
+  } @points;
+}
+
+# A file system writes while it is mounted, and when it is unmounted, even if no pod uses it. An unmount blocks while the storage
+# does not respond, so each has its own process. One that fails is repeated at the next check.
+sub unmount {
+  my (@files) = @_;
+  for my $point (keys %unmounting) { delete $unmounting{$point} if waitpid($unmounting{$point}, $WNOHANG) }
+
+  my @dirs = map { split /\0/, first_line("$_.mounts") } @files;
+  for my $point (@dirs ? mounts_in(@dirs) : ()) {
+    next if $unmounting{$point};
+    my $pid = fork // next;
+    $unmounting{$point} = $pid;
+    next if $pid;
+
+    syscall($umount2 + 0, $point, $MNT_DETACH | $UMOUNT_NOFOLLOW) == 0 or exit 1;
+    # Other mount namespaces keep their copies of a mount until its mount point is removed.
+    rmdir $point or (-z $point and unlink $point);
+    exit 0;
+  }
+}
+
 # Never blocks.
 sub read_replica_leases {
   if (!$feed) {
@@ -135,7 +173,7 @@ sub leased_until {
   return $first // 0;
 }
 
-# Kills the pods that have no lease. A spared pod may have been replaced, so the node's next lease is not enough for it.
+# Kills the pods that have no lease, and unmounts their attached volumes. A spared pod may have been replaced, so the node's next lease is not enough for it.
 sub fence {
   my ($is_expired) = @_;
   $next_expiry = $never;
@@ -143,7 +181,7 @@ sub fence {
   my @names = readdir $pods;
   my @due = $is_expired ? grep { !/\./ } @names : map { /^(.+)\.spared$/ } @names;
 
-  my (@stopped, @spared);
+  my (@fenced, @stopped, @spared);
   for my $file (map { "$pods_dir/$_" } @due) {
     my $end = leased_until($file);
     if ($end > now()) {
@@ -153,7 +191,9 @@ sub fence {
     }
     my $cgroup = first_line($file);
     push @stopped, $file if $cgroup ne '' && stop($cgroup);
+    push @fenced, $file;
   }
+  unmount(@fenced);
 
   # Done last, since the disk may be what is stalled.
   note($_) for @stopped;

@@ -114,7 +114,9 @@ const noDevices = (): DeviceParts => ({
 const noCsi = (): CsiParts => ({
   kubeletDir: idle('kubeletDir', []),
   drivers: idle('drivers', []),
-  driverVolumes: idle('driverVolumes', ['release'], {
+  driverVolumes: idle('driverVolumes', ['release', 'detached'], {
+    inUse: async () => [],
+    attachedDirsOf: () => [],
     hasAttached: () => false,
     dueAtMs: () => Number.POSITIVE_INFINITY,
   }),

@@ -16,7 +16,7 @@ interface Setup {
 function isolatedPod({ leases = {}, annotations = {}, hasCsiVolume = false, knowsVolumes = true }: Setup) {
   const files = Object.keys(leases);
   const pod = { metadata: { name: 'db', annotations } };
-  const guarded = new Set<string>();
+  const guarded = new Map<string, string[]>();
   const patches: unknown[] = [];
   const gate = { held: false, over: true };
   const parts = {
@@ -24,16 +24,17 @@ function isolatedPod({ leases = {}, annotations = {}, hasCsiVolume = false, know
     client: { patch: async (...request: unknown[]) => patches.push(request) },
     mirrors: { isNeededBy: () => knowsVolumes && files.length > 0, leasedFilesOf: () => (knowsVolumes ? files : undefined) },
     replicaLeases: { isValid: (file: string) => leases[file], isLost: (file: string) => !leases[file] },
-    driverVolumes: { hasAttached: () => hasCsiVolume },
+    driverVolumes: { hasAttached: () => hasCsiVolume, attachedDirsOf: () => (hasCsiVolume ? ['staging'] : []) },
     leaseGuard: {
       leasedFilesOf: () => files,
       setLeasedFiles: () => undefined,
-      guard: (uid: string) => guarded.add(uid),
+      guard: (uid: string, _: string, mountDirs: string[]) => guarded.set(uid, mountDirs),
       release: (uid: string) => guarded.delete(uid),
     },
   };
 
-  const context = { uid: 'db', pod: () => pod, record: {}, save: async () => {} };
+  const paths = { subPaths: 'sub-paths', mapped: 'mapped' };
+  const context = { uid: 'db', pod: () => pod, paths, record: { hadSandbox: true }, save: async () => {} };
   const fence = new PodFence(context as unknown as PodContext, parts as unknown as FenceParts, async () => 'cgroup');
   fence.sync('cgroup');
   return { fence, gate, guarded, patches };
@@ -58,6 +59,13 @@ for (const [state, setup] of Object.entries(fenced)) {
     assert.equal([fence.mustStop, fence.mayStart, guarded.has('db')], [true, false, true]);
   });
 }
+
+test('the lease guard learns where attached volumes are mounted, also for a pod that an earlier agent has started', async () => {
+  const { fence, guarded } = isolatedPod({ hasCsiVolume: true });
+  guarded.clear();
+  await fence.applyPolicy(new AbortController().signal);
+  assert.equal(guarded.get('db'), ['staging', 'sub-paths', 'mapped']);
+});
 
 test('a revocation is confirmed only with a lease', async () => {
   const { fence, gate, patches } = isolatedPod(revoked);

@@ -268,28 +268,6 @@ test('of two nodes whose pods want a volume at the same moment, only one gets it
     await storage.until(isMoved, 'it follows');
   }));
 
-test('a partitioned node keeps its volumes until it has certainly released them', () =>
-  withStorage(async (storage) => {
-    for (const node of ['one', 'two']) await storage.addDriver(node);
-    await storage.storageClass();
-    await storage.claim('db');
-    await storage.until(() => storage.found('db')?.status?.phase === 'Bound', 'it is bound');
-    await storage.pod('first', 'db', 'one');
-    await storage.until(() => storage.attached().length === 1, 'it is attached');
-    storage.silent.add('one');
-    storage.drivers.delete('one');
-    storage.health.set('one', 'dead', false);
-    await storage.client.delete(r.pods, 'first', { namespace });
-    await storage.pod('second', 'db', 'two');
-    await storage.clock.advance(60_000);
-    assert.match(storage.attached().join(), '@id-one');
-    // As after a step of the wall clock.
-    storage.health.set('one', 'dead', false, true, storage.clock.wallMs() - 3_600_000);
-    await storage.clock.advance(9_000);
-    assert.match(storage.attached().join(), '@id-one');
-    await storage.until(() => storage.attached().join().endsWith('@id-two'), 'it has moved');
-  }));
-
 test('what a side-car of the driver does is left to it', () =>
   withStorage(async (storage) => {
     await storage.addDriver('one');

@@ -52,7 +52,8 @@ test('a pod is tied if its spec and volumes together fit no other node', () => {
 });
 
 test("only pods that are fenced by default are exempted, and the author's policy wins", () => {
-  const plan = (given: Pod, hasAttached = false) => planExemption(given, { isEnabled: false, hasAttached, isTied: () => true });
+  const plan = (given: Pod, hasAttached = false) =>
+    planExemption(given, { isEnabled: false, hasAttached, isTied: () => true, writesOutside: () => true });
   assert.is(plan(pod()), 'TiedToNode');
   assert.is(plan(pod('', '', 'ReplicaSet')), undefined);
   assert.is(plan(pod('', '', 'ReplicaSet'), true), 'TiedToNode');
@@ -85,7 +86,7 @@ test("a user's write neither makes nor ends an exemption", () => {
 });
 
 test('an exemption that has ended stays revoked until the node removes it', () => {
-  const facts = { isEnabled: true, hasAttached: false, isTied: () => false };
+  const facts = { isEnabled: true, hasAttached: false, isTied: () => false, writesOutside: () => false };
   for (const exemption of ['TiedToNode', 'Revoked']) assert.is(planExemption(pod('Keep', exemption), facts), 'Revoked');
 });
 

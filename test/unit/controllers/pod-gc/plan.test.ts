@@ -15,6 +15,8 @@ function isRemoved({ isFenced = false, isMissing = false, annotations = {} }): b
     isMissing: () => isMissing,
     isAbandoned: () => false,
     hasMirrored: () => false,
+    writesOutside: () => false,
+    isLongMissing: () => false,
   };
   return Object.values(planPodGc([pod], node, 100))
     .flat()

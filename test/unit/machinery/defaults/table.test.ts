@@ -86,6 +86,11 @@ const examples: Record<
     metadata: { ...metadata, annotations: { 'metallb.io/loadBalancerIPs': '192.0.2.10,192.0.2.11' } },
     status: { loadBalancer: { ingress: [{ ip: '192.0.2.10' }, { ip: '192.0.2.11' }] } },
   },
+  'outside-storage': {
+    kind: 'Pod',
+    metadata: { ...metadata, ownerReferences: [{ apiVersion: 'apps/v1', kind: 'StatefulSet', controller: true }] },
+    spec: { volumes: [{ name: 'data', nfs: { server: 'nas', path: '/' } }] },
+  },
   'backup-repository': { kind: 'ClusterSettings', metadata, spec: { backup: { to: '/mnt/nas' } } },
   'backup-verification': {
     kind: 'PersistentVolume',
