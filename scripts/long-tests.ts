@@ -16,6 +16,7 @@ export const longTests: Record<string, LongTest> = {
   crash: { setup: [install()], command: nodeScript('test/long/crash/main.ts') },
   'volume-crashes': { command: shell('volume-crashes') },
   'volume-sharing': { setup: [install()], command: nodeScript('test/long/volume-sharing/main.ts') },
+  'outside-storage': { setup: [install()], command: nodeScript('test/long/outside-storage/main.ts') },
   guards: { command: nodeScript('test/long/guards/main.ts') },
   cgroup2: { command: shell('cgroup2') },
   postgres: {
