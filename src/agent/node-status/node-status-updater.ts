@@ -143,7 +143,7 @@ export class NodeStatusUpdater {
     this.#labelListeners.push(listener);
   }
 
-  /** Calls the listener when the ports that `node` reports as in use change. */
+  /** Calls the listener when the addresses of `node` change, or the ports that it reports as in use. */
   onPorts(listener: () => void): void {
     this.#portListeners.push(listener);
   }
@@ -294,12 +294,14 @@ export class NodeStatusUpdater {
     const another = node.metadata.uid !== this.#node.metadata.uid;
     this.#known.resolve();
     if (!another && versionOf(node) < versionOf(this.#node)) return;
-    const before = this.#node.metadata;
+    const { metadata: before, status } = this.#node;
     this.#node = node;
     if (!sameJson(before.labels, node.metadata.labels)) for (const listener of this.#labelListeners) listener();
 
     const hasChanged = (key: string) => before.annotations?.[key] !== node.metadata.annotations?.[key];
-    if ([takenPortsAnnotation, servedPortsAnnotation].some(hasChanged)) for (const listener of this.#portListeners) listener();
+    const hasMoved = !sameJson(status?.addresses, node.status?.addresses);
+    if (hasMoved || [takenPortsAnnotation, servedPortsAnnotation].some(hasChanged))
+      for (const listener of this.#portListeners) listener();
   }
 
   async #register(signal: AbortSignal): Promise<Node> {

@@ -6,6 +6,7 @@
 
 import { parseAddress } from '../../lib/net/addresses.ts';
 import { BackendChains } from './backend-chains.ts';
+import { bridgeName } from './bridge.ts';
 import { clientChains } from './client-filter.ts';
 import { ChangingElements, type Part, setOf, table } from './elements.ts';
 import { FrontendChanges, keyOf } from './frontend-changes.ts';
@@ -57,6 +58,7 @@ const declarations = [
   `add set ${table} service_self { type ipv4_addr . ipv4_addr; }`,
   `add set ${table} guarded { type ipv4_addr . inet_proto . inet_service; }`,
   `add set ${table} guarded_for { type ipv4_addr . inet_proto . inet_service . ipv4_addr; flags interval; }`,
+  `add set ${table} guarded_for_node { type ipv4_addr . inet_proto . inet_service; }`,
 ];
 const maps = declarations
   .slice(3)
@@ -76,9 +78,18 @@ const chains: Record<string, { hook?: string; rules: string[] }> = {
   node_ports_of: {
     rules: [`${foreign} ${ofNode} ${nodePort} vmap @node_ports_outside`, `${ofNode} ${nodePort} vmap @node_ports`],
   },
+  source_ranges: {
+    rules: [
+      // The node routes a pool address that it holds to the bridge. Its own connections then start from the bridge's address, which says
+      // nothing. Packets of others have no output interface yet.
+      `oifname "${bridgeName}" ${service} @guarded_for_node return`,
+      `oifname "${bridgeName}" ip saddr @own_pods drop`,
+      `${serviceOfClient} != @guarded_for drop`,
+    ],
+  },
   service_ports_of: {
     rules: [
-      `${service} @guarded ${serviceOfClient} != @guarded_for drop`,
+      `${service} @guarded jump source_ranges`,
       `${foreign} ${service} vmap @service_ports_outside`,
       `${service} vmap @service_ports`,
       'ip daddr vmap @service_addresses',
@@ -229,7 +240,7 @@ function putElements(
   put: (map: string, key: string, value?: string) => void,
   need: (chain: string, rules: readonly string[]) => void,
 ): void {
-  const { ip, backends, outside, sources } = frontend;
+  const { ip, backends, outside, sources, allowsNode } = frontend;
   for (const backend of backends) put('service_self', `${backend.ip} . ${backend.ip}`);
   if (ip && frontend.protocol === 'all') {
     put('service_addresses', ip, `goto ${backends.length ? spreadAllPorts(ip, backends) : 'service_refuse'}`);
@@ -243,7 +254,10 @@ function putElements(
     : (['node_ports', 'node_ports_outside'] as const);
   if (ip && sources) {
     put('guarded', key);
-    for (const range of outermost(sources)) put('guarded_for', `${key} . ${range.replace(/(?<=\.\d+)\/32$|\/128$/, '')}`);
+    if (allowsNode) put('guarded_for_node', key);
+    // As in kube-proxy: connections of a node to an address on its own interface start from that address.
+    const ranges = outermost(allowsNode ? [...sources, ip] : sources);
+    for (const range of ranges) put('guarded_for', `${key} . ${range.replace(/(?<=\.\d+)\/32$|\/128$/, '')}`);
   }
   put(
     all,

@@ -76,6 +76,8 @@ export interface ServiceFrontend {
   outside?: readonly ServiceBackend[];
   /** The CIDRs of allowed clients. Unset: all. */
   sources?: readonly string[];
+  /** This node's IP address is in `sources`, so the node is allowed whichever address the kernel gives its connections to `ip`. */
+  allowsNode?: boolean;
   /** Session affinity timeout, from a client's last connection. */
   stickySeconds?: number | undefined;
 }

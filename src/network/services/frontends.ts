@@ -11,6 +11,7 @@ import { virtualIpOfAnnotation } from '../../machinery/network/compose-services.
 import { headlessLabel } from '../../machinery/network/slice-labels.ts';
 import { once } from '../../machinery/network-checks/values.ts';
 import { preferLocalAnnotation } from '../../machinery/pods/compose-options.ts';
+import { contains } from '../pod/ranges.ts';
 import type { ServiceBackend, ServiceFrontend } from '../pod/types.ts';
 
 type ServicePort = NonNullable<NonNullable<Service['spec']>['ports']>[number];
@@ -27,6 +28,8 @@ export interface HealthCheck {
 export interface NodeTopology {
   nodeName: string;
   zone: string | undefined;
+  /** This node's IP address in each family. */
+  nodeIps?: readonly string[];
   /**
    * UIDs of this node's pods that were ready when it lost contact with the quorum. The leader has taken them out of their Services
    * since, and this node learns of that when it is no longer true.
@@ -82,7 +85,7 @@ function frontendsIn(
   const ofFamily = (ips: readonly string[]) => [...new Set(ips)].filter((ip) => isIP(ip) && familyOf(ip) === family);
   const clusterIps = ofFamily([spec.clusterIP ?? '', ...(spec.clusterIPs ?? [])]);
   const balanced = new Set(status?.loadBalancer?.ingress?.flatMap(({ ip, ipMode }) => (ip && ipMode !== 'Proxy' ? [ip] : [])));
-  const sources = sourcesOf(service, family);
+  const allowed = allowedClients(service, family, topology);
   const publicIps = ofFamily([...(spec.externalIPs ?? []), ...balanced]);
   const prefersLocal = service.metadata.annotations?.[preferLocalAnnotation] === 'true';
   const stickySeconds =
@@ -102,7 +105,7 @@ function frontendsIn(
     const ofNode = family === 'IPv6' ? { family } : {};
     return [
       ...clusterIps.map((ip) => ({ ...common, ip, port: port.port, ...inside })),
-      ...publicIps.map((ip) => ({ ...open, ip, port: port.port, sources: balanced.has(ip) ? sources : undefined })),
+      ...publicIps.map((ip) => ({ ...open, ip, port: port.port, ...(balanced.has(ip) && allowed) })),
       ...(port.nodePort ? [{ ...open, ...ofNode, port: port.nodePort }] : []),
     ];
   });
@@ -114,11 +117,17 @@ export function backendsOf(port: ServicePort, slices: readonly EndpointSlice[], 
 }
 
 /** The allowed clients, which apply to load balancer addresses only. */
-function sourcesOf({ spec }: Service, family: Family): readonly string[] | undefined {
+function allowedClients(
+  { spec }: Service,
+  family: Family,
+  { nodeIps = [] }: NodeTopology,
+): Pick<ServiceFrontend, 'sources' | 'allowsNode'> {
   const ranges = (spec?.loadBalancerSourceRanges ?? []).map((range) => range.trim()).filter(Boolean);
-  if (ranges.length === 0) return undefined;
+  if (ranges.length === 0) return {};
+
   // If all ranges are of the other IP family, no client of this one is allowed.
-  return ranges.filter((range) => familyOf(range) === family);
+  const sources = ranges.filter((range) => familyOf(range) === family);
+  return { sources, allowsNode: nodeIps.some((ip) => sources.some((range) => contains(range, ip))) };
 }
 
 /** A load balancer's health check: whether this node has ready pods of the Service. Terminating pods do not count. */

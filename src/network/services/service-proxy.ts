@@ -10,6 +10,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { type Informer, keyOf, splitKey } from '../../machinery/client/informer.ts';
 import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import type { EndpointSlice, Node, Service } from '../../machinery/kinds/types.ts';
+import { addressesOfNode } from '../../machinery/network/balanced-nodes.ts';
 import { headlessKeyOf } from '../../machinery/network/compose-services.ts';
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import { entriesOfService, ServiceLimit } from '../../machinery/network-checks/service-limit.ts';
@@ -58,7 +59,8 @@ export class ServiceProxy {
   #ingressFrontends: readonly ServiceFrontend[] = [];
   readonly #limit = new ServiceLimit();
   readonly #changed = new Set<string>();
-  #zone: string | undefined;
+  /** The zone and the IP addresses of this node, as of the last sync. */
+  #location = '';
   readonly #readyBeforeOutage = new Set<string>();
   #unreachable: ReadonlySet<string> = new Set();
   readonly #topologyListeners: (() => void)[] = [];
@@ -185,6 +187,7 @@ export class ServiceProxy {
     return {
       nodeName,
       zone: node().metadata.labels?.[zoneLabel],
+      nodeIps: addressesOfNode(node()),
       readyBeforeOutage: this.#readyBeforeOutage,
       unreachable: this.#unreachable,
     };
@@ -213,8 +216,9 @@ export class ServiceProxy {
   #compute(): void {
     const { services } = this.#options;
     const topology = this.topology();
-    if (topology.zone !== this.#zone) for (const service of services.list()) this.#changed.add(keyOf(service));
-    this.#zone = topology.zone;
+    const location = JSON.stringify([topology.zone, topology.nodeIps]);
+    if (location !== this.#location) for (const service of services.list()) this.#changed.add(keyOf(service));
+    this.#location = location;
 
     const sizes = [...this.#changed].map((key) => {
       const { service, own } = this.#objectsAt(key);

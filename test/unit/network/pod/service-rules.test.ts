@@ -185,6 +185,30 @@ test("a node that gets a zone prefers that zone's pods at once", async () => {
   assert.equal(written, ['10.42.0.1,10.42.0.2', '10.42.0.2']);
 });
 
+test('a node is judged by source ranges again when its IP address changes', async () => {
+  const spec = { clusterIP: '10.43.0.5', ports: [{ port: 80 }], loadBalancerSourceRanges: ['192.0.2.0/24'] };
+  const service = {
+    metadata: { namespace: 'x', name: 'web' },
+    spec,
+    status: { loadBalancer: { ingress: [{ ip: '192.0.2.9' }] } },
+  };
+  const fakeInformer = { synced: async () => {}, addIndex: () => {}, onChange: () => {}, byIndex: () => [] };
+  const own = { type: 'InternalIP', address: '192.0.2.1' };
+  const written: unknown[] = [];
+  const proxy = new ServiceProxy({
+    services: { ...fakeInformer, get: () => service, list: () => [service] } as never,
+    slices: fakeInformer as never,
+    ...{ nodeName: 'm', logger: silentLogger, retry: () => {}, ranges: async () => [] },
+    node: () => ({ metadata: { name: 'm' }, status: { addresses: [own] } }) as never,
+    network: { setServices: async (frontends) => void written.push(frontends.at(-1)?.allowsNode) },
+  });
+  await proxy.start(new AbortController().signal);
+  own.address = '198.51.100.1';
+  proxy.holdersChanged();
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(written, [true, false]);
+});
+
 test('a node that returns from a partition keeps routing to its own pods while their endpoints catch up', async () => {
   const service = { metadata: { namespace: 'x', name: 'web' }, spec: { clusterIP: '10.43.0.5', ports: [{ port: 80 }] } };
   const endpoints = ['m', 'm', 'other'].map((nodeName, index) => ({
@@ -199,7 +223,7 @@ test('a node that returns from a partition keeps routing to its own pods while t
   const fakeInformer = { synced: async () => {}, addIndex: () => {}, onChange: () => {} };
   const written: string[] = [];
   const proxy = new ServiceProxy({
-    services: { ...fakeInformer, onChange, get: () => service, byIndex: () => [] } as never,
+    services: { ...fakeInformer, onChange, get: () => service, list: () => [service], byIndex: () => [] } as never,
     slices: { ...fakeInformer, byIndex: () => [slice], list: () => [slice] } as never,
     ...{ nodeName: 'm', logger: silentLogger, retry: () => {}, ranges: async () => [] },
     node: () => ({ metadata: { name: 'm' } }) as never,
