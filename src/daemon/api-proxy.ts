@@ -1,6 +1,6 @@
 /**
  * The API port of a worker. It proxies each TCP connection to a control-plane node, where TLS ends, so a worker sees neither requests nor
- * tokens. A connection ends when that node is lost, and the client reconnects.
+ * tokens. A connection ends when that node is lost, and the client reconnects. One that carries a pod's stream waits for the node instead.
  */
 import type { Duplex } from 'node:stream';
 import type { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';

@@ -4,6 +4,7 @@ import type { Api } from '../api/types.ts';
 import { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
 import type { KnownMembers } from '../cluster/membership/workers/known-members.ts';
 import type { PartContext } from '../cluster/part.ts';
+import type { StateReplica } from '../cluster/state/state-replica.ts';
 import { ControlServer } from '../rpc/control-server.ts';
 import type { ControlPlaneHandlers, Handlers } from '../rpc/table.ts';
 import type { StoreReader } from '../store/types.ts';
@@ -14,11 +15,13 @@ import { type WorkerRoutesOptions, workerRoutes } from './control/worker-calls.t
 export const remotePart = (node: PartContext) => ({ remote: (peer?: string) => new ClusterRelay(node, peer) });
 
 /** Serves the control socket and the calls of other nodes. It does not compile unless the earlier parts handle every call of the table. */
-export async function rpcPart(node: PartContext & { handlers: ControlPlaneHandlers; local: StoreReader; api: Api }) {
-  const { handlers, paths, local: store, api, host, logger } = node;
+export async function rpcPart(
+  node: PartContext & { handlers: ControlPlaneHandlers; local: StoreReader; state: StateReplica; api: Api },
+) {
+  const { handlers, paths, local: store, state, api, host, logger } = node;
   const control = new ControlServer(handlers, logger);
   node.defer(() => control.close());
-  const peers = await listenForPeers(paths.rpcSocket, { host, store, api, control, logger });
+  const peers = await listenForPeers(paths.rpcSocket, { host, store, api, control, peer: state.peer, logger });
   node.defer(() => peers.close());
   await control.listen(host.sockets, paths.controlSocket);
   return { routes: handlers };

@@ -139,6 +139,7 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
         if (raftDir !== undefined) services.introductions.removed(removed);
       },
       hint: peer.hint,
+      holdStream: ({ from, id, isHeld }) => peer.resumable.hold(from, id, isHeld),
     },
     // The proposer sees in its own store that the entry was committed.
     ['propose', 'proposeAndLend'],

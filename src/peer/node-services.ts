@@ -19,6 +19,7 @@ import { serveLease } from './lease-server.ts';
 import { sendState } from './log/peer-snapshot.ts';
 import type { Peer } from './peer.ts';
 import type { PeerThreadOptions } from './peer-protocol.ts';
+import type { ResumableHandler } from './resumable-services.ts';
 import { serveStreams } from './streams-server.ts';
 import { relayedServices } from './voter-relay.ts';
 
@@ -30,7 +31,7 @@ export async function startServices(
   logger: Logger,
 ): Promise<{ introductions: Introductions; close(): void }> {
   const { id, nodeName, agentSocket, imagesSocket, replicationSocket } = options;
-  const { transport, gossip, holders, send } = peer;
+  const { transport, resumable, gossip, holders, send } = peer;
   const holdsState = (member: string) => holders.holdsState(member);
   const onBroken = (error: unknown) => logger.debug({ error: errorMessage(error) }, 'stream between nodes failed');
 
@@ -70,15 +71,16 @@ export async function startServices(
     );
   }
 
-  function serveControlPlane(service: string, serve: ServiceHandler, { alsoWitness = false } = {}): void {
-    transport.handleStream(service, async (from, stream) => {
+  function forControlPlane(service: string, serve: ServiceHandler, { alsoWitness = false } = {}): ServiceHandler {
+    return async (from, stream) => {
       if ((alsoWitness && holders.isWitness(from)) || (await holders.confirm(from))) return serve(from, stream);
       logger.warn({ from, service }, 'rejected a control-plane-only request from a worker node');
       stream.destroy();
-    });
+    };
   }
 
-  serveControlPlane('agent', (_, stream) => forward(stream, agentSocket));
+  const serveAgent: ServiceHandler = (_, stream) => forward(stream, agentSocket);
+  resumable.handle('agent', forControlPlane('agent', serveAgent));
 
   // Any member may ask for images. The agent decides what it gets.
   const serveImages: ServiceHandler = (from, stream) => {
@@ -105,12 +107,13 @@ export async function startServices(
         logger.warn({ error, from }, 'failed to send a complete snapshot'),
       );
     };
-    serveControlPlane('state', serveState, { alsoWitness: true });
+    transport.handleStream('state', forControlPlane('state', serveState, { alsoWitness: true }));
     // The daemon does not listen while it starts or stops. Without the acknowledgement the member tries another node.
     for (const service of relayedServices) {
-      transport.handleStream(service, (from, stream) =>
-        forward(stream, options.rpcSocket, { header: `${service} ${from}`, acknowledge: true }),
-      );
+      const serve: ResumableHandler = (from, stream, streamId) =>
+        forward(stream, options.rpcSocket, { header: [service, from, streamId].join(' ').trimEnd(), acknowledge: true });
+      if (service === 'door-clients') resumable.handle(service, serve);
+      else transport.handleStream(service, serve);
     }
   }
 
@@ -123,6 +126,7 @@ export async function startServices(
         introductions.missed(to);
         throw error;
       }),
+    openHeld: (to, service, signal) => resumable.open(to, service, signal, { isHeld: true }),
     onBroken,
     clock,
   });

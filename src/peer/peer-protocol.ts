@@ -139,6 +139,8 @@ export interface PeerNotices {
   members: Member[];
   /** Some member can be reached at this multiaddr; it is unknown which one. */
   hint: string;
+  /** See `ResumableServices.hold`. */
+  holdStream: { from: string; id: string; isHeld: boolean };
 }
 
 export type MainCaller = <Method extends keyof MainCalls>(

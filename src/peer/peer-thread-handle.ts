@@ -167,6 +167,11 @@ export class PeerThread {
     this.#rpc.notify('hint', multiaddr);
   }
 
+  /** Whether a stream that another node has opened waits for it in an outage. */
+  holdStream(from: string, id: string, isHeld: boolean): void {
+    this.#rpc.notify('holdStream', { from, id, isHeld });
+  }
+
   setDurable(position: { index: number; term: number }): void {
     this.#rpc.notify('durable', position);
   }

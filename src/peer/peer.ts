@@ -28,6 +28,7 @@ import { MeasuredLogStorage, transferOnSlowDisk } from './leader-transfer/slow-d
 import { LearnedAddresses, transportMembers } from './learned-addresses.ts';
 import { nameOwnerSearch } from './name-owner.ts';
 import type { StartOptions } from './peer-protocol.ts';
+import { ResumableServices } from './resumable-services.ts';
 import { isAlone, markAlone, type SoleLeader } from './sole-leader.ts';
 import { holdsAnswer, holdsQuestion, StateHolders } from './state-holders.ts';
 import { VoterRelay } from './voter-relay.ts';
@@ -178,13 +179,15 @@ export function createPeer(host: Host, options: PeerOptions) {
     onError: (error) => logger.warn({ error }, 'lease renewal failed; retrying'),
   });
 
+  const resumable = new ResumableServices({ transport, clock: host.clock, random, logger });
   const relay = new VoterRelay({
     linked: () => {
       const serving = new Set(members.filter(({ log = 'held' }) => !node || log === 'held').map((member) => member.id));
       return transport.connected().filter((peer) => serving.has(peer));
     },
     voters: () => gossip.voters(),
-    openStream: (peer, service, signal) => transport.openStream(peer, service, signal),
+    openStream: (peer, service, signal) =>
+      service === 'door-clients' ? resumable.open(peer, service, signal) : transport.openStream(peer, service, signal),
     clock: host.clock,
     random,
     logger: logger.child({ part: 'relay' }),
@@ -285,6 +288,7 @@ export function createPeer(host: Host, options: PeerOptions) {
     gossip,
     lease,
     holders,
+    resumable,
     relay,
     shutdown,
     /** Throws KontikiError 'NoLeader' before the start, and on a worker. */
@@ -316,6 +320,7 @@ export function createPeer(host: Host, options: PeerOptions) {
       await yieldLeadership({ status, transferLeadership: leadership.transfer, isWitness }, host.clock, logger);
     },
     async stop(): Promise<void> {
+      resumable.close();
       await lease.stop();
       await Promise.all([slowDisk.stop(), lostLink.stop(), nameSearch.stop()]);
       await gossip.stop();

@@ -1,7 +1,8 @@
 /**
  * The socket on which the main thread and the agent open streams to other nodes. The first line names the peer, and the service
- * unless it is the agent; then bytes pass through. The peer `*` means whichever node serves this one, except the one named by a
- * third word; it sends one byte first. `?` lists the nodes (peersQuery). `@NAME` names a peer by its node.
+ * unless it is the agent; then bytes pass through. With the third word `held`, the stream survives an outage. The peer `*` means
+ * whichever node serves this one, except the one named by a third word; it sends one byte first. `?` lists the nodes (peersQuery).
+ * `@NAME` names a peer by its node.
  */
 import type { Duplex } from 'node:stream';
 import type { Listener, Sockets } from '../host/host.ts';
@@ -18,6 +19,8 @@ export interface StreamsServerOptions {
   /** See VoterRelay. */
   openRelayed: (service: RelayedService, signal: AbortSignal, except: string | undefined) => Promise<Duplex>;
   openStream: (peer: string, service: string, signal: AbortSignal) => Promise<Duplex>;
+  /** See ResumableServices. */
+  openHeld: StreamsServerOptions['openStream'];
   onBroken: (error: unknown) => void;
   clock: Clock;
 }
@@ -33,7 +36,7 @@ export function serveStreams(sockets: Sockets, path: string, options: StreamsSer
 
 async function passThrough(
   socket: Duplex,
-  { findPeers, openRelayed, openStream, onBroken, clock }: StreamsServerOptions,
+  { findPeers, openRelayed, openStream, openHeld, onBroken, clock }: StreamsServerOptions,
 ): Promise<void> {
   const { line, rest } = await firstLine(socket);
   const [peer, second, third] = line.split(' ') as [string, string?, string?];
@@ -52,7 +55,8 @@ async function passThrough(
   const id =
     name === undefined ? peer : (await findPeers([name], undefined)).others.find(({ nodeName }) => nodeName === name)?.id;
   if (id === undefined) throw new Error(`no link to node ${name}`);
-  const stream = await openStream(id, second ?? 'agent', timeoutSignal(clock, openMs));
+  const open = third === 'held' ? openHeld : openStream;
+  const stream = await open(id, second ?? 'agent', timeoutSignal(clock, openMs));
   if (rest.length > 0) stream.write(rest);
   join(socket, stream, onBroken);
 }

@@ -1,7 +1,7 @@
 /**
  * Opens streams from this node to a control-plane node. It picks a live voter in contact with the quorum and sticks to it. When
- * that voter is lost or partitioned, its open streams end and another voter is picked. Only the opening is retried on other
- * voters, so no part of a request is ever sent twice.
+ * that voter is lost or partitioned, another one is picked, and its open streams end unless they are held (resumable-stream.ts). Only
+ * the opening is retried on other voters, so no part of a request is ever sent twice.
  */
 import type { Duplex } from 'node:stream';
 import type { ObservedVoter } from '../gossip/types.ts';
@@ -10,6 +10,7 @@ import type { Logger } from '../lib/logging/logger.ts';
 import { NodeError } from '../lib/node-error.ts';
 import type { Random } from '../lib/random.ts';
 import { type Clock, delay, timeoutSignal } from '../lib/time/clock.ts';
+import { ResumableStream } from './resumable-stream.ts';
 
 /** The services that control-plane members offer to other members: API, control socket, and the API for clients of that member. */
 export const relayedServices = ['door-api', 'door-control', 'door-clients'] as const;
@@ -59,9 +60,13 @@ export function chooseVoter(
   return choice[random.int(Math.max(1, choice.length))];
 }
 
+const isHeld = (stream: Duplex) => stream instanceof ResumableStream && stream.isHeld;
+
 export class VoterRelay {
   readonly #options: VoterRelayOptions;
   readonly #streams = new Set<Duplex>();
+  /** The held streams to an earlier voter. Each ends when it is released and read. */
+  readonly #leftBehind = new Set<Duplex>();
   readonly #avoided = new Map<string, number>();
   #leaderlessSinceMs = new Map<string, number>();
   #present: string | undefined;
@@ -80,11 +85,16 @@ export class VoterRelay {
     const { logger } = this.#options;
     const before = this.#present;
     const next = this.#choose();
+    const end = (stream: Duplex) => stream.destroy(new NodeError('NoVoter', 'lost the connection to the control-plane node'));
+    for (const stream of this.#leftBehind) if (!isHeld(stream) && stream.readableLength === 0) end(stream);
     if (next === before) return;
+
     this.#present = next;
     logger.info({ from: before, to: next }, 'switched to another control-plane node');
-    for (const stream of [...this.#streams])
-      stream.destroy(new NodeError('NoVoter', 'lost the connection to the control-plane node'));
+    for (const stream of [...this.#streams]) {
+      if (isHeld(stream)) this.#leftBehind.add(stream);
+      else end(stream);
+    }
   }
 
   /**
@@ -156,7 +166,10 @@ export class VoterRelay {
 
   #track(stream: Duplex): Duplex {
     this.#streams.add(stream);
-    stream.once('close', () => this.#streams.delete(stream));
+    stream.once('close', () => {
+      this.#streams.delete(stream);
+      this.#leftBehind.delete(stream);
+    });
     return stream;
   }
 }

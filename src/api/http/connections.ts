@@ -19,6 +19,8 @@ export interface ForwardedClient {
   names: readonly string[];
   /** The client's address, as reported by that node. */
   address: string;
+  /** Sets whether the connection waits for that node in an outage. Unset for a node of 1.2.0 or earlier. */
+  hold?: ((isHeld: boolean) => void) | undefined;
 }
 
 /** A member that relays requests. */

@@ -37,6 +37,7 @@ import type { Upstreams } from '../upstream/upstream.ts';
 import { type Auditing, beginAudit, observeExchange } from './auditing.ts';
 import { readBody } from './body.ts';
 import type { FixedPaths } from './fixed-paths.ts';
+import { holdConnection } from './held-connections.ts';
 import { countRequest } from './metrics/metrics.ts';
 import { isNetworkView, isTrue } from './negotiation.ts';
 import { lateResponseMs, RequestDeadline, type RequestTimers } from './request-deadline.ts';
@@ -44,7 +45,7 @@ import { callerTimeoutMs } from './request-timeout.ts';
 import { requestWidth } from './request-width.ts';
 import type { ResourceHandler } from './resource-handler.ts';
 import { sendJson, sendStatus } from './responses.ts';
-import { isPodStream, parseResourcePath, type ResourceRoute, verbOf, watchedObjectsOf } from './routes.ts';
+import { isPodStream, leadsToPod, parseResourcePath, type ResourceRoute, verbOf, watchedObjectsOf } from './routes.ts';
 import { warningHeaders } from './warnings.ts';
 
 /** The limit for all requests but watches, logs and streams. Slower ones get 504, or are reset if their response has begun. */
@@ -261,6 +262,7 @@ export class RequestHandler {
     if (long) lasts();
     else this.#applyCallerTimeout(serving);
     if (route.subresource === 'proxy') exchange.stalls = this.#timers.request;
+    if (leadsToPod(route)) exchange.whenOver(holdConnection(exchange.request, clock));
     const counted = countRequest({ route, verb, long, dryRun: exchange.query.has('dryRun'), apply: isApply(exchange) });
     const sinceStart = () => (clock.monotonicMs() - startMs) / 1000;
     let code: number | undefined;

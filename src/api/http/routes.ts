@@ -59,6 +59,13 @@ export function isPodStream({ group, resource, subresource = '' }: ResourceRoute
   return group === '' && resource === 'pods' && podStreams.has(subresource);
 }
 
+/** Whether a container serves the request: its log, a session, or a proxied port. */
+export function leadsToPod(route: ResourceRoute): boolean {
+  const { group, resource, subresource } = route;
+  if (group !== '' || (resource !== 'pods' && resource !== 'services')) return false;
+  return subresource === 'log' || subresource === 'proxy' || isPodStream(route);
+}
+
 /** Kubernetes' verb for a request, as authorization and metrics use it. Undefined for unsupported methods. */
 export function verbOf(method: string, route: ResourceRoute, query: { watch: boolean }): string | undefined {
   switch (method) {

@@ -23,6 +23,7 @@ import { authenticated } from '../requests/user.ts';
 import type { CertificateFor, ForwardedClient, ListenOptions, MemberCaller } from './connections.ts';
 import { fixEarlyRequests } from './early-requests.ts';
 import type { Authenticate } from './handler.ts';
+import { setHolder } from './held-connections.ts';
 import { memberUser } from './member-user.ts';
 
 /** Go clients close idle connections after 90 s. A server that closes earlier can lose their requests. */
@@ -86,7 +87,7 @@ export class Listeners {
   readonly #forwarded = new Set<Socket>();
   /** Member connections that use HTTP/2. */
   readonly #forReads = new WeakSet<Socket>();
-  readonly #addresses = new AsyncLocalStorage<string>();
+  readonly #clients = new AsyncLocalStorage<ForwardedClient>();
   #certificateFor: CertificateFor | undefined;
   /** The server opened by `listenTls`. */
   #main: { server: Http2WithHttp1; host: string } | undefined;
@@ -180,10 +181,10 @@ export class Listeners {
    * Serves a raw connection forwarded by another node. TLS terminates here, with a certificate for that node's names. Rejects
    * when none can be issued.
    */
-  async takeClient(socket: Socket, { names, address }: ForwardedClient): Promise<void> {
-    const server = await this.#serverNamed(names);
+  async takeClient(socket: Socket, client: ForwardedClient): Promise<void> {
+    const server = await this.#serverNamed(client.names);
     if (this.#closing) return void socket.destroy();
-    this.#addresses.run(address, () => server.emit('connection', socket));
+    this.#clients.run(client, () => server.emit('connection', socket));
   }
 
   #serverNamed(names: readonly string[]): Promise<Http2WithHttp1> {
@@ -195,7 +196,9 @@ export class Listeners {
       const server = this.#secureServer(tls);
       // Use the client address reported by the forwarding node, which is the socket's actual peer.
       server.prependListener('secureConnection', (client: TLSSocket) => {
-        Object.defineProperty(client, 'remoteAddress', { value: this.#addresses.getStore() });
+        const { address, hold } = this.#clients.getStore() ?? {};
+        Object.defineProperty(client, 'remoteAddress', { value: address });
+        setHolder(client, hold);
         this.#pass(client);
       });
       return server;

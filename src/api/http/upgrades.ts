@@ -22,8 +22,10 @@ import { refuseUpgrade } from '../streams/upgrade.ts';
 import { isWebSocketRequest } from '../streams/websocket.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import type { Authenticate, AuthorizedRoute, RequestHandler } from './handler.ts';
+import { holdUpgrade } from './held-connections.ts';
 import { countRequest } from './metrics/metrics.ts';
 import type { ResourceHandler } from './resource-handler.ts';
+import { leadsToPod } from './routes.ts';
 import { askedBy, openWatchSocket } from './watch-socket.ts';
 
 const streamKinds: PodStreamRequest['kind'][] = ['exec', 'attach', 'portforward'];
@@ -66,6 +68,7 @@ export async function handleUpgrade(
     const user = await handler.identify(line, request, authenticate, signal, audit);
     const asked = await handler.authorize(line, user, signal, audit);
     route = asked;
+    if (asked && leadsToPod(asked.route)) holdUpgrade(request);
     const forwarding = await forwardingOf(options, request, { line, user, signal, asked, notes: audit?.notes });
     if (forwarding) {
       took();

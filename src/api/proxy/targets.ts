@@ -65,9 +65,7 @@ export async function proxyTarget(
   const prefix = line.path.slice(0, line.path.length - rest.length);
   const host = hostOf(destination);
   return {
-    server: serverOf(destination, wanted, `${kind}:${object.metadata.uid}:${target.name}`, () =>
-      destinationOf(registry, target, wanted, object),
-    ),
+    server: serverOf(destination, wanted, `${kind}:${object.metadata.uid}:${target.name}`),
     path: `${own}${line.search}`,
     headers: { host, ...forwardedBy(line.path) },
     site: { path: `${prefix}/`, ownLink: (url) => ownLink(url, { prefix, host }) },
@@ -91,9 +89,11 @@ function pathAtAgent({ context }: Registry, { user, name }: NamedTarget, method:
   return agentPath(path);
 }
 
-function serverOf(destination: Destination, { scheme, name }: Wanted, key: string, again: () => Destination): Server {
-  if (destination.type === 'agent' || scheme === 'http') return { key, destination: again };
-  return { key, destination: again, tls: { insecure: true, serverName: name } };
+/** Each pod of a Service has its own connections: an idle one to a dead node stays open for a while, and must get no request. */
+function serverOf(destination: Destination, { scheme, name }: Wanted, key: string): Server {
+  const server = { key: `${key}:${JSON.stringify(destination)}`, destination: () => destination, isHeld: true };
+  if (destination.type === 'agent' || scheme === 'http') return server;
+  return { ...server, tls: { insecure: true, serverName: name } };
 }
 
 function forwardedBy(path: string): OutgoingHttpHeaders {

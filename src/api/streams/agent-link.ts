@@ -16,8 +16,8 @@ const errorBodyBytesMax = 64 * 1024;
 
 /** Opens byte streams to the HTTP server of a node's agent, wherever it runs. */
 export interface AgentConnector {
-  /** Rejects with StatusError 503 when that node cannot be reached. */
-  connect(nodeName: string, signal: AbortSignal): Promise<Duplex>;
+  /** Rejects with StatusError 503 when that node cannot be reached. A held stream pauses in an outage; others end at once. */
+  connect(nodeName: string, signal: AbortSignal, options?: { isHeld: boolean }): Promise<Duplex>;
 }
 
 export interface AgentTarget {
@@ -27,7 +27,12 @@ export interface AgentTarget {
   path: string;
   /** Ends the connection at any time. */
   signal: AbortSignal;
+  /** See AgentConnector. Default: true. */
+  isHeld?: boolean;
 }
+
+/** The connection ended before the agent had answered. */
+export class NodeUnreachableError extends StatusError {}
 
 /**
  * Sends a POST that turns the connection into a stream. Rejects with the agent's StatusError, 503 when it cannot be reached, or the
@@ -58,9 +63,9 @@ export async function openAgentDownload(target: AgentTarget): Promise<IncomingMe
 type Answer = { stream: Duplex } | { response: IncomingMessage };
 
 async function ask(target: AgentTarget, method: string, headers: Record<string, string>): Promise<Answer> {
-  const { agents, nodeName, path, signal } = target;
+  const { agents, nodeName, path, signal, isHeld = true } = target;
   signal.throwIfAborted();
-  const connection = await agents.connect(nodeName, signal);
+  const connection = await agents.connect(nodeName, signal, { isHeld });
   const onAbort = () => connection.destroy();
   signal.addEventListener('abort', onAbort, { once: true });
   connection.once('close', () => signal.removeEventListener('abort', onAbort));
@@ -70,7 +75,7 @@ async function ask(target: AgentTarget, method: string, headers: Record<string, 
   } catch (error) {
     connection.destroy();
     if (signal.aborted || error instanceof StatusError) throw error;
-    throw serviceUnavailable(`node ${nodeName} is unreachable: ${(error as Error).message}`);
+    throw new NodeUnreachableError(serviceUnavailable(`node ${nodeName} is unreachable: ${(error as Error).message}`).status);
   }
 }
 

@@ -3,20 +3,23 @@
  * request id. Each pair gets its own connection to the agent.
  */
 import type { Duplex } from 'node:stream';
+import { retry } from '../../lib/async/retry.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { drained } from '../../lib/streams/drained.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
+import { outageMsMax } from '../../machinery/nodes/stream-outage.ts';
 import { SpdyConnection } from '../../protocols/spdy/connection.ts';
 import type { SpdyStream } from '../../protocols/spdy/stream.ts';
 import { ConnectionResetError } from '../../protocols/streams/explicit-eof.ts';
-import { type AgentConnector, openAgentStream } from './agent-link.ts';
+import { type AgentConnector, NodeUnreachableError, openAgentStream } from './agent-link.ts';
 import { parsePort, portForwardPath } from './stream-options.ts';
 
 export const portForwardProtocol = 'portforward.k8s.io';
 
 const pairTimeoutMs = 30_000;
+const retryMs = 500;
 
 export interface ForwardContext {
   pod: Pod;
@@ -85,12 +88,11 @@ async function dropIncomplete(id: string, pair: Pair, pairs: Map<string, Pair>, 
 
 /** Forwards one connection to a port of the pod. Never rejects: errors are sent on the error stream. */
 async function forward(error: SpdyStream, data: SpdyStream, context: ForwardContext): Promise<void> {
-  const { pod, agents, signal } = context;
+  const { pod, signal } = context;
   error.resume();
   let agent: Duplex | undefined;
   try {
-    const path = portForwardPath(pod, parsePort(data.headers.port));
-    agent = await openAgentStream({ agents, nodeName: pod.spec?.nodeName ?? '', path, signal });
+    agent = await openPort(parsePort(data.headers.port), context);
     await relay(data, agent);
     error.end();
   } catch (failure) {
@@ -107,6 +109,14 @@ async function forward(error: SpdyStream, data: SpdyStream, context: ForwardCont
     // Discard further client data, which has no other reader.
     if (!agent) data.resume();
   }
+}
+
+/** Waits for the node in an outage, since kubectl ends the whole port-forward when one connection fails. Rejects like `openAgentStream`. */
+function openPort(port: number, { pod, agents, clock, signal }: ForwardContext): Promise<Duplex> {
+  const target = { agents, nodeName: pod.spec?.nodeName ?? '', path: portForwardPath(pod, port), signal };
+  const deadlineMs = clock.monotonicMs() + outageMsMax;
+  const isRetryable = (error: unknown) => error instanceof NodeUnreachableError && clock.monotonicMs() < deadlineMs;
+  return retry({ clock, delayMs: retryMs, isRetryable, signal }, () => openAgentStream(target));
 }
 
 /**

@@ -51,6 +51,8 @@ export interface Server {
   destination(): Destination;
   /** Default: plain HTTP. */
   tls?: TlsTrust;
+  /** Whether connections to a pod pause in an outage. By default they end at once, so that another pod can be asked. */
+  isHeld?: boolean;
 }
 
 export interface Asked {
@@ -128,7 +130,7 @@ export class Upstreams {
   }
 
   async #connect(server: Server): Promise<Duplex> {
-    const socket = await dial(server.destination(), this.#options);
+    const socket = await dial(server, this.#options);
     return server.tls ? secured(socket, server.tls, this.#options.clock) : socket;
   }
 }
@@ -171,7 +173,8 @@ function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTru
 }
 
 /** Rejects after 10 s. */
-async function dial(destination: Destination, { agents, clock, closing, pendingDefaults }: UpstreamOptions): Promise<Duplex> {
+async function dial(server: Server, { agents, clock, closing, pendingDefaults }: UpstreamOptions): Promise<Duplex> {
+  const destination = server.destination();
   const late = new AbortController();
   const timer = clock.setTimer(dialMs, () => late.abort(new Error(`connection timed out after ${dialMs / 1000} s`)));
   const signal = AbortSignal.any([closing, late.signal]);
@@ -185,7 +188,7 @@ async function dial(destination: Destination, { agents, clock, closing, pendingD
     if (destination.type === 'agent') return await agents.connect(destination.nodeName, signal);
     const { nodeName, namespace, pod, port } = destination;
     const path = `/portforward/${encodeURIComponent(namespace)}/${encodeURIComponent(pod)}?port=${port}&to=pod`;
-    return await openAgentStream({ agents, nodeName, path, signal });
+    return await openAgentStream({ agents, nodeName, path, signal, isHeld: server.isHeld === true });
   } finally {
     timer.cancel();
   }

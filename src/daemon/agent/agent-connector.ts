@@ -23,13 +23,13 @@ export class StreamConnector implements AgentConnector {
     this.#options = options;
   }
 
-  async connect(nodeName: string, signal: AbortSignal): Promise<Duplex> {
+  async connect(nodeName: string, signal: AbortSignal, { isHeld = false } = {}): Promise<Duplex> {
     const { ownNodeName, agentSocket, streamsSocket, store } = this.#options;
     if (nodeName === ownNodeName) return this.#dial(agentSocket, nodeName, signal);
     const member = memberNamed(store, nodeName);
     if (!member) throw serviceUnavailable(`node ${nodeName} is not a member of this cluster`);
     const stream = await this.#dial(streamsSocket, nodeName, signal);
-    stream.write(`${member.id}\n`);
+    stream.write(isHeld ? `${member.id} agent held\n` : `${member.id}\n`);
     return stream;
   }
 

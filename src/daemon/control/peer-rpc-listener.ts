@@ -1,6 +1,6 @@
 /**
  * Accepts the streams that other nodes open to this one: to the API, to the RPCs, and from API clients that connected to a worker. The peer
- * writes the first line: the service, and the sender as the transport has authenticated it.
+ * writes the first line: the service, the sender as the transport has authenticated it, and the stream's ID if it is resumable.
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -10,6 +10,7 @@ import type { Host, Listener } from '../../host/host.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
+import type { PeerThread } from '../../peer/peer-thread-handle.ts';
 import type { RelayedService } from '../../peer/voter-relay.ts';
 import { memberRecords } from '../../records/cluster-records.ts';
 import { roleOf } from '../../rpc/authorize.ts';
@@ -25,6 +26,7 @@ export interface PeerRpcOptions {
   store: StoreReader;
   api: Pick<Api, 'takeMember' | 'takeClient'>;
   control: Pick<ControlServer, 'take'>;
+  peer: Pick<PeerThread, 'holdStream'>;
   logger: Logger;
 }
 
@@ -41,16 +43,19 @@ export function listenForPeers(path: string, options: PeerRpcOptions): Promise<L
   });
 }
 
-async function dispatch(socket: Duplex, { host, store, api, control }: PeerRpcOptions): Promise<void> {
-  const [service, peer = ''] = (await readLine(socket, host.clock)).split(' ') as [RelayedService, string?];
-  const member = memberRecords.at(peer).get(store);
-  if (!member) throw new Error(`${peer} is not a cluster member`);
+async function dispatch(socket: Duplex, { host, store, api, control, peer }: PeerRpcOptions): Promise<void> {
+  const [service, from = '', streamId] = (await readLine(socket, host.clock)).split(' ') as [RelayedService, string?, string?];
+  const member = memberRecords.at(from).get(store);
+  if (!member) throw new Error(`${from} is not a cluster member`);
   if (service === 'door-control') return control.take(socket, member);
   const role = roleOf(member);
   if (role === 'witness') throw new Error(`${member.nodeName} is a witness and may not use the API`);
   // Node's HTTP and TLS servers take any Duplex.
-  if (service === 'door-api') api.takeMember(socket as Socket, { user: agentUser(member), namesUsers: role === 'peer' });
-  else await api.takeClient(socket as Socket, passedClient(await readLine(socket, host.clock)));
+  if (service === 'door-api') return api.takeMember(socket as Socket, { user: agentUser(member), namesUsers: role === 'peer' });
+
+  const client = passedClient(await readLine(socket, host.clock));
+  const hold = streamId ? (isHeld: boolean) => peer.holdStream(from, streamId, isHeld) : undefined;
+  await api.takeClient(socket as Socket, { ...client, hold });
 }
 
 /** Throws when it is malformed. */

@@ -151,7 +151,14 @@ test('each caller may make exactly these calls', async () => {
   const control = new ControlServer(routes as never, silentLogger);
   cleanup.defer(() => control.close());
   await control.listen(host.sockets, join(directory, 'control'));
-  const peers = await listenForPeers(join(directory, 'peers'), { host, store, api: {} as never, control, logger: silentLogger });
+  const peers = await listenForPeers(join(directory, 'peers'), {
+    host,
+    store,
+    api: {} as never,
+    peer: {} as never,
+    control,
+    logger: silentLogger,
+  });
   cleanup.defer(() => peers.close());
   const relay = { call: async () => ({ relayed: true }) };
   const worker = new ControlServer(workerRoutes({ config: {}, relay, members: () => [] } as never), silentLogger);

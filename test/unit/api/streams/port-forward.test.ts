@@ -1,11 +1,14 @@
 import { once } from 'node:events';
+import { type Duplex, duplexPair } from 'node:stream';
 import * as assert from 'uvu/assert';
 import WebSocket, { createWebSocketStream } from 'ws';
 import { serveWebSocketPorts } from '../../../../src/api/streams/websocket-ports.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import { outageMsMax } from '../../../../src/machinery/nodes/stream-outage.ts';
 import { failure } from '../../../../src/machinery/values/status.ts';
 import { ConnectionResetError, withExplicitEof } from '../../../../src/protocols/streams/explicit-eof.ts';
 import { settle } from '../../../support/manual-clock.ts';
+import { until } from '../../../support/until.ts';
 import { suite } from '../../../support/uvu.ts';
 import { SpdyClient } from './spdy-client.ts';
 import { type AgentSession, pod, startWorld, unbufferedWebSocket, upgrade, type World } from './support.ts';
@@ -75,6 +78,37 @@ test('a closed port is reported on the error stream, and the next connection wor
   world.refuse = undefined;
   echo(world, []);
   assert.is((await exchange(client, 'one', '1')).data, 'echo one');
+  client.end();
+});
+
+test('a new connection waits for its node in an outage, but not forever', async ({ world }) => {
+  const { connect } = world.agents;
+  let attempts = 0;
+  const cut = () => {
+    attempts = 0;
+    world.agents.connect = async () => {
+      attempts++;
+      return duplexPair()[0].once('resume', function (this: Duplex) {
+        this.push(null);
+      });
+    };
+  };
+  echo(world, []);
+  const client = await direct(world);
+
+  cut();
+  const waiting = exchange(client, 'one', '0');
+  await until(() => attempts > 0);
+  await world.clock.advance(30_000);
+  world.agents.connect = connect;
+  await world.clock.advance(1_000);
+  assert.equal(await waiting, { data: 'echo one', error: '' });
+
+  cut();
+  const failing = exchange(client, 'two', '1');
+  await until(() => attempts > 0);
+  await world.clock.advance(outageMsMax + 1_000);
+  assert.ok((await failing).error);
   client.end();
 });
 

@@ -26,6 +26,7 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
     host: linuxHost(),
     store,
     api: {} as never,
+    peer: {} as never,
     control: {
       take(socket, caller) {
         socket.destroy();
