@@ -8,8 +8,9 @@ const pages = ['scripts/generate-reference.ts', 'scripts/limits/page.ts', 'scrip
 if (target === undefined) runSteps([schemas, ...pages.map((script) => nodeScript(script))]);
 else if (target === 'schemas') runSteps([schemas]);
 else if (target === 'budget') runSteps([schemas, nodeScript('test/simulator/costs/main.ts', '--write')]);
+else if (target === 'times') runSteps([nodeScript('scripts/record-times.ts', ...args)]);
 else if (target === 'screenshots') runSteps([install('chromium', 'pngquant'), nodeScript('scripts/screenshots.ts', ...args)]);
 else {
-  console.error(`unknown target "${target}"; usage: npm run generate [-- schemas | budget | screenshots [NAME…]]`);
+  console.error(`unknown target "${target}"; usage: npm run generate [-- schemas | budget | times FILE | screenshots [NAME…]]`);
   process.exitCode = 2;
 }

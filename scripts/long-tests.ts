@@ -13,6 +13,7 @@ const shell = (name: string): Command => ['bash', `test/long/${name}/run.sh`];
 const randomMain = 'test/long/random-objects/main.ts';
 
 export const longTests: Record<string, LongTest> = {
+  system: { command: nodeScript('scripts/test.ts', '--system', '--long') },
   crash: { setup: [install()], command: nodeScript('test/long/crash/main.ts') },
   'volume-crashes': { command: shell('volume-crashes') },
   'volume-sharing': { setup: [install()], command: nodeScript('test/long/volume-sharing/main.ts') },

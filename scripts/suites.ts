@@ -39,21 +39,6 @@ const checks = Object.entries({
   tidy: [node, 'scripts/tidy.ts'],
 }).map(([name, command]): Suite => ({ name, kind: 'check', command, files: [], silentMinutesMax, yields: true }));
 
-/**
- * A hint: suites start in this order, then the unlisted ones. System suites that mostly wait come first, then the longest. Those
- * without a cluster come last, and keep the CPUs busy to the end.
- */
-const order = [
-  ...['network', 'agent', 'vm', 'volumes', 'replicas', 'host', 'lab', 'protection', 'membership', 'released', 'cluster', 'chaos']
-    .concat('sites', 'joining', 'compose', 'controllers', 'kubelet', 'recovery', 'why', 'network-probe', 'gitops')
-    .concat('differential', 'tutorials', 'manual', 'clients', 'images', 'conformance', 'kubectl')
-    .map((name) => `test/system/${name}`),
-  'test/simulator/raft',
-  ...['api', 'controllers', 'cluster', 'daemon', 'peer', 'transport', 'agent', 'consensus', 'why', 'store', 'machinery']
-    .concat('scheduler', 'cli', 'lib')
-    .map((name) => `test/unit/${name}`),
-];
-
 /** These serve no kubectl: the main thread can collect garbage alone, and seldom, which saves a tenth of their CPU time. */
 const withoutKubectl = ['agent', 'volumes', 'network', 'host', 'images'].map((name) => `test/system/${name}`);
 
@@ -125,11 +110,9 @@ function patternsOf(directory: string): string[] {
   return directory.split('/').length === 2 ? [`^[^/]*${anyTestFile}`] : [anyTestFile];
 }
 
-/** One suite for each directory of test/{unit,simulator,smoke,system} that has test files, in the order in which they start. */
+/** One suite for each directory of test/{unit,simulator,smoke,system} that has test files. The kinds start in this order. */
 export function suitesOf(files: readonly string[]): Suite[] {
-  const rank = (directory: string) => (order.includes(directory) ? order.indexOf(directory) : order.length);
-  const directories = [...new Set(files.map((file) => file.split('/').slice(0, -1).slice(0, 3).join('/')))];
-  directories.sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
+  const directories = [...new Set(files.map((file) => file.split('/').slice(0, -1).slice(0, 3).join('/')))].sort();
   return (['system', 'smoke', 'cluster-simulator', 'unit'] as const).flatMap((kind) =>
     directories
       .filter((directory) => kindOf(directory) === kind)

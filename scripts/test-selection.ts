@@ -1,11 +1,13 @@
 /** Turns the arguments of `npm test` into the suites to run. */
 import { basename, dirname, relative } from 'node:path';
 import { parseArgs } from 'node:util';
+import times from '../test/times.json' with { type: 'json' };
 import { longTestOf } from './long-tests.ts';
 import { anyTestFile, isWithin, type Kind, patternOfFiles, type Suite, uvuSuite } from './suites.ts';
-import { suitesOfTier } from './test-tiers.ts';
+import { longestFirst, type Shard, suitesOfShard } from './test-shards.ts';
+import { suitesOfTiers } from './test-tiers.ts';
 
-export const usage = `usage: npm test [-- SELECTION… [-t PATTERN]]
+export const usage = `usage: npm test [-- SELECTION… [-t PATTERN] [--shard K/N]]
 
 Without a selection, runs tier 1: static checks, the quick unit tests and, as root, the smoke test.
 
@@ -17,7 +19,9 @@ Without a selection, runs tier 1: static checks, the quick unit tests and, as ro
   SUITE         a check or a directory of test/{unit,simulator,system}: lint, consensus, system/agent
   PATH          a test file or directory: test/unit/lib/async/time-slicer.test.ts
   -t PATTERN    only tests whose name matches this regular expression
+  --shard K/N   only part K of N equally long parts
 
+A SUITE or PATH includes its files that only npm run test:long -- system runs otherwise.
 npm run coverage takes the same arguments.`;
 
 export class UsageError extends Error {}
@@ -28,6 +32,8 @@ export interface Selection {
   /** The smoke test is only implied, so a host that cannot run it skips it. What was selected by name must run. */
   maySkipCluster: boolean;
   namePattern: string | undefined;
+  /** The tests take all their seeds and rounds. */
+  isLongForm: boolean;
   coverage: boolean;
   help: boolean;
 }
@@ -39,7 +45,9 @@ const groups = new Map<string, Kind[]>([
 
 const options = {
   'test-name': { type: 'string', short: 't' },
+  shard: { type: 'string' },
   system: { type: 'boolean' },
+  long: { type: 'boolean' },
   coverage: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
 } as const;
@@ -55,6 +63,12 @@ function parse(args: string[]) {
   }
 }
 
+function parseShard(text: string): Shard {
+  const [number = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(text)?.slice(1).map(Number) ?? [];
+  if (number < 1 || number > count) throw new UsageError(`--shard needs K/N with K from 1 to N, such as 2/4; got "${text}"`);
+  return { number, count };
+}
+
 /** Whole suites where the path contains them, otherwise one suite for the file or subdirectory. */
 function suitesAt(path: string, suites: readonly Suite[]): Suite[] {
   const touched = suites.filter(({ files }) => files.some((file) => isWithin(file, path)));
@@ -66,8 +80,8 @@ function suitesAt(path: string, suites: readonly Suite[]): Suite[] {
 }
 
 function suitesNamed(word: string, suites: readonly Suite[]): Suite[] {
-  if (word === 'all') return [...suites];
-  if (word === 'system') return suitesOfTier(2, suites);
+  if (word === 'all') return suitesOfTiers([1, 2], suites);
+  if (word === 'system') return suitesOfTiers([2], suites);
 
   const kinds = groups.get(word);
   if (kinds) return suites.filter(({ kind }) => kinds.includes(kind));
@@ -82,24 +96,33 @@ function unknown(word: string, suites: readonly Suite[]): UsageError {
   return new UsageError(`no suite or test file matches "${word}". Suites: ${names}`);
 }
 
-/** Throws UsageError. With `--system`, which `npm run test:system` passes, only tier 2 is searched. */
-export function select(args: string[], all: readonly Suite[]): Selection {
-  const { values, positionals: words } = parse(args);
-  const namePattern = values['test-name'];
-  const coverage = values.coverage === true;
-  const withChecks = namePattern === undefined && !coverage;
-  const known = values.system ? suitesOfTier(2, all) : all;
+function suitesOfWords(words: readonly string[], known: readonly Suite[]): Suite[] {
   const found = words.flatMap((word) => {
     const suites = suitesNamed(word, known);
     if (suites.length === 0) throw unknown(word, known);
     return suites;
   });
-  const ordered = new Set([...known.filter((suite) => found.includes(suite)), ...found]);
-  const wanted = words.length > 0 ? [...ordered] : suitesOfTier(values.system ? 2 : 1, all);
+  return [...new Set([...known.filter((suite) => found.includes(suite)), ...found])];
+}
+
+/** Throws UsageError. `npm run test:system` passes `--system`, and `npm run test:long -- system` also `--long`. Neither searches tier 1. */
+export function select(args: string[], all: readonly Suite[]): Selection {
+  const { values, positionals: words } = parse(args);
+  const namePattern = values['test-name'];
+  const coverage = values.coverage === true;
+  const withChecks = namePattern === undefined && !coverage;
+
+  const known = values.system ? suitesOfTiers([2, 'long'], all) : all;
+  const implied = values.long ? known : suitesOfTiers([values.system ? 2 : 1], all);
+  const wanted = words.length > 0 ? suitesOfWords(words, known) : implied;
+  const suites = wanted.filter(({ kind }) => kind !== 'build' && (kind !== 'check' || withChecks));
+  const shard = values.shard === undefined ? suites : suitesOfShard(parseShard(values.shard), suites, times);
+
   return {
-    suites: wanted.filter(({ kind }) => kind !== 'build' && (kind !== 'check' || withChecks)),
+    suites: longestFirst(shard, times),
     maySkipCluster: words.length === 0 && !values.system,
     namePattern,
+    isLongForm: values.long === true,
     coverage,
     help: values.help === true,
   };

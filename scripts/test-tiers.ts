@@ -1,7 +1,7 @@
-/** Divides the tests into tier 1, which must stay quick, and tier 2. */
+/** Divides the tests into tier 1, which must stay quick, tier 2, and those that only `npm run test:long -- system` runs. */
 import { type Kind, type Suite, withFiles } from './suites.ts';
 
-type Tier = 1 | 2;
+type Tier = 1 | 2 | 'long';
 
 const tier2Kinds: Kind[] = ['cluster-simulator', 'system'];
 
@@ -26,8 +26,6 @@ export const slowTests = [
   'test/unit/backup/volumes/failing-target.test.ts',
   'test/unit/backup/volumes/series.test.ts',
   'test/unit/compose-engine/compatibility.test.ts',
-  'test/unit/compose-engine/killed-releases.test.ts',
-  'test/unit/compose-engine/rules.test.ts',
   'test/unit/compose-engine/versions.test.ts',
   'test/unit/cli/full-restore/plan.test.ts',
   'test/unit/cli/migrate/copy.test.ts',
@@ -42,13 +40,11 @@ export const slowTests = [
   'test/unit/cluster/gitops/pruning/confirmation.test.ts',
   'test/unit/cluster/gitops/pruning/incomplete-sources.test.ts',
   'test/unit/cluster/gitops/pruning/random-edits.test.ts',
-  'test/unit/cluster/problems/views.test.ts',
   'test/unit/consensus/log-damage.test.ts',
   'test/unit/controllers/compose-rollback/standby.test.ts',
   'test/unit/controllers/cronjob/cron-jobs.test.ts',
   'test/unit/controllers/csi/csi.test.ts',
   'test/unit/controllers/endless-pods.test.ts',
-  'test/unit/controllers/growth.test.ts',
   'test/unit/controllers/horizontal-pod-autoscaler/autoscalers.test.ts',
   'test/unit/controllers/job/jobs.test.ts',
   'test/unit/controllers/persistent-volume/persistent-volumes.test.ts',
@@ -63,7 +59,6 @@ export const slowTests = [
   'test/unit/lib/process/source-lines.test.ts',
   'test/unit/machinery/patches/apply/field-set.test.ts',
   'test/unit/machinery/schemas/type-file.test.ts',
-  'test/unit/release/runner.test.ts',
   'test/unit/scheduler/devices/whole-cluster.test.ts',
   'test/unit/storage/replication/slow-replicas.test.ts',
   'test/unit/store/cold-records.test.ts',
@@ -73,13 +68,71 @@ export const slowTests = [
   'test/unit/why/what-if/what-if-holds.test.ts',
 ];
 
-/** A suite with slow tests has a part in each tier. A run of both tiers leaves it whole, which saves a process. */
-export function suitesOfTier(tier: Tier, suites: readonly Suite[]): Suite[] {
-  return suites.flatMap((suite) => {
-    const suiteTier = tier2Kinds.includes(suite.kind) ? 2 : 1;
-    if (suite.files.length === 0) return suiteTier === tier ? [suite] : [];
+/**
+ * Files that cost CI too much. Most run a scenario on a cluster of their own, and a cheaper test of the same rules stays in a tier.
+ * docs/contributing/testing.md says after which changes to run them.
+ */
+export const longOnlyTests = [
+  'test/simulator/cluster/tests/agent.test.ts',
+  'test/simulator/cluster/tests/replica-leases.test.ts',
+  'test/simulator/cluster/tests/state-budget.test.ts',
+  'test/system/chaos/registry.test.ts',
+  'test/system/clients/operator.test.ts',
+  'test/system/compose/behavior.test.ts',
+  'test/system/compose/daily-use.test.ts',
+  'test/system/compose/deploy-page.test.ts',
+  'test/system/compose/releases.test.ts',
+  'test/system/differential/migration.test.ts',
+  'test/system/gitops/programs.test.ts',
+  'test/system/gitops/secret-exposure.test.ts',
+  'test/system/images/sharing.test.ts',
+  'test/system/images/weekly-updates.test.ts',
+  'test/system/joining/home-network.test.ts',
+  'test/system/joining/identity.test.ts',
+  'test/system/joining/member-add.test.ts',
+  'test/system/joining/public-server.test.ts',
+  'test/system/kubectl/kinds.test.ts',
+  'test/system/lab/firewall.test.ts',
+  'test/system/lab/interrupt.test.ts',
+  'test/system/lab/last-replica.test.ts',
+  'test/system/lab/migration-data.test.ts',
+  'test/system/lab/newcomer.test.ts',
+  'test/system/lab/volume-backups.test.ts',
+  'test/system/lab/volume-trash.test.ts',
+  'test/system/lab/witness.test.ts',
+  'test/system/manual/quick-start.test.ts',
+  'test/system/membership/membership.test.ts',
+  'test/system/network-probe/probe.test.ts',
+  'test/system/network/acme-dns.test.ts',
+  'test/system/network/firewall.test.ts',
+  'test/system/network/ipv6-only.test.ts',
+  'test/system/network/mesh.test.ts',
+  'test/system/protection/cluster.test.ts',
+  'test/system/released/package.test.ts',
+  'test/system/replicas/disks.test.ts',
+  'test/system/replicas/faults.test.ts',
+  'test/system/replicas/restore.test.ts',
+  'test/system/sites/three-sites.test.ts',
+  'test/system/sites/witness.test.ts',
+  'test/system/vm/node.test.ts',
+  'test/system/why/reports.test.ts',
+  'test/unit/compose-engine/killed-releases.test.ts',
+  'test/unit/compose-engine/rules.test.ts',
+  'test/unit/controllers/growth.test.ts',
+  'test/unit/release/runner.test.ts',
+];
 
-    const files = suite.files.filter((file) => (slowTests.includes(file) ? 2 : suiteTier) === tier);
+function tierOf(file: string, kind: Kind): Tier {
+  if (longOnlyTests.includes(file)) return 'long';
+  return tier2Kinds.includes(kind) || slowTests.includes(file) ? 2 : 1;
+}
+
+/** Each suite with only its files of these tiers. The static checks are in tier 1. */
+export function suitesOfTiers(tiers: readonly Tier[], suites: readonly Suite[]): Suite[] {
+  return suites.flatMap((suite) => {
+    if (suite.files.length === 0) return tiers.includes(1) ? [suite] : [];
+
+    const files = suite.files.filter((file) => tiers.includes(tierOf(file, suite.kind)));
     return files.length > 0 ? [withFiles(suite, files)] : [];
   });
 }

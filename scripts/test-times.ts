@@ -1,4 +1,4 @@
-/** The table of suites at the end of a run. Pure. */
+/** The table of suites at the end of a run, and the times of files. Pure. */
 
 export interface SuiteTime {
   name: string;
@@ -24,4 +24,12 @@ export function timesTable(times: readonly SuiteTime[]): string {
       line([...[seconds, startSeconds, startSeconds + seconds].map(minutesText), `${Math.round(100 * idleShare)}%`], name),
     );
   return [line(['time', 'start', 'end', 'idle'], 'suite'), ...rows].join('\n');
+}
+
+/** The wall time of each test file in the lines of TEST_TIMES. A file has a line for each of its uvu suites. */
+export function secondsByFile(lines: string): Record<string, number> {
+  const times: Record<string, number> = {};
+  for (const [, seconds, file = ''] of lines.matchAll(/^(\S+)\t\S+\t(test\/\S+\.test\.ts)$/gm))
+    times[file] = (times[file] ?? 0) + Number(seconds);
+  return times;
 }

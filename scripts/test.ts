@@ -1,11 +1,13 @@
 /** Runs the selected suites, in parallel as far as the CPUs allow, and ends with the line `N passed, N failed`. See `npm test -- --help`. */
 
+import { spawnSync } from 'node:child_process';
 import { globSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage } from '../src/lib/errors.ts';
 import { installKubectls, kubectlDir } from '../test/support/kubectl-versions.ts';
+import { buildVersion } from './build-version.ts';
 import { reportCoverage, startCoverage } from './coverage.ts';
 import { CpuWatch, canStartSuite } from './spare-cpu.ts';
 import { build, type Suite, suites } from './suites.ts';
@@ -33,19 +35,24 @@ if (selection.help) {
   process.exit();
 }
 
-const testEnv = { TEST_NAME: selection.namePattern, ...(selection.coverage ? startCoverage() : {}) };
+const testEnv = {
+  TEST_NAME: selection.namePattern,
+  ...(selection.isLongForm ? { TEST_LONG: '1' } : {}),
+  ...(selection.coverage ? startCoverage() : {}),
+};
 const needsCluster = ({ kind }: Suite) => kind === 'smoke' || kind === 'system';
 
+/** The version comes from git, so a commit outdates a build too. */
 function isBuildCurrent(): boolean {
   const builtMs = statSync('dist/main.js', { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  return globSync(['{src,cluster-config,data,scripts}/**', 'package*.json']).every((path) => statSync(path).mtimeMs <= builtMs);
+  const inputs = globSync(['{src,cluster-config,data,scripts}/**', 'package*.json']);
+  if (inputs.some((path) => statSync(path).mtimeMs > builtMs)) return false;
+
+  const { stdout } = spawnSync(process.execPath, ['dist/main.js', '--version'], { encoding: 'utf8' });
+  return stdout.trim() === buildVersion();
 }
 
-/** A run of some unit tests or simulations reuses a current build. Other runs always build, since the version in it comes from git. */
-let isBuilt =
-  selection.suites.length > 0 &&
-  selection.suites.every(({ kind }) => kind === 'unit' || kind === 'cluster-simulator') &&
-  isBuildCurrent();
+let isBuilt = isBuildCurrent();
 let waiting = [...(isBuilt ? [] : [build]), ...selection.suites];
 const results: (Outcome & SuiteTime & { suite: Suite })[] = [];
 const skipNotes: string[] = [];

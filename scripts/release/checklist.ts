@@ -36,7 +36,7 @@ export const checklist: readonly Step[] = [
   { name: 'test', command: 'HISTORY_SEED=$SEED npm run test' },
   {
     name: 'system',
-    command: 'CHAOS_SEED=$SEED COMPOSE_SEED=$SEED POWER_SEED=$SEED RESTORE_SEED=$SEED SOPS_SEED=$SEED npm run test:system',
+    command: `CHAOS_SEED=$SEED COMPOSE_SEED=$SEED POWER_SEED=$SEED RESTORE_SEED=$SEED SOPS_SEED=$SEED ${long('system')}`,
   },
   { name: 'ordinary', command: long('ordinary --strict') },
   ...inParts('ordinary', long('ordinary --strict --from'), { '0f24e4e4': '0f24e4e4', '7df0dd35': '7df0dd35' }),

@@ -4,12 +4,13 @@
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
-import { basename } from 'node:path';
 import { getCallSites, inspect } from 'node:util';
 // biome-ignore lint/style/noRestrictedImports: this is the wrapper
 import { type Callback, type Context, type Test, suite as uvuSuite } from 'uvu';
 import { Assertion } from 'uvu/assert';
 import './isolation.ts';
+
+const checkout = new URL('../..', import.meta.url).href;
 
 let hasFailed = false;
 let isCompileCacheFlushed = false;
@@ -32,7 +33,7 @@ export function suite<T = Context>(title = '', context?: T): Test<T> {
   function run(): void {
     // Without a selected test the hooks must not run either: they may start a cluster.
     if (hasSelectedTest || !process.env.TEST_NAME) {
-      const stopwatch = new Stopwatch(basename(getCallSites()[1]?.scriptName ?? title));
+      const stopwatch = new Stopwatch(getCallSites()[1]?.scriptName.replace(checkout, '') ?? title);
       inner.before(flushCompileCacheOnce);
       inner.before(() => stopwatch.start());
       for (const declaration of declarations) declaration();
@@ -133,8 +134,7 @@ class Stopwatch {
     if (!this.#file) return;
     const wall = (performance.now() - this.#startedMs) / 1000;
     const cpu = cpuSeconds() - this.#startedCpuSeconds;
-    const directory = process.argv[2] ?? '';
-    appendFileSync(this.#file, `${wall.toFixed(2)}\t${cpu.toFixed(2)}\t${directory} ${this.#name}\n`);
+    appendFileSync(this.#file, `${wall.toFixed(2)}\t${cpu.toFixed(2)}\t${this.#name}\n`);
   }
 }
 

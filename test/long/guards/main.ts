@@ -25,7 +25,7 @@ function run(test: string, timeout: number): { hasPassed: boolean; output: strin
   const { status, stdout, stderr } = spawnSync(process.execPath, [test], {
     cwd: tree,
     // A failed test may leave its files.
-    env: { ...process.env, TMPDIR: tree, TEST_BAIL: '1', NODE_COMPILE_CACHE: join(tree, 'cache') },
+    env: { ...process.env, TMPDIR: tree, TEST_BAIL: '1', TEST_LONG: '1', NODE_COMPILE_CACHE: join(tree, 'cache') },
     encoding: 'utf8',
     maxBuffer: 256 << 20,
     timeout,

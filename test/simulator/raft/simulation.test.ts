@@ -1,4 +1,5 @@
 import * as assert from 'uvu/assert';
+import { isLongForm } from '../../support/long-form.ts';
 import { test } from '../../support/uvu.ts';
 import { contradiction, type RegisterOperation } from './linearizability.ts';
 import { minimized } from './minimize.ts';
@@ -8,16 +9,18 @@ import { simulate } from './simulation.ts';
 const ticks = 1500;
 /** `npm run sim` has as many as one likes. */
 const seeds = Array.from({ length: 200 }, (_, n) => n + 1);
+const faultSeeds = isLongForm ? seeds : seeds.slice(0, 60);
 
-test('200 seeds of faults break no invariant, and healed clusters make progress', async () => {
+test('seeded faults break no invariant, and healed clusters make progress', async () => {
   const sum: Partial<Counts> = {};
-  for (const seed of seeds) {
+  for (const seed of faultSeeds) {
     const { failure, tick, counts } = await simulate({ seed, ticks });
     if (failure) throw new Error(`seed ${seed} at tick ${tick}: ${failure.message}\n${await minimized({ seed, ticks })}`);
     for (const [what, count] of Object.entries(counts) as [keyof Counts, number][]) sum[what] = (sum[what] ?? 0) + count;
   }
   // Runs in which these did not happen would prove nothing.
-  for (const [what, count] of Object.entries(sum)) assert.ok(count > 100, `${what} happened only ${count} times`);
+  for (const [what, count] of Object.entries(sum))
+    assert.ok(count > faultSeeds.length / 2, `${what} happened only ${count} times`);
 });
 
 test('each peer’s history matches what a watcher recorded at random moments, despite faults', async () => {

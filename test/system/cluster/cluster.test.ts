@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert';
 import { busyboxImage, nginxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import type { Finding } from '../../../src/doctor/finding.ts';
 import { execute, Lab } from '../../support/lab.ts';
+import { isLongForm } from '../../support/long-form.ts';
 import { suite } from '../../support/uvu.ts';
 import { addAccessTests } from './access.ts';
 import { addBackupTargetTests } from './backup-targets.ts';
@@ -163,7 +164,10 @@ addTaintTests(test, lab);
 addRestartTests(test, lab);
 addLanes(
   test,
-  (add) => addWorkloadTests(add, lab),
+  (add) => {
+    // The tutorials roll and scale Deployments too.
+    if (isLongForm) addWorkloadTests(add, lab);
+  },
   (add) => {
     // Both check what volumes leave on the disks.
     addStorageTests(add, lab);
@@ -186,26 +190,32 @@ addLanes(
     addKubectlTests(add, lab);
   },
 );
-addLanes(
-  test,
-  (add) => {
-    addDrainTests(add, lab);
-    addWhyTests(add, lab);
-  },
-  (add) => addPageTests(add, lab),
-);
-addLaterPageTests(test, lab);
-addLaterWhyTests(test, lab);
-addManifestTests(test, lab);
-addBackupTargetTests(test, lab);
-addBuiltInTests(test, lab);
-addSettingsTests(test, lab);
-addSharedAddressTests(test, lab);
-addNodeLabelTests(test, lab);
-addNodeLayoutTests(test, lab);
-addLocalNameTests(test, lab);
-addSupportBundleTests(test, lab);
-addLostQuorumTests(test, lab);
+
+/** These drain, kill or reconfigure nodes, so few can run at once. */
+function addDisruptiveTests(): void {
+  addLanes(
+    test,
+    (add) => {
+      addDrainTests(add, lab);
+      addWhyTests(add, lab);
+    },
+    (add) => addPageTests(add, lab),
+  );
+  addLaterPageTests(test, lab);
+  addLaterWhyTests(test, lab);
+  addManifestTests(test, lab);
+  addBackupTargetTests(test, lab);
+  addBuiltInTests(test, lab);
+  addSettingsTests(test, lab);
+  addSharedAddressTests(test, lab);
+  addNodeLabelTests(test, lab);
+  addNodeLayoutTests(test, lab);
+  addLocalNameTests(test, lab);
+  addSupportBundleTests(test, lab);
+  addLostQuorumTests(test, lab);
+}
+
+if (isLongForm) addDisruptiveTests();
 
 test('dev down leaves nothing behind', () => lab.vanish());
 

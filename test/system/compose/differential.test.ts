@@ -8,12 +8,13 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { condaPrograms } from '../../support/conda.ts';
+import { isLongForm } from '../../support/long-form.ts';
 import { test } from '../../support/uvu.ts';
 import { compare } from './oracle.ts';
 import { randomProject } from './random-projects.ts';
 
 const first = Number(process.env.COMPOSE_SEED ?? 1);
-const count = Number(process.env.COMPOSE_SEEDS ?? 150);
+const count = Number(process.env.COMPOSE_SEEDS ?? (isLongForm ? 150 : 50));
 
 /** These can always be converted, so a note does not excuse a difference. */
 const exact = /^(name|services|unset variables)$|\.(environment|image|user|restart|sysctls)$/;

@@ -1,24 +1,29 @@
 /**
  * Runs the stock kubectl through the tables and compares output and exit codes. Tables run concurrently, with one cluster per
- * table and version; each test reports one table. Starting kubectl takes two thirds of the time, so a table runs with the oldest
- * version, the newest, and one of each group in between whose output differs. Read-only rows with the same output for all
- * versions run only with the oldest and the newest. KUBECTL=all runs every row with every version.
+ * table and version; each test reports one table. Starting kubectl takes two thirds of the time, so the short form has only
+ * the newest version. The long form adds the oldest, and one of each group in between whose output differs. Those skip read-only
+ * rows with the same output for all versions. KUBECTL=all runs every row with every version.
  */
 
 import * as assert from 'uvu/assert';
 import { deferred } from '../../../src/lib/async/deferred.ts';
+import { isLongForm } from '../../support/long-form.ts';
 import { suite } from '../../support/uvu.ts';
 import { programs, readTable, runTable, spread, tableNames } from './run.ts';
-import { expectedOf, isReadOnly, matches, parseTable, representativeVersions } from './transcript.ts';
+import { expectedOf, isReadOnly, matches, parseTable, type Row, representativeVersions } from './transcript.ts';
 
 const test = suite('conformance');
 const atOnce = 4;
 const isWhole = process.env.KUBECTL === 'all';
 
+function versionsOf(rows: readonly Row[]): readonly string[] {
+  if (isWhole) return programs;
+  return isLongForm ? representativeVersions(rows, programs) : programs.slice(-1);
+}
+
 const runs = tableNames.flatMap((name) => {
   const rows = parseTable(readTable(name));
-  const versions = isWhole ? programs : representativeVersions(rows, programs);
-  return versions.map((version) => ({ name, version, rows, texts: deferred<(string | undefined)[]>() }));
+  return versionsOf(rows).map((version) => ({ name, version, rows, texts: deferred<(string | undefined)[]>() }));
 });
 
 test.before(() => {

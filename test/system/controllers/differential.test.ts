@@ -1,6 +1,7 @@
 /** Controllers and scheduler act as Kubernetes' do. test/long/controllers runs the same with fresh seeds. */
 import { readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
+import { isLongForm } from '../../support/long-form.ts';
 import { test } from '../../support/uvu.ts';
 import { manualRows } from './exceptions.ts';
 import { type Oracle, startOracle } from './kubernetes.ts';
@@ -45,8 +46,9 @@ test('aimed stories differ only by the listed exceptions', async () => {
 });
 
 test('random stories of each family differ only by the listed exceptions', async () => {
-  const results = await compare(randomNames(1, 28));
-  assert.ok(results.filter(({ hasDiverged }) => !hasDiverged).length >= 20, 'too few stories were compared to their end');
+  const results = await compare(randomNames(1, isLongForm ? 28 : 14));
+  const finished = results.filter(({ hasDiverged }) => !hasDiverged);
+  assert.ok(finished.length >= 0.7 * results.length, 'too few stories were compared to their end');
 });
 
 test.run();

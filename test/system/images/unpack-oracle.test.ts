@@ -1,11 +1,12 @@
 /** Generated images unpack as with containerd. `UNPACK_SEED` is the first seed, and `UNPACK_SEEDS` their number. */
 import * as assert from 'uvu/assert';
+import { isLongForm } from '../../support/long-form.ts';
 import { test } from '../../support/uvu.ts';
 import { belowLowerSymlink, generateImages, parentImages } from './generated-layers.ts';
 import { layersText, UnpackOracle } from './unpack-oracle.ts';
 
 const firstSeed = Number(process.env.UNPACK_SEED ?? 1);
-const seeds = Number(process.env.UNPACK_SEEDS ?? 14);
+const seeds = Number(process.env.UNPACK_SEEDS ?? (isLongForm ? 14 : 5));
 let oracle: UnpackOracle;
 
 test.before(() => {

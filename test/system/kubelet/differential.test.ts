@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
+import { isLongForm } from '../../support/long-form.ts';
 import { test } from '../../support/uvu.ts';
 import { type Behavior, outcomesOf } from './behaviors/behavior.ts';
 import { listedOutcomes } from './behaviors/exceptions.ts';
@@ -24,7 +25,7 @@ const firstSeed = Number(process.env.KUBELET_SEED ?? 1);
 const rounds = Number(process.env.KUBELET_ROUNDS ?? 1);
 const podsPerRound = 8;
 /** The behaviors that need many pods are left out of CI. */
-const isLong = process.env.KUBELET_SEED !== undefined;
+const isLong = isLongForm || process.env.KUBELET_SEED !== undefined;
 
 const generated = Array.from({ length: rounds }, (_, round) => {
   const seed = firstSeed + round;
@@ -32,7 +33,7 @@ const generated = Array.from({ length: rounds }, (_, round) => {
   const subjects = Array.from({ length: podsPerRound }, (_, index) => generateSubject(`pod-${seed}-${index}`, random));
   return { seed, subjects, output: generatedOutput(random) };
 });
-const behaviors = [streams, handlers, logs, ...(isLong ? [images, storage] : [])];
+const behaviors = [streams, handlers, ...(isLong ? [logs, images, storage] : [])];
 
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-observer-'));
 const nodes: TestNode[] = [];

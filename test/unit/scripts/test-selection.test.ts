@@ -3,8 +3,10 @@ import * as assert from 'uvu/assert';
 import { parse } from 'uvu/parse';
 import { suites, suitesOf } from '../../../scripts/suites.ts';
 import { select, UsageError } from '../../../scripts/test-selection.ts';
-import { slowTests } from '../../../scripts/test-tiers.ts';
+import { type FileTimes, longestFirst } from '../../../scripts/test-shards.ts';
+import { longOnlyTests, slowTests } from '../../../scripts/test-tiers.ts';
 import { test } from '../../support/uvu.ts';
+import times from '../../times.json' with { type: 'json' };
 
 const files = ['unit/agent/a', 'unit/agent/deep/b', 'unit/lib/c', 'smoke/d', 'system/agent/e', 'system/agent/z', 'system/host/f'];
 const known = [...suites.filter(({ name }) => name === 'lint'), ...suitesOf(files.map((file) => `test/${file}.test.ts`))];
@@ -57,6 +59,47 @@ test('each file is in one tier; slow tests are in tier 2, and in the selection u
   for (const file of slowTests) assert.ok(tier2.includes(file) && unit.includes(file), file);
 });
 
+test('a file that CI leaves out runs in the long form of tier 2, and when its suite is named', async () => {
+  const inCi = await filesRunBy('all');
+  const longForm = await filesRunBy('--system', '--long');
+  assert.equal(longForm, [...(await filesRunBy('--system')), ...longOnlyTests].sort());
+  assert.equal(
+    suites
+      .flatMap(({ files }) => files)
+      .filter((file) => !inCi.includes(file))
+      .sort(),
+    longOnlyTests.toSorted(),
+  );
+
+  for (const args of [['vm'], ['--system', 'vm'], ['--system', '--long', 'vm']])
+    assert.equal(await filesRunBy(...args), ['test/system/vm/node.test.ts']);
+  assert.equal([select(['--system', '--long'], suites).isLongForm, select(['--system'], suites).isLongForm], [true, false]);
+});
+
+test('four shards run each file of tier 2 once, and are equally long', async () => {
+  const shards = await Promise.all([1, 2, 3, 4].map((number) => filesRunBy('--system', '--shard', `${number}/4`)));
+  assert.equal(shards.flat().sort(), await filesRunBy('--system'));
+
+  const seconds = shards.map((files) => files.reduce((sum, file) => sum + ((times as FileTimes)[file] ?? 0), 0));
+  assert.ok(Math.max(...seconds) < 1.05 * Math.min(...seconds), `${seconds}`);
+});
+
+test('one shard has the static checks', () => {
+  const shards = [1, 2, 3].map((number) => names('--shard', `${number}/3`));
+  assert.equal(
+    shards.map((shard) => shard.includes('lint')),
+    [true, false, false],
+  );
+});
+
+test('the longest suite of a kind starts first', () => {
+  const ordered = longestFirst(known, { 'test/system/host/f.test.ts': 9, 'test/unit/lib/c.test.ts': 99 });
+  assert.equal(
+    ordered.map(({ name }) => name),
+    ['lint', 'system/host', 'system/agent', 'system/agent', 'smoke', 'unit/lib', 'unit/agent'],
+  );
+});
+
 test('only the default selection may skip the cluster', () => {
   assert.is(select([], known).maySkipCluster, true);
   for (const word of ['all', 'smoke', 'system', '--system', 'test/smoke']) assert.is(select([word], known).maySkipCluster, false);
@@ -82,6 +125,7 @@ test('a bad selection is refused with its cause', () => {
   refuses(['test/long/kernel/nfs.test.ts'], /test:long -- kernel/);
   refuses(['-t', '('], /Invalid regular expression/);
   refuses(['--fast'], /--fast/);
+  for (const shard of ['0/4', '5/4', '2', '1/0', 'a/b', '']) refuses(['--shard', shard], /K\/N/);
 });
 
 test('a name pattern runs only the tests that match it', () => {

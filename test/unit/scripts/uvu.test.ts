@@ -48,7 +48,7 @@ test('only selected tests and their hooks run, and they are timed', () => {
 
   assert.is(status, 0);
   assert.equal(stdout.match(/ran \w+/g), ['ran second']);
-  assert.match(times, /^[\d.]+\t[\d.]+\t.* second\n.* 1\.mjs\n$/);
+  assert.match(times, /^[\d.]+\t[\d.]+\t.* second\n.*\/1\.mjs\n$/);
 });
 
 test('a process that is terminated after its last test names its open handles', () => {

@@ -1,6 +1,7 @@
 /** A short time of each bad network and disk; `npm run sim -- --bad all --minutes 60` does the same for an hour. */
 import '../kernel/index.ts';
 import * as assert from 'uvu/assert';
+import { isLongForm } from '../../../support/long-form.ts';
 import { test } from '../../../support/uvu.ts';
 import { type BadCondition, type BadConditionName, badConditions } from '../bad-conditions.ts';
 import { problems, simulateDegraded } from '../degraded.ts';
@@ -8,7 +9,9 @@ import { problems, simulateDegraded } from '../degraded.ts';
 /** Long enough for a link to flap three times. */
 const minutes = 0.8;
 
-for (const condition of Object.keys(badConditions) as BadConditionName[]) {
+const shortForm: BadConditionName[] = ['loss and delay', 'flapping link', 'swapping disk'];
+
+for (const condition of isLongForm ? (Object.keys(badConditions) as BadConditionName[]) : shortForm) {
   test(`${condition}: no invariant breaks, the leader stays, and no pod is stopped needlessly`, async () => {
     const result = await simulateDegraded(1, badConditions[condition], minutes);
     assert.equal(problems(condition, minutes, result), []);
@@ -39,7 +42,7 @@ const lostInTurn: BadCondition = {
 };
 
 test('writes continue after the loss of either node or of the remote witness, which never stays leader', async () => {
-  for (const seed of [1, 2, 3, 4]) {
+  for (const seed of isLongForm ? [1, 2, 3, 4] : [1]) {
     const { failure, gapMs, leaders } = await simulateDegraded(seed, lostInTurn, 2);
     if (failure) throw new Error(`seed ${seed}: ${failure.stack}`);
     assert.ok(gapMs < 3_000, `seed ${seed}: no write for ${gapMs} ms`);

@@ -3,6 +3,7 @@ import { createHook } from 'node:async_hooks';
 import { execFileSync } from 'node:child_process';
 import { open, readFile } from 'node:fs/promises';
 import * as assert from 'uvu/assert';
+import { isLongForm } from '../../../support/long-form.ts';
 import { test } from '../../../support/uvu.ts';
 import { current } from '../kernel/current.ts';
 import type { SimDirectory } from '../kernel/disk.ts';
@@ -12,9 +13,10 @@ import { runPlan } from '../run.ts';
 import { shrink, timeline } from '../shrink.ts';
 
 const seconds = 30;
+const repeatedSeconds = isLongForm ? seconds : 8;
 
 // Seed 1 is in test/simulator/quick-seed.test.ts.
-for (const seed of [2, 3, 4]) {
+for (const seed of isLongForm ? [2, 3, 4] : [3]) {
   test(`seed ${seed} breaks no invariant`, async () => {
     const plan = planOf(seed, seconds * 1_000);
     if ((await runPlan(plan)).violation) throw new Error(await timeline(plan));
@@ -22,8 +24,15 @@ for (const seed of [2, 3, 4]) {
 }
 
 test('a seed gives the same digest in a new process as after other runs, and another seed another', async () => {
-  const [seven, eight] = [await runPlan(planOf(7, seconds * 1_000)), await runPlan(planOf(8, seconds * 1_000))];
-  const printed = execFileSync(process.execPath, ['scripts/sim.ts', '--cluster', '--seed', '7', '--seconds', `${seconds}`]);
+  const [seven, eight] = [await runPlan(planOf(7, repeatedSeconds * 1_000)), await runPlan(planOf(8, repeatedSeconds * 1_000))];
+  const printed = execFileSync(process.execPath, [
+    'scripts/sim.ts',
+    '--cluster',
+    '--seed',
+    '7',
+    '--seconds',
+    `${repeatedSeconds}`,
+  ]);
   assert.match(printed.toString(), seven.digest);
   assert.is.not(seven.digest, eight.digest);
 });
