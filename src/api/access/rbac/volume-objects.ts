@@ -2,6 +2,7 @@
 
 import type { ResourceSlice } from '../../../machinery/kinds/device-types.ts';
 import type { PersistentVolume, PersistentVolumeClaim, VolumeAttachment } from '../../../machinery/kinds/kind-types.ts';
+import { isReservedForClaim } from '../../../machinery/volumes/binding.ts';
 import { localVolumeOf } from '../../../machinery/volumes/local.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import { storedObject } from '../../objects/lookups.ts';
@@ -24,10 +25,13 @@ export function isSliceOf(store: StoreReader, node: string, name: string): boole
 
 /** Whether the volume of one of these PVCs (`NAMESPACE/NAME`) needs the Secret on the node. */
 export function isNamedByVolume(store: StoreReader, claims: readonly string[], namespace: string, secret: string): boolean {
-  return claims.some((claim) => {
-    const { spec } = storedObject<PersistentVolumeClaim>(store, 'core/persistentvolumeclaims', claim) ?? {};
-    const volume = spec?.volumeName && storedObject<PersistentVolume>(store, 'core/persistentvolumes', spec.volumeName);
-    if (!volume) return false;
+  return claims.some((key) => {
+    const claim = storedObject<PersistentVolumeClaim>(store, 'core/persistentvolumeclaims', key);
+    const name = claim?.spec?.volumeName;
+    const volume = name && storedObject<PersistentVolume>(store, 'core/persistentvolumes', name);
+    // A PVC can name anyone's volume.
+    if (!volume || !isReservedForClaim(volume, claim)) return false;
+
     const { nodeStageSecretRef, nodePublishSecretRef } = volume.spec?.csi ?? {};
     return [nodeStageSecretRef, nodePublishSecretRef].some((ref) => ref?.name === secret && ref.namespace === namespace);
   });

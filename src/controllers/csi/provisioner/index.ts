@@ -168,7 +168,8 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     const from = claims.get(namespace, source.name);
     const original = volumes.get(undefined, from?.spec?.volumeName ?? '');
     const csi = original?.spec?.csi;
-    if (csi?.driver !== service.driver)
+    // A PVC can name anyone's volume. Only the volume says whose it is.
+    if (csi?.driver !== service.driver || original?.spec?.claimRef?.uid !== from?.metadata.uid)
       throw new Error(`PVC ${source.name} is not bound to a volume of driver ${service.driver}`);
     if (modeOf(original!) !== modeOf(claim)) throw new Error(`PVC ${source.name} has volumeMode ${modeOf(original!)}`);
     return { volume: { volumeId: csi.volumeHandle } };

@@ -390,6 +390,11 @@ test('an agent writes its own CSINode, and reads what the volumes of its pods ne
   const volumes = [{ name: 'v', persistentVolumeClaim: { claimName: 'c' } }];
   const containers = [{ name: 'c', image: 'i' }];
   await client.create(pods, { metadata: { name: 'p' }, spec: { nodeName: 'n1', volumes, containers } }, inDefault);
+  const bindTo = (namespace: string) =>
+    client.patch(persistentVolumes, 'v', 'merge', { spec: { claimRef: { namespace, name: 'c' } } });
+  await bindTo('storage');
+  assert.is((await failureOf(key('n1'))).code, 403, "a PVC can name anyone's volume");
+  await bindTo('default');
   assert.is((await key('n1')).metadata.name, 'key');
   assert.is((await failureOf(key('n2'))).code, 403);
 });
