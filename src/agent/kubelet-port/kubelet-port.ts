@@ -16,6 +16,7 @@ import {
   bearerToken,
   certifiedUser,
   fingerprintOf,
+  hasExpired,
   nodesGroup,
   type TlsFiles,
 } from '../../machinery/access/credentials.ts';
@@ -163,7 +164,7 @@ export class KubeletPort {
     const token = bearerToken(request);
     const socket = request.socket as TLSSocket;
     const certified = socket.authorized || token === undefined ? certifiedUser(socket) : undefined;
-    if (certified) {
+    if (certified && !hasExpired(certified, this.#options.clock.wallMs())) {
       const { name, groups, extra } = certified;
       return { username: name, groups: [...new Set([...groups, authenticatedGroup])], extra };
     }

@@ -7,7 +7,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { bearerToken, certifiedUser as userOfCertificate } from '../../machinery/access/credentials.ts';
+import { bearerToken, hasExpired, certifiedUser as userOfCertificate } from '../../machinery/access/credentials.ts';
 import { unauthorized } from '../../machinery/values/status.ts';
 import type { User } from '../requests/user.ts';
 import { anonymous, authenticated, tokenProtocolPrefix } from '../requests/user.ts';
@@ -34,9 +34,12 @@ export class Authenticator {
   /** The user of a request on a TLS connection. StatusError 401 when its certificate, token or session is invalid. */
   async userOf(request: IncomingMessage, socket: Socket, signal: AbortSignal): Promise<User> {
     const user = certifiedUser(request, socket);
-    if (user !== anonymous) return user;
+    if (user !== anonymous && !hasExpired(user, this.#others.clock.wallMs())) return user;
+
     const token = tokenOf(request);
     if (token !== undefined) return this.userOfToken(token, signal);
+    if (user !== anonymous) throw unauthorized();
+
     const secret = sessionSecret(request, this.#sessions.cookieName);
     if (secret === undefined) return anonymous;
     return this.#sessions.userOf(secret, (token) => this.userOfToken(token, signal), signal);

@@ -56,6 +56,10 @@ export function certifiedUser(socket: TLSSocket): CertifiedUser | undefined {
   return { ...user, certificate: { ...user.certificate, authority: signerOf(shown) } };
 }
 
+/** TLS checks this only in the handshake, and a client can keep its connection for good. `nowMs`: wall time. */
+export const hasExpired = ({ certificate }: { certificate?: CertificateFacts | undefined }, nowMs: number): boolean =>
+  certificate !== undefined && certificate.untilMs < nowMs;
+
 /** TLS finds the issuer by name alone, also among certificates that the client has sent. */
 function signerOf({ raw, issuerCertificate }: Partial<DetailedPeerCertificate>): string | undefined {
   if (!raw || !issuerCertificate?.raw) return undefined;

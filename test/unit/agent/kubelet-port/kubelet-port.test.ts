@@ -99,7 +99,7 @@ test('only who may use the fitting subresource of the node gets an answer', asyn
 });
 
 test('the API is asked once for a while, and sooner after a refusal', async () => {
-  const clock = new ManualClock();
+  const clock = new ManualClock(Date.now());
   const { kubelet, port } = await open({ clock });
   kubelet.renewTls(tls);
   try {
@@ -119,8 +119,24 @@ test('the API is asked once for a while, and sooner after a refusal', async () =
   }
 });
 
+test('the expiry of a certificate is checked for each request, not only in the handshake', async () => {
+  const clock = new ManualClock(Date.now());
+  const { kubelet, port } = await open({ clock });
+  kubelet.renewTls(tls);
+  try {
+    const certificate = await issue('admin', [], 'client');
+    assert.is((await ask(port, '/pods', { certificate }))[0], 200);
+
+    clock.offMs = 2 * 86_400_000;
+    assert.is((await ask(port, '/pods', { certificate }))[0], 401);
+    assert.is((await ask(port, '/metrics', { certificate, token: 'token-of-prometheus' }))[0], 200);
+  } finally {
+    await kubelet.close();
+  }
+});
+
 test('a revoked certificate is rejected at once, and its log stream ends', async () => {
-  const clock = new ManualClock();
+  const clock = new ManualClock(Date.now());
   const { kubelet, port } = await open({ clock, answer: (_, response) => void response.writeHead(200).write('a line') });
   kubelet.renewTls(tls);
   try {
@@ -144,7 +160,7 @@ const configOf = (kubeletPort: number) =>
   ({ nodeName: 'one', nodeIp: '127.0.0.1', api: { address: '0.0.0.0' }, agent: { kubeletPort } }) as NodeConfig;
 
 test('a port in use by another process is reported, and bound once it is free', async () => {
-  const clock = new ManualClock();
+  const clock = new ManualClock(Date.now());
   const warnings: string[] = [];
   let changed = Promise.withResolvers<void>();
   const { kubelet, port } = await open({ clock, warn: (text) => warnings.push(text), onChange: () => changed.resolve() });

@@ -192,7 +192,8 @@ test('a write whose answer was lost is done, or tried again when it was not writ
 });
 
 test('a restore on a node whose clock is ahead keeps the records of earlier restores', async () => {
-  let offMs = 0;
+  // The clock jumps to the present, where the client's certificate is still valid.
+  let offMs = -8 * 86_400_000;
   const clock = { ...systemClock, wallMs: () => systemClock.wallMs() + offMs };
   const store = await MemoryCluster.open();
   const it = await listeningApi({ store, kinds, clock, history: await recordedHistory(store) });
@@ -200,7 +201,7 @@ test('a restore on a node whose clock is ahead keeps the records of earlier rest
     for (const namespace of ['shop', 'blog']) {
       const then = await lostShop(it, 1, namespace);
       assert.is((await it.request(address(`namespace/${namespace}`, then), { method: 'POST' })).code, 200);
-      offMs = 8 * 86_400_000;
+      offMs = 0;
     }
     assert.is((await latest(it)).length, 2);
   } finally {

@@ -541,7 +541,7 @@ test('an upgrade that names no stream of a pod is refused with a Status', async 
 });
 
 test('a watcher that does not read is told to relist, or disconnected; others continue', async ({ it: { issuer } }) => {
-  const clock = new ManualClock();
+  const clock = new ManualClock(Date.now());
   const it = await listeningApi({ clock, issuer });
   const [slow, stuck] = [await it.open(`${path}?watch=true`), await it.open(`${path}?watch=true`)];
   const cut = once(stuck, 'error');

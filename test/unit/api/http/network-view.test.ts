@@ -106,7 +106,7 @@ test('they hear of a pod when it gets an address, other labels, or ends', async 
 });
 
 test('with many nodes, consecutive changes are batched; a watch with a selector gets them at once', async () => {
-  const clock = new ManualClock();
+  const clock = new ManualClock(Date.now());
   const it = await listeningApi({ clock });
   const path = '/api/v1/namespaces/default/services';
   const create = async (name: string) => {
