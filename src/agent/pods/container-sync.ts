@@ -9,7 +9,7 @@ import type { ContainerRuns } from './container-runs.ts';
 import { podLabel } from './containers/container-launch.ts';
 import type { Evictor } from './eviction.ts';
 import type { PodSetup } from './pod-setup.ts';
-import { mayRunTwice, type RecordCheck } from './record-check.ts';
+import type { RecordCheck } from './record-check.ts';
 
 export interface SyncParts {
   clock: Clock;
@@ -48,7 +48,8 @@ export class ContainerSync {
 
     if (blocked(pod.spec!)) withoutStarts(plan, { reason: 'Blocked' });
     if (!setup.fence.mayStart) withoutStarts(plan, noLease);
-    if (!setup.ready && mayRunTwice(recordCheck, pod)) withoutStarts(plan, { reason: 'ContainerCreating' });
+    // While the node was off, the pod may have been deleted and replaced. Its record may also have lost its end.
+    if (!setup.ready && recordCheck !== 'passed') withoutStarts(plan, { reason: 'ContainerCreating' });
     if (parts.switchedOff()) withoutStarts(plan, { reason: 'NodeShutdown', message: 'node is shutting down' });
     return plan;
   }

@@ -1,7 +1,6 @@
 /** A pod's record is not synced, so it may be outdated after a power failure. The first version from the API decides. */
 
 import type { Pod } from '../../machinery/kinds/types.ts';
-import { mayRunUnfenced } from '../../machinery/pods/lease-loss.ts';
 import type { PodRecord } from '../pod-facts/record.ts';
 import { hasFinalPhase } from '../pod-facts/status.ts';
 
@@ -13,7 +12,3 @@ export function checkRecord({ failed, ended, status }: PodRecord, pod: Pod): Rec
   const phase = failed && ended ? 'Failed' : status?.phase;
   return hasFinalPhase(pod) && pod.status?.phase !== phase ? 'finished' : 'passed';
 }
-
-/** Whether a start could run the pod a second time: it may have finished, or lost its exemption from fencing and been replaced. */
-export const mayRunTwice = (check: RecordCheck, pod: Pod): boolean =>
-  check !== 'passed' && ((pod.spec?.restartPolicy ?? 'Always') !== 'Always' || mayRunUnfenced(pod));

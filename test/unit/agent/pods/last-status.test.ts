@@ -17,6 +17,7 @@ import type { Pod } from '../../../../src/machinery/kinds/types.ts';
 import { pods } from '../../../../src/machinery/resources/resources.ts';
 import { conflict } from '../../../../src/machinery/values/status.ts';
 import { HostPorts } from '../../../../src/network/ports/host-ports.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { type TestClient, testClient } from '../../api/test-client.ts';
 
@@ -127,6 +128,29 @@ test('a pod that has ended is deleted although others write to it all the time',
   };
   await new PodWorker({ pod, parts }).start();
   assert.equal((await api.list(pods)).items, []);
+});
+
+test('after a reboot a pod starts only when the API has shown that it is still wanted', async () => {
+  const { api, parts } = await node();
+  const { pod, record } = await podOf(api, 'rebooted', { phase: 'Running' });
+  pod.spec!.restartPolicy = 'Always';
+  const clock = new ManualClock();
+  let setUps = 0;
+  // The first step of a pod's setup.
+  const give = async () => {
+    setUps++;
+    throw new Error('no CPUs here');
+  };
+  const more = { clock, cpuManager: { ...parts.cpuManager, give }, images: { find: async () => undefined } };
+  const worker = new PodWorker({ pod, record, parts: { ...parts, ...more } as never });
+
+  void worker.start();
+  await clock.advance(60_000);
+  assert.is(setUps, 0);
+
+  worker.update(pod);
+  await clock.until(() => setUps > 0, 'it is set up');
+  await worker.detach();
 });
 
 test.run();
