@@ -252,6 +252,9 @@ export class DriverVolumes {
     const { driver, handle, begun } = record;
     const recordDir = this.#records.dirOf(record);
     const options = { timeoutMs: callMs, signal };
+    // The driver may leave a mount, as after NotFound. Once the record is gone, another node can mount the disk.
+    const unmounting = { mayDetach: !record.attached };
+
     if (begun) {
       const targetPath = dir.inDriver(join(recordDir, 'mount'));
       await ignoringMissing(drivers.call(driver, 'csi.v1.Node/NodeUnpublishVolume', { volumeId: handle, targetPath }, options));
@@ -262,10 +265,10 @@ export class DriverVolumes {
         await ignoringMissing(
           drivers.call(driver, 'csi.v1.Node/NodeUnstageVolume', { volumeId: handle, stagingTargetPath }, options),
         );
-        await removeTree(staging, executor);
+        await removeTree(staging, executor, unmounting);
       }
     }
-    await removeTree(recordDir, executor);
+    await removeTree(recordDir, executor, unmounting);
   }
 
   #serialized(volume: Pick<VolumeRecord, 'driver' | 'handle'>, work: () => Promise<void>): Promise<void> {

@@ -83,8 +83,13 @@ const plainTypes = new Set(['overlay', 'tmpfs', 'nsfs']);
 const umountMsMax = 20_000;
 const MNT_DETACH = 2;
 
+interface UnmountOptions {
+  /** Whether a busy or hung mount may be detached. Its file system then stays active, unseen. Default: true. */
+  mayDetach?: boolean;
+}
+
 /** HostError 'StillMounted' when something below `dir` cannot be unmounted. */
-export async function unmountBelow(dir: string, executor: Executor): Promise<void> {
+export async function unmountBelow(dir: string, executor: Executor, { mayDetach = true }: UnmountOptions = {}): Promise<void> {
   const found = hasEntry(dir) ? mountsAt(dir) : [];
   if (found.length === 0) return;
 
@@ -103,7 +108,7 @@ export async function unmountBelow(dir: string, executor: Executor): Promise<voi
   const busy = await mountsBelow(dir);
   if (busy.length === 0) return;
   // A busy or hung mount is detached: it disappears with its last user, and nothing below it can be reached through the path.
-  await unmount(MNT_DETACH, busy);
+  if (mayDetach) await unmount(MNT_DETACH, busy);
   const left = await mountsBelow(dir);
   if (left.length) throw new HostError('StillMounted', `still mounted: ${left.join(', ')}`, { mounts: left });
 }
@@ -136,7 +141,7 @@ const isInAny = (dirs: ReadonlySet<string>, path: string): boolean =>
   dirs.has(path) || (path !== dirname(path) && isInAny(dirs, dirname(path)));
 
 /** Unmounts everything below `dir`, then deletes it. */
-export async function removeTree(dir: string, executor: Executor): Promise<void> {
-  await unmountBelow(dir, executor);
+export async function removeTree(dir: string, executor: Executor, options?: UnmountOptions): Promise<void> {
+  await unmountBelow(dir, executor, options);
   await deleteAll(executor, dir);
 }
