@@ -22,3 +22,14 @@ export function nextPodCidr(clusterCidr: string, used: ReadonlySet<string>): str
   }
   return undefined;
 }
+
+/** The /24 (IPv6: /64) of `clusterCidr` that has this IP address, if any. */
+export function podCidrOf(clusterCidr: string, ip: string): string | undefined {
+  const [text = '', prefixBits] = clusterCidr.split('/');
+  const [base, address] = [parseAddress(text), parseAddress(ip)];
+  if (base === undefined || address === undefined || bitsOf(base) !== bitsOf(address)) return undefined;
+  if (firstOf(base, Number(prefixBits)) !== firstOf(address, Number(prefixBits))) return undefined;
+
+  const nodeBits = nodeMaskBits[bitsOf(address)];
+  return `${formatAddress(firstOf(address, nodeBits))}/${nodeBits}`;
+}
