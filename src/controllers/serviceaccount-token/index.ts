@@ -41,8 +41,13 @@ export function serviceAccountTokenController(context: ControllerContext): Contr
     const [namespace = '', name = ''] = key.split('/');
     const secret = secrets.get(namespace, name);
     if (!secret || secret.metadata.deletionTimestamp) return;
-    const account = accounts.get(namespace, accountOf(secret));
+
     const uid = secret.metadata.annotations?.[uidAnnotation];
+    let account = accounts.get(namespace, accountOf(secret));
+    // The cache of accounts may be behind that of Secrets.
+    if (uid && account?.metadata.uid !== uid)
+      account = await ifFound(client.get(r.serviceAccounts, accountOf(secret), { namespace, signal }));
+
     // The account was deleted, or another one has its name.
     if (uid && account?.metadata.uid !== uid) await ifFound(deleteObject(client, r.secrets, secret, { signal }));
     else if (account) await ifFound(fill(secret, account, namespace, signal));
