@@ -131,6 +131,7 @@ export class PodSetup {
       clock,
       sources,
       nodeName: parts.options.nodeName,
+      node: () => parts.node(),
       disk: parts.localDisk,
       driverVolumes: parts.driverVolumes,
       // The daemon may stop between the mount and the end of the setup.

@@ -12,9 +12,10 @@ import { linkAt } from '../../../host/linux/file-systems/links.ts';
 import { userFiles } from '../../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../../lib/errors.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kinds/kind-types.ts';
-import type { Pod, Volume } from '../../../machinery/kinds/types.ts';
+import type { Node, Pod, Volume } from '../../../machinery/kinds/types.ts';
+import { claimProtection } from '../../../machinery/objects/finalizers.ts';
 import { isReason } from '../../../machinery/values/status.ts';
-import { isBound } from '../../../machinery/volumes/binding.ts';
+import { isBound, isReachable } from '../../../machinery/volumes/binding.ts';
 import { fsGroupPolicy, localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { moveOf } from '../../../machinery/volumes/moving.ts';
 import { claimNameOf, ephemeralOwnershipProblem } from '../../../machinery/volumes/pod-claims.ts';
@@ -38,6 +39,8 @@ import { mountNfs } from './nfs.ts';
 
 export interface ClaimVolumesOptions {
   nodeName: string;
+  /** This node's Node as last seen. */
+  node: () => Pick<Node, 'metadata'>;
   paths: Pick<PodPaths, 'dir' | 'volumes'>;
   executor: Executor;
   disk: LocalDisk;
@@ -81,6 +84,13 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
     return isMounted || (target !== undefined && (!driverVolumes.owns(target) || (await driverVolumes.stands(target))));
   }
 
+  /** The symlink outlives a reboot, after which its disk may not be mounted. containerd would create an empty directory there. */
+  async function unlinkIfMissing({ dir, isMounted }: VolumeContext): Promise<void> {
+    const target = isMounted ? undefined : await linkAt(dir);
+    if (target === undefined || driverVolumes.owns(target)) return;
+    if (!(await userFiles.stat(target).catch(ignoring('ENOENT')))) await rm(dir);
+  }
+
   return {
     async unavailable(volumeContext) {
       if (await isUsable(volumeContext)) return undefined;
@@ -102,9 +112,17 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
 
     async setUp(volumeContext, signal) {
       const { dir, isMounted } = volumeContext;
+      await unlinkIfMissing(volumeContext);
       if ((await isUsable(volumeContext)) && !existsSync(fsGroupPendingFile(dir))) return;
       const volume = await boundVolume(volumeContext);
       if (!volume) throw new StorageError('Volume', 'PVC is not bound');
+      // A pod may have bypassed the scheduler. The volume's path on this node would be empty, or hold other data.
+      if (!localVolumeOf(volume) && !isReachable(volume, options.node()))
+        throw new StorageError(
+          'Volume',
+          `the nodeAffinity of volume "${volume.metadata.name}" does not match node "${nodeName}"`,
+        );
+
       takeIfExclusive(volume, paths);
       const { hostPath, local, mountOptions } = volume.spec ?? {};
       const group = await groupToApply(volumeContext);
@@ -147,7 +165,7 @@ export function claimVolumes(options: ClaimVolumesOptions): VolumeType {
 
 /**
  * Undefined while the PVC is unbound. StatusError when the PVC or its volume does not exist; StorageError 'Volume' when it is not
- * the pod's.
+ * the pod's, or is about to go.
  */
 export async function boundVolumeOf(
   pod: Pod,
@@ -157,7 +175,12 @@ export async function boundVolumeOf(
   const found = await claim(claimNameOf(pod, wanted) ?? '');
   const foreign = wanted.ephemeral && ephemeralOwnershipProblem(pod, found);
   if (foreign) throw new StorageError('Volume', foreign);
+
   const { metadata, spec, status } = found;
+  // Without the finalizer, the volume would be deleted under the pod.
+  if (metadata.deletionTimestamp && !metadata.finalizers?.includes(claimProtection))
+    throw new StorageError('Volume', 'PVC is being deleted');
+
   // The PVC's phase is written last. A pod can arrive before that, and would wait for its next attempt.
   if (!spec?.volumeName || !(status?.phase === 'Bound' || isBound(found))) return undefined;
   const volume = await persistentVolume(spec.volumeName);

@@ -22,6 +22,7 @@ async function gets(pod: string, accessMode: string, name = 'data'): Promise<boo
   const type = claimVolumes({
     ...({} as Record<'disk' | 'executor' | 'driverVolumes', never>),
     nodeName: 'one',
+    node: () => ({ metadata: { name: 'one' } }),
     paths,
     claim: async () => ({ metadata: { uid: '1' }, spec: { volumeName: 'db' }, status: { phase: 'Bound' } }) as never,
     persistentVolume: async () => ({ metadata: { name: 'db', uid: '2' }, spec }) as never,

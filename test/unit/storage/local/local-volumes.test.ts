@@ -294,6 +294,7 @@ test('a volume whose files were not all given to the group of the pod is not lef
   const type = claimVolumes({
     paths: { dir: dirname(dir), volumes: dirname(dir) },
     nodeName: 'one',
+    node: () => ({ metadata: { name: 'one' } }),
     disk: { mount: async () => void done.push('mounted') } as never,
     executor: {
       check: async (_: string, [, , dir, group]: string[]) => {

@@ -27,6 +27,7 @@ test('fsGroup is not applied to a local PV that hangs, although its attributes a
   const type = claimVolumes({
     ...({} as Record<'disk' | 'driverVolumes', never>),
     nodeName: 'one',
+    node: () => ({ metadata: { name: 'one' } }),
     paths,
     executor: { check: async (command: string) => commands.push(command) } as never,
     claim: async () => ({ metadata: { uid: '1' }, spec: { volumeName: 'db' }, status: { phase: 'Bound' } }) as never,
