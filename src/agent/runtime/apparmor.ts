@@ -8,11 +8,10 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { isExecutorUnavailable } from '../../host/errors.ts';
+import { isHostError } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
 import { kernelSecurity } from '../../host/kernel-security.ts';
 import { execFile } from '../../host/linux/processes/spawn.ts';
-import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 
 const profileName = 'kontiki-default';
@@ -83,8 +82,8 @@ export class AppArmor {
   }
 
   /**
-   * Loads the default profile and returns its name. Undefined if AppArmor is off or loading fails, which is logged once; the
-   * parser may be installed later.
+   * Loads the default profile and returns its name. Undefined if AppArmor is off, the parser is missing or the host refuses the
+   * profile, which is logged once. Rejects if the parser gives no answer, as after a timeout.
    */
   async defaultProfile(): Promise<string | undefined> {
     if (!this.#options.enabled) return undefined;
@@ -105,22 +104,26 @@ export class AppArmor {
   }
 
   async #load(): Promise<boolean> {
-    const { executor, logger, parser } = this.#options;
+    const { executor, parser } = this.#options;
+    if (!existsSync(parser)) return this.#goWithout(new Error(`${parser} is missing: apt install apparmor`));
+
     try {
-      if (!existsSync(parser)) throw new Error(`${parser} is missing: apt install apparmor`);
       await executor.check(parser, ['--replace', '--skip-cache', '--quiet'], { stdin: profileText });
-      this.#replaced = true;
-      return true;
     } catch (error) {
-      if (isExecutorUnavailable(error)) throw error;
-      if (!this.#warned)
-        logger.warn(
-          { code: 'AppArmorProfileMissing', error },
-          `containers run without the default AppArmor profile: ${errorMessage(error)}`,
-        );
-      this.#warned = true;
-      return false;
+      const isRefused = isHostError(error, 'CommandFailed') && error.fields.exitCode !== undefined && !error.fields.signal;
+      if (!isRefused) throw error;
+      return this.#goWithout(error);
     }
+
+    this.#replaced = true;
+    return true;
+  }
+
+  #goWithout(error: Error): false {
+    const message = `containers run without the default AppArmor profile: ${error.message}`;
+    if (!this.#warned) this.#options.logger.warn({ code: 'AppArmorProfileMissing', error }, message);
+    this.#warned = true;
+    return false;
   }
 }
 

@@ -201,6 +201,10 @@ function securityLabels(input: SpecInput): Pick<OciProcess, 'apparmorProfile' | 
 function apparmorProfileOf({ pod, container, defaultAppArmorProfile }: SpecInput): string | undefined {
   const { appArmorProfile, privileged } = container.securityContext ?? {};
   const { type } = appArmorProfile ?? pod.spec?.securityContext?.appArmorProfile ?? {};
+  if (type === 'RuntimeDefault' && !privileged && !defaultAppArmorProfile) {
+    const fix = 'install the package apparmor on the node, or remove appArmorProfile';
+    throw new AgentError('ContainerConfig', `the default AppArmor profile is not loaded: ${fix}`);
+  }
   if (type !== 'Localhost' && (privileged || type === 'Unconfined' || !defaultAppArmorProfile)) return undefined;
   if (!type && pod.metadata.annotations?.[appArmorPrefix + container.name] === 'unconfined') return undefined;
 

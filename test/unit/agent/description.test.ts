@@ -1,6 +1,7 @@
 /** From pod spec to runtime configuration: commands, variables, users, capabilities, resources, links. */
 
 import * as assert from 'uvu/assert';
+import { isAgentError } from '../../../src/agent/errors.ts';
 import { Ledger } from '../../../src/agent/pod-facts/ledger.ts';
 import { containerCgroupLimits, oomScoreAdjust, podCgroupLimits, podRequests } from '../../../src/agent/pod-facts/needs.ts';
 import { resolveUser, type UserFiles, type UserRequest } from '../../../src/agent/pod-facts/user.ts';
@@ -210,6 +211,17 @@ test('containers get the default AppArmor profile, unless they are privileged or
     assert.throws(() => annotated(`localhost/${name}`), /names no AppArmor profile/, name);
     assert.throws(() => profile({ appArmorProfile: { type: 'Localhost', localhostProfile: name } }), /names no AppArmor profile/);
   }
+});
+
+test('a container that asks for the default AppArmor profile does not run without it', () => {
+  const confined = { appArmorProfile: { type: 'RuntimeDefault' } };
+  const profile = (own: Container['securityContext'], ofPod: PodSpec['securityContext'] = {}) =>
+    buildSpec(specInput({ securityContext: own }, { securityContext: ofPod })).process.apparmorProfile;
+  const isRefusal = (error: unknown) => isAgentError(error, 'ContainerConfig');
+
+  assert.throws(() => profile(confined), isRefusal);
+  assert.throws(() => profile({}, confined), isRefusal);
+  assert.equal([profile({}), profile({ privileged: true }, confined)], [undefined, undefined]);
 });
 
 test('a command with a TTY gets a default terminal type, unless the container sets one', () => {

@@ -20,7 +20,9 @@ type HostParts = { executor: Executor; cgroups: Cgroups; hostInfo: HostInfo; dat
 export async function nodeFacts(parts: HostParts): Promise<NodeFacts> {
   const { executor, cgroups, hostInfo, dataDir, logger } = parts;
   const appArmor = new AppArmor({ executor, logger });
-  await appArmor.defaultProfile();
+  // The next container start tries again, and reports a failure on its pod.
+  await appArmor.defaultProfile().catch((error: unknown) => logger.warn({ error }, 'failed to load the AppArmor profile'));
+
   return {
     bounding: await readBoundingSet(),
     seccomp: new SeccompProfiles({ dir: join(dataDir, 'seccomp'), kubeletDir: join(dataDir, 'kubelet', 'seccomp') }),
