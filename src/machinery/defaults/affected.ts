@@ -21,8 +21,11 @@ import { claimsToBeStatic, isMirrorPod } from '../pods/mirror-pods.ts';
 import * as r from '../resources/resources.ts';
 import type { ManifestsConfig } from '../settings/repositories.ts';
 import { wantsBackup } from '../volumes/backups.ts';
+import { isReachable } from '../volumes/binding.ts';
+import { localVolumeOf } from '../volumes/local.ts';
 import { listedLookup } from '../volumes/outside-lookups.ts';
 import { outsideWriteOf } from '../volumes/outside-writers.ts';
+import { claimKeysOf } from '../volumes/pod-claims.ts';
 import { sharedModeOf } from '../volumes/shared.ts';
 import { isSnapshot, volumeSnapshots } from '../volumes/snapshots.ts';
 import { anyOf, containers, type Finder, objects, type Survey, workloads } from './survey.ts';
@@ -131,6 +134,11 @@ export const claimingPrivileges = workloads((pod) => {
   return (claimsToBeStatic(pod) && !isMirrorPod(pod)) || all.some((one) => confinesNothing(localProfileOf(pod, one)));
 });
 
+export const requiringAppArmor = containers(({ securityContext }, { spec }) => {
+  const profile = securityContext?.appArmorProfile ?? spec?.securityContext?.appArmorProfile;
+  return !securityContext?.privileged && profile?.type === 'RuntimeDefault';
+});
+
 export const withoutMemoryLimit = containers(({ resources }) => !resources?.limits?.memory);
 
 export const withStorageLimit = containers(({ resources }) => resources?.limits?.['ephemeral-storage']);
@@ -147,6 +155,17 @@ export const retainedSnapshots: Finder = async (survey) => {
 };
 
 export const waitingSharedClaims = objects(r.persistentVolumeClaims, (claim) => sharedModeOf(claim) && !claim.spec?.volumeName);
+
+export const awayFromVolume: Finder = async (survey) => {
+  const nodes = new Map((await survey.list(r.nodes)).map((node) => [node.metadata.name, node]));
+  const bound = (await survey.list(r.persistentVolumes)).filter((one) => one.status?.phase === 'Bound' && !localVolumeOf(one));
+  const byClaim = new Map(bound.map((volume) => [`${volume.spec?.claimRef?.namespace}/${volume.spec?.claimRef?.name}`, volume]));
+
+  return objects(r.pods, (pod) => {
+    const node = nodes.get(pod.spec?.nodeName ?? '');
+    return node && claimKeysOf(pod).some((key) => byClaim.has(key) && !isReachable(byClaim.get(key)!, node));
+  })(survey);
+};
 
 const helmInputs: Finder = async (survey) => {
   const charts: HelmChart[] = [...(await survey.list(helmCharts)), ...(await survey.list(helmChartConfigs))];

@@ -282,6 +282,21 @@ export const changedDefaults = {
     affected: find.writingOutside,
     isEnforced: true,
   },
+  'volume-affinity': {
+    release: '1.3.0',
+    change: 'a node mounts no PersistentVolume whose nodeAffinity excludes it, also for a pod with that nodeName',
+    fix: "run the pod where its data is; if that is its node, correct the node's labels or the volume's nodeAffinity",
+    affected: find.awayFromVolume,
+    isEnforced: true,
+  },
+  'required-apparmor': {
+    release: '1.3.0',
+    change:
+      'a container with the AppArmor profile RuntimeDefault waits, instead of running unconfined, if its node cannot load it',
+    fix: 'install the package apparmor where kontiki doctor asks for it, or remove appArmorProfile',
+    affected: find.requiringAppArmor,
+    isEnforced: true,
+  },
 } satisfies Record<string, ChangedDefault>;
 
 export type DefaultName = keyof typeof changedDefaults;

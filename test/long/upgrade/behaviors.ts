@@ -42,7 +42,9 @@ type Elsewhere =
   | 'external-ips'
   | 'one-address'
   | 'outside-storage'
-  | 'certificate-orders';
+  | 'certificate-orders'
+  | 'volume-affinity'
+  | 'required-apparmor';
 
 /** Each resolves with whether the new behavior applies, or with undefined if it cannot be observed on the running release. */
 const cases: Record<Exclude<DefaultName, Elsewhere>, (target: Target) => Promise<boolean | undefined>> = {

@@ -46,6 +46,7 @@ const examples: Record<
     | 'exec-output'
     | 'volume-sectors'
     | 'certificate-orders'
+    | 'volume-affinity'
   >,
   Example
 > = {
@@ -72,6 +73,7 @@ const examples: Record<
   },
   'host-console': cronJob({ volumeMounts: [{ name: 'dev' }] }, { volumes: [{ name: 'dev', hostPath: { path: '/dev' } }] }),
   'claimed-privileges': { kind: 'Pod', metadata: { ...metadata, annotations: { 'kubernetes.io/config.source': 'file' } } },
+  'required-apparmor': cronJob({ securityContext: { appArmorProfile: { type: 'RuntimeDefault' } } }),
   'privileged-inputs': { kind: 'NetworkAttachmentDefinition', metadata },
   'compose-permissions': cronJob({}, { securityContext: { sysctls: [{ name: 'net.core.somaxconn', value: '1' }] } }, compose),
   'compose-health-gate': cronJob({}, {}, compose),
@@ -160,6 +162,22 @@ test('certificate-orders names a namespace with more certificates than its bound
   assert.equal(await affected('certificate-orders', withClass()), ['Namespace many']);
   assert.equal(await affected('certificate-orders', withClass({ 'kontiki.io/acme-orders-per-namespace': '31' })), []);
   assert.equal(await affected('certificate-orders', routes), []);
+});
+
+test('volume-affinity names a pod on a node that its volume excludes', async () => {
+  const matchFields = [{ key: 'metadata.name', operator: 'In', values: ['one'] }];
+  const spec = {
+    claimRef: { namespace: 'shop', name: 'db' },
+    nodeAffinity: { required: { nodeSelectorTerms: [{ matchFields }] } },
+  };
+  const volume = { kind: 'PersistentVolume', metadata, spec, status: { phase: 'Bound' } };
+  const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }];
+  const withPod = (name: string) => [
+    { kind: 'Node', metadata: { name } },
+    { kind: 'Pod', metadata: { name, namespace: 'shop' }, spec: { nodeName: name, volumes } },
+  ];
+
+  assert.equal(await affected('volume-affinity', [volume, ...withPod('one'), ...withPod('two')]), ['Pod shop/two']);
 });
 
 test('a firewall is unchecked on other nodes that do not report it', async () => {
