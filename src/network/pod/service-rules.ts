@@ -80,10 +80,9 @@ const chains: Record<string, { hook?: string; rules: string[] }> = {
   },
   source_ranges: {
     rules: [
-      // The node routes a pool address that it holds to the bridge. Its own connections then start from the bridge's address, which says
-      // nothing. Packets of others have no output interface yet.
+      // The node routes a pool address that it holds to the bridge. Its own connections then start from the bridge's address, which the
+      // ranges need not contain. Packets of others have no output interface yet.
       `oifname "${bridgeName}" ${service} @guarded_for_node return`,
-      `oifname "${bridgeName}" ip saddr @own_pods drop`,
       `${serviceOfClient} != @guarded_for drop`,
     ],
   },

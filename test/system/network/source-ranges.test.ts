@@ -97,9 +97,12 @@ test('each IP family is judged by itself', async () => {
   for (const family of [0, 1]) await check(exactly([ipsOf(holder)[family]!]), { node: [poolIps[family]!, floatingIps[family]!] });
 });
 
-test('a range with the pods, the address itself or other hosts does not admit the node', async () => {
-  const ranges = [...podCidrs(), ...exactly([...poolIps, ...ipsOf(outside)])];
-  await check(ranges, { pod: [...poolIps, ...floatingIps], outside: poolIps });
+test('a range with the address itself or other hosts does not admit the node', async () => {
+  await check(exactly([...poolIps, ...ipsOf(outside)]), { outside: poolIps });
+});
+
+test("a range with the pods has the bridge's address too, and so admits the node to a pool address, as in 1.2.0", async () => {
+  await check(podCidrs(), { node: poolIps, pod: [...poolIps, ...floatingIps] });
 });
 
 test.run();
