@@ -12,8 +12,11 @@ import type { LogRole } from '../../records/cluster-records.ts';
 import { chooseControlPlane, oddAtMost, votersMax } from './control-plane-size.ts';
 import type { MembershipView } from './view.ts';
 
-/** A dead voter is kept for this long, because most come back. */
-export const deadVoterGraceMs = 10_000;
+/**
+ * A dead voter is kept for this long, because most come back. Replacing it restarts two daemons, which would end the streams that must
+ * survive an outage of 30 s.
+ */
+export const deadVoterGraceMs = 40_000;
 /** A learner this close to the end of the leader's log has caught up; the rest is in flight. */
 const caughtUpEntries = 100;
 

@@ -53,8 +53,8 @@ test.before(async () => {
   await lab.up(worker);
   writeImageArchive(`${lab.dir}/image.tar`, busyboxImage('busybox:1'));
   await lab.dev('image', 'import', `${lab.dir}/image.tar`);
-  // This also keeps it from replacing a lost voter, for which both would restart.
-  await callDaemon(controlSocket(1), 'POST /members/demote', { name: `peer-${worker}` });
+  // The fourth node is a worker anyway, and must not replace a voter in these outages: both would restart.
+  if (!isLong) await callDaemon(controlSocket(1), 'POST /members/demote', { name: `peer-${worker}` });
   await lab.eventually('a worker', async () => (await servingNode()) || undefined);
   await create(lab, ...podNodes.map(podOn));
   await podsReady(lab, ...podNodes.map((node) => `on-${node}`));
