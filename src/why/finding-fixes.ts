@@ -19,6 +19,8 @@ export function findingFix(finding: Finding | undefined, namespace: string): str
       return 'set a command on the container: its image defines none';
     case 'root-refused':
       return 'set another runAsUser in its securityContext';
+    case 'driver-missing':
+      return `install the CSI driver ${finding.driver}, or find out why its pod with node-driver-registrar does not run on the node`;
     case 'runtime-away': {
       const { endpoint } = finding;
       return `start the container runtime at ${endpoint} (containerd: systemctl status containerd), or set another socket in agent.runtimeEndpoint`;

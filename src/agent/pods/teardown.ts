@@ -4,11 +4,15 @@ import { dirname, join } from 'node:path';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { destroy, type Removal, routinely } from '../../lib/removal.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
+import type { PodEvents } from '../../machinery/pods/pod-events.ts';
+import { listed } from '../../machinery/values/words.ts';
 import type { PodNetwork } from '../../network/index.ts';
-import type { DriverVolumes, LocalDisk } from '../../storage/index.ts';
+import { isGrpcError } from '../../protocols/grpc/grpc-error.ts';
+import { type DriverVolumes, isStorageError, type LocalDisk } from '../../storage/index.ts';
 import type { Cgroups } from '../cgroups/cgroups.ts';
 import type { ClaimedDevices } from '../devices/claims/claimed-devices.ts';
 import type { LeaseGuard } from '../fencing/linux/lease-guard.ts';
+import { findingOf } from '../findings.ts';
 import type { NodeLayout } from '../layout/node-layout.ts';
 import { containersOf } from '../pod-facts/pod-context.ts';
 import { containerId, type PodPaths, type PodRecord, podPaths } from '../pod-facts/record.ts';
@@ -26,7 +30,7 @@ export interface PodDirectories {
 
 interface LeftoverParts extends ReleaseParts, PodDirectories {
   layout: Pick<NodeLayout, 'removeVolumes' | 'removeNetwork' | 'retireLogs'>;
-  driverVolumes: Pick<DriverVolumes, 'release'>;
+  driverVolumes: Pick<DriverVolumes, 'release' | 'inUse'>;
   localDisk: Pick<LocalDisk, 'devices' | 'space'>;
   cgroups: Pick<Cgroups, 'removePod'>;
   claims: Pick<ClaimedDevices, 'release'>;
@@ -36,6 +40,7 @@ interface LeftoverParts extends ReleaseParts, PodDirectories {
 
 export interface TeardownParts extends LeftoverParts {
   logger: Logger;
+  events: PodEvents;
   network: Pick<PodNetwork, 'detach'>;
   sandboxes: Pick<Sandboxes, 'remove'>;
 }
@@ -72,7 +77,7 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
   await unmountBelow(paths.dir);
   if (containersOf(pod).some(({ volumeDevices }) => volumeDevices?.length)) await parts.localDisk.devices.release();
   await releaseIdleVolumes(parts);
-  await parts.driverVolumes.release(uid);
+  await releaseDriverVolumes(parts, pod);
   for (const dir of [dirname(paths.netns), paths.shm, paths.mapped, paths.subPaths]) await deleteAll(dir);
   const reason = { type: 'retention', setting: 'an emptyDir is deleted when its pod terminates' } as const;
   await destroy(paths.volumes, { reason, logger: routinely(parts.logger) }, () => deleteAll(paths.volumes));
@@ -80,6 +85,20 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
   parts.leaseGuard?.release(uid);
   // Last, since it may have to wait for a driver.
   await parts.claims.release(uid);
+}
+
+/** The pod cannot end without its drivers, so its owner must learn which one fails. */
+async function releaseDriverVolumes({ driverVolumes, events }: TeardownParts, pod: Pod): Promise<void> {
+  try {
+    await driverVolumes.release(pod.metadata.uid!);
+  } catch (error) {
+    if (!isStorageError(error, 'Volume') && !isGrpcError(error)) throw error;
+
+    const left = (await driverVolumes.inUse()).filter(({ podUid }) => podUid === pod.metadata.uid);
+    const volumes = listed(left.map(({ name, driver }) => `volume "${name}" of CSI driver ${driver}`));
+    events.record(pod, 'Warning', 'FailedUnmount', `Unable to unmount ${volumes}: ${error.message}`, undefined, findingOf(error));
+    throw error;
+  }
 }
 
 /** Deletes what is left of a deleted pod: the logs that are not retained, and its emptyDirs if it had no usable record. */

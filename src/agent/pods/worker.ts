@@ -531,7 +531,13 @@ export class PodWorker implements PodContext, EvictablePod {
   /** Once the containers have stopped for good, releases everything but the logs, and reports the pod's end. */
   async #releaseResources(): Promise<void> {
     this.#evictor.stop();
-    await this.#setup.remove();
+    try {
+      await this.#setup.remove();
+    } catch (error) {
+      // The retries may go on for long, as without a CSI driver. The phase stays, but the containers show as terminated.
+      this.publish();
+      throw error;
+    }
     this.#runs.probes.stopAll();
     this.#resizer.stop();
     await releaseReservations(this.#parts, this.uid);

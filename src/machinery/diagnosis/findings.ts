@@ -35,6 +35,8 @@ export type Finding =
   /** The API refused an object that a controller needs. */
   | { type: 'not-created'; why: string; check?: AdmissionCheck }
   | { type: 'port-taken'; why: string }
+  /** No CSI driver of this name is registered on the node. */
+  | { type: 'driver-missing'; driver: string }
   | { type: 'runtime-away'; endpoint: string }
   | { type: 'runtime-handler-missing'; handler: string }
   | { type: 'sandbox-image-missing'; image: string }

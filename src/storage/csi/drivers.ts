@@ -10,6 +10,7 @@ import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorMessage, ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
+import { about } from '../../machinery/diagnosis/findings.ts';
 import { type CallName, type RequestOf, type ResponseOf, rpcCapabilitiesOf } from '../../protocols/csi/calls.ts';
 import { type CallOptions, callRaw } from '../../protocols/grpc/client.ts';
 import { isGrpcError } from '../../protocols/grpc/grpc-error.ts';
@@ -110,7 +111,8 @@ export class Drivers {
   get(name: string): Driver {
     const found = this.all().find((driver) => driver.name === name);
     if (found) return found;
-    throw new StorageError('Volume', `driver name ${name} not found in the list of registered CSI drivers`);
+    const finding = about({ type: 'driver-missing', driver: name });
+    throw new StorageError('Volume', `driver name ${name} not found in the list of registered CSI drivers`, finding);
   }
 
   all(): Driver[] {

@@ -1,11 +1,13 @@
-/** The volumes of a pod that are read-only, stalled or hung. The pod's own status does not show them. */
+/** The volumes of a pod that are read-only, stalled, hung or impossible to unmount. The pod's own status does not show them. */
 
-import type { Pod } from '../../machinery/kinds/types.ts';
+import { findingOn } from '../../machinery/diagnosis/findings.ts';
+import type { Event, Pod } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
-import { sinceText } from '../../machinery/values/words.ts';
+import { sinceText, withoutPeriod } from '../../machinery/values/words.ts';
 import { ioFaultFix, ioFaultOf, ioFaultText } from '../../machinery/volumes/io-fault.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import type { Explanation } from '../explanation.ts';
+import { findingFix } from '../finding-fixes.ts';
 import type { Sources } from '../sources.ts';
 
 /** A repeated Event is recorded at least every five minutes. */
@@ -25,20 +27,26 @@ export async function withVolumeFaults(explanation: Explanation, pod: Pod, sourc
     fixes.add(ioFaultFix(fault));
   }
 
-  const hung = await hungMountOf(pod, sources);
+  const hung = await recentEvent(pod, 'MountUnresponsive', sources);
   if (hung) {
-    why.push(hung);
+    why.push(`${sinceText(hung.lastTimestamp, sources.nowMs)} ago: ${hung.message}`);
     fixes.add('if that file system still hangs, bring its server or disk back');
+  }
+
+  const mounted = await recentEvent(pod, 'FailedUnmount', sources);
+  if (mounted) {
+    const finding = findingOn(mounted);
+    why.push(`its containers have stopped, but ${node} cannot release its volumes: ${withoutPeriod(mounted.message ?? '')}`);
+    fixes.add(finding ? findingFix(finding, '') : `check the pod of that CSI driver on ${node}, and its log`);
   }
   if (why.length === 0) return explanation;
   return { ...explanation, health: 'suspect', why: [...why, ...explanation.why], fixes: [...fixes, ...explanation.fixes] };
 }
 
-async function hungMountOf(pod: Pod, sources: Sources): Promise<string | undefined> {
-  const mayHang = claimNamesOf(pod).length > 0 || pod.spec?.volumes?.some(({ hostPath, nfs, csi }) => hostPath || nfs || csi);
-  if (!mayHang) return undefined;
+async function recentEvent(pod: Pod, reason: string, sources: Sources): Promise<Event | undefined> {
+  const hasMounts = claimNamesOf(pod).length > 0 || pod.spec?.volumes?.some(({ hostPath, nfs, csi }) => hostPath || nfs || csi);
+  if (!hasMounts) return undefined;
 
-  const event = (await sources.events(pod)).find(({ reason }) => reason === 'MountUnresponsive');
-  if (!event?.lastTimestamp || sources.nowMs - Date.parse(event.lastTimestamp) > recentMs) return undefined;
-  return `${sinceText(event.lastTimestamp, sources.nowMs)} ago: ${event.message}`;
+  const event = (await sources.events(pod)).find((each) => each.reason === reason);
+  return sources.nowMs - Date.parse(event?.lastTimestamp ?? '') <= recentMs ? event : undefined;
 }

@@ -106,7 +106,13 @@ export async function inspectClaim(
   if (refusal) return refusedByNode(claim, refusal);
 
   const isAwaited = waitsForPod(storageClass) && !metadata.annotations?.[selectedNode];
-  if (isAwaited) return { ...awaiting(users, name), awaitsPod: true };
+  const provisioner = externalProvisionerOf(claim, storageClass);
+  const missing = provisioner ? await missingDriver(provisioner, name, sources) : undefined;
+  if (isAwaited) {
+    const { why, fixes } = awaiting(users, name);
+    return { state, why: why.concat(missing?.why ?? []), fixes: fixes.concat(missing?.fix ?? []), awaitsPod: true };
+  }
+  if (missing) return { ...causedBy(state, missing), why: [missing.why, ...messages] };
 
   const source = name && dataSourceOf(claim);
   if (source) {
@@ -130,7 +136,28 @@ export async function inspectClaim(
   const why = name
     ? `StorageClass ${name} has not provisioned a volume for it yet`
     : 'it has no StorageClass, and no existing PV matches';
-  return { state, why: [why, ...messages], fixes: ['create a PV that matches its size, access modes and selector'] };
+  const fix = provisioner
+    ? `check that its provisioner ${provisioner} is running, and read its log`
+    : 'create a PV that matches its size, access modes and selector';
+  return { state, why: [why, ...messages], fixes: [fix] };
+}
+
+/** Undefined if the volume is built in, or the PVC asks for an existing PV. */
+function externalProvisionerOf({ spec }: PersistentVolumeClaim, storageClass: StorageClass | undefined): string | undefined {
+  const { provisioner } = storageClass ?? {};
+  const isStatic = spec?.volumeName || spec?.selector || provisioner === 'kubernetes.io/no-provisioner';
+  return isStatic || provisioner === localProvisioner ? undefined : provisioner;
+}
+
+/** Also undefined if the caller may not list CSINodes. */
+async function missingDriver(driver: string, className: string, sources: Sources): Promise<Cause | undefined> {
+  // The name of a CSI driver has no slash.
+  const nodes = driver.includes('/') ? undefined : await sources.list(r.csiNodes);
+  if (!nodes || nodes.some(({ spec }) => spec.drivers?.some(({ name }) => name === driver))) return undefined;
+
+  const why = `StorageClass ${className} has the provisioner ${driver}, but no node has a CSI driver of that name`;
+  const fix = `install ${driver}, or find out why its pods do not run`;
+  return cause('volume-not-provisioned', why, fix);
 }
 
 /** Between its attempts, a PVC has Events that only say that it waits. */

@@ -338,6 +338,23 @@ test('a partitioned node releases attached volumes, and its pods get them back l
   await closed;
 });
 
+test('a pod that cannot end without its driver names it, and shows that its containers have stopped', async () => {
+  await attach(await bound('left'));
+  await lab.createPod('stuck', pod('left'));
+  await lab.running('stuck');
+  await driver.stop();
+  await registered(0);
+
+  await lab.api.delete(r.pods, 'stuck', { namespace, gracePeriodSeconds: 1 });
+  const event = await until('reported', () => lab.events.find((each) => each.pod === 'stuck' && each.reason === 'FailedUnmount'));
+  assert.match(event.message, name);
+  const { status } = await lab.podUntil('stuck', 'stopped', (now) => now.containerStatuses?.[0]?.state?.terminated);
+  assert.is(status?.phase, 'Running');
+
+  await driver.start();
+  await until('it is gone', async () => (await lab.api.list(r.pods)).items.every(({ metadata }) => metadata.name !== 'stuck'));
+});
+
 test('a driver that has gone is forgotten, and a new Node has its drivers', async () => {
   await driver.stop();
   await registered(0);

@@ -7,7 +7,10 @@ import { podFilesExist } from '../../../../src/agent/pods/linux/pod-files.ts';
 import { lastFile } from '../../../../src/agent/pods/pod-files.ts';
 import { type TeardownParts, tearDownPod, teardownSteps } from '../../../../src/agent/pods/teardown.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import { about } from '../../../../src/machinery/diagnosis/findings.ts';
 import type { Pod } from '../../../../src/machinery/kinds/types.ts';
+import { GrpcError } from '../../../../src/protocols/grpc/grpc-error.ts';
+import { StorageError } from '../../../../src/storage/errors.ts';
 import { test } from '../../../support/uvu.ts';
 
 const nothing = async () => undefined;
@@ -53,6 +56,27 @@ test('a sandbox no longer counts as complete once its network may be gone', asyn
     assert.not.ok(await podFilesExist(paths));
   } finally {
     rmSync(dataDir, { recursive: true });
+  }
+});
+
+test('a volume that its driver does not release is reported with that driver', async () => {
+  const finding = { type: 'driver-missing', driver: 'san.example.com' } as const;
+  for (const [error, expected] of [
+    [new StorageError('Volume', 'missing', about(finding)), finding],
+    [new GrpcError('Unavailable', 'connection refused'), undefined],
+  ] as const) {
+    const recorded: unknown[][] = [];
+    const records = [{ podUid: 'u', name: 'data', driver: finding.driver }];
+    const parts = partsWith({
+      network: { detach: nothing },
+      driverVolumes: { release: () => Promise.reject(error), inUse: async () => records },
+      events: { record: (...event: unknown[]) => recorded.push(event) },
+    });
+
+    assert.is(await tearDownPod(parts, pod, podPaths('/nowhere', 'u'), record).catch((thrown) => thrown), error);
+    const [, , reason, message, , found] = recorded[0] ?? [];
+    assert.equal([reason, found], ['FailedUnmount', expected]);
+    assert.match(String(message), finding.driver);
   }
 });
 
