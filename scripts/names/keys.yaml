@@ -179,6 +179,7 @@ Annotations that Kontiki sets on volumes:
   restored-from: [PV, "the backup that a restore or an import has sent to it, or `empty`"]
   resync-seconds-left: [PV, "the estimated rest of each replica's resync, as JSON"]
   scrub-progress: [PV, "the running scrub, as JSON"]
+  snapshot-aliases: [PV, the pre-provisioned VolumeSnapshots that are bound to it]
   snapshot-deleted: [PV, the retained volume of a deleted VolumeSnapshot]
   source-node: [PV, "its node in the cluster that it was [migrated](../user/migration.md) from"]
   trash-retention: [PV, "how long its data will stay in the [trash](../user/volume-trash.md)"]

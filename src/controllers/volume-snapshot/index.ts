@@ -1,88 +1,88 @@
 /**
- * Takes snapshots of `local` volumes if the snapshot CRDs exist, and reports snapshots that cannot be taken at all. CSI
- * snapshots: ../csi/snapshotter.
+ * Binds VolumeSnapshots to their contents, and deletes those with them. Defers to the upstream snapshot controller if it is
+ * installed. The snapshots themselves are taken by ./built-in and ../csi/snapshotter.
  */
-import { destroy } from '../../lib/removal.ts';
-import { keyOf } from '../../machinery/client/informer.ts';
-import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
+import { periodLeftMs } from '../../lib/time/stored-time.ts';
+import { keyOf, splitKey } from '../../machinery/client/informer.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound, unless } from '../../machinery/values/status.ts';
 import { localClassName, localDriver } from '../../machinery/volumes/local.ts';
 import * as s from '../../machinery/volumes/snapshots.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { queueController } from '../queue-controller.ts';
-import { writeStatus } from '../same.ts';
-import { contentFor, contentNameOf, type Plan, planSnapshot, readiness } from './plan.ts';
+import { deleteUnchanged, queueController } from '../queue-controller.ts';
+import { contentNameOf, contentOf, type Plan, planBesideUpstream, planSnapshot, snapshotStatus } from './plan.ts';
 import type { SnapshotKinds } from './snapshot-kinds.ts';
 import { SnapshotWriter } from './snapshot-writer.ts';
-import { defaultClass, driverOf, isDefault } from './source.ts';
+import { beingDeleted, defaultClass, driverOf, isDefault } from './source.ts';
 
-const retryMs = 5_000;
+/** No event signals the changes of PVCs. */
+const claimMs = 5_000;
+/** How long a new snapshot is left to the upstream controller alone, and how often its removal is checked for. */
+const upstreamMs = 30_000;
 
-export function volumeSnapshotController(context: ControllerContext, kinds: SnapshotKinds): Controller {
+export function volumeSnapshotController(
+  context: ControllerContext,
+  kinds: SnapshotKinds,
+  isUpstreamInstalled: () => Promise<boolean>,
+): Controller {
   const { client, clock } = context;
   const volumes = context.informer(r.persistentVolumes);
   const claims = context.informer(r.persistentVolumeClaims);
   const recorder = context.recorder('snapshot-controller');
   const writer = new SnapshotWriter(client, clock, recorder);
-  const controller = queueController(context, {
+  const { queue, ...controller } = queueController(context, {
     name: 'volume-snapshot',
-    concurrency: 1,
+    concurrency: 4,
     keysOf: s.volumeSnapshots,
     reconcile,
     start: (signal) => void kinds.start(signal),
   });
-  volumes.onChange(({ object }) => {
-    const { namespace, name } = object.spec?.claimRef ?? {};
-    if (s.isSnapshot(object)) controller.queue.add(`${namespace}/${name}`);
-  });
 
   kinds.onChange((kind, object) => {
-    if (kind === s.volumeSnapshots) return controller.queue.add(keyOf(object));
-    for (const snapshot of kinds.all(s.volumeSnapshots)) controller.queue.add(keyOf(snapshot));
+    if (kind === s.volumeSnapshots) queue.add(keyOf(object));
+    else if (kind === s.volumeSnapshotContents) {
+      const { name, namespace } = (object as s.VolumeSnapshotContent).spec.volumeSnapshotRef;
+      queue.add(`${namespace}/${name}`);
+    } else for (const snapshot of kinds.all(s.volumeSnapshots)) queue.add(keyOf(snapshot));
   });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    const [namespace = '', name = ''] = key.split('/');
+    const hasUpstream = await isUpstreamInstalled();
+    const { namespace, name } = splitKey(key);
     const snapshot = kinds.get(s.volumeSnapshots, namespace, name);
-    if (!kinds.known) return;
-    await markRetained(key, snapshot, signal);
-    if (!snapshot) return;
+    if (!kinds.known || !snapshot) return;
     // The watch delivers the new class.
     if (await provideClass(signal)) return;
+
+    const { creationTimestamp, deletionTimestamp } = snapshot.metadata;
+    if (hasUpstream) {
+      const leftMs = periodLeftMs(Date.parse(creationTimestamp ?? ''), upstreamMs, clock.wallMs());
+      if (leftMs > 0) return queue.addAfter(key, leftMs);
+      if (deletionTimestamp || !snapshot.status?.readyToUse) queue.addAfter(key, upstreamMs);
+    }
+
     const planWith = (contents: readonly s.VolumeSnapshotContent[]) =>
-      planSnapshot(snapshot, {
+      (hasUpstream ? planBesideUpstream : planSnapshot)(snapshot, {
         classes: kinds.all(s.volumeSnapshotClasses),
         contents,
         claims: claims.list(namespace),
         volumes: volumes.list(),
       });
     let plan = planWith(kinds.all(s.volumeSnapshotContents));
-    if (plan.step === 'end' && plan.volumes.length > 0) {
-      // The cache may not show a new Retain policy yet.
+    if (plan.step === 'release') {
+      // The cache may not show a new content yet, which would be left behind.
       const content = await ifFound(client.get(s.volumeSnapshotContents, contentNameOf(snapshot), { signal }));
-      plan = planWith(content ? [content] : []);
+      if (content) plan = planWith([content]);
     }
     await take(snapshot, plan, signal);
   }
 
-  /** PVCs name their source, so only the volume of the snapshot that has the name now may answer to it. */
-  async function markRetained(key: string, snapshot: s.VolumeSnapshot | undefined, signal: AbortSignal): Promise<void> {
-    for (const { metadata, spec } of volumes.list().filter(s.isSnapshot)) {
-      const { namespace, name, uid } = spec?.claimRef ?? {};
-      const mark = uid === snapshot?.metadata.uid ? undefined : 'true';
-      if (`${namespace}/${name}` !== key || metadata.deletionTimestamp || metadata.annotations?.[s.snapshotDeleted] === mark)
-        continue;
-
-      const patch = { metadata: { annotations: { [s.snapshotDeleted]: mark ?? null } } };
-      await ifFound(client.patch(r.persistentVolumes, metadata.name, 'merge', patch, { signal }));
-    }
-  }
-
   /** Creates a class, so that users need not name one. A no-op if a class has the driver's own name, or is its default. */
   async function provideClass(signal: AbortSignal): Promise<boolean> {
-    const classes = kinds.all(s.volumeSnapshotClasses).filter((each) => driverOf(each) === localDriver);
-    if (classes.some((each) => each.driver === localDriver || isDefault(each))) return false;
+    const isEnough = (each: s.VolumeSnapshotClass) =>
+      each.metadata.name === localClassName || each.driver === localDriver || (driverOf(each) === localDriver && isDefault(each));
+    if (kinds.all(s.volumeSnapshotClasses).some(isEnough)) return false;
+
     const metadata = { name: localClassName, annotations: { [defaultClass]: 'true' } };
     const snapshotClass = { metadata, driver: localDriver, deletionPolicy: 'Delete' as const };
     await unless('AlreadyExists', client.create<s.VolumeSnapshotClass>(s.volumeSnapshotClasses, snapshotClass, { signal }));
@@ -90,43 +90,47 @@ export function volumeSnapshotController(context: ControllerContext, kinds: Snap
   }
 
   async function take(snapshot: s.VolumeSnapshot, plan: Plan, signal: AbortSignal): Promise<void> {
+    const update = (content: s.VolumeSnapshotContent) => ifFound(client.update(s.volumeSnapshotContents, content, { signal }));
     switch (plan.step) {
       case 'none':
         return;
-      case 'refuse': {
-        // No event signals the PVC's creation.
-        controller.queue.addAfter(keyOf(snapshot), retryMs);
-        return writer.refuse(snapshot, 'SnapshotContentCreationFailed', plan.message, signal);
-      }
+      case 'refuse':
+        queue.addAfter(keyOf(snapshot), claimMs);
+        return writer.refuse(snapshot, plan.reason, plan.message, signal);
+      case 'name-class':
+        return writer.nameClass(snapshot, plan.name, signal);
       case 'protect':
         return writer.protect(snapshot, signal);
-      case 'take': {
-        const { namespace, name } = snapshot.metadata;
-        const { volume, content } = contentFor(snapshot, plan);
-        await unless('AlreadyExists', client.create<s.VolumeSnapshotContent>(s.volumeSnapshotContents, content, { signal }));
-        await unless('AlreadyExists', client.create<PersistentVolume>(r.persistentVolumes, volume, { signal }));
-        recorder.record(snapshot, 'Normal', 'CreatingSnapshot', `Waiting for a snapshot ${namespace}/${name} to be created.`);
+      case 'make': {
+        await unless('AlreadyExists', client.create(s.volumeSnapshotContents, contentOf(snapshot, plan), { signal }));
+        const message = `Waiting for a snapshot ${keyOf(snapshot)} to be created by the CSI driver.`;
+        return recorder.record(snapshot, 'Normal', 'CreatingSnapshot', message);
+      }
+      case 'bind': {
+        const { spec } = plan.content;
+        const volumeSnapshotRef = { ...spec.volumeSnapshotRef, uid: snapshot.metadata.uid ?? '' };
+        await update({ ...plan.content, spec: { ...spec, volumeSnapshotRef } });
         return;
       }
-      case 'report': {
-        const { ofSnapshot, ofContent } = readiness(plan, clock.wallMs());
-        await writeStatus(client, s.volumeSnapshotContents, plan.content, ofContent, signal);
-        return writer.report(snapshot, ofSnapshot, signal);
-      }
+      case 'report':
+        return writer.report(snapshot, snapshotStatus(plan.content), signal);
       case 'wait':
-        controller.queue.addAfter(keyOf(snapshot), retryMs);
+        queue.addAfter(keyOf(snapshot), claimMs);
         return writer.wait(snapshot);
-      case 'end': {
-        const reason = { type: 'object-deleted', kind: s.volumeSnapshots.kind, name: keyOf(snapshot) } as const;
-        for (const { metadata } of plan.volumes) {
-          await destroy(`PersistentVolume ${metadata.name}`, { reason, logger: context.logger }, () =>
-            ifFound(client.delete(r.persistentVolumes, metadata.name, { signal })),
-          );
-        }
-        for (const { metadata } of plan.contents)
-          await ifFound(client.delete(s.volumeSnapshotContents, metadata.name, { signal }));
-        return writer.release(snapshot, signal);
+      case 'mark': {
+        const { metadata } = plan.content;
+        await update({
+          ...plan.content,
+          metadata: { ...metadata, annotations: { ...metadata.annotations, [beingDeleted]: 'yes' } },
+        });
+        return;
       }
+      case 'delete':
+        // The policy that was read must still hold.
+        await ifFound(deleteUnchanged(client, s.volumeSnapshotContents, plan.content, { signal }));
+        return;
+      case 'release':
+        return writer.release(snapshot, signal);
     }
   }
 

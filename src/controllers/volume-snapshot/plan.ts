@@ -1,137 +1,139 @@
-/** Plans the next step for a VolumeSnapshot. Pure. Source: Kubernetes documentation, "Volume Snapshots". */
-import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
-import { formatBytes, quantityValue } from '../../machinery/values/quantity.ts';
-import { modeOf, provisionedBy } from '../../machinery/volumes/binding.ts';
+/**
+ * Plans the next step for a VolumeSnapshot of any driver. Names and annotations match the upstream snapshot controller, so that
+ * either can take over. Pure. Source: Kubernetes documentation, "Volume Snapshots".
+ */
+import { formatBytes } from '../../machinery/values/quantity.ts';
+import { modeOf } from '../../machinery/volumes/binding.ts';
+import { localDriver } from '../../machinery/volumes/local.ts';
 import {
-  isProvisioned,
-  localDriver,
-  localFinalizer,
-  localProvisioner,
-  localSize,
-  localSource,
-  localVolumeOf,
-  onNode,
-} from '../../machinery/volumes/local.ts';
-import {
-  cloneAnnotations,
+  snapshotGroup,
   type VolumeSnapshot,
   type VolumeSnapshotContent,
   volumeSnapshots,
 } from '../../machinery/volumes/snapshots.ts';
-import { boundFinalizer, driverOf, isDefault, isNeeded, isOf, type Known, type Source, sourceOf } from './source.ts';
+import { contentAnnotations } from './secrets.ts';
+import {
+  beingDeleted,
+  boundFinalizer,
+  contentFinalizer,
+  driverOf,
+  isNeeded,
+  isOf,
+  type Known,
+  type Source,
+  sourceOf,
+  upstreamFinalizer,
+} from './source.ts';
 
 export type Plan =
   | { step: 'none' }
-  | { step: 'refuse'; message: string }
+  | { step: 'refuse'; reason: string; message: string }
+  | { step: 'name-class'; name: string }
   | { step: 'protect' }
-  | ({ step: 'take' } & Source)
-  | { step: 'report'; content: VolumeSnapshotContent; volume: PersistentVolume }
+  | ({ step: 'make' } & Source)
+  /** A pre-existing content for this snapshot. */
+  | { step: 'bind'; content: VolumeSnapshotContent }
+  | { step: 'report'; content: VolumeSnapshotContent }
   /** Deleted, but a PVC still needs it. */
   | { step: 'wait' }
-  /** Deletes these, and releases the snapshot. */
-  | { step: 'end'; contents: VolumeSnapshotContent[]; volumes: PersistentVolume[] };
+  /** Gives the content the annotation `beingDeleted`. */
+  | { step: 'mark'; content: VolumeSnapshotContent }
+  | { step: 'delete'; content: VolumeSnapshotContent }
+  | { step: 'release' };
+
+const contentMissing: Plan = { step: 'refuse', reason: 'SnapshotContentMissing', message: 'VolumeSnapshotContent is missing' };
 
 export function planSnapshot(snapshot: VolumeSnapshot, known: Known): Plan {
-  const { metadata, spec } = snapshot;
-  const isProtected = metadata.finalizers?.includes(boundFinalizer);
+  const { metadata, spec, status } = snapshot;
   const content = known.contents.find((each) => isOf(each, snapshot));
-  if (content && content.spec.driver !== localDriver) return { step: 'none' };
-  const volume = known.volumes.find((each) => each.spec?.claimRef?.uid === metadata.uid);
-  if (metadata.deletionTimestamp) {
-    if (!isProtected) return { step: 'none' };
-    if (content && isNeeded(snapshot, known.claims)) return { step: 'wait' };
-    const isKept = content ? content.spec.deletionPolicy === 'Retain' : !isDeletedByClass(snapshot, known);
-    return { step: 'end', contents: content && !isKept ? [content] : [], volumes: volume && !isKept ? [volume] : [] };
+  if (metadata.deletionTimestamp) return planEnd(snapshot, content, known);
+
+  const protectedOr = (plan: Plan): Plan => (metadata.finalizers?.includes(boundFinalizer) ? plan : { step: 'protect' });
+  if (content) return protectedOr({ step: 'report', content });
+
+  const named = spec.source.volumeSnapshotContentName;
+  if (named) {
+    const given = known.contents.find((each) => each.metadata.name === named);
+    if (!given) return contentMissing;
+    const { name, namespace, uid } = given.spec.volumeSnapshotRef;
+    if (name === metadata.name && namespace === metadata.namespace && !uid) return protectedOr({ step: 'bind', content: given });
+    const message = `VolumeSnapshotContent [${named}] is bound to a different snapshot`;
+    return { step: 'refuse', reason: 'SnapshotContentMisbound', message };
   }
-  if (content && volume) return { step: 'report', content, volume };
-  const contentName = spec.source.volumeSnapshotContentName;
-  if (contentName) {
-    const isLocal = known.contents.find((each) => each.metadata.name === contentName)?.spec.driver === localDriver;
-    return isLocal ? { step: 'refuse', message: onlyOfClaims } : { step: 'none' };
-  }
+
+  // A second content could have other data, or the policy Delete where the first had Retain.
+  if (status?.boundVolumeSnapshotContentName) return contentMissing;
   const source = sourceOf(snapshot, known);
-  if ('message' in source) return { step: 'refuse', message: source.message };
-  if (driverOf(source.snapshotClass) !== localDriver) return { step: 'none' };
-  // A second attempt would present other data as this snapshot.
-  if (!volume && (content?.status?.readyToUse || snapshot.status?.creationTime)) return { step: 'refuse', message: dataGone };
-  if (content && content.spec.source.volumeHandle !== localVolumeOf(source.original)?.handle)
-    return { step: 'refuse', message: sourceReplaced };
-  return isProtected ? { step: 'take', ...source } : { step: 'protect' };
+  if ('message' in source) return { step: 'refuse', reason: 'SnapshotContentCreationFailed', message: source.message };
+  return protectedOr({ step: 'make', ...source });
 }
 
-/** If the content is missing, the data is deleted only if the class is known to require it. */
-function isDeletedByClass({ spec: { volumeSnapshotClassName: name } }: VolumeSnapshot, { classes }: Known): boolean {
-  const possible = classes.filter((each) =>
-    name ? each.metadata.name === name : driverOf(each) === localDriver && isDefault(each),
+function planEnd(snapshot: VolumeSnapshot, content: VolumeSnapshotContent | undefined, { claims }: Known): Plan {
+  if (!snapshot.metadata.finalizers?.some((each) => each === boundFinalizer || each === upstreamFinalizer))
+    return { step: 'none' };
+  if (!content) return { step: 'release' };
+  if (isNeeded(snapshot, claims)) return { step: 'wait' };
+
+  if (content.metadata.annotations?.[beingDeleted] === undefined) return { step: 'mark', content };
+  if (content.spec.deletionPolicy === 'Retain') return { step: 'release' };
+  return content.metadata.deletionTimestamp ? { step: 'none' } : { step: 'delete', content };
+}
+
+/**
+ * The step for a snapshot that the upstream controller has had time for. That controller ignores a snapshot whose class it cannot
+ * find, and may itself be down, or be another program of that name. Built-in volumes do not depend on it then.
+ */
+export function planBesideUpstream(snapshot: VolumeSnapshot, known: Known): Plan {
+  const { metadata, spec, status } = snapshot;
+  if (metadata.finalizers?.includes(upstreamFinalizer)) return { step: 'none' };
+
+  const content = known.contents.find(
+    (each) => isOf(each, snapshot) || each.metadata.name === spec.source.volumeSnapshotContentName,
   );
-  return possible.length > 0 && possible.every(({ deletionPolicy }) => deletionPolicy === 'Delete');
+  const source = sourceOf(snapshot, known);
+  const snapshotClass = 'message' in source ? undefined : source.snapshotClass;
+  const name = content ? content.spec.volumeSnapshotClassName : snapshotClass?.metadata.name;
+  const lacksClass = spec.source.persistentVolumeClaimName && !spec.volumeSnapshotClassName;
+  if (lacksClass && name) return { step: 'name-class', name };
+
+  const owner = content?.spec ?? snapshotClass;
+  const plan = planSnapshot(snapshot, known);
+  if (plan.step === 'release' && !content) return plan;
+  // Each controller would keep replacing the other's error.
+  const isOnlyError = plan.step === 'refuse' || (plan.step === 'report' && status?.readyToUse === content?.status?.readyToUse);
+  return owner && driverOf(owner) === localDriver && !isOnlyError ? plan : { step: 'none' };
 }
 
-export const contentNameOf = ({ metadata }: VolumeSnapshot): string => `snapcontent-${metadata.uid}`;
+export const contentNameOf = ({ metadata, spec }: VolumeSnapshot): string =>
+  spec.source.volumeSnapshotContentName ?? `snapcontent-${metadata.uid}`;
 
-const dataGone = 'the PersistentVolume with the data of this snapshot was deleted';
-const sourceReplaced = 'its PVC was replaced before the snapshot was taken';
-const onlyOfClaims = 'this driver can only snapshot PVCs: set persistentVolumeClaimName';
-
-/** The snapshot's content, and the volume that holds its data. */
-export function contentFor(snapshot: VolumeSnapshot, { snapshotClass, original }: Source) {
+/** Throws an Error if the class has an incomplete secret reference. */
+export function contentOf(
+  snapshot: VolumeSnapshot,
+  { snapshotClass, original }: Source,
+): Omit<VolumeSnapshotContent, 'apiVersion' | 'kind'> {
   const { name, namespace = '', uid = '' } = snapshot.metadata;
-  const reference = { apiVersion: 'snapshot.storage.k8s.io/v1', kind: volumeSnapshots.kind, name, namespace, uid };
-  const { handle, node } = localVolumeOf(original)!;
-  const held = `snapshot-${uid}`;
-  const volumeMode = modeOf(original);
-  const volume = {
-    metadata: {
-      name: held,
-      annotations: { [provisionedBy]: localProvisioner, ...cloneAnnotations(original) },
-      finalizers: [localFinalizer],
-    },
-    spec: {
-      accessModes: ['ReadWriteOnce'],
-      capacity: original.spec?.capacity ?? {},
-      claimRef: reference,
-      csi: localSource(held, node, volumeMode),
-      nodeAffinity: onNode(node),
-      persistentVolumeReclaimPolicy: 'Delete',
-      volumeMode,
-    },
-  };
-  const content = {
-    metadata: { name: contentNameOf(snapshot) },
+  const annotations = contentAnnotations(snapshotClass, snapshot);
+  return {
+    metadata: { name: contentNameOf(snapshot), annotations, finalizers: [contentFinalizer] },
     spec: {
       deletionPolicy: snapshotClass.deletionPolicy,
-      driver: localDriver,
-      source: { volumeHandle: handle },
-      sourceVolumeMode: volumeMode,
+      driver: driverOf(snapshotClass),
+      source: { volumeHandle: original.spec!.csi!.volumeHandle },
+      sourceVolumeMode: modeOf(original),
       volumeSnapshotClassName: snapshotClass.metadata.name,
-      volumeSnapshotRef: reference,
+      volumeSnapshotRef: { apiVersion: `${snapshotGroup}/v1`, kind: volumeSnapshots.kind, name, namespace, uid },
     },
   };
-  return { volume, content };
 }
 
-/** The statuses of a snapshot and its content, derived from the backing volume. */
-export function readiness({ content, volume }: { content: VolumeSnapshotContent; volume: PersistentVolume }, nowMs: number) {
-  const readyToUse = isProvisioned(volume) && volume.status?.phase === 'Bound';
-  const bytes = Number(volume.metadata.annotations?.[localSize] ?? quantityValue(volume.spec?.capacity?.storage ?? '0'));
-  // The time is in nanoseconds, which a double does not hold exactly.
-  const createdNs = content.status?.creationTime ?? BigInt(Math.round(nowMs)) * 1_000_000n;
-  const createdAt = new Date(Number(createdNs) / 1e6).toISOString().replace(/\.\d+/, '');
-  const created = readyToUse ? { creationTime: createdAt } : {};
-  const { phase, message = '' } = volume.status ?? {};
-  const failed = phase === 'Failed' ? { error: { message } } : {};
+export function snapshotStatus({ metadata, status = {} }: VolumeSnapshotContent): VolumeSnapshot['status'] {
+  const { creationTime, restoreSize, readyToUse = false, error } = status;
   return {
-    ofSnapshot: {
-      boundVolumeSnapshotContentName: content.metadata.name,
-      readyToUse,
-      ...created,
-      ...(readyToUse ? { restoreSize: formatBytes(bytes) } : {}),
-      ...failed,
-    },
-    ofContent: {
-      readyToUse,
-      ...(readyToUse ? { creationTime: createdNs, restoreSize: bytes, snapshotHandle: volume.metadata.name } : {}),
-      ...failed,
-    },
+    boundVolumeSnapshotContentName: metadata.name,
+    readyToUse,
+    ...(creationTime ? { creationTime: new Date(Number(creationTime) / 1e6).toISOString().replace(/\.\d+/, '') } : {}),
+    ...(restoreSize ? { restoreSize: formatBytes(restoreSize) } : {}),
+    ...(error ? { error } : {}),
   };
 }

@@ -1,4 +1,4 @@
-/** VolumeSnapshot writes shared by the snapshot controllers. */
+/** Writes the finalizers and the status of VolumeSnapshots, with their Events. */
 
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -7,7 +7,7 @@ import { ifFound } from '../../machinery/values/status.ts';
 import * as s from '../../machinery/volumes/snapshots.ts';
 import { sameStatus } from '../same.ts';
 import { withoutFinalizer } from '../storage-protection/plan.ts';
-import { boundFinalizer } from './source.ts';
+import { boundFinalizer, upstreamFinalizer } from './source.ts';
 
 export class SnapshotWriter {
   readonly #client: Client;
@@ -36,8 +36,13 @@ export class SnapshotWriter {
     await this.#write({ ...snapshot, metadata: { ...snapshot.metadata, finalizers } }, signal);
   }
 
+  /** The upstream controller may have been removed since it added its finalizer. */
   async release(snapshot: s.VolumeSnapshot, signal: AbortSignal): Promise<void> {
-    await ifFound(this.#write(withoutFinalizer(snapshot, boundFinalizer), signal));
+    await ifFound(this.#write(withoutFinalizer(withoutFinalizer(snapshot, boundFinalizer), upstreamFinalizer), signal));
+  }
+
+  async nameClass(snapshot: s.VolumeSnapshot, volumeSnapshotClassName: string, signal: AbortSignal): Promise<void> {
+    await this.#write({ ...snapshot, spec: { ...snapshot.spec, volumeSnapshotClassName } }, signal);
   }
 
   async report(snapshot: s.VolumeSnapshot, status: s.VolumeSnapshot['status'], signal: AbortSignal): Promise<void> {

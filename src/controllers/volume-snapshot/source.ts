@@ -11,6 +11,12 @@ import {
 
 /** Keeps a snapshot until its content is handled. */
 export const boundFinalizer = 'snapshot.storage.kubernetes.io/volumesnapshot-bound-protection';
+/** The upstream snapshot controller puts it on every snapshot that it manages. */
+export const upstreamFinalizer = 'snapshot.storage.kubernetes.io/volumesnapshot-as-source-protection';
+/** Keeps a content until the driver has deleted its snapshot. */
+export const contentFinalizer = 'snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-protection';
+/** With this annotation of a content, the snapshot controller tells the driver that the snapshot no longer needs it. */
+export const beingDeleted = 'snapshot.storage.kubernetes.io/volumesnapshot-being-deleted';
 export const defaultClass = 'snapshot.storage.kubernetes.io/is-default-class';
 
 export interface Known {
@@ -27,14 +33,25 @@ export interface Source {
   original: PersistentVolume;
 }
 
-/** A class may name the built-in driver as StorageClasses do, since the two names are the same for CSI drivers. */
-export const driverOf = ({ driver }: VolumeSnapshotClass): string => (driver === localProvisioner ? localDriver : driver);
+/** A class or content may name the built-in driver as StorageClasses do, since the two names are the same for CSI drivers. */
+export const driverOf = ({ driver }: { driver: string }): string => (driver === localProvisioner ? localDriver : driver);
 
 export const isDefault = ({ metadata }: VolumeSnapshotClass): boolean => metadata.annotations?.[defaultClass] === 'true';
 
 /** Whether the content is bound to the snapshot. */
-export const isOf = ({ spec }: VolumeSnapshotContent, { metadata }: VolumeSnapshot): boolean =>
-  spec.volumeSnapshotRef.uid !== undefined && spec.volumeSnapshotRef.uid === metadata.uid;
+export function isOf({ metadata, spec }: VolumeSnapshotContent, snapshot: VolumeSnapshot): boolean {
+  const { uid } = spec.volumeSnapshotRef;
+  const named = snapshot.spec.source.volumeSnapshotContentName;
+  const isWanted = named ? named === metadata.name : spec.source.volumeHandle !== undefined;
+  return uid !== undefined && uid === snapshot.metadata.uid && isWanted;
+}
+
+/** Whether the content is deleted, and its driver may act on that. `snapshot`: the one that it is bound to. */
+export function isEnding({ metadata }: VolumeSnapshotContent, snapshot: VolumeSnapshot | undefined): boolean {
+  if (!metadata.deletionTimestamp) return false;
+  // Backup tools copy the annotations of contents.
+  return !snapshot || (snapshot.metadata.deletionTimestamp !== undefined && metadata.annotations?.[beingDeleted] !== undefined);
+}
 
 /** Whether a PVC is still to be restored from the snapshot, which must be kept until then. */
 export function isNeeded({ metadata: { name } }: VolumeSnapshot, claims: Known['claims']): boolean {

@@ -4,14 +4,17 @@ import type { Informer } from '../client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../kinds/kind-types.ts';
 import type { Pod } from '../kinds/types.ts';
 import { claimKeysOf } from './pod-claims.ts';
-import { dataSourceOf } from './snapshots.ts';
+import { aliasesOf, dataSourceOf } from './snapshots.ts';
 
 const claimIndex = 'claim';
 const free = '';
 
 /** The PVs that reference the PVC or snapshot with this key. */
 export function volumesNaming(volumes: Informer<PersistentVolume>, key: string): PersistentVolume[] {
-  volumes.addIndex(claimIndex, ({ spec }) => [spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : free]);
+  volumes.addIndex(claimIndex, (volume) => {
+    const { claimRef } = volume.spec ?? {};
+    return claimRef ? [`${claimRef.namespace}/${claimRef.name}`, ...aliasesOf(volume)] : [free];
+  });
   return volumes.byIndex(claimIndex, key);
 }
 
@@ -21,7 +24,7 @@ export function volumesFor(volumes: Informer<PersistentVolume>, claims: readonly
     const { namespace, name } = claim.metadata;
     return [name, dataSourceOf(claim)?.name ?? name].map((each) => `${namespace}/${each}`);
   });
-  return [...new Set([...keys, free])].flatMap((key) => volumesNaming(volumes, key));
+  return [...new Set([...keys, free].flatMap((key) => volumesNaming(volumes, key)))];
 }
 
 /** The pods that reference the PVC with this key, including unscheduled and terminated ones. */

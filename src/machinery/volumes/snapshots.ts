@@ -16,6 +16,8 @@ export const copyOfUid = 'kontiki.io/copy-of-uid';
 export const cloneTarget = 'kontiki.io/clone-to';
 /** Marks the retained volume of a deleted VolumeSnapshot, whose name may now belong to another snapshot. */
 export const snapshotDeleted = 'kontiki.io/snapshot-deleted';
+/** The pre-provisioned VolumeSnapshots that are bound to the volume, as NAMESPACE/NAME, comma-separated. */
+export const snapshotAliases = 'kontiki.io/snapshot-aliases';
 
 /** The annotations of a volume that is to clone this one. */
 export const cloneAnnotations = ({ metadata: { name, uid } }: PersistentVolume): Record<string, string> => ({
@@ -78,6 +80,10 @@ export function isSnapshot({ spec }: PersistentVolume): boolean {
   return spec?.claimRef?.kind === volumeSnapshots.kind;
 }
 
+export function aliasesOf(volume: PersistentVolume): string[] {
+  return (isSnapshot(volume) && volume.metadata.annotations?.[snapshotAliases]?.split(',')) || [];
+}
+
 export function dataSourceOf({ spec }: PersistentVolumeClaim) {
   return spec?.dataSourceRef ?? spec?.dataSource ?? undefined;
 }
@@ -99,10 +105,13 @@ export function sourceVolume(claim: PersistentVolumeClaim, volumes: readonly Per
   const source = dataSourceOf(claim);
   if (!source) return undefined;
 
-  const [found, ...others] = volumes.filter(({ metadata, spec, status }) => {
+  const key = `${claim.metadata.namespace}/${source.name}`;
+  const [found, ...others] = volumes.filter((volume) => {
+    const { metadata, spec, status } = volume;
     const { kind, name, namespace } = spec?.claimRef ?? {};
-    const isSame = kind === source.kind && name === source.name && namespace === claim.metadata.namespace;
-    const isFormer = status?.phase === 'Released' || status?.phase === 'Failed' || metadata.annotations?.[snapshotDeleted];
+    const isOwn = `${namespace}/${name}` === key && !metadata.annotations?.[snapshotDeleted];
+    const isSame = kind === source.kind && (isOwn || aliasesOf(volume).includes(key));
+    const isFormer = status?.phase === 'Released' || status?.phase === 'Failed';
     return isSame && status?.phase !== 'Available' && !isFormer && !metadata.deletionTimestamp;
   });
   // Of several, one belongs to a deleted object of that name, and is about to be marked.

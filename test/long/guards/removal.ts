@@ -100,9 +100,21 @@ export const removalGuards: GuardedFile[] = [
     [['a stale cache deletes a CSI snapshot', "|| current?.spec.deletionPolicy !== 'Delete'", '']],
   ),
   guarded(
-    'controllers/volume-snapshot/index.ts',
-    ['unit/controllers/stale-deletions'],
-    [['a stale cache deletes a local snapshot', 'plan = planWith(content ? [content] : []);', '']],
+    'controllers/volume-snapshot/built-in/index.ts',
+    ['unit/controllers/volume-snapshot/built-in'],
+    [
+      [
+        'a stale cache deletes a built-in snapshot',
+        'const bindings: Binding[] = []; for (const content of items.filter(',
+        'const bindings: Binding[] = []; for (const content of kinds.all(s.volumeSnapshotContents).filter(',
+      ],
+      ['a handle deletes the volume of a PVC', '&& holdsSnapshot(volume) && !volume', '&& !volume'],
+    ],
+  ),
+  guarded(
+    'controllers/volume-snapshot/built-in/plan.ts',
+    ['unit/controllers/volume-snapshot/built-in'],
+    [['a snapshot is deleted under another content', 'if (!bindings.every(', 'if (!bindings.some(']],
   ),
   guarded(
     'controllers/namespace/index.ts',

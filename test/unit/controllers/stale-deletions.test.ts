@@ -132,7 +132,7 @@ for (const [policy, left] of [
   ['Retain', 1],
   ['Delete', 0],
 ] as const) {
-  test(`a local snapshot whose content is missing follows the policy ${policy} of its class`, () =>
+  test(`a local snapshot that is deleted together with its content follows the policy ${policy}`, () =>
     withStorage(async (storage) => {
       await boundLocally(storage);
       const content = await takeSnapshot(storage, localDriver, policy);

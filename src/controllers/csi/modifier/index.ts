@@ -7,9 +7,9 @@ import * as r from '../../../machinery/resources/resources.ts';
 import { isGrpcError } from '../../../protocols/grpc/grpc-error.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { objectController } from '../../queue-controller.ts';
+import { secretIn } from '../../secret-refs.ts';
 import { type ClaimStatusUpdate, updateClaimStatus } from '../claim-status.ts';
 import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
-import { secretIn } from '../secret-refs.ts';
 import { cannotModify, isChanging, modifySecret, whyNotModified } from './plan.ts';
 
 /** Retry delay after a refusal. A different or previously missing class is tried at once. */

@@ -19,10 +19,10 @@ import { controllerCapabilities } from '../../../protocols/csi/calls.ts';
 import { GrpcError, isGrpcError, isUncertain } from '../../../protocols/grpc/grpc-error.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
 import { objectRefOf, queueController } from '../../queue-controller.ts';
+import { secretIn } from '../../secret-refs.ts';
 import { withoutFinalizer } from '../../storage-protection/plan.ts';
 import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
 import { cannotModify, otherDriver } from '../modifier/plan.ts';
-import { secretIn } from '../secret-refs.ts';
 import { claimParameters, inSameDir, refusesClaimParameters } from './claim-directories.ts';
 import {
   defaultFsType,

@@ -13,8 +13,8 @@ import { claimReference, provisionedBy } from '../../../machinery/volumes/bindin
 import type { VolumeSnapshotContent } from '../../../machinery/volumes/snapshots.ts';
 import type { CsiVolume, RequestOf } from '../../../protocols/csi/calls.ts';
 import { capabilityOf } from '../../../protocols/csi/volumes.ts';
+import { type SecretRef, secretAnnotations } from '../../secret-refs.ts';
 import { modifySecret } from '../modifier/plan.ts';
-import { type SecretRef, secretAnnotations } from '../secret-refs.ts';
 
 /** Keeps the object until the driver has deleted the volume. Sidecars use the same name. */
 export const provisionerFinalizer = 'external-provisioner.volume.kubernetes.io/finalizer';

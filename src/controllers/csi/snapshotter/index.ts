@@ -1,64 +1,47 @@
-/**
- * Creates and deletes CSI snapshots. Defers to the driver's snapshotter sidecar if it has one, and leaves VolumeSnapshots to the
- * upstream snapshot controller if installed.
- */
+/** Creates and deletes the snapshots of CSI drivers. Defers to the driver's snapshotter sidecar if it has one. */
 
 import { errorMessage } from '../../../lib/errors.ts';
 import { destroy } from '../../../lib/removal.ts';
-import { keyOf, splitKey } from '../../../machinery/client/informer.ts';
 import * as r from '../../../machinery/resources/resources.ts';
-import { ifFound, isReason, unless } from '../../../machinery/values/status.ts';
+import { ifFound, isReason } from '../../../machinery/values/status.ts';
 import { localDriver } from '../../../machinery/volumes/local.ts';
 import * as s from '../../../machinery/volumes/snapshots.ts';
 import type { CsiSnapshot } from '../../../protocols/csi/calls.ts';
 import { isUncertain } from '../../../protocols/grpc/grpc-error.ts';
 import type { Controller, ControllerContext } from '../../context.ts';
-import { deleteUnchanged, objectRefOf, queueController } from '../../queue-controller.ts';
+import { queueController } from '../../queue-controller.ts';
 import { withoutFinalizer } from '../../storage-protection/plan.ts';
+import { secretOfContent } from '../../volume-snapshot/secrets.ts';
 import type { SnapshotKinds } from '../../volume-snapshot/snapshot-kinds.ts';
-import { SnapshotWriter } from '../../volume-snapshot/snapshot-writer.ts';
-import { isOf } from '../../volume-snapshot/source.ts';
+import { contentFinalizer, driverOf, isOf } from '../../volume-snapshot/source.ts';
 import { can, type DriverServices, rediscoverMs, type Service } from '../driver-service.ts';
 import { driverParameters } from '../provisioner/plan.ts';
 import * as p from './plan.ts';
 
-const contentPrefix = 'content/';
 /** Poll interval while a snapshot is not ready. */
 const unreadyMs = 2_000;
-/** Retry delay while a PVC needs a deleted snapshot. */
-const claimMs = 5_000;
 
 export function csiSnapshotter(context: ControllerContext, services: DriverServices, kinds: SnapshotKinds): Controller {
   const { client, clock } = context;
-  const claims = context.informer(r.persistentVolumeClaims);
   const volumes = context.informer(r.persistentVolumes);
   const recorder = context.recorder('snapshot-controller');
-  const writer = new SnapshotWriter(client, clock, recorder);
-  const { queue, ...controller } = queueController(context, { name: 'csi-snapshotter', concurrency: 4, keysOf, reconcile });
-  const keyOfContent = ({ metadata }: s.VolumeSnapshotContent) => `${contentPrefix}${metadata.name}`;
+  const { queue, ...controller } = queueController(context, {
+    name: 'csi-snapshotter',
+    concurrency: 4,
+    keysOf: s.volumeSnapshotContents,
+    reconcile,
+  });
   kinds.onChange((kind, object) => {
-    if (kind === s.volumeSnapshots) {
-      queue.add(keyOf(object));
-      for (const content of kinds.all(s.volumeSnapshotContents)) {
-        if (isOf(content, object as s.VolumeSnapshot)) queue.add(keyOfContent(content));
-      }
-    } else if (kind === s.volumeSnapshotContents) {
-      const { name, namespace } = (object as s.VolumeSnapshotContent).spec.volumeSnapshotRef;
-      queue.add(`${namespace}/${name}`);
-      queue.add(keyOfContent(object as s.VolumeSnapshotContent));
-    } else for (const snapshot of kinds.all(s.volumeSnapshots)) queue.add(keyOf(snapshot));
+    if (kind === s.volumeSnapshotContents) queue.add(object.metadata.name);
+    if (kind !== s.volumeSnapshots) return;
+    for (const content of kinds.all(s.volumeSnapshotContents)) {
+      if (isOf(content, object as s.VolumeSnapshot)) queue.add(content.metadata.name);
+    }
   });
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
-    if (!kinds.known) return;
-    if (!key.startsWith(contentPrefix)) {
-      const { namespace, name } = splitKey(key);
-      const snapshot = kinds.get(s.volumeSnapshots, namespace, name);
-      if (snapshot && !(await services.sideCars.hasSnapshotController())) await reconcileSnapshot(snapshot, signal);
-      return;
-    }
-    const content = kinds.get(s.volumeSnapshotContents, undefined, key.slice(contentPrefix.length));
-    if (!content || content.spec.driver === localDriver) return;
+    const content = kinds.get(s.volumeSnapshotContents, undefined, key);
+    if (!kinds.known || !content || driverOf(content.spec) === localDriver) return;
     const snapshot = kinds.all(s.volumeSnapshots).find((each) => isOf(content, each));
     const plan = p.planContent(content, snapshot);
     if (plan.step === 'none') return;
@@ -96,7 +79,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
       case 'none':
         return;
       case 'protect': {
-        const finalizers = [...(metadata.finalizers ?? []), p.contentFinalizer];
+        const finalizers = [...(metadata.finalizers ?? []), contentFinalizer];
         await client.update(s.volumeSnapshotContents, { ...content, metadata: { ...metadata, finalizers } }, { signal });
         return;
       }
@@ -109,7 +92,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
       }
       case 'delete': {
         const snapshotId = plan.handle ?? (await create(content, spec.source.volumeHandle ?? '', service, signal)).snapshotId;
-        const secrets = await services.secret(p.secretOfContent(content), signal);
+        const secrets = await services.secret(secretOfContent(content), signal);
         // The cache may not show a new Retain policy yet. That update requeues the key.
         const current = await ifFound(client.get(s.volumeSnapshotContents, metadata.name, { signal }));
         if (current?.metadata.uid !== metadata.uid || current?.spec.deletionPolicy !== 'Delete') return;
@@ -126,7 +109,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
 
   const release = async ({ metadata }: s.VolumeSnapshotContent, signal: AbortSignal) => {
     const now = await ifFound(client.get(s.volumeSnapshotContents, metadata.name, { signal }));
-    if (now) await ifFound(client.update(s.volumeSnapshotContents, withoutFinalizer(now, p.contentFinalizer), { signal }));
+    if (now) await ifFound(client.update(s.volumeSnapshotContents, withoutFinalizer(now, contentFinalizer), { signal }));
   };
 
   async function create(
@@ -137,7 +120,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
   ): Promise<CsiSnapshot> {
     if (!can(service, 'snapshots')) throw new Error(`driver ${service.driver} does not support snapshots`);
     const snapshotClass = kinds.get(s.volumeSnapshotClasses, undefined, content.spec.volumeSnapshotClassName ?? '');
-    const secrets = await services.secret(p.secretOfContent(content), signal);
+    const secrets = await services.secret(secretOfContent(content), signal);
     // Written first, since the response may be lost.
     await annotate(content, 'yes', signal);
     try {
@@ -152,7 +135,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
   }
 
   async function find(content: s.VolumeSnapshotContent, snapshotId: string, service: Service, signal: AbortSignal) {
-    const secrets = await services.secret(p.secretOfContent(content), signal);
+    const secrets = await services.secret(secretOfContent(content), signal);
     const { entries = [] } = await services.call(service, 'csi.v1.Controller/ListSnapshots', { snapshotId, secrets });
     const found = entries.find(({ snapshot }) => snapshot?.snapshotId === snapshotId)?.snapshot;
     if (!found) throw new Error(`can not find snapshot for snapshotID ${snapshotId}`);
@@ -168,7 +151,7 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     const status = p.contentStatus(found, clock.wallMs());
     const patch = { status: { ...status, error: null } };
     await client.patch(s.volumeSnapshotContents, content.metadata.name, 'merge', patch, { subresource: 'status', signal });
-    if (!status.readyToUse) return queue.addAfter(keyOfContent(content), unreadyMs);
+    if (!status.readyToUse) return queue.addAfter(content.metadata.name, unreadyMs);
     if (content.spec.source.volumeHandle) await annotate(content, null, signal);
   }
 
@@ -179,52 +162,5 @@ export function csiSnapshotter(context: ControllerContext, services: DriverServi
     await ifFound(client.patch(s.volumeSnapshotContents, metadata.name, 'merge', patch, { subresource: 'status', signal }));
   }
 
-  async function reconcileSnapshot(snapshot: s.VolumeSnapshot, signal: AbortSignal): Promise<void> {
-    const { namespace = '', name } = snapshot.metadata;
-    const plan = p.planSnapshot(snapshot, {
-      classes: kinds.all(s.volumeSnapshotClasses),
-      contents: kinds.all(s.volumeSnapshotContents),
-      claims: claims.list(namespace),
-      volumes: volumes.list(),
-    });
-    switch (plan.step) {
-      case 'none':
-        return;
-      case 'refuse':
-        return writer.refuse(snapshot, plan.reason, plan.message, signal);
-      case 'protect':
-        return writer.protect(snapshot, signal);
-      case 'make': {
-        const content = p.contentOf(snapshot, plan);
-        await unless('AlreadyExists', client.create<s.VolumeSnapshotContent>(s.volumeSnapshotContents, content, { signal }));
-        const message = `Waiting for a snapshot ${namespace}/${name} to be created by the CSI driver.`;
-        return recorder.record(snapshot, 'Normal', 'CreatingSnapshot', message);
-      }
-      case 'bind': {
-        const { uid } = snapshot.metadata;
-        const { metadata, spec } = plan.content;
-        const volumeSnapshotRef = { ...spec.volumeSnapshotRef, ...(uid ? { uid } : {}) };
-        const next: s.VolumeSnapshotContent = { ...plan.content, metadata, spec: { ...spec, volumeSnapshotRef } };
-        await client.update(s.volumeSnapshotContents, next, { signal });
-        return;
-      }
-      case 'report':
-        return writer.report(snapshot, p.snapshotStatus(plan.content), signal);
-      case 'wait':
-        queue.addAfter(keyOf(snapshot), claimMs);
-        return writer.wait(snapshot);
-      case 'delete':
-        // The policy that was read must still hold.
-        return ifFound(deleteUnchanged(client, s.volumeSnapshotContents, plan.content, { signal }));
-      case 'release':
-        return writer.release(snapshot, signal);
-    }
-  }
-
   return controller;
-}
-
-function keysOf(key: string) {
-  if (key.startsWith(contentPrefix)) return { resource: s.volumeSnapshotContents, name: key.slice(contentPrefix.length) };
-  return objectRefOf(s.volumeSnapshots, key);
 }

@@ -182,7 +182,7 @@ test('a snapshot whose creation was never confirmed is not leaked, and a refused
   }));
 
 test("what the driver's own side-car does is left to it", () =>
-  withSnapshots(async ({ storage, take, contents }) => {
+  withSnapshots(async ({ storage, take, contents, end }) => {
     const image = 'registry.k8s.io/sig-storage/csi-snapshotter:v8';
     const volumes = [{ name: 'socket', hostPath: { path: '/var/lib/kubelet/plugins/folders' } }];
     const spec = { nodeName: 'one', volumes, containers: [{ name: 'snapshotter', image }] };
@@ -191,6 +191,11 @@ test("what the driver's own side-car does is left to it", () =>
     await storage.until(() => contents().length === 1, 'it has its work');
     await storage.clock.advance(60_000);
     assert.is(storage.log('CreateSnapshot'), 0);
+
+    await end('monday');
+    await storage.until(() => contents()[0]?.metadata.deletionTimestamp, 'it has to delete');
+    // Without this annotation, the sidecar never does.
+    assert.is(contents()[0]?.metadata.annotations?.['snapshot.storage.kubernetes.io/volumesnapshot-being-deleted'], 'yes');
   }));
 
 test.run();

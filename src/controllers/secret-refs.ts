@@ -1,6 +1,6 @@
 /** Records on a volume or snapshot which Secret its driver needs. Pure. */
 
-import type { KubeObject } from '../../machinery/kinds/types.ts';
+import type { KubeObject } from '../machinery/kinds/types.ts';
 
 export interface SecretRef {
   name: string;
