@@ -28,7 +28,7 @@ export interface OptionalInformerOptions<T extends KubeObject> {
 export class OptionalInformer<T extends KubeObject> {
   readonly #options: OptionalInformerOptions<T>;
   #informer: Informer<T> | undefined;
-  /** Whether the kind was listed, or found not to exist. */
+  /** Whether the kind was listed, or found not to exist or not to be supported. */
   isKnown = false;
 
   constructor(options: OptionalInformerOptions<T>) {
@@ -76,12 +76,12 @@ export class OptionalInformer<T extends KubeObject> {
         if (!isReason(error, 'NotFound')) {
           health.failed(error);
           logger.warn({ resource: resource.resource, error }, 'failed to list custom resources, retrying');
-        } else {
-          health.succeeded();
-          if (!this.isKnown) {
-            this.isKnown = true;
-            onChange();
-          }
+        } else health.succeeded();
+
+        // Only a control plane whose release does not support the kind forbids it.
+        if (!this.isKnown && (isReason(error, 'NotFound') || isReason(error, 'Forbidden'))) {
+          this.isKnown = true;
+          onChange();
         }
         await delayUnlessAborted(clock, backoff.nextMs(), AbortSignal.any([signal, wake.signal]));
       }

@@ -93,8 +93,6 @@ const gatherMs = 30;
 /** The pause after an apply, per backend. It is about five times the CPU time that a backend adds to an apply of that kind. */
 const pauseMsEach = { pods: 0.25, routes: 1 };
 const pauseMsMax = 1_000;
-/** How long the first sync waits for the Gateways. */
-const gatewayTimeoutMs = 10_000;
 /** Interval for rechecking ports that others hold. */
 const portPauseMs = 30_000;
 
@@ -126,7 +124,6 @@ export class IngressServer {
   /** Counts of changes received and applied. */
   #touches = 1;
   #applied = 0;
-  #syncDeadlineMs = 0;
   #gathering = false;
   #applying: Promise<void> = Promise.resolve();
   #warned: string | undefined;
@@ -163,14 +160,13 @@ export class IngressServer {
 
   /** Resolves after the signal was aborted; haproxy continues. */
   async start(signal: AbortSignal): Promise<void> {
-    const { services, slices, clock } = this.#options;
+    const { services, slices } = this.#options;
     const all = [this.#ingresses, this.#classes, this.#definitions, this.#gateways, this.#traefik, this.#kong];
     const watchesDone = Promise.all(all.map((one) => one.start(signal)));
     const filled = [this.#ingresses, this.#classes, services, slices].map((informer) => informer.synced(signal));
     try {
       await Promise.all(filled);
       this.#signal = signal;
-      this.#syncDeadlineMs = clock.monotonicMs() + gatewayTimeoutMs;
       this.#watch();
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -303,11 +299,9 @@ export class IngressServer {
     await this.#keep();
   }
 
-  /** haproxy still serves the previous agent's routes. Applying an incomplete set would briefly reject their clients. */
+  /** haproxy still serves the previous agent's routes. An incomplete set would reject their clients, or lack what guards them. */
   #isReadyToApply(): boolean {
-    const isComplete =
-      this.#traefik.follow(this.#ownIngresses().some(namesObjects)) && this.#kong.isKnown && this.#gateways.isSynced;
-    return isComplete || this.#options.clock.monotonicMs() >= this.#syncDeadlineMs;
+    return this.#traefik.follow(this.#ownIngresses().some(namesObjects)) && this.#kong.isKnown && this.#gateways.isSynced;
   }
 
   #ownIngresses(): Ingress[] {

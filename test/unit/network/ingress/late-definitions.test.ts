@@ -1,4 +1,4 @@
-/** CRDs that are installed while a node's proxy runs. */
+/** Kinds that a node's proxy can list only later. */
 import * as assert from 'uvu/assert';
 import { Objects } from '../../../../src/agent/pod-facts/objects.ts';
 import type { Executor } from '../../../../src/host/executor.ts';
@@ -9,7 +9,7 @@ import { Informer } from '../../../../src/machinery/client/informer.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { forbidden } from '../../../../src/machinery/values/status.ts';
 import { IngressServer } from '../../../../src/network/ingress/ingress-server.ts';
-import { kongPlugins } from '../../../../src/routing/kong/types.ts';
+import { kongClusterPlugins, kongPlugins } from '../../../../src/routing/kong/types.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { testClient } from '../../api/test-client.ts';
@@ -22,15 +22,17 @@ const definition = {
   spec: { group, scope: 'Namespaced' as const, names: { plural, kind }, versions: [version] },
 };
 
+const forbidding = (kind: r.Resource) => new Map([[kind.resource, forbidden(kind, '', 'no')]]);
+
 /** Runs a proxy without routes for some minutes, so that its backoff is long. */
-async function idleProxy(dataDir: string, mayReadDefinitions: boolean, signal: AbortSignal) {
+async function idleProxy(dataDir: string, failures: Map<string, Error>, signal: AbortSignal) {
   const [clock, client] = [new ManualClock(), await testClient()];
   const loops = new FailingLoops(clock);
   const listed: string[] = [];
+  let hasRouted = false;
   client.intercept = ({ verb, resource }) => {
     if (verb === 'list') listed.push(resource);
-    if (!mayReadDefinitions && resource === r.customResourceDefinitions.resource)
-      throw forbidden(r.customResourceDefinitions, '', 'no');
+    if (failures.has(resource)) throw failures.get(resource);
   };
 
   const common = { client, clock, random: seededRandom(1), logger: loops.attach(silentLogger) };
@@ -39,19 +41,22 @@ async function idleProxy(dataDir: string, mayReadDefinitions: boolean, signal: A
   const server = new IngressServer({
     ...{ ...common, services, slices, objects: new Objects(common), executor: {} as Executor, dataDir, socket: `${dataDir}/s` },
     ...{ topology: () => ({ nodeName: 'one', zone: undefined }), labels: () => ({}) },
-    ...{ setDatagrams: () => undefined, warn: () => undefined },
+    setDatagrams() {
+      hasRouted = true;
+    },
+    warn: () => undefined,
     ports: { claim: async () => ({ usable: [], taken: [] }), report: async () => undefined },
   });
   const ended = Promise.all([services, slices, server].map((one) => one.start(signal)));
   await clock.advance(5.5 * 60_000);
   listed.length = 0;
-  return { clock, client, loops, listed, ended };
+  return { clock, client, loops, listed, ended, hasRouted: () => hasRouted };
 }
 
 test('a proxy lists a kind as soon as its CRD is installed', () =>
   withDir(async (dir) => {
     const stop = new AbortController();
-    const { clock, client, listed, ended } = await idleProxy(dir, true, stop.signal);
+    const { clock, client, listed, ended } = await idleProxy(dir, new Map(), stop.signal);
 
     await client.create(r.customResourceDefinitions, definition);
     await clock.advance(100);
@@ -63,7 +68,7 @@ test('a proxy lists a kind as soon as its CRD is installed', () =>
 test('a control plane that forbids nodes to read CRDs causes no failing loop, and few requests', () =>
   withDir(async (dir) => {
     const stop = new AbortController();
-    const { clock, loops, listed, ended } = await idleProxy(dir, false, stop.signal);
+    const { clock, loops, listed, ended } = await idleProxy(dir, forbidding(r.customResourceDefinitions), stop.signal);
 
     await clock.advance(60_000);
     const failing = loops.list();
@@ -71,6 +76,31 @@ test('a control plane that forbids nodes to read CRDs causes no failing loop, an
     await ended;
     assert.equal(failing, []);
     assert.ok(listed.filter((resource) => resource === r.customResourceDefinitions.resource).length <= 3);
+  }));
+
+test('a new agent applies no route while it cannot list a kind that may guard it, and reports that', () =>
+  withDir(async (dir) => {
+    const stop = new AbortController();
+    const failures = new Map([[kongClusterPlugins.resource, new Error('connection reset')]]);
+    const { clock, loops, hasRouted, ended } = await idleProxy(dir, failures, stop.signal);
+    const meanwhile = [hasRouted(), loops.list().length];
+
+    failures.clear();
+    await clock.advance(5 * 60_000);
+    stop.abort(new Error('over'));
+    await ended;
+    assert.equal(meanwhile, [false, 1]);
+    assert.ok(hasRouted());
+  }));
+
+test('a kind that an earlier control plane forbids nodes to read does not hold up the routes', () =>
+  withDir(async (dir) => {
+    const stop = new AbortController();
+    const { hasRouted, ended } = await idleProxy(dir, forbidding(kongClusterPlugins), stop.signal);
+
+    stop.abort(new Error('over'));
+    await ended;
+    assert.ok(hasRouted());
   }));
 
 test.run();
