@@ -14,7 +14,9 @@ const descriptions = ['node_modules/@kubernetes/client-node/package.json'];
 
 /** `out` is relative to the project's root, which must be the working directory. Returns the bundled npm packages' directories. */
 export async function buildProgram(out: string): Promise<string[]> {
+  const started = new Date();
   generateSchemas(out);
+  const page = await bundlePage(`${out}/ui`);
   const lines = new SourceLineTable();
   const { late, files } = await bundlePrograms(
     {
@@ -57,7 +59,6 @@ export async function buildProgram(out: string): Promise<string[]> {
     lines,
   );
   lines.write(out);
-  const page = await bundlePage(`${out}/ui`);
   for (const program of globSync(['src/host/linux/perl/*.pl', 'src/network/ingress/*.lua', 'scripts/package/client.cjs'])) {
     copyFileSync(program, `${out}/${basename(program)}`);
   }
@@ -65,9 +66,8 @@ export async function buildProgram(out: string): Promise<string[]> {
   const packages = packagesOf([...files, ...others, ...page, ...descriptions]);
   writeFileSync(`${out}/${noticesFile}`, noticesText(librariesIn(packages)));
 
-  // The launcher compares other mtimes with this file's, so it must be the newest.
-  const now = new Date();
-  await utimes(`${out}/main.js`, now, now);
+  // The launcher and the tests build again if a source is newer than this file. It is bundled last, so a failed build stays outdated.
+  await utimes(`${out}/main.js`, started, started);
   return packages;
 }
 

@@ -96,11 +96,12 @@ function unknown(word: string, suites: readonly Suite[]): UsageError {
   return new UsageError(`no suite or test file matches "${word}". Suites: ${names}`);
 }
 
-function suitesOfWords(words: readonly string[], known: readonly Suite[]): Suite[] {
+function suitesOfWords(words: readonly string[], known: readonly Suite[], all: readonly Suite[]): Suite[] {
   const found = words.flatMap((word) => {
     const suites = suitesNamed(word, known);
-    if (suites.length === 0) throw unknown(word, known);
-    return suites;
+    if (suites.length > 0) return suites;
+    if (suitesNamed(word, all).length > 0) throw new UsageError(`${word} is in tier 1; run: npm test -- ${word}`);
+    throw unknown(word, known);
   });
   return [...new Set([...known.filter((suite) => found.includes(suite)), ...found])];
 }
@@ -112,17 +113,20 @@ export function select(args: string[], all: readonly Suite[]): Selection {
   const coverage = values.coverage === true;
   const withChecks = namePattern === undefined && !coverage;
 
+  const isLongForm = values.long === true;
   const known = values.system ? suitesOfTiers([2, 'long'], all) : all;
-  const implied = values.long ? known : suitesOfTiers([values.system ? 2 : 1], all);
-  const wanted = words.length > 0 ? suitesOfWords(words, known) : implied;
+  const isWholeLongForm = isLongForm && (words.length === 0 || words.includes('all') || words.includes('system'));
+  const named = words.length > 0 ? suitesOfWords(words, known, all) : suitesOfTiers([values.system ? 2 : 1], all);
+  const wanted = isWholeLongForm ? known : named;
   const suites = wanted.filter(({ kind }) => kind !== 'build' && (kind !== 'check' || withChecks));
   const shard = values.shard === undefined ? suites : suitesOfShard(parseShard(values.shard), suites, times);
+  if (shard.length === 0 && suites.length > 0) throw new UsageError(`shard ${values.shard} has no test file; use fewer shards`);
 
   return {
     suites: longestFirst(shard, times),
     maySkipCluster: words.length === 0 && !values.system,
     namePattern,
-    isLongForm: values.long === true,
+    isLongForm,
     coverage,
     help: values.help === true,
   };

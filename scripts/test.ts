@@ -1,9 +1,9 @@
 /** Runs the selected suites, in parallel as far as the CPUs allow, and ends with the line `N passed, N failed`. See `npm test -- --help`. */
 
 import { spawnSync } from 'node:child_process';
-import { globSync, statSync } from 'node:fs';
+import { existsSync, globSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage } from '../src/lib/errors.ts';
 import { installKubectls, kubectlDir } from '../test/support/kubectl-versions.ts';
@@ -33,6 +33,12 @@ const selection = readSelection();
 if (selection.help) {
   console.log(usage);
   process.exit();
+}
+
+// Otherwise each test would fail for it.
+if (process.env.TEST_TIMES && !existsSync(dirname(process.env.TEST_TIMES))) {
+  console.error(`the directory of TEST_TIMES=${process.env.TEST_TIMES} does not exist`);
+  process.exit(2);
 }
 
 const testEnv = {

@@ -71,6 +71,7 @@ test('a file that CI leaves out runs in the long form of tier 2, and when its su
     longOnlyTests.toSorted(),
   );
 
+  assert.equal(await filesRunBy('--system', '--long', 'all'), longForm);
   for (const args of [['vm'], ['--system', 'vm'], ['--system', '--long', 'vm']])
     assert.equal(await filesRunBy(...args), ['test/system/vm/node.test.ts']);
   assert.equal([select(['--system', '--long'], suites).isLongForm, select(['--system'], suites).isLongForm], [true, false]);
@@ -125,6 +126,8 @@ test('a bad selection is refused with its cause', () => {
   refuses(['test/long/kernel/nfs.test.ts'], /test:long -- kernel/);
   refuses(['-t', '('], /Invalid regular expression/);
   refuses(['--fast'], /--fast/);
+  refuses(['--system', 'lib'], /npm test -- lib/);
+  refuses(['lib', '--shard', '2/2'], /2\/2/);
   for (const shard of ['0/4', '5/4', '2', '1/0', 'a/b', '']) refuses(['--shard', shard], /K\/N/);
 });
 
