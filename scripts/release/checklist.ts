@@ -42,6 +42,8 @@ export const checklist: readonly Step[] = [
   ...inParts('ordinary', long('ordinary --strict --from'), { '0f24e4e4': '0f24e4e4', '7df0dd35': '7df0dd35' }),
   { name: 'kubectl-versions', command: 'KUBECTL=all npm run test:system -- conformance' },
   { name: 'crash', command: `CRASH_SEED=$SEED ${long('crash')}` },
+  { name: 'outside-storage', command: long('outside-storage') },
+  { name: 'stream-outage', command: 'OUTAGE_SECONDS=30 npm run test:system -- test/system/lab/stream-outage.test.ts' },
   { name: 'volume-sharing', command: long('volume-sharing') },
   { name: 'volume-crashes', command: `VOLUME_SEED=$SEED ${long('volume-crashes')}` },
   { name: 'guards', command: long('guards') },
