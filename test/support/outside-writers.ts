@@ -166,16 +166,10 @@ export class OutsideWriters {
     this.#assertOneWriter();
   }
 
-  /** Deletes the workloads, and checks their file systems. */
+  /** Stops the workloads, and checks their file systems. */
   async checkDisks(): Promise<void> {
-    for (const { name, kind } of writers) {
-      const resource: r.Resource = kind === 'StatefulSet' ? r.statefulSets : r.deployments;
-      await this.#ask((client) => client.delete(resource, name, { namespace }));
-    }
-    for (const [name, disk] of this.#disks) {
-      await this.#lab.eventually(`${name} is unmounted`, async () => disk.mountedOn().length === 0 || undefined);
-      await disk.check();
-    }
+    await this.#scaleDown(writers);
+    for (const disk of this.#disks.values()) await disk.check();
   }
 
   #assertOneWriter(): void {
@@ -238,9 +232,25 @@ export class OutsideWriters {
     await cordon(false);
   }
 
+  /** Deleting a Deployment's pod would start its replacement at once, as in Kubernetes, and so mount the disk twice. */
   async #bringBack(): Promise<void> {
-    for (const { metadata } of (await this.#pods()).filter(({ spec }) => spec?.nodeName !== this.#node))
-      await this.#ask((client) => client.delete(r.pods, metadata.name, { namespace }));
+    const away = writers.filter(({ name }) => !this.#disks.get(name)!.mountedOn().includes(this.#node));
+    await this.#scaleDown(away);
+    for (const writer of away) await this.#scale(writer, 1);
+  }
+
+  async #scaleDown(wanted: readonly Writer[]): Promise<void> {
+    for (const writer of wanted) await this.#scale(writer, 0);
+    for (const { name } of wanted)
+      await this.#lab.eventually(
+        `${name} is unmounted`,
+        async () => this.#disks.get(name)!.mountedOn().length === 0 || undefined,
+      );
+  }
+
+  async #scale({ name, kind }: Writer, replicas: number): Promise<void> {
+    const resource: r.Resource = kind === 'StatefulSet' ? r.statefulSets : r.deployments;
+    await this.#ask((client) => client.patch(resource, name, 'merge', { spec: { replicas } }, { namespace }));
   }
 
   /** Waits until each disk gets new writes from such a node. A mount alone causes fewer. */

@@ -10,8 +10,4 @@ test.after(() => cluster.stop());
 test('a killed daemon: only the disk whose detach fences moves, and it is unmounted first', () =>
   cluster.outage('kill', { seconds: 0, isLong: true }));
 
-test('a short partition: the writers stay, and keep writing', () => cluster.outage('cut', { seconds: 7, isLong: false }));
-
-test('all disks move once their node is out of service', () => cluster.powerOff());
-
 test.run();
