@@ -3,6 +3,7 @@ import '../kernel/index.ts';
 import { existsSync, readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { removeNodeData } from '../../../../src/cluster/membership/linux/reset.ts';
+import { deadVoterGraceMs } from '../../../../src/cluster/membership/plan.ts';
 import type { MemberView } from '../../../../src/rpc/messages/membership.ts';
 import { test } from '../../../support/uvu.ts';
 import type { SimCluster } from '../nodes/cluster.ts';
@@ -18,10 +19,13 @@ const isWhole = (members: MemberView[]) =>
 
 async function membersWhen(cluster: SimCluster, holds: (members: MemberView[]) => boolean): Promise<MemberView[]> {
   let members: MemberView[] = [];
-  await eventually(cluster, async () => {
+  async function check(): Promise<boolean> {
     members = (await cluster.call(cluster.leader, 'GET /members', undefined)) ?? [];
     return holds(members);
-  });
+  }
+
+  // A voter's grace period begins only when it is declared dead.
+  await eventually(cluster, check, 60_000 + deadVoterGraceMs);
   return members;
 }
 
