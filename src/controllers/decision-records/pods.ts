@@ -6,6 +6,7 @@ import type { Decision, Evicted } from '../../machinery/diagnosis/decisions.ts';
 import type { ContainerStatus, Node, Pod } from '../../machinery/kinds/types.ts';
 import type { NodeHealthView } from '../../machinery/nodes/node-health.ts';
 import { conditionOf } from '../../machinery/objects/conditions.ts';
+import { mayRunUnfenced, ownPolicyOf } from '../../machinery/pods/lease-loss.ts';
 import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import { timeMs } from '../pod-state.ts';
 
@@ -32,7 +33,9 @@ export function podDecisions({ type, object, previous }: Change<Pod>, around: Po
     const health = around.health(nodeName);
     if (health?.verdict === 'dead') {
       const silentSeconds = Math.max(0, Math.round((around.nowMs - health.lastHeartbeatMs) / 1_000));
-      decisions.push({ type: 'failed-over', node: nodeName, silentSeconds, fenced: health.fenced === true });
+      // An expired lease does not stop an exempt pod.
+      const fenced = health.fenced === true && !mayRunUnfenced(object) && ownPolicyOf(object) !== 'Keep';
+      decisions.push({ type: 'failed-over', node: nodeName, silentSeconds, fenced });
     }
   }
   return decisions;
