@@ -8,7 +8,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import type { CsiDriver, VolumeAttachment } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import { csiDrivers, secrets, volumeAttachments } from '../../machinery/resources/resources.ts';
-import { ifFound, unless } from '../../machinery/values/status.ts';
+import { ifFound, isReason, unless } from '../../machinery/values/status.ts';
 import { timestamp } from '../../machinery/values/timestamps.ts';
 import { attachmentName } from '../../protocols/csi/volumes.ts';
 import { StorageError } from '../errors.ts';
@@ -40,13 +40,17 @@ export class VolumeObjects {
 
   /** Waits until the volume is attached here, and returns the controller's publish context. StorageError 'Volume'. */
   async attachment(volume: Named, signal: AbortSignal): Promise<Record<string, string>> {
-    const { clock } = this.#options;
+    const { clock, nodeName } = this.#options;
     const deadlineMs = clock.monotonicMs() + attachMs;
     let why = '';
     const backoff = new Backoff(pollIntervalMs.min, pollIntervalMs.max);
 
     const context = await poll({ clock, intervalMs: () => backoff.nextMs(), deadlineMs, signal }, async () => {
-      const found = await this.#attachment(volume, signal);
+      const found = await this.#attachment(volume, signal).catch((error: unknown) => {
+        // A node may read only its own attachments, so not one that does not exist yet.
+        if (!isReason(error, 'Forbidden')) throw error;
+        throw new StorageError('Volume', `volume ${volume.handle} is not attached to ${nodeName} yet`);
+      });
       if (isUsable(found)) return found?.status?.attachmentMetadata ?? {};
       why = found?.status?.attachError?.message ? `: ${found.status.attachError.message}` : '';
       return undefined;
