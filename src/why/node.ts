@@ -16,6 +16,7 @@ import { taintText } from '../scheduler/placement-messages.ts';
 import type { Explanation } from './explanation.ts';
 import { findingFix } from './finding-fixes.ts';
 import { caveats } from './health/verdict.ts';
+import { outOfServiceKey } from './pods/outside-storage.ts';
 import type { Sources } from './sources.ts';
 
 const silentFix = 'start its daemon, and check that it can reach the other nodes: kontiki status, kontiki member list';
@@ -67,6 +68,11 @@ export async function explainNode(node: Node, sources: Sources): Promise<Explana
     why.push('it is cordoned, so no new pods are scheduled on it');
     fixes.push(`uncordon it (kubectl uncordon ${name})`);
     why.push(...(await heldBack(running, sources)));
+  }
+  if (node.spec?.taints?.some(({ key }) => key === outOfServiceKey)) {
+    why.push(`it has the taint ${outOfServiceKey}, which keeps pods off it`);
+    const when = ready?.status === 'True' ? '' : 'when it is back, ';
+    fixes.push(`${when}remove that taint: kubectl taint node ${name} ${outOfServiceKey}-`);
   }
   const taints = (node.spec?.taints ?? []).filter(({ key }) => !key.startsWith('node.kubernetes.io/'));
   const [avoided, closed] = [true, false].map((is) => taints.filter(({ effect }) => (effect === 'PreferNoSchedule') === is));

@@ -58,6 +58,13 @@ export async function ownPods(
   return [...present, ...failed.slice(0, 1)];
 }
 
+/** The pods on unreachable nodes. They may still have the Ready condition, but get no traffic. */
+export async function lostPods(pods: readonly Pod[], sources: Sources): Promise<Set<Pod>> {
+  const nodes = pods.length > 0 ? await sources.list(r.nodes) : [];
+  const unreachable = new Set(nodes?.filter(isUnreachable).map(({ metadata }) => metadata.name));
+  return new Set(pods.filter(({ spec }) => unreachable.has(spec?.nodeName ?? '')));
+}
+
 /** Why pods are unready, grouped by reason. `areAwaited`: a replacement must wait until a terminating pod is gone. */
 export async function unreadyPods(
   pods: readonly Pod[] | undefined,
@@ -65,12 +72,11 @@ export async function unreadyPods(
   areAwaited = false,
 ): Promise<Omit<Explanation, 'state'>> {
   if (!pods) return { why: [], fixes: [], health: 'unknown', unchecked: ['its pods (needs list on pods)'] };
-  // Pods on these nodes may still have the Ready condition, but get no traffic.
-  const nodes = pods.some(isReady) ? await sources.list(r.nodes) : [];
-  const unreachable = new Set(nodes?.filter(isUnreachable).map(({ metadata }) => metadata.name));
-  const unready = pods.filter(({ spec, status, metadata }) => {
+  const lost = await lostPods(pods, sources);
+  const unready = pods.filter((pod) => {
+    const { status, metadata } = pod;
     if (metadata.deletionTimestamp) return areAwaited;
-    return isReady({ status }) ? unreachable.has(spec?.nodeName ?? '') : status?.phase !== 'Succeeded';
+    return isReady(pod) ? lost.has(pod) : status?.phase !== 'Succeeded';
   });
   const explained = await Promise.all(
     unready.slice(0, explainedMax).map(async (pod) => ({ name: pod.metadata.name, ...(await explainPod(pod, sources)) })),

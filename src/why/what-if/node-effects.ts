@@ -6,7 +6,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { keyOf } from '../../machinery/client/informer-cache.ts';
 import type { CsiDriver, PersistentVolume, PodDisruptionBudget } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Node, Pod } from '../../machinery/kinds/types.ts';
-import { isReady } from '../../machinery/objects/conditions.ts';
+import { isReady, isUnreachable } from '../../machinery/objects/conditions.ts';
 import { exemptionOf, lacksFencing } from '../../machinery/pods/lease-loss.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { counted, listed } from '../../machinery/values/words.ts';
@@ -21,7 +21,7 @@ import { placementMessage } from '../../scheduler/placement-messages.ts';
 import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/simulation.ts';
 import { belongsToNode, controllerOf, isReplaced, type Outcome, type UnschedulablePod } from '../../scheduler/trial.ts';
 import type { NodeFailure } from '../explanation.ts';
-import { secondsUntilReleased } from '../pods/outside-storage.ts';
+import { secondsUntilReleased, secondWriterText } from '../pods/outside-storage.ts';
 import { stoppedWithoutQuorum } from './quorum-loss.ts';
 
 export interface Voter {
@@ -115,13 +115,22 @@ export function awaitedStorage(pod: Pod, { volumes, find }: ClusterSnapshot): Ou
 }
 
 export function failing(node: Node, known: ClusterSnapshot): ReturnType<SchedulingSimulation['failing']> {
-  return known.rehearsal.failing(node, (pod) => {
-    const write = awaitedStorage(pod, known);
-    return write !== undefined && secondsUntilReleased(pod, write) === Number.POSITIVE_INFINITY;
-  });
+  return known.rehearsal.failing(node, (pod) => awaitsUnmount(pod, known));
 }
 
-/** `staying`: pods that are not replaced although their node is down. Omitted for a drain, where the node is reachable. */
+function awaitsUnmount(pod: Pod, known: ClusterSnapshot): boolean {
+  const write = awaitedStorage(pod, known);
+  return write !== undefined && secondsUntilReleased(pod, write) === Number.POSITIVE_INFINITY;
+}
+
+/** The pods that a drain cannot move, because their node is unreachable and cannot confirm that they have stopped. */
+export function heldByLostNode(node: Node, known: ClusterSnapshot): Pod[] {
+  if (!isUnreachable(node)) return [];
+  const isHeld = (pod: Pod) => !belongsToNode(pod) && (awaitsUnmount(pod, known) || lacksFencing(pod));
+  return known.rehearsal.podsOn(node.metadata.name).filter(isHeld);
+}
+
+/** `staying`: pods that are not replaced although their node is down. Omitted for a drain. */
 export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Pod[] }, known: ClusterSnapshot): Effects {
   const { rehearsal, volumes, voting, readyNodes } = known;
   const { homeless, gone, kept, delayed, staying } = outcome;
@@ -141,11 +150,12 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   const crowded = homeless.filter((one) => !needsDisk(one));
   const lost = new Set([...homeless, ...kept].map(({ pod }) => workloadOf(pod)));
   const blockers = isDown ? [] : heldByReplicas(name, known).volumes;
-  for (const pod of [...(staying ?? []), ...delayed]) lost.add(workloadOf(pod));
+  const unconfirmed = isDown ? [] : heldByLostNode(host, known);
+  for (const pod of [...(staying ?? []), ...delayed, ...unconfirmed]) lost.add(workloadOf(pod));
   const leaving = pods.filter(
     (pod) => isReplaced(pod) && !lost.has(workloadOf(pod)) && readyNodes.get(workloadOf(pod))?.has(name),
   );
-  const writers = isDown ? pods.filter((pod) => awaitedStorage(pod, known)) : [];
+  const writers = isDown || isUnreachable(host) ? pods.filter((pod) => awaitedStorage(pod, known)) : [];
   const lateWriters = writers.filter((pod) => leaving.includes(pod));
   const heldWriters = writers.filter((pod) => staying?.includes(pod));
   const others = staying?.filter((pod) => !writers.includes(pod)) ?? [];
@@ -164,7 +174,11 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
       heldWriters,
       'would be down until the node confirms the unmount or is out of service: the only writer of storage outside the node',
     ),
-    ...describePods(lateWriters, 'would be replaced only as late as in Kubernetes: the only writer of storage outside the node'),
+    ...describePods(unconfirmed, 'would not move until the unreachable node confirms the stop, or is out of service'),
+    ...describePods(
+      lateWriters,
+      `would be replaced ${isDown ? 'only as late as in Kubernetes' : 'at once'}: the only writer of storage outside the node. If the node still runs, ${secondWriterText}`,
+    ),
     ...describePods(others.filter(lacksFencing), 'would be down until the node recovers: no failover without fencing'),
     ...describePods(
       others.filter((pod) => !lacksFencing(pod)),
@@ -186,7 +200,11 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
     ...describePods(down, 'would be down until rescheduled: no ready pod on another node'),
   ];
   const stuckCount =
-    homeless.length + kept.length + gone.length + (staying?.length ?? 0) + (isDown ? onDisk.length : blockers.length);
+    homeless.length +
+    kept.length +
+    gone.length +
+    (staying?.length ?? 0) +
+    (isDown ? onDisk.length : blockers.length + unconfirmed.length);
   return {
     node: name,
     effects: effects.length > 0 ? effects : ['all workloads would keep running'],

@@ -1,7 +1,8 @@
 /** Answers `kontiki what-if`: simulates a change with the real scheduler logic on a copy of the cluster. Writes nothing. */
 import type { Client } from '../../machinery/client/client.ts';
 import type { KubeObject, Pod } from '../../machinery/kinds/types.ts';
-import { needsLease } from '../../machinery/pods/lease-loss.ts';
+import { isUnreachable } from '../../machinery/objects/conditions.ts';
+import { mayRunUnfenced, needsLease } from '../../machinery/pods/lease-loss.ts';
 import { toleratedSeconds, unreachableTaint } from '../../machinery/pods/tolerations.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { badRequest, notFound } from '../../machinery/values/status.ts';
@@ -10,7 +11,14 @@ import type { OutsideWrite } from '../../machinery/volumes/outside-writers.ts';
 import { placementMessage } from '../../scheduler/placement-messages.ts';
 import { SchedulingSimulation } from '../../scheduler/simulation.ts';
 import { limitConcurrency, type Question } from '../concurrency-limit.ts';
-import { optInFix, outOfServiceFix, secondsUntilReleased } from '../pods/outside-storage.ts';
+import {
+  forLaterOutages,
+  optInFixes,
+  outOfServiceFix,
+  risksSecondWriter,
+  secondsUntilReleased,
+  secondWriterFix,
+} from '../pods/outside-storage.ts';
 import { objectAsked } from '../question.ts';
 import { requireNodeImpactAccess } from '../rights.ts';
 import { newPods } from './new-pods.ts';
@@ -18,6 +26,7 @@ import {
   awaitedStorage,
   effectsOf,
   failing,
+  heldByLostNode,
   heldByReplicas,
   lostMajority,
   type NodesOptions,
@@ -63,20 +72,25 @@ async function nodeChange(
   if (!node) throw notFound({ group: '', resource: 'nodes' }, name);
   const fails = change === 'fails';
   const held = fails ? [] : heldByReplicas(name, known).pods;
-  const outcome = await (fails ? failing(node, known) : known.rehearsal.draining(node, held));
+  const unconfirmed = fails ? [] : heldByLostNode(node, known).filter((pod) => !held.includes(pod));
+  const outcome = await (fails ? failing(node, known) : known.rehearsal.draining(node, [...held, ...unconfirmed]));
   const { effects, harm, forDisk } = effectsOf(node, outcome, known);
   const writeOf = (pod: Pod) => awaitedStorage(pod, known);
-  const writers = fails ? known.rehearsal.podsOn(name).filter(writeOf) : [];
+  const writers = fails || isUnreachable(node) ? known.rehearsal.podsOn(name).filter(writeOf) : [];
   const delayOf = (pod: Pod) => (fails && pod.spec?.nodeName === name ? secondsUntilReplaced(pod, writeOf(pod), options) : 0);
   const fixes = outcome.homeless
     .filter(({ pod }) => !forDisk.includes(pod))
     .flatMap(({ decision }) => placementMessage(decision).fixes);
-  if (writers.length > 0) fixes.push(outOfServiceFix(name));
-  if (writers.some((pod) => writeOf(pod)?.storage === 'attached')) fixes.push(optInFix);
+  if (writers.length > 0 || unconfirmed.length > 0) fixes.push(outOfServiceFix(name));
+  for (const pod of writers) {
+    const optIns = await optInFixes(pod, async (...named) => known.find(...named));
+    fixes.push(...(isUnreachable(node) && mayRunUnfenced(pod) ? optIns.map(forLaterOutages) : optIns));
+    if (risksSecondWriter(pod, writeOf(pod) as OutsideWrite)) fixes.push(secondWriterFix);
+  }
   const about = `If ${name} ${fails ? 'failed' : 'were drained'} now`;
 
   const losesQuorum = fails && lostMajority(name, known.voting).length > 0;
-  const shown = { ...outcome, held, writers, moved: losesQuorum ? [] : outcome.moved };
+  const shown = { staying: unconfirmed, ...outcome, held, writers, moved: losesQuorum ? [] : outcome.moved };
   const pods = podOutcomesOf(shown, delayOf);
   if (losesQuorum) {
     const unscheduled = outcome.moved.map(({ pod }) => pod).filter(({ spec }) => spec?.nodeName === name);

@@ -11,7 +11,8 @@ import * as r from '../../machinery/resources/resources.ts';
 import { counted, listed, resolveErrorFix, sinceText, withoutPeriod } from '../../machinery/values/words.ts';
 import { isStarting } from '../diagnosis/runs.ts';
 import { type Cause, cause, type Diagnosis, type Explanation, fixesOf } from '../explanation.ts';
-import { ownPods, whyNotCreated, workloadDiagnosis, workloadPods } from '../pods/missing-pods.ts';
+import { lostPods, ownPods, whyNotCreated, workloadDiagnosis, workloadPods } from '../pods/missing-pods.ts';
+import { hasUnreadyNode } from '../pods/outside-storage.ts';
 import type { Sources } from '../sources.ts';
 import { rolloutCause } from './rollout-cause.ts';
 import { rolloutDeadlock } from './rollout-deadlock.ts';
@@ -51,14 +52,15 @@ export async function explainDeployment(deployment: Deployment, sources: Sources
   const pods = await ownPods(deployment, spec?.selector, replicas, sources);
   const unready = await workloadPods(pods, sources);
   const circle = rolling ? await rolloutDeadlock(deployment, pods ?? [], sources) : undefined;
+  const available = await withoutLost(availableReplicas, pods, sources);
   const state = stuck
     ? 'rollout stuck'
     : rolling && !paused
       ? 'rolling out'
-      : sizeState(availableReplicas, replicas, !unmade && areStarting(pods, unready, sources));
+      : sizeState(available, replicas, !unmade && (await areStarting(pods, unready, sources)));
   return {
     ...workloadDiagnosis(circle ? { causes: [cause('unschedulable', circle.why[0] ?? '', circle.fixes[0])] } : unready, unmade),
-    state: `${state}, ${availableReplicas} of ${replicas} available`,
+    state: `${state}, ${available} of ${replicas} available`,
     why: [
       ...why,
       ...(circle?.why ?? []),
@@ -91,9 +93,10 @@ async function explainReplicas(
   const unready = await workloadPods(pods, sources);
   const unmade = failure && (await refusalCause(failure, set, sources));
   const owner = set.metadata.ownerReferences?.find(({ controller }) => controller);
+  const ready = await withoutLost(readyReplicas, pods, sources);
   return {
     ...workloadDiagnosis(unready, unmade),
-    state: `${sizeState(readyReplicas, wanted, !unmade && areStarting(pods, unready, sources))}, ${readyReplicas} of ${wanted} ready`,
+    state: `${sizeState(ready, wanted, !unmade && (await areStarting(pods, unready, sources)))}, ${ready} of ${wanted} ready`,
     why: [
       ...(unmade ? [unmade.why] : []),
       ...unready.why,
@@ -141,9 +144,10 @@ export async function explainStatefulSet(set: StatefulSet, sources: Sources): Pr
   } else if (readyReplicas < wanted && !isNextTried) {
     why.push('its pods start in order: each waits until the previous one is ready');
   }
+  const ready = await withoutLost(readyReplicas, pods, sources);
   return {
     ...workloadDiagnosis(unready, unmade),
-    state: `${sizeState(readyReplicas, wanted, !unmade && areStarting(pods, unready, sources))}, ${readyReplicas} of ${wanted} ready`,
+    state: `${sizeState(ready, wanted, !unmade && (await areStarting(pods, unready, sources)))}, ${ready} of ${wanted} ready`,
     why: [
       ...(unmade ? [unmade.why] : []),
       ...unready.why,
@@ -172,7 +176,7 @@ export async function explainDaemonSet(set: DaemonSet, sources: Sources): Promis
     ...workloadDiagnosis(unready, unmade),
     state: isUnobserved
       ? 'unknown'
-      : `${sizeState(numberReady, wanted, !unmade && areStarting(pods, unready, sources))}, ${numberReady} of ${wanted} ready`,
+      : `${sizeState(numberReady, wanted, !unmade && (await areStarting(pods, unready, sources)))}, ${numberReady} of ${wanted} ready`,
     why: [
       ...noNodeText(set),
       ...(isUnobserved ? ['its controller has not reported on it yet; a slow admission webhook can delay that'] : []),
@@ -222,9 +226,22 @@ function sizeState(has: number, wanted: number, isStarting: boolean): string {
   return isStarting ? 'starting up' : 'degraded';
 }
 
-function areStarting(pods: readonly Pod[] | undefined, { causes = [] }: Diagnosis, { nowMs }: Sources): boolean {
-  const unready = pods?.filter((pod) => !isReady(pod)) ?? [];
-  return causes.length === 0 && unready.length > 0 && unready.every((pod) => isStarting(pod, nowMs));
+/** A status counts the pods of an unreachable node for as long as they have the Ready condition. */
+async function withoutLost(reported: number, pods: readonly Pod[] | undefined, sources: Sources): Promise<number> {
+  const ready = pods?.filter((pod) => isReady(pod) && !pod.metadata.deletionTimestamp) ?? [];
+  const lost = await lostPods(ready, sources);
+  return lost.size > 0 ? Math.min(reported, ready.length - lost.size) : reported;
+}
+
+async function areStarting(
+  pods: readonly Pod[] | undefined,
+  { causes = [], health }: Diagnosis,
+  sources: Sources,
+): Promise<boolean> {
+  const lost = await lostPods(pods ?? [], sources);
+  const unready = pods?.filter((pod) => !isReady(pod) || lost.has(pod)) ?? [];
+  const isOnItsWay = (pod: Pod) => isStarting(pod, sources.nowMs) && !lost.has(pod) && !hasUnreadyNode(pod);
+  return causes.length === 0 && health !== 'suspect' && unready.length > 0 && unready.every(isOnItsWay);
 }
 
 async function scaledBy({ kind, metadata }: KubeObject, sources: Sources): Promise<string[]> {
