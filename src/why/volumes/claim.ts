@@ -21,6 +21,8 @@ import { dataSourceOf, needsPopulator, sourceVolume } from '../../machinery/volu
 import type { Explanation } from '../explanation.ts';
 import { type Cause, cause, causedBy } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
+import { missingDriver } from './missing-driver.ts';
+import { unusableSnapshot } from './source-snapshot.ts';
 import { describeReplicas } from './volume-replicas.ts';
 
 export async function explainClaim(claim: PersistentVolumeClaim, sources: Sources): Promise<Explanation> {
@@ -82,9 +84,10 @@ export async function inspectClaim(
   const events = await sources.events(claim);
   const [event] = events;
   const messages = event ? [withoutPeriod(event.message ?? '')] : [];
+  const unusable = await unusableSnapshot(claim, sources);
   if (name && !storageClass) {
     if (!(await sources.lacks(r.storageClasses, undefined, name)))
-      return fromEvent(name, recentFailure(events, sources.nowMs) ?? event, users);
+      return unusable ?? fromEvent(name, recentFailure(events, sources.nowMs) ?? event, users);
     const unfit = await unfitVolume(claim, name, sources);
     if (unfit) return causedBy(state, unfit);
 
@@ -92,6 +95,8 @@ export async function inspectClaim(
     const fix = `use an existing class (kubectl get storageclass) in a new PVC, or create StorageClass ${name} or a PV of it`;
     return { ...causedBy(state, cause('volume-not-provisioned', why, fix)), why: [why, ...messages] };
   }
+  if (unusable && storageClass?.provisioner === localProvisioner) return unusable;
+
   const impossible = storageClass?.provisioner === localProvisioner && (await whyNever(claim, storageClass, sources));
   if (impossible) {
     const fix = dataSourceOf(claim)
@@ -107,7 +112,11 @@ export async function inspectClaim(
 
   const isAwaited = waitsForPod(storageClass) && !metadata.annotations?.[selectedNode];
   const provisioner = externalProvisionerOf(claim, storageClass);
-  const missing = provisioner ? await missingDriver(provisioner, name, sources) : undefined;
+  // The name of a CSI driver has no slash.
+  const missing =
+    provisioner && !provisioner.includes('/')
+      ? await missingDriver(provisioner, `StorageClass ${name} has the provisioner`, sources)
+      : undefined;
   if (isAwaited) {
     const { why, fixes } = awaiting(users, name);
     return { state, why: why.concat(missing?.why ?? []), fixes: fixes.concat(missing?.fix ?? []), awaitsPod: true };
@@ -119,7 +128,9 @@ export async function inspectClaim(
     const fix = needsPopulator(claim)
       ? `check the volume populator for ${source.kind}, and the PVC that it has created`
       : 'wait for the copy; its source and its node must be up and have free space';
-    return { state, why: [`it is waiting for its data from ${source.kind} ${source.name}`, ...messages], fixes: [fix] };
+    return (
+      unusable ?? { state, why: [`it is waiting for its data from ${source.kind} ${source.name}`, ...messages], fixes: [fix] }
+    );
   }
 
   const unfit = name ? undefined : await unfitVolume(claim, '', sources);
@@ -147,17 +158,6 @@ function externalProvisionerOf({ spec }: PersistentVolumeClaim, storageClass: St
   const { provisioner } = storageClass ?? {};
   const isStatic = spec?.volumeName || spec?.selector || provisioner === 'kubernetes.io/no-provisioner';
   return isStatic || provisioner === localProvisioner ? undefined : provisioner;
-}
-
-/** Also undefined if the caller may not list CSINodes. */
-async function missingDriver(driver: string, className: string, sources: Sources): Promise<Cause | undefined> {
-  // The name of a CSI driver has no slash.
-  const nodes = driver.includes('/') ? undefined : await sources.list(r.csiNodes);
-  if (!nodes || nodes.some(({ spec }) => spec.drivers?.some(({ name }) => name === driver))) return undefined;
-
-  const why = `StorageClass ${className} has the provisioner ${driver}, but no node has a CSI driver of that name`;
-  const fix = `install ${driver}, or find out why its pods do not run`;
-  return cause('volume-not-provisioned', why, fix);
 }
 
 /** Between its attempts, a PVC has Events that only say that it waits. */
