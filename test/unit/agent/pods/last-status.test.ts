@@ -18,6 +18,7 @@ import { pods } from '../../../../src/machinery/resources/resources.ts';
 import { conflict } from '../../../../src/machinery/values/status.ts';
 import { HostPorts } from '../../../../src/network/ports/host-ports.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
+import { until } from '../../../support/until.ts';
 import { test } from '../../../support/uvu.ts';
 import { type TestClient, testClient } from '../../api/test-client.ts';
 
@@ -149,7 +150,8 @@ test('after a reboot a pod starts only when the API has shown that it is still w
   assert.is(setUps, 0);
 
   worker.update(pod);
-  await clock.until(() => setUps > 0, 'it is set up');
+  // The worker also waits for real files, which the manual clock does not see.
+  await until('it is set up', () => clock.advance(100).then(() => setUps > 0));
   await worker.detach();
 });
 
