@@ -1,9 +1,11 @@
 /** A running database gets a replica on a second node, loses its own node, and still has every acknowledged number. */
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
+import { mountsBelow } from '../../../src/host/linux/file-systems/mounts.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../../src/machinery/resources/resources.ts';
 import { isReason } from '../../../src/machinery/values/status.ts';
 import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
@@ -227,7 +229,10 @@ test('a node whose disk was wiped gets a new replica', async () => {
   const contact = otherThan(copy);
   await lab.dev('stop', String(numberOf(copy)));
   process.kill(mirrorProcess(copy), 'SIGKILL');
-  rmSync(join(peerOf(lab.state, copy).dataDir, 'agent'), { recursive: true });
+  // The agent may have stopped before it had unmounted everything of an earlier pod.
+  const agentDir = join(peerOf(lab.state, copy).dataDir, 'agent');
+  for (const mount of (await mountsBelow(agentDir)).toSorted().reverse()) execFileSync('umount', ['--lazy', '-c', mount]);
+  rmSync(agentDir, { recursive: true });
   await lab.startPeer(copy);
   await lab.dev('image', 'import', archive);
   const isThere = () => existsSync(join(peerOf(lab.state, copy).dataDir, 'agent', 'volume-copies'));
