@@ -10,9 +10,12 @@ import { kubernetesPrograms } from './one-node/contestants.ts';
 import { runTurn } from './one-node/run-turn.ts';
 import type { Figure } from './one-node/types.ts';
 
+/** Under this load, LevelDB writes a table of up to 4 MB about every 4.5 minutes. A shorter window counts it or not, by chance. */
+const usualSeconds = '300';
+
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { seconds: { type: 'string', default: '60' }, before: { type: 'string' }, only: { type: 'string' } },
+  options: { seconds: { type: 'string', default: usualSeconds }, before: { type: 'string' }, only: { type: 'string' } },
 });
 
 const script = (name: string): string => join(import.meta.dirname, 'lived-in', name);
