@@ -72,6 +72,13 @@ export class Cluster {
     await this.untilSchedulable(node);
   }
 
+  async untilUnreachable(node: Node): Promise<void> {
+    await this.lab.eventually(`${node} is unreachable`, async () => {
+      const found = await this.lab.ask((client) => client.get(r.nodes, node));
+      return readiness(found) === 'Unknown' ? true : undefined;
+    });
+  }
+
   async untilSchedulable(node: Node): Promise<void> {
     await this.lab.eventually(`${node} takes pods`, async () => {
       const found = await this.lab.ask((client) => client.get(r.nodes, node));

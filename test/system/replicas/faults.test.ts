@@ -27,6 +27,8 @@ test.before(async () => {
   // Only the thread pool's I/O can be made to hang here. The other nodes keep io_uring.
   await cluster.powerOff('peer-3');
   forbidIoUring();
+  // Otherwise its Ready condition from before the power cut could count as its return.
+  await cluster.untilUnreachable('peer-3');
   await cluster.powerOn('peer-3');
   await cluster.untilSchedulable('peer-3');
 
