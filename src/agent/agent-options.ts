@@ -1,6 +1,5 @@
 import type { GarbagePolicy, RegistrySettings, SharedImages } from '../images/index.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
-import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { RecentFailure } from '../machinery/diagnosis/failing-loops.ts';
 import type { Node } from '../machinery/kinds/types.ts';
 import type { RuntimeName } from '../machinery/pods/runtime-names.ts';
@@ -69,7 +68,6 @@ export interface AgentOptions extends RegistrySettings {
   balancerAddresses?: readonly string[];
   /** The built-ins that are turned off. */
   disabled?: readonly BuiltIn[];
-  pendingDefaults?: PendingDefaults;
   /** DNS servers for pods with dnsPolicy ClusterFirst. Default: the built-in cluster DNS. */
   clusterDns?: string[];
   /** Built-in cluster DNS: static hosts, and upstream servers by suffix. */

@@ -118,7 +118,7 @@ async function main(): Promise<void> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   await succeedAgent(options.agentSocket);
   await raiseInotifyInstances(podsMax, logger);
-  const cgroups = await createCgroups({ root: options.cgroupRoot, allowsSwap: options.pendingDefaults?.includes('no-swap') });
+  const cgroups = await createCgroups({ root: options.cgroupRoot });
   // Started while this process is small, because a fork copies its memory map.
   executor = await createExecutor({ logger, clock: daemonClock(process.ppid), prepare: (pid) => succeedExecutor(cgroups, pid) });
   const node = await readHostInfo({ dataDir, podsMax, ...(capacity ? { capacity } : {}) });

@@ -103,7 +103,7 @@ export function createApi(options: ApiOptions): Api {
   const closing = new AbortController();
   /** Stops the dependencies of requests. */
   const closed = new AbortController();
-  const upstreams = new Upstreams({ agents, clock, closing: closed.signal, pendingDefaults: options.pendingDefaults });
+  const upstreams = new Upstreams({ agents, clock, closing: closed.signal });
   const hooks = createWebhooks({ store, clock, random, logger, upstreams, authorizer });
   const conversion = options.conversion ?? webhookConversion(hooks.convert);
   const defined = new DefinedKinds({ store: store.local, table, logger, clock, conversion, isUnclaimed: isUnclaimedCrd });
@@ -133,7 +133,6 @@ export function createApi(options: ApiOptions): Api {
     sizes,
     claims,
     access,
-    pendingDefaults: options.pendingDefaults,
     tokens,
     openId,
     admission,

@@ -10,7 +10,6 @@ import type { Random } from '../lib/random.ts';
 import type { Clock } from '../lib/time/clock.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
 import type { Client } from '../machinery/client/client.ts';
-import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { FiringAlert } from '../machinery/diagnosis/active-alerts.ts';
 import type { RecordDecision } from '../machinery/diagnosis/decisions.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kinds/kind-types.ts';
@@ -45,7 +44,6 @@ export type Explain<Answer = object> = (asked: {
 }) => Promise<Answer>;
 
 export interface ApiOptions extends StateBudget {
-  pendingDefaults?(): PendingDefaults;
   store: ClusterStore;
   /** This peer's state without decryption, for measuring it. Default: `store.local`. */
   undecrypted?: StoreReader;

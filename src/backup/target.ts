@@ -42,8 +42,6 @@ export interface TargetSettings {
   s3: S3Settings;
   /** The earlier backups to it that the cluster remembers. Not part of the configuration. */
   known?: KnownUse[];
-  /** An upgraded cluster accepts an empty target until it adopts the default `backup-repository`. */
-  mayBeEmpty?: true;
 }
 
 /** The repository that a backup went to. */

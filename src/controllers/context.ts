@@ -9,7 +9,6 @@ import { EventRecorder } from '../machinery/client/events.ts';
 import { Informer, type InformerOptions } from '../machinery/client/informer.ts';
 import { LoopProgress } from '../machinery/client/loop-progress.ts';
 import { SharedInformerCaches } from '../machinery/client/shared-informer-caches.ts';
-import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { RecordDecision } from '../machinery/diagnosis/decisions.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
@@ -82,7 +81,6 @@ export interface ControllerOptions {
   readonly isFencingEnabled?: boolean | undefined;
   /** The cluster setting `builtIns.disable`. */
   readonly disabled?: readonly BuiltIn[] | undefined;
-  readonly pendingDefaults?: PendingDefaults;
   /** Signs CertificateSigningRequests. If omitted, none are approved or signed. */
   readonly certificates?: CertificateSigner;
   /** Checks a policy's expressions against the kinds they match. If omitted, there are no warnings. */

@@ -6,7 +6,6 @@ import type { Api, ApiOptions } from '../api/types.ts';
 import { hasWrongClock } from '../cluster/alert-record.ts';
 import { activeAlerts } from '../cluster/alerts/index.ts';
 import type { BackupRoutes, SnapshotSource } from '../cluster/backup/index.ts';
-import type { NodeDefaults } from '../cluster/defaults/node.ts';
 import type { HistoryReconciler } from '../cluster/history/index.ts';
 import type { OpenedCluster } from '../cluster/membership/bootstrap.ts';
 import type { HealthTable } from '../cluster/membership/health-table.ts';
@@ -61,7 +60,6 @@ export function auditPart({
 }
 
 interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPart>, Pick<ApiOptions, 'parts' | 'threadMetrics'> {
-  defaults: NodeDefaults;
   state: StateReplica;
   health: HealthTable;
   disk: DiskSpace;
@@ -86,7 +84,6 @@ export async function apiPart(node: Node & ApiNeeds) {
   const voters = () => voterDisks({ status: state.lastStatus, store, health, ownId: identity.id, ownLow: disk.state.low });
   const frontProxy = await frontProxyOf(ca, node.host);
   const api: Api = createApi({
-    pendingDefaults: () => node.defaults.pending,
     kinds,
     store: encryption.store,
     undecrypted: store,

@@ -18,7 +18,6 @@ import type { Host, Listener } from '../host/host.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import type { Clock } from '../lib/time/clock.ts';
 import type { TlsFiles } from '../machinery/access/credentials.ts';
-import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { RecentFailure } from '../machinery/diagnosis/failing-loops.ts';
 import type { BuiltIn } from '../machinery/settings/built-ins.ts';
 import type { PeerRunner } from '../peer/peer-protocol.ts';
@@ -96,8 +95,6 @@ export interface AgentHandle {
   trustProxies(ranges: readonly string[]): void;
   /** Restarts the agent if that changes what it runs. Containers keep running. */
   disable(builtIns: readonly BuiltIn[]): void;
-  /** Restarts the agent if they differ. Containers keep running. */
-  setPendingDefaults(pending: PendingDefaults): void;
   /** Runs a trial pod. Resolves with the reason if it fails. */
   tryPod(): Promise<string | undefined>;
   /** For a host shutdown. Resolves when all pods have stopped, or when the grace period is over. */

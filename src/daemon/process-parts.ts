@@ -1,5 +1,4 @@
 /** The parts that start and watch the daemon's other threads and processes. */
-import type { NodeDefaults } from '../cluster/defaults/node.ts';
 import type { Joining } from '../cluster/membership/node.ts';
 import { type PartContext, Reconciler } from '../cluster/part.ts';
 import { showParts } from '../cluster/state/index.ts';
@@ -24,11 +23,10 @@ export function loadPeerPart({ loadPeer, defer }: Node) {
 }
 
 /** The agent loads while this thread starts. A node that may yet be rejected needs none. */
-export function loadAgentPart(node: Node<{ join?: Joining; defaults: NodeDefaults }>) {
-  const { config, paths, identity, join, defaults, createAgent, defer, host, logger } = node;
+export function loadAgentPart(node: Node<{ join?: Joining }>) {
+  const { config, paths, identity, join, createAgent, defer, host, logger } = node;
   const { disabled, remember } = rememberedBuiltIns(node);
-  const agent = createAgent({ ...agentOptions(config, paths, host), disabled, pendingDefaults: defaults.pending }, logger);
-  defaults.onChange(() => agent.setPendingDefaults(defaults.pending));
+  const agent = createAgent({ ...agentOptions(config, paths, host), disabled }, logger);
   defer(() => agent.stop());
   if (!join || identity.member) agent.prepare();
 

@@ -7,7 +7,6 @@ import { storedHostUses } from '../api/objects/stored-hosts.ts';
 import type { User } from '../api/requests/user.ts';
 import type { Api } from '../api/types.ts';
 import { alertsIn } from '../cluster/alerts/index.ts';
-import type { NodeDefaults } from '../cluster/defaults/node.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
 import type { PartContext } from '../cluster/part.ts';
 import { failingLoopsIn, nodeProblems, type ProblemFinder, storedOrder } from '../cluster/problems/index.ts';
@@ -36,7 +35,6 @@ interface Needs {
   encryption: Pick<Encryption, 'store'>;
   quorum: QuorumMonitor;
   shared: SettingsWatcher;
-  defaults: NodeDefaults;
   journal: DecisionJournal;
   later: { api: Api; administration: MemberAdministration; problems: ProblemFinder; health: NodeHealth };
 }
@@ -44,7 +42,7 @@ interface Needs {
 const agentTimeoutMs = 5_000;
 
 export function whyPart(node: PartContext & Needs) {
-  const { local, encryption, quorum, shared, defaults, journal, later, host, clock, logger } = node;
+  const { local, encryption, quorum, shared, journal, later, host, clock, logger } = node;
   const options = {
     client: () => later.api.client(),
     voters: async () =>
@@ -81,7 +79,6 @@ export function whyPart(node: PartContext & Needs) {
       isDisabled: (name) => isDisabled(encryption.store.local, name),
       isInPool: (ip) => new AddressPool(shared.now.loadBalancer.addresses).has(ip),
       routedAddresses: () => shared.external.routed,
-      pendingDefaults: () => defaults.pending,
       diskPressure: () => later.api.diskPressure?.(),
       async isAllowed(spec, signal) {
         const review = await later.api.client().create(subjectAccessReviews, { metadata: {}, spec }, { signal });

@@ -2,8 +2,7 @@
 
 import type { NodeConfig } from '../config/config.ts';
 import { errorMessage } from '../lib/errors.ts';
-import { families, hostPort } from '../lib/net/addresses.ts';
-import type { PendingDefaults } from '../machinery/defaults/table.ts';
+import { hostPort } from '../lib/net/addresses.ts';
 import { vxlanPort } from '../machinery/network/tunnel-ports.ts';
 import {
   type Access,
@@ -20,16 +19,13 @@ import {
   noFilter,
   outerLinks,
   type Run,
-  readHostChains,
-  restrictsClients,
   type Target,
 } from '../network/index.ts';
 import { type Finding, good, hint, warning } from './finding.ts';
-import { keysIn, type NetworkState, type OwnTable, readNetworkState, runHere, targetsIn } from './network-state.ts';
+import { keysIn, type NetworkState, type OwnTable, readNetworkState, targetsIn } from './network-state.ts';
 import { examinePorts } from './ports.ts';
 
 export interface ExposedNode {
-  pendingDefaults?: PendingDefaults;
   nodeIp: string;
   externalIp?: string | undefined;
   /** The cluster's. A rule for pods opens nothing to other hosts. */
@@ -47,9 +43,9 @@ export interface Exposure {
 }
 
 /** The closed ports that the node needs, then the open ones. */
-export async function examineExposure(config: NodeConfig, pendingDefaults: PendingDefaults): Promise<Finding[]> {
+export async function examineExposure(config: NodeConfig): Promise<Finding[]> {
   const { nodeIp, nodeExternalIp: externalIp, cluster } = config;
-  const node = { nodeIp, externalIp, podCidrs: cluster.podCidr.split(','), pendingDefaults };
+  const node = { nodeIp, externalIp, podCidrs: cluster.podCidr.split(',') };
   try {
     const state = await readNetworkState();
     const byInterface = Map.groupBy(exposuresOf(node, state), (exposure) => exposure.interface);
@@ -57,15 +53,6 @@ export async function examineExposure(config: NodeConfig, pendingDefaults: Pendi
   } catch (error) {
     return [warning('open ports', `not listed: ${errorMessage(error)}`, 'try again; then see kontiki logs')];
   }
-}
-
-/** Whether the host's firewall restricts the clients of Services. One that cannot be read may do so. */
-export async function filtersServices({ nodeIp }: Pick<ExposedNode, 'nodeIp'>, run = runHere): Promise<boolean> {
-  const chains = await readHostChains(run).catch(() => undefined);
-  if (!chains) return true;
-
-  const filters = families.map((family) => clientFilterOf({ chains, links: [], nodeIp }, family));
-  return filters.some(restrictsClients);
 }
 
 function findingFor(name: string, exposures: readonly Exposure[]): Finding {

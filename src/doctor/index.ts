@@ -5,13 +5,11 @@ import { containerFailure } from '../cluster/membership/linux/pod-checks.ts';
 import { checkStart } from '../cluster/membership/linux/start-checks.ts';
 import { readMembershipFile } from '../cluster/membership/membership-file.ts';
 import { type NodeConfig, pathsOf } from '../config/config.ts';
-import { readAdoptedDefaults } from '../data-dir/adopted-defaults.ts';
 import { readIdentity } from '../data-dir/identity.ts';
 import { runningDaemon } from '../data-dir/linux/lock.ts';
 import { linuxFiles, linuxHost } from '../host/linux/index.ts';
 import { unlessDamaged } from '../lib/files/stored-file.ts';
 import { NodeError } from '../lib/node-error.ts';
-import { pendingBeside } from '../machinery/defaults/table.ts';
 import { probeKernel } from '../network/index.ts';
 import { examineAgentFiles } from './agent-files.ts';
 import { examineBackupTarget, examineWriteTracking } from './backups.ts';
@@ -36,7 +34,6 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
   if (config.witness || unlessDamaged(() => readIdentity(linuxFiles, pathsOf(config.dataDir)))?.witness)
     return [examineDisk(config), ...(await examineStart(config))];
 
-  const pendingDefaults = pendingBeside(readAdoptedDefaults(linuxFiles, pathsOf(config.dataDir)));
   return [
     examinePrograms(config.agent.runtime),
     ...examineOldPrograms(runningDaemon(pathsOf(config.dataDir)), config.nodeName),
@@ -49,14 +46,14 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
     ...(await attempted('files', () => examineAgentFiles(pathsOf(config.dataDir).agent))),
     ...examineHostSystem(config),
     ...examineFirewall(config, readFirewalls(config), runningDaemon(pathsOf(config.dataDir)) !== undefined),
-    ...(await examineExposure(config, pendingDefaults)),
+    ...(await examineExposure(config)),
     ...(await examineStart(config)),
     ...(await examineContainerRuntime(config.agent.runtimeEndpoint)),
     ...(await examinePodNetwork(config.agent)),
     ...(await examineKubeletPort(config)),
     ...(await examineBackupTarget(config)),
     ...(await examineWriteTracking()),
-    ...examineRegistries(config.agent, pendingDefaults),
+    ...examineRegistries(config.agent),
     ...examineDevices(config.agent.devices),
     ...examineAppArmor(),
   ];

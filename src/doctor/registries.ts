@@ -4,16 +4,12 @@ import { existsSync, statSync } from 'node:fs';
 import type { NodeConfig } from '../config/config.ts';
 import { RegistriesFile, unmirroredHosts } from '../images/index.ts';
 import { errorMessage } from '../lib/errors.ts';
-import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import { type Finding, good, hint, problem, warning } from './finding.ts';
 
 const about = 'registries';
 
 /** Empty without the file. */
-export function examineRegistries(
-  agent: Pick<NodeConfig['agent'], 'registriesFile' | 'runtimeEndpoint'>,
-  pendingDefaults?: PendingDefaults,
-): Finding[] {
+export function examineRegistries(agent: Pick<NodeConfig['agent'], 'registriesFile' | 'runtimeEndpoint'>): Finding[] {
   const { registriesFile: file, runtimeEndpoint } = agent;
   if (!existsSync(file)) return [];
   if (runtimeEndpoint) return [warning(about, `${file} has no effect with containerd`, "use containerd's hosts.toml instead")];
@@ -27,9 +23,8 @@ export function examineRegistries(
 
     const isExposed = configs.some(({ credentials }) => credentials) && (statSync(file).mode & 0o004) !== 0;
     const ignored = registries.ignored.map((part) => warning(about, `ignored in ${file}: ${part}`, 'correct or remove it'));
-    const when = pendingDefaults?.includes('registry-mirrors') ? ' once you adopt the default registry-mirrors' : '';
     for (const host of unmirroredHosts(registries)) {
-      const message = `${host} is in the configs of ${file}, so its pulls bypass the mirrors of "*"${when}`;
+      const message = `${host} is in the configs of ${file}, so its pulls bypass the mirrors of "*"`;
       ignored.push(warning(about, message, `list its mirrors, or only itself, in mirrors.${host}.endpoint`));
     }
 

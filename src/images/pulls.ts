@@ -108,8 +108,7 @@ export class Pulls {
       return new Endpoints({ reference, only: await loopback.endpointFor(reference), clock, logger });
 
     const registries = this.#registries.read();
-    const { pendingDefaults } = this.#options;
-    return new Endpoints({ reference, mirrors, insecureRegistries, credentials, registries, pendingDefaults, clock, logger });
+    return new Endpoints({ reference, mirrors, insecureRegistries, credentials, registries, clock, logger });
   }
 
   #credentialsFor(reference: Reference, credentials: Keyring): (PullCredentials | undefined)[] {
@@ -117,14 +116,7 @@ export class Pulls {
     const { domain } = reference;
     if (loopback && domain === importedDomain) return [loopback.credentialsFor(reference)];
 
-    const endpoints = endpointsOf(
-      domain,
-      registryMirrors,
-      insecureRegistries,
-      credentials,
-      this.#registries.lastValid(),
-      this.#options.pendingDefaults,
-    );
+    const endpoints = endpointsOf(domain, registryMirrors, insecureRegistries, credentials, this.#registries.lastValid());
     return endpoints.map((one) => one.credentials);
   }
 

@@ -1,7 +1,6 @@
 /** The image store, as the rest of the agent sees it. */
 
 import type { IdMapping } from '../host/linux/file-systems/user-namespaces.ts';
-import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { Healthcheck } from '../machinery/pods/image-inspection.ts';
 import type { ImageError } from './errors.ts';
 import type { PullProgress } from './pull-progress.ts';
@@ -73,7 +72,6 @@ export interface RegistrySettings {
   registryMirrors?: RegistryMirrors;
   /** The path of a registries.yaml, which need not exist. Not its content: it has passwords, and every user can read the agent's options. */
   registriesFile?: string;
-  pendingDefaults?: PendingDefaults;
 }
 
 /** A user of images, mounted or not: a pod. */

@@ -5,7 +5,6 @@
 
 import { createHash } from 'node:crypto';
 import { canonical } from '../lib/net/addresses.ts';
-import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import type { KubeObject, Node, Service } from '../machinery/kinds/types.ts';
 import { addressAnnotation, isAddressService, requestIn } from '../machinery/network/address-requests.ts';
 import { asId, type Id } from './checked.ts';
@@ -24,13 +23,9 @@ export function annotatedRequest({ metadata }: AddressOwner): string | undefined
 }
 
 /** Undefined: the Gateway is served on the nodes' addresses. */
-export function gatewayRequest(
-  gateway: RequestingGateway,
-  nodes: readonly Node[],
-  pendingDefaults: PendingDefaults = [],
-): string | undefined {
+export function gatewayRequest(gateway: RequestingGateway, nodes: readonly Node[]): string | undefined {
   const annotated = annotatedRequest(gateway);
-  if (annotated ? annotated !== 'auto' : pendingDefaults.includes('address-requests')) return annotated;
+  if (annotated && annotated !== 'auto') return annotated;
 
   const { addresses = [], infrastructure } = gateway.spec;
   const ips = addresses.flatMap(({ type = 'IPAddress', value }) => (type === 'IPAddress' ? canonical(value || 'auto') : []));

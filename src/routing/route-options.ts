@@ -75,8 +75,6 @@ export interface RouteOptions extends PathOptions {
   canary?: CanarySpec;
   /** Unsupported annotations or values. */
   ignored: string[];
-  /** Annotations that apply once the cluster adopts the default `nginx-annotations`. */
-  pending: string[];
   /** Messages about ignored fields of referenced objects. */
   ignoredFields: string[];
   /** Ignored access control options, which make the route fail closed. */
@@ -134,7 +132,6 @@ export const draftFor = (namespace: string, budget = new Budget()): Draft => ({
   hostRules: [],
   limits: {},
   ignored: [],
-  pending: [],
   ignoredFields: [],
   closing: [],
   refusals: [],
@@ -148,7 +145,7 @@ export const draftFor = (namespace: string, budget = new Budget()): Draft => ({
 
 export function finishDraft(draft: Draft): RouteOptions {
   const { toTls, toTlsStatus, only, rewrite, strips, regular, exact } = draft;
-  const { isNginx, pathRules, hostRules, aliases, redirectsWww, passesTls, pending } = draft;
+  const { isNginx, pathRules, hostRules, aliases, redirectsWww, passesTls } = draft;
   const { backendOptions, login, consumers, canary, ignored, closing, refusals } = draft;
   const { wanted, ...whose } = login;
   const { wanted: isCanary, ...which } = canary;
@@ -176,7 +173,6 @@ export function finishDraft(draft: Draft): RouteOptions {
     pathRules,
     hostRules,
     ignored,
-    pending,
     ignoredFields: [...new Set(draft.ignoredFields)],
     closing,
     refusals,

@@ -1,7 +1,6 @@
 /** The inputs of an answer: the cluster as the caller may see it, and the recorded decisions. */
 import type { TcpPortProbe } from '../lib/net/tcp-port-probe.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
-import type { PendingDefaults } from '../machinery/defaults/table.ts';
 import {
   type DecisionRecord,
   decisionKey,
@@ -52,7 +51,6 @@ export interface SourcesOptions {
   isInPool?: (ip: string) => boolean;
   /** See `ExternalAddresses.routed`. */
   routedAddresses?: () => Record<string, string> | undefined;
-  pendingDefaults?: () => PendingDefaults;
   /** Why the API refuses new objects now. It tells that to every user who writes. */
   diskPressure?: () => string | undefined;
   /** Checks a permission of a pod's ServiceAccount. */
@@ -134,10 +132,6 @@ export class Sources {
 
   isDisabled(name: BuiltIn): boolean {
     return this.#options.isDisabled?.(name) ?? false;
-  }
-
-  get pendingDefaults(): PendingDefaults {
-    return this.#options.pendingDefaults?.() ?? [];
   }
 
   routedAddresses(): Record<string, string> {

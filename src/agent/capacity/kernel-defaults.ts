@@ -5,7 +5,6 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 
 type Rule = (current: number) => number;
 
@@ -25,10 +24,10 @@ const kubeletRules = {
   'kernel.panic_on_oops': unlessSet(1),
 };
 
-function rules(cpus: number, pending: PendingDefaults): Record<string, Rule> {
+function rules(cpus: number): Record<string, Rule> {
   const connections = Math.max(131_072, 32_768 * cpus);
   return {
-    ...(!pending.includes('kernel-settings') && kubeletRules),
+    ...kubeletRules,
     'net.netfilter.nf_conntrack_max': atLeast(connections),
     'net.netfilter.nf_conntrack_buckets': atLeast(connections / 4),
   };
@@ -41,13 +40,8 @@ export function ownsKernel(env = process.env, root = '/proc/sys'): boolean {
 }
 
 /** Logs what it cannot set. */
-export async function setKernelDefaults(
-  logger: Logger,
-  pending: PendingDefaults = [],
-  root = '/proc/sys',
-  cpus = availableParallelism(),
-): Promise<void> {
-  for (const [name, rule] of Object.entries(rules(cpus, pending))) {
+export async function setKernelDefaults(logger: Logger, root = '/proc/sys', cpus = availableParallelism()): Promise<void> {
+  for (const [name, rule] of Object.entries(rules(cpus))) {
     const file = join(root, ...name.split('.'));
     try {
       const before = Number(await readFile(file, 'utf8'));

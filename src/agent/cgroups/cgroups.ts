@@ -38,8 +38,6 @@ import type { CgroupLimits, CgroupReading } from './types.ts';
 export interface CgroupsOptions {
   /** The root cgroup below each hierarchy's mount point, for example `kontiki` or `kontiki-lab/peer-1`. */
   root: string;
-  /** Pods may swap. */
-  allowsSwap?: boolean;
   clock?: Clock;
 }
 
@@ -51,10 +49,10 @@ const monitorProtectedBytes = 256 * 1024 * 1024;
 const classes = ['guaranteed', 'burstable', 'besteffort'] as const;
 
 /** Creates the tree for this node. AgentError 'Cgroup'. */
-export async function createCgroups({ root, allowsSwap, clock = systemClock }: CgroupsOptions): Promise<Cgroups> {
+export async function createCgroups({ root, clock = systemClock }: CgroupsOptions): Promise<Cgroups> {
   const hierarchies = parseHierarchies(await readFile('/proc/self/mountinfo', 'utf8'));
   const counted = countedResources(hierarchies);
-  const cgroups = new Cgroups(root.replace(/^\/+|\/+$/g, ''), hierarchies, counted.includes('hugetlb'), clock, allowsSwap);
+  const cgroups = new Cgroups(root.replace(/^\/+|\/+$/g, ''), hierarchies, counted.includes('hugetlb'), clock);
   await cgroups.start();
   return cgroups;
 }
@@ -67,19 +65,17 @@ export class Cgroups {
   readonly #root: string;
   readonly #hierarchies: Hierarchies;
   readonly #clock: Clock;
-  readonly #allowsSwap: boolean;
   #usageFiles: { file: string; mountpoint: string }[] | undefined;
   /** The cpu shares of each pod by class; their sum determines the weight of the class. */
   readonly #shares = new Map<string, Map<string, number>>(classes.map((name) => [name, new Map()]));
 
-  constructor(root: string, hierarchies: Hierarchies, limitsHugePages: boolean, clock: Clock, allowsSwap = false) {
+  constructor(root: string, hierarchies: Hierarchies, limitsHugePages: boolean, clock: Clock) {
     this.version = hierarchies.version;
     this.limitsHugePages = limitsHugePages;
     this.monitorParent = `/${root}/monitor`;
     this.#root = root;
     this.#hierarchies = hierarchies;
     this.#clock = clock;
-    this.#allowsSwap = allowsSwap;
   }
 
   async start(): Promise<void> {
@@ -108,10 +104,7 @@ export class Cgroups {
 
   /** In v2 this holds for all cgroups below. In v1 only new ones inherit it, and they still swap when the whole host runs out. */
   forbidSwap(path: string): void {
-    if (!this.#allowsSwap || path === this.monitorParent)
-      this.#write('memory', path, this.version === 1 ? 'memory.swappiness' : 'memory.swap.max', 0);
-    // A node that has just joined may have forbidden it before it knew the cluster's defaults.
-    else if (this.version === 2) this.#write('memory', path, 'memory.swap.max', 'max');
+    this.#write('memory', path, this.version === 1 ? 'memory.swappiness' : 'memory.swap.max', 0);
   }
 
   /** Only for v1: v2 has eBPF programs instead of rules. */

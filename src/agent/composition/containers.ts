@@ -70,7 +70,7 @@ function linuxContainers({ options, executor, cgroups, cri }: AgentContext): Con
     runtime,
     sandboxes: new NamespaceSandboxes(executor, runtime),
     sessions: {
-      exec: (...session) => serveExec({ runtime, pendingDefaults: options.pendingDefaults }, ...session),
+      exec: (...session) => serveExec({ runtime }, ...session),
       attach: serveAttach,
     },
     version: () => runtimeVersion,

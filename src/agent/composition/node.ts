@@ -55,9 +55,9 @@ export function containerCheckPart({ containerCheck, statusUpdater, warnNode, si
   if (containerCheck) runInBackground(() => containerCheck.run({ onFailure, onChange }, signal));
 }
 
-export function kernelDefaultsPart({ ownsKernel, options, statusUpdater, logger }: NodeContext): void {
+export function kernelDefaultsPart({ ownsKernel, statusUpdater, logger }: NodeContext): void {
   // The sysctls of conntrack exist once the pod network's rules have loaded its module.
-  if (ownsKernel) void statusUpdater.networkStarted.then(() => setKernelDefaults(logger, options.pendingDefaults));
+  if (ownsKernel) void statusUpdater.networkStarted.then(() => setKernelDefaults(logger));
 }
 
 export function exitWatchPart({ containers, statusUpdater, warnNode, clock, onStart, defer }: NodeContext) {

@@ -7,12 +7,11 @@ import type { Executor } from '../../host/executor.ts';
 import { processStart } from '../../host/linux/processes/process-identity.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import { isGrpcError } from '../../protocols/grpc/grpc-error.ts';
 import type { CgroupLimits } from '../cgroups/types.ts';
 import { AgentError } from '../errors.ts';
-import { logBytesMax, logFilesMax, renameFullLog } from '../pod-facts/linux/log-rotation.ts';
+import { renameFullLog } from '../pod-facts/linux/log-rotation.ts';
 import type { PodPaths } from '../pod-facts/record.ts';
 import { cdiEdits } from '../runtime/cdi/cdi-devices.ts';
 import type { ContainerEdits } from '../runtime/container-edits.ts';
@@ -160,13 +159,8 @@ export class CriRuntime implements PodRuntime {
     return Promise.reject(new HostError('CommandFailed', `not supported with the CRI runtime at ${endpoint}`));
   }
 
-  async rotateLog(
-    paths: PodPaths,
-    container: string,
-    { id, attempt }: { id: string; attempt: number },
-    pendingDefaults?: PendingDefaults,
-  ): Promise<void> {
-    if (!(await renameFullLog(paths.log(container, attempt), logBytesMax, logFilesMax(pendingDefaults)))) return;
+  async rotateLog(paths: PodPaths, container: string, { id, attempt }: { id: string; attempt: number }): Promise<void> {
+    if (!(await renameFullLog(paths.log(container, attempt)))) return;
     await this.#options.client.call('ReopenContainerLog', { containerId: id });
   }
 

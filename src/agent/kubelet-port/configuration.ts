@@ -15,7 +15,7 @@ export function kubeletConfiguration(options: AgentOptions, clusterDNS: readonly
     maxPods: options.podsMax,
     podLogsDir: '/var/log/pods',
     containerLogMaxSize: `${logBytesMax / 1024 ** 2}Mi`,
-    containerLogMaxFiles: logFilesMax(options.pendingDefaults),
+    containerLogMaxFiles: logFilesMax,
     clusterDomain,
     clusterDNS,
     ...(resolvConf !== undefined && { resolvConf }),

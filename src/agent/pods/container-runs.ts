@@ -139,7 +139,7 @@ export class ContainerRuns {
       if (run?.state === 'exited' && !run.released) await this.#release(container, run);
       if (run?.state !== 'running') continue;
       pending = (await this.#observe(container, run)) || pending;
-      await parts.runtime.rotateLog(paths, container.name, run, parts.options.pendingDefaults);
+      await parts.runtime.rotateLog(paths, container.name, run);
       // Whatever the restart policy.
       if (run.state === 'running' && run.wantedImage !== container.image)
         this.replaceRun(container, run, `Container ${container.name} definition changed, will be restarted`);

@@ -1,7 +1,6 @@
 /** A container's Linux capabilities: the usual defaults with the pod's changes, limited to what this host can grant. */
 
 import { readFile } from 'node:fs/promises';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Container, Pod } from '../../machinery/kinds/types.ts';
 import { isComposePod } from '../../machinery/pods/anonymous-volumes.ts';
 
@@ -77,14 +76,9 @@ export interface CapabilityRequest {
 const bare = (name: string) => name.toUpperCase().replace(/^CAP_/, '');
 
 /** A capability that is both added and dropped is dropped. Compose services keep it, as in Docker. */
-export function capabilityRequest(
-  pod: Pod,
-  { securityContext }: Container,
-  pendingDefaults?: PendingDefaults,
-): CapabilityRequest {
+export function capabilityRequest(pod: Pod, { securityContext }: Container): CapabilityRequest {
   const { add = [], drop = [] } = securityContext?.capabilities ?? {};
-  const keepsAdded = isComposePod(pod) || pendingDefaults?.includes('dropped-capabilities');
-  const dropped = keepsAdded ? drop.filter((name) => !add.map(bare).includes(bare(name))) : drop;
+  const dropped = isComposePod(pod) ? drop.filter((name) => !add.map(bare).includes(bare(name))) : drop;
   return { privileged: securityContext?.privileged === true, add, drop: dropped };
 }
 

@@ -16,13 +16,12 @@ import { errorMessage, ignoring } from '../../lib/errors.ts';
 import * as shape from '../../lib/files/shape.ts';
 import { parseDisposable } from '../../lib/files/stored-file.ts';
 import { removeScratch } from '../../lib/removal.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import type { RuntimeName } from '../../machinery/pods/runtime-names.ts';
 import type { Cgroups } from '../cgroups/cgroups.ts';
 import type { CgroupLimits } from '../cgroups/types.ts';
 import { AgentError } from '../errors.ts';
-import { createLog, logBytesMax, logFilesMax, rotateLog } from '../pod-facts/linux/log-rotation.ts';
+import { createLog, rotateLog } from '../pod-facts/linux/log-rotation.ts';
 import type { PodPaths } from '../pod-facts/record.ts';
 import { cdiEdits } from './cdi/cdi-devices.ts';
 import { CompiledFilters } from './compiled-filters.ts';
@@ -198,13 +197,8 @@ export class ContainerRuntime implements PodRuntime {
     return execIn(this, this.#options.executor, target, argv, options);
   }
 
-  async rotateLog(
-    paths: PodPaths,
-    container: string,
-    { attempt }: { attempt: number },
-    pendingDefaults?: PendingDefaults,
-  ): Promise<void> {
-    await rotateLog(paths, container, attempt, logBytesMax, logFilesMax(pendingDefaults));
+  async rotateLog(paths: PodPaths, container: string, { attempt }: { attempt: number }): Promise<void> {
+    await rotateLog(paths, container, attempt);
   }
 
   async update(id: string, bundle: string, limits: CgroupLimits): Promise<void> {

@@ -11,7 +11,6 @@ import { readRegular } from '../../host/linux/file-systems/guest-files.ts';
 import { toolData } from '../../host/linux/tools.ts';
 import { lazily } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { AgentError } from '../errors.ts';
 import { runtimeDefault } from './default-seccomp.ts';
 import type { Condition, OciSeccompArg, SeccompProfile } from './seccomp-profile.ts';
@@ -109,8 +108,7 @@ export interface SeccompOptions {
 export class SeccompProfiles {
   readonly #options: Required<SeccompOptions>;
   /** A failure is not cached: the package may be installed later. */
-  readonly #podman = lazily(() => readProfile(this.#options.defaultFile));
-  readonly #default = lazily(() => this.#podman().then(runtimeDefault));
+  readonly #default = lazily(() => readProfile(this.#options.defaultFile).then(runtimeDefault));
 
   constructor(options: SeccompOptions) {
     this.#options = {
@@ -126,11 +124,7 @@ export class SeccompProfiles {
    * The filter for a container with these `capabilities`; undefined: none. Without a profile a container gets RuntimeDefault. AgentError
    * 'ContainerConfig' when the profile is not available.
    */
-  async filter(
-    wanted: WantedProfile | undefined,
-    capabilities: ReadonlySet<string>,
-    pendingDefaults?: PendingDefaults,
-  ): Promise<OciSeccomp | undefined> {
+  async filter(wanted: WantedProfile | undefined, capabilities: ReadonlySet<string>): Promise<OciSeccomp | undefined> {
     const { supported, compat, dir, kubeletDir } = this.#options;
     const type = wanted?.type ?? 'RuntimeDefault';
     if (type === 'Unconfined') return undefined;
@@ -144,8 +138,7 @@ export class SeccompProfiles {
       return translateProfile(await readProfile(join(home, inside)), { capabilities, compat });
     }
     if (type !== 'RuntimeDefault') throw invalid(`unknown type "${type}"`);
-    const profile = pendingDefaults?.includes('seccomp-profile') ? this.#podman() : this.#default();
-    return translateProfile(await profile, { capabilities, compat });
+    return translateProfile(await this.#default(), { capabilities, compat });
   }
 }
 

@@ -4,7 +4,6 @@
  */
 
 import { idsPerNamespace } from '../../host/linux/file-systems/user-namespaces.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Container, Pod } from '../../machinery/kinds/types.ts';
 import { isComposePod } from '../../machinery/pods/anonymous-volumes.ts';
 import { appArmorPrefix, confinesNothing, localProfileOf } from '../../machinery/pods/apparmor.ts';
@@ -92,7 +91,6 @@ export interface SpecInput {
   firstUserId?: number;
   /** The node itself runs in a user namespace, as in an unprivileged LXC container. */
   nodeInUserNamespace?: boolean;
-  pendingDefaults?: PendingDefaults;
   /** The pod's mounts (/dev/shm, /etc/hosts and the like), then the container's volumes. A later mount can cover an earlier one. */
   mounts: OciMount[];
   limits: CgroupLimits;
@@ -133,7 +131,7 @@ export function buildSpec(input: SpecInput): OciSpec {
   const { pod, container } = input;
   const security = container.securityContext ?? {};
   const privileged = security.privileged === true;
-  const capabilities = containerCapabilities(capabilityRequest(pod, container, input.pendingDefaults), input.bounding);
+  const capabilities = containerCapabilities(capabilityRequest(pod, container), input.bounding);
   // Users other than root get only the capabilities that the pod names. The others stay in the bounding set for set-uid programs.
   const held = input.user.uid === 0 ? capabilities : [];
   const unmasked = privileged || security.procMount === 'Unmasked';
@@ -236,12 +234,9 @@ function systemMounts(privileged: boolean): OciMount[] {
   ];
 }
 
-function namespaces(
-  { namespaces: held, pod, pendingDefaults }: SpecInput,
-  privileged: boolean,
-): { type: string; path?: string }[] {
+function namespaces({ namespaces: held, pod }: SpecInput, privileged: boolean): { type: string; path?: string }[] {
   // Privileged node agents map processes to pods by cgroup. Docker hides the host's cgroups, and a user namespace cannot mount them.
-  const seesHostCgroups = privileged && !isComposePod(pod) && !held.user && !pendingDefaults?.includes('host-cgroups');
+  const seesHostCgroups = privileged && !isComposePod(pod) && !held.user;
 
   const list: { type: string; path?: string }[] = [{ type: 'mount' }];
   if (!seesHostCgroups) list.push({ type: 'cgroup' });

@@ -9,7 +9,6 @@
 
 import type { ProcessIdentity } from '../../host/linux/processes/process-identity.ts';
 import type { Image } from '../../images/index.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Container, Pod } from '../../machinery/kinds/types.ts';
 import type { CgroupLimits } from '../cgroups/types.ts';
 import type { PodPaths, PodRecord } from '../pod-facts/record.ts';
@@ -121,12 +120,7 @@ export interface PodRuntime {
   /** Writes the state of a running container to disk; it continues to run. HostError 'CommandFailed'. */
   checkpoint(options: CheckpointOptions): Promise<void>;
   /** Rotates a full log without losing a line. */
-  rotateLog(
-    paths: PodPaths,
-    container: string,
-    run: { id: string; attempt: number },
-    pendingDefaults?: PendingDefaults,
-  ): Promise<void>;
+  rotateLog(paths: PodPaths, container: string, run: { id: string; attempt: number }): Promise<void>;
   /** Removes the container and its cgroup, and kills remaining processes. Idempotent. The bundle stays. With the pod's uid it is quicker. */
   delete(id: string, podUid?: string): Promise<void>;
   /** Removes a container whose creation was interrupted, while the runtime may still be working on it. Idempotent. */

@@ -5,11 +5,9 @@
  */
 
 import type { Readable, Writable } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { spawnWithPipes } from '../../host/linux/processes/piped-process.ts';
 import { tryParse } from '../../lib/collections/json.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Status } from '../../machinery/values/status.ts';
 import { channels, type Frame } from '../../protocols/streams/stream-frames.ts';
 import { type CommandLines, type ExecCommand, prepareExec } from '../runtime/exec.ts';
@@ -17,11 +15,8 @@ import { exitStatus, type FrameSocket, failureStatus } from './frame-socket.ts';
 import type { ExecRequest } from './sessions.ts';
 import type { Size } from './terminal-size.ts';
 
-/** The time that a command has after a hang-up, and its output without the default `exec-output`. */
+/** The time that a command has after a hang-up. */
 const graceMs = 1_000;
-const cutOffWarning =
-  'Warning: a background process keeps the output open, and what it writes from now on is lost. ' +
-  'Redirect its output, end the script with "wait", or run: kontiki upgrade defaults --adopt exec-output\n';
 const messageBytesMax = 0xffff;
 const killedCode = 137;
 /** The output that is discarded after the client has left. Then the pipe is closed, so that `tail -f` and `yes` end by SIGPIPE. */
@@ -29,7 +24,6 @@ const discardedBytesMax = 1024 * 1024;
 
 export interface ExecOptions {
   runtime: CommandLines;
-  pendingDefaults?: PendingDefaults;
 }
 
 /** Resolves when the session is over and its process has ended. */
@@ -37,7 +31,7 @@ export async function serveExec(options: ExecOptions, request: ExecRequest, sock
   let exec: ExecCommand | undefined;
   try {
     exec = await prepareExec(options.runtime, request.target, request.argv, { tty: request.tty });
-    await (request.tty ? onTerminal(exec, request, socket, head) : onPipes(exec, request, socket, head, options));
+    await (request.tty ? onTerminal(exec, request, socket, head) : onPipes(exec, request, socket, head));
   } catch (error) {
     socket.finish(failureStatus(errorMessage(error)));
   } finally {
@@ -45,13 +39,7 @@ export async function serveExec(options: ExecOptions, request: ExecRequest, sock
   }
 }
 
-async function onPipes(
-  exec: ExecCommand,
-  request: ExecRequest,
-  socket: FrameSocket,
-  head: Buffer,
-  options: ExecOptions,
-): Promise<void> {
+async function onPipes(exec: ExecCommand, request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
   const { stdin, stdout, stderr, exited } = await spawnWithPipes(exec.command, exec.args, { hasInput: request.stdin });
   stdin?.on('error', () => {}); // The program closed its input, so further input is dropped.
   socket.resumeWith(stdin);
@@ -67,17 +55,8 @@ async function onPipes(
   await exec.cleanUp();
 
   // A child may still write, as in `dump > >(xz)`. No timeout can tell that from a daemon, so this waits like containerd.
-  if (!options.pendingDefaults?.includes('exec-output')) await Promise.race([outputSent, clientLeft]);
-  else if (!(await endsSoon(outputSent, socket)) && request.stderr) socket.send(channels.stderr, Buffer.from(cutOffWarning));
+  await Promise.race([outputSent, clientLeft]);
   socket.finish(status);
-}
-
-/** The time does not count while the client is slow, since the command's own output may then be left. */
-async function endsSoon(outputSent: Promise<unknown>, socket: FrameSocket): Promise<boolean> {
-  for (;;) {
-    const hasEnded = await Promise.race([outputSent.then(() => true), sleep(graceMs, false, { ref: false })]);
-    if (hasEnded || !socket.isFull) return hasEnded;
-  }
 }
 
 /** The runtime's own failure is no exit code of the command. A killed command's pid file may be gone with its pod. */

@@ -17,14 +17,13 @@ export const dialectWarnings: AdmissionPlugin = {
     const isRead = withPods.has(`${group}/${kind}`) || routingGroups.includes(group) || (group === '' && kind === 'Service');
     return isRead && !subresource && (operation === 'CREATE' || operation === 'UPDATE');
   },
-  validate(request, { store, pendingDefaults }) {
+  validate(request, { store }) {
     const { group, kind } = request.target.resolved.kind;
     const object = request.object as KubeObject;
     const { namespace } = object.metadata;
     const warnings = withPods.has(`${group}/${kind}`)
       ? ignoredPodOptions(kind, object, () => storedList<Deployment>(store, 'apps/deployments').some(isReloader))
       : ignoredRoutingOptions(kind, object, {
-          pendingDefaults: pendingDefaults?.() ?? [],
           classes: () => storedList<IngressClass>(store, 'networking.k8s.io/ingressclasses'),
           ingresses: () => storedList<Ingress>(store, 'networking.k8s.io/ingresses', namespace),
           service: (name) => storedObject(store, 'core/services', `${namespace}/${name}`),

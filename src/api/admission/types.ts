@@ -2,7 +2,6 @@
 
 import type { Random } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { ClusterStore, Condition, Operation } from '../../store/types.ts';
 import type { Access } from '../access/rbac/escalation.ts';
@@ -18,7 +17,6 @@ export interface AdmissionContext {
   clock: Clock;
   random: Random;
   access: Access;
-  pendingDefaults?: (() => PendingDefaults) | undefined;
 }
 
 /** One write, or one connection to a pod. */

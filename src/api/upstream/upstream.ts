@@ -16,7 +16,6 @@ import { trustSystemCas } from '../../lib/net/system-trust.ts';
 import { unreachable } from '../../lib/net/unreachable-addresses.ts';
 import { readWhole } from '../../lib/streams/read-all.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { type AgentConnector, openAgentStream } from '../streams/agent-link.ts';
 import type { Destination } from './destinations.ts';
 import { certificateError } from './server-certificate.ts';
@@ -73,7 +72,6 @@ export interface UpstreamOptions {
   clock: Clock;
   /** Closes all connections. */
   closing: AbortSignal;
-  pendingDefaults?(): PendingDefaults;
 }
 
 export class Upstreams {
@@ -173,16 +171,15 @@ function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTru
 }
 
 /** Rejects after 10 s. */
-async function dial(server: Server, { agents, clock, closing, pendingDefaults }: UpstreamOptions): Promise<Duplex> {
+async function dial(server: Server, { agents, clock, closing }: UpstreamOptions): Promise<Duplex> {
   const destination = server.destination();
   const late = new AbortController();
   const timer = clock.setTimer(dialMs, () => late.abort(new Error(`connection timed out after ${dialMs / 1000} s`)));
   const signal = AbortSignal.any([closing, late.signal]);
   try {
     if (destination.type === 'address') {
-      const url = pendingDefaults?.().includes('http-proxy') ? undefined : destination.url;
+      const { url, host, port, guarded } = destination;
       const tunnel = url && outgoingTunnel(url, signal);
-      const { host, port, guarded } = destination;
       return await (tunnel ?? connectTcp({ host, port, blockList: guarded ? unreachable : undefined }, signal));
     }
     if (destination.type === 'agent') return await agents.connect(destination.nodeName, signal);

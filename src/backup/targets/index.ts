@@ -46,9 +46,8 @@ export async function openRepository(
   if (isUndecided) await requireEncryptionChoice(place, target);
 
   const mountPoint = isBucket(to) ? undefined : await mountPointOf(to);
-  if (mountPoint !== undefined && !place.mayBeEmpty && !(await repositoryId(target)))
-    await requireMounted(to, mountPoint, fstabFile);
-  const isExpected = !place.mayBeEmpty && expectsRepository(known, mountPoint);
+  if (mountPoint !== undefined && !(await repositoryId(target))) await requireMounted(to, mountPoint, fstabFile);
+  const isExpected = expectsRepository(known, mountPoint);
   const id = await claimRepository(target, { to, isExpected, newId: randomUUID() });
   if (target instanceof WatchedTarget) target.pin(id);
   return { target, repository: { location: locationOf(place), id, mountPoint } };

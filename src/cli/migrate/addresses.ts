@@ -61,21 +61,6 @@ export function planAddresses(plan: Plan, entries: readonly Entry[], target: Tar
   planPool(plan, entries, target);
 }
 
-/** For an import without `planAddresses`. */
-export function warnOfLostAddresses(plan: Plan, entries: readonly Entry[], builtInClasses: readonly string[]): void {
-  const originals = new Map(entries.map(({ object }) => [object.metadata.uid, object]));
-  const oldNodes = addressesOfNodes(objectsOf(entries, r.nodes));
-
-  for (const { title, object, formerUid } of creationsOf(plan)) {
-    if (builtInKind(object) === 'IngressClass' && !builtInClasses.includes(object.metadata.name)) continue;
-    const addresses = formerAddresses(object, originals.get(formerUid)!, entries).filter((ip) => !oldNodes.includes(ip));
-    if (addresses.length === 0 || requestsAddress(object)) continue;
-
-    const message = `it may lose its address ${addresses.join(', ')}. To request that, add --new-defaults`;
-    plan.warnings.push({ object: title, message });
-  }
-}
-
 /** kube-vip shares an address under fewer conditions. */
 function warnOfSharing(plan: Plan): void {
   const addressed = new Set(plan.addresses.map(({ object }) => object));

@@ -54,8 +54,6 @@ export interface Archive {
   wanted?: string[];
   /** Whether any run had `--with-pods`. */
   withPods?: boolean;
-  /** The format before the first run with `--data-only`. */
-  firstFormat?: number;
   /** By the name of the PersistentVolume. A copy with another ID than `id` is from an earlier run. */
   copies: Record<string, VolumeCopy & { exportId: string }>;
 }

@@ -49,7 +49,6 @@ export async function exportCluster(dir: string, options: ExportOptions): Promis
   const recipient = earlier?.recipient ?? (await createDirectory(dir));
   const archive: Archive = { copies: {}, ...objects, format: archiveFormat, id: randomUUID(), recipient, wanted };
   archive.withPods ||= options.withPods;
-  archive.firstFormat ??= earlier?.format;
   await saveArchive(dir, archive);
   say(`${dir} has ${counted(archive.entries.length, 'object')}`);
   if (volumes.uncopied.length > 0) {

@@ -41,7 +41,6 @@ export function addMigrateCommands(program: Command): void {
     .option('--built-in-ingress <class>', "replace this IngressClass's controller with the built-in one; repeatable", collected)
     .option('--new-addresses', 'do not request the load balancer addresses of the source')
     .option('--allow-pending', 'import volumes even if their pods cannot run yet')
-    .option('--new-defaults', 'apply the changed default migrate-import, also to an export of 1.0.0')
     .option('--yes', 'do not ask')
     .action(async (dir: string, options: ImportOptions) => (await import('./import.ts')).importCluster(dir, options));
 }

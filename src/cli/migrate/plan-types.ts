@@ -1,6 +1,5 @@
 /** The plan of an import, and what it is made from. Pure. */
 import type { RestoreStep } from '../../history/client/restore-plan.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { PersistentVolume, StorageClass } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Node, Service } from '../../machinery/kinds/types.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';
@@ -22,7 +21,6 @@ export interface Target {
   foreignServices: readonly Service[];
   hasLoadBalancer: boolean;
   pool: readonly string[];
-  pendingDefaults: PendingDefaults;
 }
 
 export interface PlanOptions {
@@ -35,7 +33,6 @@ export interface PlanOptions {
   builtInIngress?: string[];
   newAddresses?: boolean;
   allowPending?: boolean;
-  newDefaults?: boolean;
 }
 
 export interface Remark {

@@ -7,13 +7,12 @@ import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { customResourceDefinitions, ingressClasses, type Resource } from '../../machinery/resources/resources.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import { usageError } from '../terminal/errors.ts';
-import { type AddOn, addOns, hasExternalStorage, objectsOfAddOn } from './add-ons.ts';
-import { planAddresses, warnOfLostAddresses } from './addresses.ts';
+import { addOns, hasExternalStorage } from './add-ons.ts';
+import { planAddresses } from './addresses.ts';
 import { type Archive, type Entry, importedFrom, isImported, objectsOf, titleOf, typeOf } from './archive.ts';
 import { converted, warningsOf } from './conversion.ts';
-import { type ImportDefaults, importDefaults } from './defaults.ts';
 import { knownNames } from './option-values.ts';
-import { creationsOf, type Plan, type PlanOptions, type Target } from './plan-types.ts';
+import type { Plan, PlanOptions, Target } from './plan-types.ts';
 import { type Omission, Selection } from './selection.ts';
 import { StorageMapping } from './storage-mapping.ts';
 import { planVolumes } from './volume-plan.ts';
@@ -28,17 +27,15 @@ export const isBlankAccount = (object: KubeObject): boolean =>
   builtInKind(object) === 'ServiceAccount' && skipReason(object) === 'generated';
 
 /** What the built-ins take over. */
-function replacementsOf(archive: Archive, target: Target, options: PlanOptions, defaults: ImportDefaults) {
+function replacementsOf(archive: Archive, target: Target, options: PlanOptions) {
   const addOnNames = addOns.map(({ name }) => name);
   const kept = knownNames('--keep-add-on', options.keepAddOn, addOnNames);
   const keepsLoadBalancer = addOns.some(({ name, drivers }) => !drivers && kept.includes(name));
-  const replacesLoadBalancer = defaults.replacesLoadBalancer && target.hasLoadBalancer && !keepsLoadBalancer;
+  const replacesLoadBalancer = target.hasLoadBalancer && !keepsLoadBalancer;
 
-  const replaceable = addOns
+  const replaced = addOns
     .filter(({ name, drivers }) => !kept.includes(name) && (drivers || target.hasLoadBalancer))
     .filter((addOn) => !hasExternalStorage(addOn, archive.entries));
-  const replaced = replaceable.filter(({ drivers }) => (drivers ? defaults.replacesStorage : defaults.replacesLoadBalancer));
-  const unreplaced = replaceable.filter((addOn) => !replaced.includes(addOn));
 
   const classNames = objectsOf(archive.entries, ingressClasses).map(({ metadata }) => metadata.name);
   const selection = new Selection(
@@ -46,14 +43,13 @@ function replacementsOf(archive: Archive, target: Target, options: PlanOptions, 
     replaced,
     knownNames('--built-in-ingress', options.builtInIngress, classNames),
   );
-  return { selection, unreplaced, replacesLoadBalancer, storage: new StorageMapping(archive, target, replaced, options) };
+  return { selection, replacesLoadBalancer, storage: new StorageMapping(archive, target, replaced, options) };
 }
 
 /** The volumes have no nodes yet: see simulation.ts. */
 export function planImport(archive: Archive, target: Target, options: PlanOptions): Plan {
   const plan: Plan = { steps: [], volumes: [], addresses: [], commands: [], omitted: [], warnings: [], problems: [] };
-  const defaults = importDefaults(archive, target, options);
-  const { selection, storage, unreplaced, replacesLoadBalancer } = replacementsOf(archive, target, options, defaults);
+  const { selection, storage, replacesLoadBalancer } = replacementsOf(archive, target, options);
   const { builtInClasses } = selection;
   const volumes = storage.moving;
   const omissionOf = omissionFinder(archive, target, selection, options.except ?? []);
@@ -101,25 +97,7 @@ export function planImport(archive: Archive, target: Target, options: PlanOption
   plan.steps = ordered(withImportedOwners(steps, plan));
   planVolumes(plan, archive, target, storage, options);
   if (replacesLoadBalancer && !options.newAddresses) planAddresses(plan, archive.entries, target, builtInClasses);
-  if (target.hasLoadBalancer && !defaults.replacesLoadBalancer) warnOfLostAddresses(plan, archive.entries, builtInClasses);
-  warnOfAddOns(plan, archive.entries, unreplaced);
   return plan;
-}
-
-/** One warning for each, at its first object. */
-function warnOfAddOns(plan: Plan, entries: readonly Entry[], unreplaced: readonly AddOn[]): void {
-  const created = new Set(creationsOf(plan).map(({ title }) => title));
-  for (const addOn of unreplaced) {
-    const object = objectsOfAddOn(addOn, entries)
-      .map(titleOf)
-      .find((title) => created.has(title));
-    if (!object) continue;
-
-    const message = addOn.drivers
-      ? `${addOn.name} is imported without its data. To move that to built-in volumes, export with --with-pods`
-      : `${addOn.name} is imported beside the built-in load balancer. To leave it out, add --new-defaults`;
-    plan.warnings.push({ object, message });
-  }
 }
 
 function omissionFinder({ entries }: Archive, target: Target, selection: Selection, except: readonly string[]) {

@@ -4,7 +4,6 @@ import { statfs } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import type { RestoreStep } from '../../history/client/restore-plan.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { KubeObject, Node } from '../../machinery/kinds/types.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import * as r from '../../machinery/resources/resources.ts';
@@ -13,18 +12,16 @@ import { type RuledSettings, settingsName } from '../../machinery/settings/clust
 import { ifFound, isReason, StatusError } from '../../machinery/values/status.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { largeTemporaryDir } from '../../restore-engine/volume/image.ts';
-import { decodeCallResponse } from '../../rpc/codecs.ts';
 import type { Api } from '../client/api-access.ts';
-import { controlPath } from '../client/cluster-call.ts';
 import { readableBytes } from '../images/image-text.ts';
-import { CliError, usageError } from '../terminal/errors.ts';
+import { usageError } from '../terminal/errors.ts';
 import { type Archive, isImported, type OpenArchive, titleOf, typeOf } from './archive.ts';
 import { discover } from './discovery.ts';
 import { filesOf } from './parts.ts';
 import { usedBytesOf } from './placement.ts';
 import { isServed, planImport } from './plan.ts';
 import { creationsOf, type Plan, type PlanOptions, type Target } from './plan-types.ts';
-import { earlierRelease, simulate } from './simulation.ts';
+import { simulate } from './simulation.ts';
 import { imageFileOf } from './volume-image.ts';
 
 type TargetApi = Pick<Api, 'client' | 'ask'>;
@@ -77,19 +74,7 @@ async function readTarget(api: TargetApi, archive: Archive): Promise<Target> {
     foreignServices: (await client.list(r.services)).items.filter((service) => !isImported(service, archive)),
     hasLoadBalancer: !disabledBuiltIns(settings?.spec?.builtIns).includes('load-balancer'),
     pool: (settings?.spec as RuledSettings | undefined)?.loadBalancer?.addresses ?? [],
-    pendingDefaults: await pendingDefaultsOf(api),
   };
-}
-
-/** Asks through the API: this host's daemon may belong to another cluster. */
-async function pendingDefaultsOf(api: TargetApi): Promise<PendingDefaults> {
-  const call = 'GET /defaults';
-  try {
-    return decodeCallResponse(call, await api.ask('POST', controlPath, { call })).pending;
-  } catch (error) {
-    const cause = error instanceof CliError ? error.cause : error;
-    throw isReason(cause, 'BadRequest') || isReason(cause, 'NotFound') ? earlierRelease() : error;
-  }
 }
 
 async function freeBytesOf(api: TargetApi, nodes: readonly Node[]): Promise<Map<string, number>> {

@@ -6,7 +6,6 @@ import type { Api } from '../client/api-access.ts';
 import { usageError } from '../terminal/errors.ts';
 import { type Archive, type Entry, typeOf } from './archive.ts';
 import { type ClaimUser, claimUsers, podSpecOf } from './claim-users.ts';
-import { importDefaults } from './defaults.ts';
 import { Placement } from './placement.ts';
 import { creationsOf, type Plan, type PlanOptions, type Remark, type Target } from './plan-types.ts';
 import { affectsScheduling, podsOfOperators, type Simulated, schedulingObjects, slim } from './simulated-objects.ts';
@@ -25,7 +24,7 @@ const requestObjectsMax = 5_000;
 /** Then pods that still do not fit are reported. */
 const roundsMax = 20;
 
-export const earlierRelease = (): Error => usageError('the cluster runs an earlier release than this command: upgrade it first');
+const earlierRelease = (): Error => usageError('the cluster runs an earlier release than this command: upgrade it first');
 
 /** Chooses the node of each volume, and adds its findings to the plan. */
 export async function simulate(api: Asker, archive: Archive, target: Target, plan: Plan, options: PlanOptions): Promise<void> {
@@ -44,7 +43,7 @@ export async function simulate(api: Asker, archive: Archive, target: Target, pla
     if (!remarks.some(({ object }) => object === refusal.object)) remarks.push(refusal);
   }
   placement.report(plan);
-  reportPods(plan, findings.pending, archive, target, options);
+  reportPods(plan, findings.pending, target, options);
 }
 
 /** Only volumes on a node's disk tie pods to each other. */
@@ -56,8 +55,7 @@ function usersOfVolumes(plan: Plan, entries: readonly Entry[], target: Target): 
 }
 
 /** A pod without data can be fixed later, at no cost. */
-function reportPods(plan: Plan, pending: readonly PendingPod[], archive: Archive, target: Target, options: PlanOptions): void {
-  const { stopsAtPendingPods } = importDefaults(archive, target, options);
+function reportPods(plan: Plan, pending: readonly PendingPod[], target: Target, options: PlanOptions): void {
   for (const [object, own] of Map.groupBy(pending, ({ file }) => file)) {
     const { obstacle, why } = own[0]!;
     const volumes = plan.volumes.filter(({ source }) => own.some(({ claims }) => claims.includes(source.key)));
@@ -66,11 +64,9 @@ function reportPods(plan: Plan, pending: readonly PendingPod[], archive: Archive
     const mayWait = options.allowPending || (obstacle === 'scheduler' && needsDevicePlugin(plan, object, target));
     if (volumes.length === 0 || mayWait) {
       plan.warnings.push({ object, message });
-    } else if (stopsAtPendingPods) {
+    } else {
       const where = volumes.map(({ source, node }) => `${source.key} on ${node}`).join(', ');
       plan.problems.push({ object, message: `with ${where}, ${message}. To import it anyway, add --allow-pending` });
-    } else {
-      plan.warnings.push({ object, message: `${message}. To make this stop the import, add --new-defaults` });
     }
   }
 }

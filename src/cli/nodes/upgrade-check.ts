@@ -4,17 +4,13 @@ import { readFileSync } from 'node:fs';
 import { configFileOf } from '../../config/linux/config-file.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { pathsOf } from '../../config/paths.ts';
-import { filtersServices } from '../../doctor/exposure.ts';
-import { RegistriesFile, unmirroredHosts } from '../../images/index.ts';
 import { waitAtMost } from '../../lib/async/promises.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import { isAtLeast, version } from '../../lib/version.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { type Impact, impactsOf } from '../../machinery/defaults/impact.ts';
-import { type Survey, surveyOf, versionsOf } from '../../machinery/defaults/survey.ts';
-import { changesSince } from '../../machinery/defaults/table.ts';
-import { routeFinders } from '../../routing/changed-routes.ts';
 import { type AccessOptions, isControlPlane, sourceOfCalls, sourceOfNode, withApi } from '../client/api-access.ts';
+import { type Impact, impactsOf } from '../release-changes/impact.ts';
+import { surveyOf, versionsOf } from '../release-changes/survey.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { binarySizeOf } from './binary-size.ts';
 import { admitNode, recordConfirmation } from './upgrade-confirmation.ts';
@@ -36,26 +32,12 @@ function withClient<T>(access: AccessOptions, use: (client: Client) => Promise<T
 
 const kubeconfigOf = (config: string | undefined) => pathsOf(loadConfig(config).dataDir).kubeconfig;
 
-export function withSurvey<T>(access: AccessOptions, use: (survey: Survey) => Promise<T>): Promise<T> {
-  return withClient(access, (client) =>
-    use(surveyOf(client, routeFinders, isControlPlane(access) ? thisNode(access.config) : undefined)),
-  );
-}
-
-function thisNode(file: string | undefined): Survey['node'] {
-  const config = loadConfig(file);
-  return {
-    name: config.nodeName,
-    unmirroredRegistries: () => unmirroredHosts(new RegistriesFile(config.agent.registriesFile).read()),
-    hasFirewall: () => filtersServices(config),
-  };
-}
-
 /** The first request only lists the nodes. After this time, the check fails. */
 const answerMsMax = 15_000;
 
 export function checkUpgrade(access: AccessOptions, clock: Clock = systemClock): Promise<UpgradeCheck> {
-  return withSurvey(access, async (survey) => {
+  return withClient(access, async (client) => {
+    const survey = surveyOf(client);
     const versions = await waitAtMost(clock, answerMsMax, versionsOf(survey));
     if (!versions)
       throw commandFailed(`the API server did not respond within ${answerMsMax / 1000} s: run kontiki doctor on its node`);
@@ -63,7 +45,7 @@ export function checkUpgrade(access: AccessOptions, clock: Clock = systemClock):
 
     // Builds of one release differ only in their suffix.
     const newerVersion = versions.find((one) => !isAtLeast(version, one));
-    return { version, newerVersion, changes: await impactsOf(changesSince(versions), survey) };
+    return { version, newerVersion, changes: await impactsOf(survey) };
   });
 }
 
@@ -95,7 +77,7 @@ export async function refuseUnconfirmedUpgrade(): Promise<void> {
   // Workers are upgraded after the control plane.
   if (!isControlPlane({ config })) return;
 
-  const find = ({ client }: { client: Client }) => admitNode(client, thisNode(config), systemClock.wallMs());
+  const find = ({ client }: { client: Client }) => admitNode(client, systemClock.wallMs());
   const objects = await withApi({}, find, sourceOfNode(kubeconfigOf(config)));
   if (objects.length === 0) return;
   const fix = 'To see why and to confirm, run the new binary on that node: sh FILE upgrade start FILE';

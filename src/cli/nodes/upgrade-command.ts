@@ -3,16 +3,15 @@
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { digestOf } from '../../lib/files/file-digest.ts';
-import { needsConfirmation } from '../../machinery/defaults/impact.ts';
 import { upgradeLines } from '../../machinery/nodes/upgrade-report.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { type ClusterCall, callCluster, withCluster } from '../client/cluster-call.ts';
+import { needsConfirmation } from '../release-changes/impact.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { stdout } from '../terminal/streams.ts';
 import { upgradeStatusCodec } from './codecs.ts';
-import { addDefaultsCommand } from './defaults-command.ts';
 import { checkUpgrade, withShortages } from './upgrade-check.ts';
 import { preflight } from './upgrade-preflight.ts';
 import { stopsUpgrade } from './upgrade-space.ts';
@@ -49,7 +48,6 @@ export function addUpgradeCommand(program: Command): void {
   command('rollback', 'roll all nodes back to the previous version. It is refused if that version would not work')
     .option('--force', 'skip the check. A node whose previous version refuses its configuration file still does not roll back')
     .action((options: AccessOptions & { force?: boolean }) => change(options, { undo: true, force: options.force }));
-  addDefaultsCommand(upgrade);
 }
 
 async function check(options: AccessOptions & { output?: string }): Promise<void> {

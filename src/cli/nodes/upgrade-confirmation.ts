@@ -2,12 +2,11 @@
 
 import { version } from '../../lib/version.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { impactsOf } from '../../machinery/defaults/impact.ts';
-import { type Survey, surveyOf, versionsOf } from '../../machinery/defaults/survey.ts';
-import { changesSince, isEnforced } from '../../machinery/defaults/table.ts';
 import { clusterSettings } from '../../machinery/resources/resources.ts';
 import { settingsName } from '../../machinery/settings/cluster-settings.ts';
-import { routeFinders } from '../../routing/changed-routes.ts';
+import { impactsOf } from '../release-changes/impact.ts';
+import { surveyOf, versionsOf } from '../release-changes/survey.ts';
+import { releaseChanges } from '../release-changes/table.ts';
 
 /**
  * On ClusterSettings, because releases before 1.1.0 can store it there. Its value is `VERSION STATE`. The state is the time of the
@@ -28,13 +27,11 @@ export function recordConfirmation(client: Client, to: string, nowMs: number): P
 }
 
 /** Resolves with the objects that lack a confirmation. Without any, the node may install this version. */
-export async function admitNode(client: Client, node: Survey['node'], nowMs: number): Promise<string[]> {
-  const survey = surveyOf(client, routeFinders, node);
+export async function admitNode(client: Client, nowMs: number, changes = releaseChanges): Promise<string[]> {
+  const survey = surveyOf(client);
   const versions = await versionsOf(survey);
-  const enforced = changesSince(versions).filter(isEnforced);
-  if (enforced.length === 0) return [];
+  if (versions.every((one) => one === version)) return [];
 
-  const affectedIn = async (scope: Survey) => (await impactsOf(enforced, scope)).flatMap(({ objects }) => objects);
   const [settings] = await survey.list(clusterSettings);
   const [to, state = ''] = settings?.metadata.annotations?.[confirmedAnnotation]?.split(' ') ?? [];
 
@@ -43,12 +40,11 @@ export async function admitNode(client: Client, node: Survey['node'], nowMs: num
     return [];
   }
 
-  // Objects that change during the upgrade must not roll it back. Only this node's host has not been checked yet.
+  // Objects that change during the upgrade must not roll it back.
   const isUnderWay = to === version && versions.includes(version);
-  if (isUnderWay && state === 'used') return [];
-  if (isUnderWay && state === 'unneeded') return affectedIn({ list: async () => [], routes: routeFinders, node });
+  if (isUnderWay && ['used', 'unneeded'].includes(state)) return [];
 
-  const objects = await affectedIn(survey);
+  const objects = (await impactsOf(survey, changes)).flatMap((impact) => impact.objects);
   if (settings && objects.length === 0) await setState(client, version, 'unneeded');
   return objects;
 }

@@ -2,11 +2,11 @@
 
 import { linesText } from '../../lib/text/printable.ts';
 import { compareVersions } from '../../lib/version.ts';
-import { type Impact, needsConfirmation } from '../../machinery/defaults/impact.ts';
 import { type UpgradeReport, upgradeLines } from '../../machinery/nodes/upgrade-report.ts';
 import { listed } from '../../machinery/values/words.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
+import { type Impact, needsConfirmation } from '../release-changes/impact.ts';
 import type { UpgradeCheck } from './upgrade-check.ts';
 import { shortageText } from './upgrade-space.ts';
 
@@ -46,11 +46,9 @@ export function upgradeText({ newest, versions }: Versions, upgrade?: UpgradeRep
   return linesText([...lines, ...progress, ...rest]);
 }
 
-export function impactText({ name, release, change, fix, isEnforced, objects }: Impact): string {
-  const title = `${name} (${release}${isEnforced ? ', enforced' : ''}): ${change}`;
-  const details =
-    objects.length > 0 ? ['may affect:', ...objects.map((one) => `  ${one}`), `fix: ${fix}`] : ['no affected object found'];
-  return linesText([title, ...details.map((line) => `  ${line}`)]);
+export function impactText({ name, change, fix, objects }: Impact): string {
+  const details = ['may affect:', ...objects.map((one) => `  ${one}`), `fix: ${fix}`];
+  return linesText([`${name}: ${change}`, ...details.map((line) => `  ${line}`)]);
 }
 
 export function checkText({ version, newerVersion, changes, shortages = [] }: UpgradeCheck): string {
@@ -59,19 +57,12 @@ export function checkText({ version, newerVersion, changes, shortages = [] }: Up
     : '';
   if (downgrade && changes.length === 0) return downgrade;
 
-  const enforced = changes.filter(needsConfirmation);
-  const kept = changes.filter(({ isEnforced }) => !isEnforced).map(({ name }) => name);
+  const affecting = changes.filter(needsConfirmation);
 
   const lines =
-    enforced.length > 0
-      ? [`${version} enforces these changes, to protect security or data:\n`, ...enforced.map(impactText)]
+    affecting.length > 0
+      ? [`${version} makes these changes:\n`, ...affecting.map(impactText)]
       : [`found no object that the upgrade to ${version} affects`];
-  for (const { name, change, fix, unchecked = [] } of changes) {
-    if (unchecked.length > 0)
-      lines.push(`${name} cannot be checked from here for ${unchecked.join(', ')}: ${change}\n  fix: ${fix}`);
-  }
-  if (kept.length > 0)
-    lines.push(`these defaults change only when you adopt them with kontiki upgrade defaults: ${kept.join(', ')}`);
   lines.push(...shortages.map(shortageText));
   return `${downgrade}${lines.join('\n')}\n`;
 }

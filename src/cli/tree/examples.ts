@@ -32,7 +32,6 @@ export const examples: Record<string, readonly string[]> = {
   'token revoke': ['kontiki token revoke ID'],
   'upgrade start': ['kontiki upgrade start ./kontiki', 'kontiki upgrade start kontiki-x64 kontiki-arm64'],
   'upgrade check': ['kontiki upgrade check'],
-  'upgrade defaults': ['kontiki upgrade defaults', 'kontiki upgrade defaults --adopt seccomp-profile,no-swap'],
   'upgrade status': ['kontiki upgrade status'],
   'upgrade pause': ['kontiki upgrade pause'],
   'upgrade resume': ['kontiki upgrade resume'],

@@ -5,7 +5,6 @@ import type { ImageSource, ImageTask, ImportedImage } from '../../backup/image-a
 import { mutex } from '../../lib/async/keyed-mutex.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { Reconciler } from '../part.ts';
 import { AttemptTimeout } from './attempt-timeout.ts';
 import { knownTarget } from './known-target.ts';
@@ -15,7 +14,6 @@ interface Options extends Pick<BackupSchedulerOptions, 'nodeName' | 'records' | 
   source: ImageSource;
   agentSocket: string;
   stagingDir: string;
-  pendingDefaults(): PendingDefaults;
   scheduler: Pick<BackupScheduler, 'settings' | 'targetChanged' | 'reportImageProblem'>;
 }
 
@@ -25,7 +23,7 @@ const retryMs = 300_000;
 const recheckMs = 6 * 3_600_000;
 
 export function imageBackups(options: Options) {
-  const { source, agentSocket, scheduler, nodeName, records, clusterId, pendingDefaults, clock, logger } = options;
+  const { source, agentSocket, scheduler, nodeName, records, clusterId, clock, logger } = options;
   const serialized = mutex();
   const timeout = new AttemptTimeout(clock);
   let last: { input: string; untilMs: number; problem?: string } | undefined;
@@ -58,7 +56,7 @@ export function imageBackups(options: Options) {
 
   async function save(signal: AbortSignal, isRequested: boolean): Promise<void> {
     const { place, skipImages } = scheduler.settings ?? {};
-    if (!place || skipImages || pendingDefaults().includes('image-backups')) {
+    if (!place || skipImages) {
       if (place) await report([], signal).catch(failure);
       return scheduler.reportImageProblem(undefined, signal);
     }
@@ -73,7 +71,7 @@ export function imageBackups(options: Options) {
     if (last?.input !== input || clock.monotonicMs() >= last.untilMs || isRequested) {
       const recipient = key?.recipient ?? undefined;
       const task = {
-        place: knownTarget(place, state, nodeName, pendingDefaults()),
+        place: knownTarget(place, state, nodeName),
         agentSocket,
         stagingDir: options.stagingDir,
         diskPolicy: options.diskPolicy,

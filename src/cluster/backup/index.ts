@@ -10,7 +10,6 @@ import { holdsState, type SettingsRecord } from '../../records/cluster-records.t
 import { memberNamed } from '../../records/recorded-members.ts';
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import type { ClusterKeys } from '../../store/index.ts';
-import type { NodeDefaults } from '../defaults/node.ts';
 import type { Updates } from '../membership/worker-part.ts';
 import { type PartContext, Reconciler } from '../part.ts';
 import { knownBackup } from '../settings/backup-target-file.ts';
@@ -59,7 +58,7 @@ export interface BackupPlatform {
   expireStagedUpload?(dir: string, nowMs: number): Promise<void>;
 }
 
-type Node = PartContext & BackupPlatform & { defaults: NodeDefaults };
+type Node = PartContext & BackupPlatform;
 
 /** Starts before the API, which serves snapshots. */
 export function snapshotsPart(node: PartContext & { state: StateReplica; encryption: { clusterKeys: ClusterKeys } }) {
@@ -141,7 +140,7 @@ export function backupPart(
       refuseIfPaused(backupState);
       const own = backupSettings(shared.now);
       return {
-        settings: own && agentSettings(own, backupState, node.config.nodeName, settings.clusterId, node.defaults.pending),
+        settings: own && agentSettings(own, backupState, node.config.nodeName, settings.clusterId),
       };
     },
     'GET /cluster/backups': report,
@@ -182,11 +181,9 @@ function startImageBackups(node: Node, cluster: Pick<BackupSchedulerOptions, 're
   if (!source || config.agent.runtimeEndpoint) return undefined;
 
   const { agentSocket, imageUpload } = pathsOf(config.dataDir);
-  const pendingDefaults = () => node.defaults.pending;
   const images = imageBackups({
     ...cluster,
     source,
-    pendingDefaults,
     agentSocket,
     stagingDir: imageUpload,
     diskPolicy: diskPolicyOf(config.agent),
@@ -212,7 +209,7 @@ function startUploadExpiry(node: Node): void {
 }
 
 function scheduler(
-  { config, defaults, createBackupRunner, expireStagedUpload, host, clock, logger }: Node,
+  { config, createBackupRunner, expireStagedUpload, host, clock, logger }: Node,
   cluster: Pick<BackupSchedulerOptions, 'records' | 'clusterId' | 'snapshot' | 'inventory'>,
   backup: NodeConfig['backup'],
 ): BackupScheduler {
@@ -221,7 +218,6 @@ function scheduler(
     ...cluster,
     nodeName: config.nodeName,
     settings: backupSettings({ backup }),
-    pendingDefaults: () => defaults.pending,
     stagingDir: expireStagedUpload && pathsOf(config.dataDir).stateUpload,
     diskPolicy: diskPolicyOf(config.agent),
     run: (task, content, signal) => runner.run(task, content, signal),

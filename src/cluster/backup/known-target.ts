@@ -1,7 +1,6 @@
 /** What the cluster remembers of a backup target. Pure. */
 import { locationOf, withUse } from '../../backup/repository.ts';
 import type { BackupSettings, PruneGuard, TargetSettings } from '../../backup/target.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { BackupState } from '../../rpc/messages/backup.ts';
 
 /** Adds the nodes' backups of the state, so that `nodeName` refuses an empty target in their place. */
@@ -9,7 +8,6 @@ export function knownTarget(
   place: TargetSettings,
   { makers, last }: Pick<BackupState, 'makers' | 'last'>,
   nodeName: string,
-  pending: PendingDefaults = [],
 ): TargetSettings {
   let known = place;
   for (const maker of makers) {
@@ -18,7 +16,7 @@ export function knownTarget(
     const use = maker.repository ?? (madeLast ? { location: locationOf(place) } : undefined);
     known = withUse(known, use, maker.nodeName === nodeName);
   }
-  return pending.includes('backup-repository') ? { ...known, mayBeEmpty: true } : known;
+  return known;
 }
 
 export const guardOf = (clusterId: string, { accepted, clocksDiffer }: BackupState): PruneGuard => ({
@@ -28,17 +26,11 @@ export const guardOf = (clusterId: string, { accepted, clocksDiffer }: BackupSta
 });
 
 /** The settings for a node's volume backups. */
-export function agentSettings(
-  own: BackupSettings,
-  state: BackupState,
-  nodeName: string,
-  clusterId: string,
-  pending: PendingDefaults,
-): BackupSettings {
+export function agentSettings(own: BackupSettings, state: BackupState, nodeName: string, clusterId: string): BackupSettings {
   return {
     ...own,
     clusterId,
-    place: knownTarget(own.place, state, nodeName, pending),
+    place: knownTarget(own.place, state, nodeName),
     keySinceMs: state.key?.sinceMs,
     guard: guardOf(clusterId, state),
   };

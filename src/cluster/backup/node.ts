@@ -17,7 +17,6 @@ import { NodeError } from '../../lib/node-error.ts';
 import type { Random } from '../../lib/random.ts';
 import { destroy } from '../../lib/removal.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { DiskPolicy } from '../../machinery/nodes/disk-shares.ts';
 import type { BackupInventory, BackupNode, BackupState, LastBackup } from '../../rpc/messages/backup.ts';
 import { Reconciler } from '../part.ts';
@@ -41,7 +40,6 @@ export interface BackupSchedulerOptions {
   clusterId: (signal: AbortSignal) => Promise<string>;
   snapshot: (signal: AbortSignal) => Promise<AsyncIterable<Uint8Array>>;
   inventory: ReadInventory;
-  pendingDefaults: () => PendingDefaults;
   /** If unset, uploads do not resume. */
   stagingDir?: string;
   diskPolicy?: DiskPolicy;
@@ -303,11 +301,11 @@ export class BackupScheduler {
     { inventory, mayResume, isExtra }: { inventory?: BackupInventory; mayResume: boolean; isExtra: boolean },
     signal: AbortSignal,
   ) {
-    const { nodeName, snapshot, run, records, pendingDefaults, stagingDir, clock, logger } = this.#options;
+    const { nodeName, snapshot, run, records, stagingDir, clock, logger } = this.#options;
     const { key, origin, ...state } = await records.read(signal);
     const nowMs = clock.wallMs();
     const newName = backupName(nowMs, base.clusterId);
-    const task: BackupTask = { ...base, name: newName, place: knownTarget(base.place, state, nodeName, pendingDefaults()) };
+    const task: BackupTask = { ...base, name: newName, place: knownTarget(base.place, state, nodeName) };
     task.check = { guard: guardOf(base.clusterId, state), memory: stateMemory(state.last) };
     if (!key) task.isUndecided = true;
     if (origin && !origin.pause) task.origin = origin;
@@ -343,7 +341,7 @@ export class BackupScheduler {
     // A changed inventory does not describe the earlier state. Its point is rebuilt from the backups of its time.
     if (resumed && resumed.note !== note) return { saved, added: undefined };
 
-    const imagesExcluded = settings.skipImages || pendingDefaults().includes('image-backups');
+    const imagesExcluded = settings.skipImages === true;
     return { saved, added: { name, state: { bytes, sha256 }, recipient: key?.recipient ?? undefined, imagesExcluded, isExtra } };
   }
 

@@ -4,7 +4,6 @@ import { memberPrefix } from '../../records/cluster-records.ts';
 import { TypedRecord } from '../../records/record.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import { countedBytes } from '../../store/counted-size.ts';
-import type { NodeDefaults } from '../defaults/node.ts';
 import { type PartContext, Reconciler, records } from '../part.ts';
 import type { SettingsWatcher } from '../settings/node.ts';
 import type { StateReplica } from '../state/state-replica.ts';
@@ -19,11 +18,10 @@ const intervalMs = 30_000;
 interface Needs extends PartContext {
   state: StateReplica;
   shared: SettingsWatcher;
-  defaults: NodeDefaults;
 }
 
 export function budgetPart(node: Needs) {
-  const { state, shared, defaults, host, logger } = node;
+  const { state, shared, host, logger } = node;
   const { local } = state;
   const onRecords = records(local, memberPrefix, limitRecord.key);
 
@@ -46,14 +44,12 @@ export function budgetPart(node: Needs) {
   }
 
   async function reconcile(signal: AbortSignal): Promise<void> {
-    if (defaults.pending.includes('state-budget')) return;
-
     const usage = { usedBytes: countedBytes(local.stats()), ...read() };
     const bytes = nextLimit(usage);
     if (bytes !== undefined && bytes !== usage.limitBytes) await limitRecord.write(state.cluster, { bytes }, signal);
   }
 
-  const watch = [onRecords, (listener: () => void) => defaults.onChange(listener)];
+  const watch = [onRecords];
   const failure = "failed to record the state's limit; retrying";
   node.whileLeading(() => [
     new Reconciler({ name: "the state's limit", clock: host.alignedClock, logger, intervalMs, watch, reconcile, failure }),

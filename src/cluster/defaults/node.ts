@@ -4,10 +4,8 @@ import type { NodePaths } from '../../config/paths.ts';
 import { readAdoptedDefaults } from '../../data-dir/adopted-defaults.ts';
 import { type RetryContext, retriedWriter } from '../../data-dir/retried-write.ts';
 import type { Files } from '../../host/host.ts';
-import { type PendingDefaults, pendingBeside } from '../../machinery/defaults/table.ts';
 
 export class NodeDefaults {
-  readonly #listeners = new Set<() => void>();
   readonly #save: () => void;
   #adopted: readonly string[];
 
@@ -21,21 +19,10 @@ export class NodeDefaults {
     if (!files.exists(path)) this.#save();
   }
 
-  get pending(): PendingDefaults {
-    return pendingBeside(this.#adopted);
-  }
-
   setAdopted(adopted: readonly string[]): void {
     if (isDeepStrictEqual(adopted, this.#adopted)) return;
 
     this.#adopted = adopted;
     this.#save();
-    for (const listener of this.#listeners) listener();
-  }
-
-  /** Returns the unsubscribe function. */
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
   }
 }

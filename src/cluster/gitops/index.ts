@@ -6,11 +6,9 @@ import type { Api } from '../../api/types.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { authenticatedGroup } from '../../machinery/access/credentials.ts';
 import { EventRecorder } from '../../machinery/client/events.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { secrets } from '../../machinery/resources/resources.ts';
 import { disabledBuiltIns } from '../../machinery/settings/built-ins.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import type { NodeDefaults } from '../defaults/node.ts';
 import type { PartContext } from '../part.ts';
 import type { SettingsWatcher } from '../settings/node.ts';
 import type { Cluster } from './applying.ts';
@@ -32,7 +30,7 @@ const user: User = { name: 'system:manifests', groups: ['system:masters', authen
 export interface GitopsPlatform {
   gitops: Programs & {
     fs: DirectoryFs;
-    openGit(directory: string, access: Access, pendingDefaults: PendingDefaults): GitSession;
+    openGit(directory: string, access: Access): GitSession;
   };
 }
 
@@ -57,8 +55,7 @@ export function clusterOf({ api, store }: { api: Api; store: ClusterStore }): Cl
 }
 
 export function gitopsPart(
-  node: PartContext &
-    GitopsPlatform & { api: Api; encryption: { store: ClusterStore }; shared: SettingsWatcher; defaults: NodeDefaults },
+  node: PartContext & GitopsPlatform & { api: Api; encryption: { store: ClusterStore }; shared: SettingsWatcher },
 ) {
   const { api, shared, gitops, paths, host, clock } = node;
   const { store } = node.encryption;
@@ -75,7 +72,7 @@ export function gitopsPart(
     const repositories = new Repositories({
       configured: () => shared.now.manifests.repositories,
       secret: (namespace, name, signal) => api.client(user).get(secrets, name, { namespace, signal }),
-      openGit: (access) => gitops.openGit(paths.repositories, access, node.defaults.pending),
+      openGit: (access) => gitops.openGit(paths.repositories, access),
       watch: [(listener) => shared.onChange(listener)],
       clock,
       logger,

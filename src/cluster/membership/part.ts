@@ -4,7 +4,6 @@ import type { Api } from '../../api/types.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
 import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
-import type { NodeDefaults } from '../defaults/node.ts';
 import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
 import type { StateReplica } from '../state/state-replica.ts';
@@ -37,7 +36,6 @@ interface Needs {
   encryption: Encryption;
   health: HealthTable;
   api: Api;
-  defaults: NodeDefaults;
 }
 
 type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
@@ -88,12 +86,12 @@ export async function openClusterPart(node: Node<'state' | 'membership' | 'self'
 }
 
 /** Adds and removes members: on the leader by itself, and on any node for an administrator. */
-export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api' | 'defaults'>) {
+export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api'>) {
   const { identity, state, encryption, health, api, host, clock, logger } = node;
   const { peer } = state;
   node.whileLeading(() => {
     const options = { store: encryption.store, peer, nodeHealth: health, clock: host.alignedClock, logger };
-    return [new MembershipTask(options), tokenCleanup(options), roleLabels(options, api.client(), node.defaults)];
+    return [new MembershipTask(options), tokenCleanup(options), roleLabels(options, api.client())];
   });
   const administration = new MemberAdministration({
     ownId: identity.id,

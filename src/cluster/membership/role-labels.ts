@@ -6,23 +6,21 @@ import { nodes } from '../../machinery/resources/resources.ts';
 import { unless } from '../../machinery/values/status.ts';
 import { memberPrefix } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
-import type { NodeDefaults } from '../defaults/node.ts';
 import { Reconciler, records } from '../part.ts';
 import type { MembershipTaskOptions } from './leader.ts';
 
 const nodePrefix = '/registry/core/nodes/';
 const retryMs = 30_000;
 
-export function roleLabels({ store, clock, logger }: MembershipTaskOptions, client: Client, defaults: NodeDefaults): Reconciler {
+export function roleLabels({ store, clock, logger }: MembershipTaskOptions, client: Client): Reconciler {
   /** The pairs of Node revision and role that were checked, so that a change of one Node reads only that. */
   let checked = new Set<string>();
 
   async function reconcile(signal: AbortSignal): Promise<void> {
-    const isPending = defaults.pending.includes('control-plane-label');
     const current = new Set<string>();
     for (const { nodeName, log = 'held' } of membersIn(store)) {
       const stored = store.get(nodePrefix + nodeName);
-      if (!stored || (isPending && log === 'held')) continue;
+      if (!stored) continue;
 
       const state = `${nodeName} ${stored.modRevision} ${log}`;
       if (!checked.has(state)) await unless('NotFound', label(nodeName, log === 'held', signal));
@@ -36,7 +34,7 @@ export function roleLabels({ store, clock, logger }: MembershipTaskOptions, clie
     if (patch) await client.patch(nodes, name, 'merge', patch, { signal });
   }
 
-  const watch = [records(store.local, memberPrefix, nodePrefix), (listener: () => void) => defaults.onChange(listener)];
+  const watch = [records(store.local, memberPrefix, nodePrefix)];
   return new Reconciler({
     name: 'role labels',
     clock,

@@ -6,7 +6,6 @@ import type { QuarantinedKey } from '../../controllers/key-quarantine.ts';
 import { TimeSlicer } from '../../lib/async/time-slicer.ts';
 import { asBuffer } from '../../lib/text/bytes.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { NodeLoopFailure } from '../../machinery/diagnosis/failing-loops.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { NodeHealth } from '../../machinery/nodes/node-health.ts';
@@ -38,7 +37,6 @@ export interface NodeState {
   failingLoops: () => NodeLoopFailure[];
   alerts: () => AlertRecord;
   stateUsage: () => StateUsage;
-  defaults: { pending: PendingDefaults };
   shared: { ignoredKeys: readonly string[] };
   clock: Clock;
 }

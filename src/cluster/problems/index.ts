@@ -8,7 +8,6 @@ import type { AlertRecord, LoopFailureReport } from '../../rpc/messages/alerts.t
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { backupReport } from '../backup/index.ts';
-import type { NodeDefaults } from '../defaults/node.ts';
 import { manifestStatus } from '../gitops/index.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
 import type { HealthTable } from '../membership/health-table.ts';
@@ -42,12 +41,11 @@ interface Needs extends PartContext {
   leaderVip: NodeState['leaderVip'];
   storedAlerts: () => AlertRecord;
   shared: SettingsWatcher;
-  defaults: NodeDefaults;
   stateUsage: NodeState['stateUsage'];
 }
 
 export function problemsPart(node: Needs) {
-  const { encryption, api, administration, health, explain, shared, defaults, clock } = node;
+  const { encryption, api, administration, health, explain, shared, clock } = node;
   const store = encryption.store.local;
   const state: NodeState = {
     store,
@@ -64,7 +62,6 @@ export function problemsPart(node: Needs) {
     failingLoops: () => failingLoopsIn(store, health),
     alerts: node.storedAlerts,
     stateUsage: node.stateUsage,
-    defaults,
     shared,
     clock,
   };

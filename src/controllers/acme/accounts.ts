@@ -49,7 +49,6 @@ export async function acmeClientOf(context: ControllerContext, ownerClass: KubeO
 
   return new AcmeClient({
     directory: directoryOf(ownerClass),
-    ignoresProxy: context.options.pendingDefaults?.includes('http-proxy'),
     key,
     account: url,
     onAccount: async (address, signal) => {

@@ -10,7 +10,6 @@ import { ControllerError } from '../errors.ts';
 
 export interface AcmeOptions {
   directory: string;
-  ignoresProxy?: boolean;
   /** The account key, ECDSA P-256. */
   key: KeyObject;
   contact?: string;
@@ -127,7 +126,7 @@ export class AcmeClient {
   async #request(url: string, request: OutgoingRequest): Promise<Answer> {
     // Loaded only when there is something to order.
     const { OutgoingClient } = await import('../../lib/http/client.ts');
-    this.#client ??= new OutgoingClient(this.#options.ignoresProxy ? { proxy: false } : {});
+    this.#client ??= new OutgoingClient({});
 
     const signal = AbortSignal.any([request.signal, AbortSignal.timeout(requestTimeoutMs)]);
     const target = new URL(url);

@@ -22,9 +22,8 @@ const isUndecided = (service: Service) => prefersReady(service) && !hasBeenReady
 
 export function composeGateController(context: ControllerContext): Controller {
   const { client, pods, services } = context;
-  const isAdopted = !context.options.pendingDefaults?.includes('compose-health-gate');
   const lacksGate = (service: Service) =>
-    isAdopted && prefersReady(service) && service.metadata.annotations?.[healthGateAnnotation] !== 'true';
+    prefersReady(service) && service.metadata.annotations?.[healthGateAnnotation] !== 'true';
 
   const controller = objectController(context, r.services, {
     name: 'compose-gate',

@@ -39,7 +39,7 @@ export function gatewayController(context: ControllerContext): Controller {
   const isDisabled = context.isDisabled('gateway');
   const recorder = context.recorder('gateway-controller');
   const servingNodes = () => (isDisabled ? [] : nodes.list());
-  const requestOf = (gateway: Gateway) => gatewayRequest(gateway, nodes.list(), context.options.pendingDefaults);
+  const requestOf = (gateway: Gateway) => gatewayRequest(gateway, nodes.list());
   const touch = () => queue.addAfter(onlyKey, gatherMs);
   const objects = new GatewayObjects({ client, clock, random, logger, definitions: context.definitions, onChange: touch });
   const controller = queueController(context, {

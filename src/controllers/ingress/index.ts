@@ -202,7 +202,6 @@ export function ingressController(context: ControllerContext): Controller {
     const referred = {
       traefik: traefik.view,
       kong: kong.viewWith(classes.list()),
-      pendingDefaults: context.options.pendingDefaults ?? [],
     };
     const secrets = new Map<string, Secret | undefined>();
     for (const name of secretsOf(ingress, referred, serviceIn)) secrets.set(name, await secretOf(name, signal));

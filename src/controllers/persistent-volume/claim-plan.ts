@@ -1,6 +1,5 @@
 /** Plans the next step for a PVC. Pure. Source: Kubernetes documentation, "Persistent Volumes"; its events and messages. */
 
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kinds/kind-types.ts';
 import { defaultClassOf, namesNoClass, storageClassOf, waitsForPod } from '../../machinery/objects/storage-classes.ts';
 import { compareQuantities } from '../../machinery/values/quantity.ts';
@@ -38,7 +37,6 @@ export interface Storage {
   volumes: readonly PersistentVolume[];
   classes: readonly StorageClass[];
   hasNode: (name: string) => boolean;
-  pendingDefaults?: PendingDefaults;
 }
 
 export function planClaim(claim: PersistentVolumeClaim, storage: Storage): ClaimStep {
@@ -132,7 +130,7 @@ function planProvisioning(
   claim: PersistentVolumeClaim,
   storageClass: StorageClass,
   node: string | undefined,
-  { volumes, pendingDefaults }: Storage,
+  { volumes }: Storage,
 ): ClaimStep {
   const { provisioner } = storageClass;
   if (provisioner === 'kubernetes.io/no-provisioner') {
@@ -153,10 +151,6 @@ function planProvisioning(
   // The scheduler no longer looks for volumes once it has selected a node.
   const networked = mode && !dataSourceOf(claim) && fittingVolumes(claim, volumes).find(({ spec }) => !spec?.nodeAffinity);
   if (networked) return { step: 'bind', volume: networked };
-  if (mode && pendingDefaults?.includes('shared-volumes')) {
-    const why = `${mode} needs a matching PV, or the new default shared-volumes (see kontiki upgrade defaults)`;
-    return pending('Warning', 'ProvisioningFailed', failed(storageClass.metadata.name, why));
-  }
 
   const original = sourceVolume(claim, volumes);
   const why = whyNotLocal(claim, storageClass, original);

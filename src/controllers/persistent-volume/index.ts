@@ -106,8 +106,7 @@ export function persistentVolumeController(context: ControllerContext): Controll
     const named = claim.spec?.volumeName;
     const companions = companionsOf(claim);
     const candidates = named ? [volumes.get(undefined, named) ?? []].flat() : volumesFor(volumes, [claim, ...companions]);
-    const { pendingDefaults } = context.options;
-    const storage = { companions, volumes: candidates, classes: classes.list(), hasNode, pendingDefaults };
+    const storage = { companions, volumes: candidates, classes: classes.list(), hasNode };
     const next = planClaim(claim, storage);
 
     const pauseMs = (retriesMs.get(keyOf(claim)) ?? 0) - context.clock.monotonicMs();

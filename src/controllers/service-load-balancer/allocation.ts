@@ -3,13 +3,7 @@ import { canonical, type Family, familyOf, parseAddress } from '../../lib/net/ad
 import type { Service } from '../../machinery/kinds/types.ts';
 import { balancerClaim, cachedClaimsOf, seniorityOf } from '../../machinery/network/address-claims.ts';
 import type { AddressPool } from '../../machinery/network/address-pool.ts';
-import {
-  addressAnnotation,
-  isAddressService,
-  requestedAddresses,
-  sharingKeyOf,
-  sharingObstacle,
-} from '../../machinery/network/address-requests.ts';
+import { isAddressService, requestedAddresses, sharingKeyOf, sharingObstacle } from '../../machinery/network/address-requests.ts';
 
 export interface Holder {
   service: Service;
@@ -30,33 +24,10 @@ export interface PoolState {
   nodeIps: readonly string[];
   /** In `spec.externalIPs` of other Services. They are assigned last, since those Services then lose them. */
   externalIps?: readonly string[];
-  /** The default `address-requests` is pending: other load balancers' annotations cost no Service its address. */
-  keepsAddresses: boolean;
 }
-
-/** Whether the Service must get the address that it requests. Our own annotation needs no adopted default. */
-export const requestCounts = ({ metadata }: Service, { keepsAddresses }: Pick<PoolState, 'keepsAddresses'>): boolean =>
-  !keepsAddresses || Boolean(metadata.annotations?.[addressAnnotation]);
 
 export function allocate(own: Holder, state: PoolState): Allocation {
-  const { spec } = own.service;
   const requested = requestedAddresses(own.service);
-  const wanted = withRequest(own, requested, state);
-  if (requestCounts(own.service, state)) return wanted;
-
-  const held = own.addresses.filter((ip) => state.pool.has(ip));
-  const ofSpec = spec?.loadBalancerIP ? [canonical(spec.loadBalancerIP)] : [];
-  const losesNone = [...held, ...ofSpec].every((ip) => wanted.addresses.includes(ip));
-  const gainsNone = held.length === 0 || requested.every((ip) => held.includes(ip));
-  if (losesNone && gainsNone && !wanted.problem) return wanted;
-
-  const released = withRequest(own, ofSpec, state);
-  const missing = requested.find((ip) => !released.addresses.includes(ip));
-  if (!missing) return released;
-  return { problem: wanted.problem ?? `it moves to ${missing} only when the default address-requests is adopted`, ...released };
-}
-
-function withRequest(own: Holder, requested: readonly string[], state: PoolState): Allocation {
   const problem = refusalOfRequest(requested, own, state);
   if (problem) return { addresses: [], problem };
 
@@ -116,7 +87,7 @@ function anyAddress(family: Family, own: Holder, state: PoolState): string | und
 }
 
 function refusalOf(ip: string, { service, addresses }: Holder, state: PoolState): string | undefined {
-  const { pool, others, nodeIps, keepsAddresses } = state;
+  const { pool, others, nodeIps } = state;
   if (parseAddress(ip) === undefined) return `${JSON.stringify(ip.slice(0, 60))} is not an IP address`;
   if (!pool.has(ip)) return `${ip} is not in loadBalancer.addresses`;
   if (isAddressService(service) && nodeIps.includes(ip)) return `${ip} is the address of a node`;
@@ -130,8 +101,6 @@ function refusalOf(ip: string, { service, addresses }: Holder, state: PoolState)
     const { namespace, name } = other.service.metadata;
     const holder = namespace === service.metadata.namespace ? `Service ${name}` : 'a Service in another namespace';
     if (obstacle) return `${ip} is assigned to ${holder}, and ${obstacle}`;
-    // A leader of release 1.0 would take a shared address from either Service.
-    if (keepsAddresses && !addresses.includes(ip)) return `sharing ${ip} needs the default address-requests`;
   }
   return undefined;
 }

@@ -8,7 +8,6 @@ import {
   addressesOf,
   assignedCondition,
   isAddressService,
-  notAdoptedReason,
   requestedAddresses,
 } from '../../machinery/network/address-requests.ts';
 import { addressesOfNode } from '../../machinery/network/balanced-nodes.ts';
@@ -21,7 +20,7 @@ import { changesAddresses } from '../address-changes.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { HeldPorts } from '../held-ports.ts';
 import { queueController } from '../queue-controller.ts';
-import { type Allocation, allocate, requestCounts } from './allocation.ts';
+import { type Allocation, allocate } from './allocation.ts';
 import { ExternalIps } from './external-ips.ts';
 import { addressWriters, hasAddresses, isBalancedHere, isServedByOthers, nodeAddresses, obstacle, portsTaken } from './plan.ts';
 
@@ -36,7 +35,6 @@ const failedReason = 'AllocationFailed';
 
 export function serviceLoadBalancerController(context: ControllerContext): Controller {
   const { client, services, nodes, pods, clock, options } = context;
-  const keepsAddresses = options.pendingDefaults?.includes('address-requests') ?? false;
   const slices = context.informer(r.endpointSlices);
   const pool = new AddressPool(options.balancerAddresses);
   /** Pool assignments by Service uid, which the cache may not show yet. */
@@ -123,9 +121,8 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
     const before = service.status?.loadBalancer?.ingress ?? [];
     const ingress = addresses.map((ip) => ({ ip, ipMode: 'VIP' }));
     const isSame = sameJson(before, ingress);
-    const isFailure = requestCounts(service, { keepsAddresses }) || (usesPool && blocker);
     const unmet = usesPool ? problem : unmetWithoutPool(service);
-    const condition = conditionChange(service, unmet, isFailure ? failedReason : notAdoptedReason);
+    const condition = conditionChange(service, unmet);
     await writeStatus(service, { ...(!isSame && { loadBalancer: { ingress } }), ...condition }, signal);
     if (blocker || isSame) return;
     if (before.length === 0) recorder.record(service, 'Normal', 'EnsuredLoadBalancer', 'Ensured load balancer');
@@ -138,13 +135,13 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
   }
 
   /** Empty if the status reports this problem already. */
-  function conditionChange({ status }: Service, message: string | undefined, reason = failedReason): object {
+  function conditionChange({ status }: Service, message: string | undefined): object {
     const all = status?.conditions ?? [];
     const present = all.find(({ type }) => type === assignedCondition);
-    if (present ? present.message === message && present.reason === reason : !message) return {};
+    if (present ? present.message === message && present.reason === failedReason : !message) return {};
 
     const lastTransitionTime = present?.lastTransitionTime ?? timestamp(clock.wallMs());
-    const own = { type: assignedCondition, status: 'False', reason, message, lastTransitionTime };
+    const own = { type: assignedCondition, status: 'False', reason: failedReason, message, lastTransitionTime };
     return { conditions: [...all.filter((one) => one !== present), ...(message ? [own] : [])] };
   }
 
@@ -218,7 +215,6 @@ export function serviceLoadBalancerController(context: ControllerContext): Contr
       others: all.filter(({ metadata }) => metadata.uid !== service.metadata.uid).map(holderOf),
       nodeIps: nodes.list().flatMap(addressesOfNode),
       externalIps: claimants.flatMap((one) => (one === service ? [] : [...cachedClaimsOf(one).externalIps])),
-      keepsAddresses,
     });
     given.set(service.metadata.uid ?? '', found.addresses);
     if (found.problem || found.addresses.length < (service.spec?.ipFamilies?.length ?? 1)) waiting.add(keyOf(service));

@@ -7,7 +7,6 @@ import {
   refuseIfPaused,
   remoteBackupRecords,
 } from '../../cluster/backup/index.ts';
-import type { NodeDefaults } from '../../cluster/defaults/node.ts';
 import { type GitopsPlatform, scanDirectory } from '../../cluster/gitops/index.ts';
 import { hostOverlaps } from '../../cluster/membership/index.ts';
 import type { ClusterRelay } from '../../cluster/membership/workers/cluster-relay.ts';
@@ -35,7 +34,6 @@ const onWorker = (what: 'relay' | 'refuse') =>
 
 export interface WorkerRoutesOptions {
   config: NodeConfig;
-  defaults: NodeDefaults;
   host: Host;
   pid: number;
   relay: ClusterRelay;
@@ -53,7 +51,6 @@ export interface WorkerRoutesOptions {
 }
 
 export function workerRoutes({
-  defaults,
   config,
   host,
   pid,
@@ -126,7 +123,7 @@ export function workerRoutes({
       if (!own) return { settings: undefined };
 
       const { clusterId } = (await relay.facts(signal)).settings;
-      return { settings: agentSettings(own, backupState, config.nodeName, clusterId, defaults.pending) };
+      return { settings: agentSettings(own, backupState, config.nodeName, clusterId) };
     },
     'GET /authority': async (_body, signal) => ({ ca: (await relay.facts(signal)).ca }),
     'POST /backup': () => (workerReport(config, shared()).now.backup ? backups.now() : refuse()),

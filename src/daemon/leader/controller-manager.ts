@@ -74,7 +74,6 @@ export function startControllerManager(
     trashRetention: given.trashRetention,
     backsUpAllVolumes: given.backsUpAllVolumes,
     disabled: given.disabled,
-    pendingDefaults: given.pendingDefaults,
     isFencingEnabled: given.isFencingEnabled,
     apiAddresses: () => ask('apiAddresses', null),
     isMember: (nodeName) => ask('isMember', nodeName),

@@ -7,7 +7,6 @@ import type { ThreadStack } from '../../lib/process/thread-stack.ts';
 import type { Activity } from '../../lib/process/watchdog.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
 import type { LoopReport } from '../../machinery/client/loop-progress.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { RecentFailure } from '../../machinery/diagnosis/failing-loops.ts';
 import type { NodeHealthView } from '../../machinery/nodes/node-health.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';
@@ -43,7 +42,6 @@ export interface ControllerManagerOptions {
   backsUpAllVolumes?: boolean;
   isFencingEnabled: boolean | undefined;
   disabled: readonly BuiltIn[] | undefined;
-  pendingDefaults?: PendingDefaults;
   nodeName: string;
   logLevel: LogLevel;
 }

@@ -2,7 +2,6 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { StateBudget } from '../../api/writes/state-budget.ts';
-import type { NodeDefaults } from '../../cluster/defaults/node.ts';
 import { quarantinedKeys } from '../../cluster/problems/index.ts';
 import { ensureSettings } from '../../cluster/settings/index.ts';
 import type { SettingsWatcher } from '../../cluster/settings/node.ts';
@@ -31,7 +30,6 @@ interface Needs
   encryption: Encryption;
   settings: SettingsRecord;
   shared: SettingsWatcher;
-  defaults: NodeDefaults;
   stateUsage: StateBudget['stateUsage'];
 }
 
@@ -135,7 +133,7 @@ class Leadership {
 
   /** New settings restart the controllers, as a new leader does. That is rare, and no controller has to watch them. */
   async #runControllers(prepared: Promise<void>, signal: AbortSignal): Promise<void> {
-    const { shared, defaults, logger } = this.#node;
+    const { shared, logger } = this.#node;
     const current = () => ({
       scheduler: shared.now.scheduler,
       balancerAddresses: shared.now.loadBalancer.addresses,
@@ -144,7 +142,6 @@ class Leadership {
       backsUpAllVolumes: shared.backup?.allVolumes ?? shared.now.backup.allVolumes,
       disabled: disabledBuiltIns(shared.now.builtIns),
       isFencingEnabled: shared.now.fencing.enabled,
-      pendingDefaults: defaults.pending,
     });
     while (!signal.aborted) {
       const settings = current();
@@ -152,7 +149,7 @@ class Leadership {
       const onChange = () => {
         if (!isDeepStrictEqual(settings, current())) change.abort(new Error('the settings changed'));
       };
-      const watches = [shared.onChange(onChange), defaults.onChange(onChange)];
+      const watches = [shared.onChange(onChange)];
       try {
         await runControllers({ ...this.#controllerOptions(), ...settings, prepared }, AbortSignal.any([signal, change.signal]));
       } catch (error) {

@@ -12,7 +12,6 @@ import { silenceMsMax, Watchdog, type WatchedPart } from '../../lib/process/watc
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Credentials } from '../../machinery/access/credentials.ts';
 import type { Work } from '../../machinery/client/loop-progress.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { KindDefinition } from '../../machinery/resources/kind.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';
 import type { BuiltIn } from '../../machinery/settings/built-ins.ts';
@@ -43,7 +42,6 @@ export interface RunControllersOptions {
   /** See ControllerOptions. */
   isFencingEnabled?: boolean;
   disabled?: readonly BuiltIn[];
-  pendingDefaults?: PendingDefaults;
   keys: { readonly credentials: Credentials; onChange(listener: () => void): () => void };
   certificates: CertificateSigner;
   /** Records the controllers' decisions. */
@@ -95,7 +93,6 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
     trashRetention: options.trashRetention,
     backsUpAllVolumes: options.backsUpAllVolumes,
     disabled: options.disabled,
-    pendingDefaults: options.pendingDefaults,
     isFencingEnabled: options.isFencingEnabled,
     nodeName,
     logLevel,

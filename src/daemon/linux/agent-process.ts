@@ -21,7 +21,6 @@ import { Watchdog } from '../../lib/process/watchdog.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { BuiltIn } from '../../machinery/settings/built-ins.ts';
 import type { AgentHandle } from '../platform.ts';
 
@@ -95,7 +94,6 @@ export class AgentProcess implements AgentHandle {
   #balancerAddresses: readonly string[] | undefined;
   #trustedProxies: readonly string[] | undefined;
   #disabled: readonly BuiltIn[];
-  #pendingDefaults: PendingDefaults;
   #trialPod: Deferred<string | undefined> | undefined;
   /** Resolves when the pods have stopped. Undefined until the host shuts down. */
   #podsEnded: Deferred<void> | undefined;
@@ -103,7 +101,6 @@ export class AgentProcess implements AgentHandle {
   constructor(options: AgentProcessOptions) {
     this.#options = options;
     this.#disabled = options.agent.disabled ?? [];
-    this.#pendingDefaults = options.agent.pendingDefaults ?? [];
     this.#processes = options.processes ?? linuxProcesses(options.entry);
   }
 
@@ -165,14 +162,6 @@ export class AgentProcess implements AgentHandle {
     this.#child?.kill('SIGTERM');
   }
 
-  setPendingDefaults(pending: PendingDefaults): void {
-    if (isDeepStrictEqual(pending, this.#pendingDefaults)) return;
-
-    this.#pendingDefaults = pending;
-    this.#options.logger.info({ pending }, 'restarting the agent with other defaults; containers keep running');
-    this.#child?.kill('SIGTERM');
-  }
-
   async tryPod(): Promise<string | undefined> {
     this.#trialPod = deferred();
     if (this.#child) send(this.#child, 'try a pod');
@@ -211,10 +200,9 @@ export class AgentProcess implements AgentHandle {
     while (!signal.aborted) {
       const startedMs = clock.monotonicMs();
       const disabled = this.#disabled;
-      const pendingDefaults = this.#pendingDefaults;
-      const outcome = await this.#runOnce({ ...agent, disabled, pendingDefaults });
+      const outcome = await this.#runOnce({ ...agent, disabled });
       if (signal.aborted) return;
-      if (disabled !== this.#disabled || pendingDefaults !== this.#pendingDefaults) continue;
+      if (disabled !== this.#disabled) continue;
 
       waitMs = clock.monotonicMs() - startedMs > pauseMs.resetAfter ? pauseMs.first : backoffMs(1, waitMs, pauseMs.most);
       logger.warn({ code: 'AgentExited', outcome, waitMs }, 'the agent exited and will be restarted');

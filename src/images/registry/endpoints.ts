@@ -5,7 +5,6 @@
 
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { ImageError, isImageError } from '../errors.ts';
 import type { Descriptor } from '../manifest.ts';
 import { formatReference, type Reference } from '../reference.ts';
@@ -22,7 +21,6 @@ export interface EndpointsOptions {
   insecureRegistries: readonly string[];
   credentials: Keyring;
   registries: Registries;
-  pendingDefaults?: PendingDefaults;
   clock: Clock;
   logger: Logger;
 }
@@ -49,23 +47,20 @@ export function endpointsOf(
   insecureRegistries: readonly string[],
   credentials: Keyring,
   registries: Registries = noRegistries,
-  pendingDefaults?: PendingDefaults,
 ): RegistryEndpoint[] {
   const host = domain === 'docker.io' ? 'registry-1.docker.io' : domain;
   const origin = `${insecureRegistries.includes(domain) ? 'http' : 'https'}://${host}`;
   const { configs } = registries;
-  const isLikeK3s = !pendingDefaults?.includes('registry-mirrors');
   // The entry for a registry comes before the wildcard of the other source.
   const key = Object.hasOwn(mirrors, domain) || registries.mirrors.get(domain)?.endpoints.length ? domain : '*';
-  const { endpoints = [], rewrites = [] } =
-    registries.mirrors.get(isLikeK3s && skipsWildcard(registries, domain) ? domain : key) ?? {};
+  const { endpoints = [], rewrites = [] } = registries.mirrors.get(skipsWildcard(registries, domain) ? domain : key) ?? {};
   const ofConfig = (mirrors[key] ?? []).flatMap((base) => apiUrlsOf(base).map((api) => ({ base, api, rewrites: [] })));
   const ofFile = endpoints.map(({ api }) => ({ base: api.replace(/\/v2$/, ''), api, rewrites }));
   const own = { base: origin, api: `${origin}/v2`, rewrites: [] };
   const all: { base: string; api: string; rewrites: readonly Rewrite[] }[] = [...ofConfig, ...ofFile];
   // As in k3s, the registry keeps its place among the file's endpoints. As the last one, it is asked only for the rewritten name.
-  const isOwnEarly = isLikeK3s && ofFile.slice(0, -1).some(({ api }) => api === own.api);
-  const isOwnRewritten = isLikeK3s && rewrites.length > 0 && ofFile.at(-1)?.api === own.api;
+  const isOwnEarly = ofFile.slice(0, -1).some(({ api }) => api === own.api);
+  const isOwnRewritten = rewrites.length > 0 && ofFile.at(-1)?.api === own.api;
   const before = all.filter((one, index) => {
     const isFirst = all.findIndex(({ api }) => api === one.api) === index;
     return one.rewrites.length > 0 || (isFirst && (one.api !== own.api || isOwnEarly));
@@ -104,8 +99,8 @@ function startOf(options: EndpointsOptions | SingleEndpointOptions): EndpointsSn
   const { reference } = options;
   if ('only' in options) return { reference, endpoints: [options.only], failures: [] };
 
-  const { mirrors, insecureRegistries, credentials, registries, pendingDefaults } = options;
-  const endpoints = endpointsOf(reference.domain, mirrors, insecureRegistries, credentials, registries, pendingDefaults);
+  const { mirrors, insecureRegistries, credentials, registries } = options;
+  const endpoints = endpointsOf(reference.domain, mirrors, insecureRegistries, credentials, registries);
   return { reference, endpoints, failures: [] };
 }
 

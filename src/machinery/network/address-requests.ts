@@ -7,8 +7,6 @@ import { sameJson } from '../values/same-json.ts';
 export const addressAnnotation = 'kontiki.io/address';
 /** A Service has this condition only while its request is not met. */
 export const assignedCondition = 'kontiki.io/AddressAssigned';
-/** The condition's reason for a request that counts only with the default `address-requests`. It is no problem. */
-export const notAdoptedReason = 'DefaultNotAdopted';
 
 const proxyNameLabel = 'service.kubernetes.io/service-proxy-name';
 export const addressServiceLabels = { [proxyNameLabel]: 'kontiki-ingress' };
@@ -58,18 +56,8 @@ export function addressesOf({ status }: Service): string[] {
   return (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [canonical(ip)] : []));
 }
 
-const unmetRequestOf = ({ spec, status }: Service) =>
-  spec?.type === 'LoadBalancer' ? status?.conditions?.find(({ type }) => type === assignedCondition) : undefined;
-
-export function addressProblemOf(service: Service): string | undefined {
-  const { reason, message } = unmetRequestOf(service) ?? {};
-  return reason === notAdoptedReason ? undefined : message;
-}
-
-/** Why a request that does not count yet is not met. */
-export function ignoredRequestOf(service: Service): string | undefined {
-  const { reason, message } = unmetRequestOf(service) ?? {};
-  return reason === notAdoptedReason ? message : undefined;
+export function addressProblemOf({ spec, status }: Service): string | undefined {
+  return spec?.type === 'LoadBalancer' ? status?.conditions?.find(({ type }) => type === assignedCondition)?.message : undefined;
 }
 
 export const addressFix = 'request a free address, or extend loadBalancer.addresses: kubectl edit clustersettings';

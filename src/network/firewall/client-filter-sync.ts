@@ -6,7 +6,6 @@ import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { IpTool } from '../pod/kernel/ip-tool.ts';
 import type { PodNetwork } from '../pod/types.ts';
 import { clientFilterOf } from './client-policy.ts';
@@ -23,7 +22,6 @@ export interface ClientFilterSyncOptions {
   externalIp?: string | undefined;
   /** `agent.servicesBypassFirewall` */
   isBypassed?: boolean | undefined;
-  pendingDefaults?: PendingDefaults;
   clock: Clock;
   logger: Logger;
 }
@@ -66,7 +64,7 @@ export class ClientFilterSync {
 
   /** One attempt. After a failure the previous filter stays. */
   async sync(): Promise<void> {
-    const { network, executor, nodeIp, externalIp, isBypassed, pendingDefaults } = this.#options;
+    const { network, executor, nodeIp, externalIp, isBypassed } = this.#options;
     if (!network.setClientFilters) return;
 
     const chains = isBypassed ? [] : await readHostChains(runBy(executor));
@@ -76,7 +74,7 @@ export class ClientFilterSync {
     }
 
     const links = chains.length > 0 ? await new IpTool(executor).links() : [];
-    const facts = { chains, links, nodeIp, externalIp, pendingDefaults };
+    const facts = { chains, links, nodeIp, externalIp };
     const filters = { IPv4: clientFilterOf(facts, 'IPv4'), IPv6: clientFilterOf(facts, 'IPv6') };
     const text = JSON.stringify(filters);
     if (text !== this.#applied) {

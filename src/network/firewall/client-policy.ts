@@ -1,7 +1,6 @@
 /** Decides which clients outside the cluster reach Services and pods, from the host's firewall and interfaces (docs/adr/0050). Pure. */
 
 import { type Family, familyOf, firstOf, formatAddress, parseAddress } from '../../lib/net/addresses.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { privateCidrs } from '../pod/addresses/ranges.ts';
 import type { Link } from '../pod/kernel/ip-tool.ts';
 import { noFilter } from '../pod/nftables/client-filter.ts';
@@ -13,7 +12,6 @@ export interface HostFacts {
   links: readonly Link[];
   nodeIp: string;
   externalIp?: string | undefined;
-  pendingDefaults?: PendingDefaults;
 }
 
 const allow = (...matches: Match[]): FilterRule => ({ matches, allows: true });
@@ -45,7 +43,6 @@ export function clientFilterOf(facts: HostFacts, family: Family): ClientFilter {
   const filter = { published: denials, anyAddress: [], internal: [...routed, deny()], nodeInterfaces };
   // Docker's FORWARD DROP alone closes no port of the host.
   if (!input.some(closesHost)) return filter;
-  if (facts.pendingDefaults?.includes('service-firewall')) return filter;
 
   const onNodeInterface = nodeInterfaces.length > 0 ? allow(on(...nodeInterfaces)) : allow();
   const subnets = outerLinks(facts.links).flatMap((link) => subnetsOf(link, family).map((cidr) => ({ name: link.ifname, cidr })));

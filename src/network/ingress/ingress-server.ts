@@ -12,7 +12,6 @@ import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { ObjectWatches } from '../../machinery/client/held-objects.ts';
 import { Informer, keyOf } from '../../machinery/client/informer.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { BackendCounters } from '../../machinery/diagnosis/counters.ts';
 import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
@@ -78,7 +77,6 @@ export interface IngressServerOptions extends Omit<HaproxyOptions, 'defaultCerti
   /** Reports what is not served here. */
   warn: (reason: string, message: string) => void;
   disabled?: readonly BuiltIn[] | undefined;
-  pendingDefaults?: PendingDefaults | undefined;
   random: Random;
 }
 
@@ -355,7 +353,7 @@ export class IngressServer {
       routes: found.routes.filter(isOwn),
       unreadableRoutes: found.unreadableRoutes?.filter(isOwn) ?? [],
     };
-    const referred = { traefik, kong: this.#kong.viewWith(classes), pendingDefaults: this.#options.pendingDefaults ?? [] };
+    const referred = { traefik, kong: this.#kong.viewWith(classes) };
     const view = this.#gatewayView();
     const named = gatewayReferences(view);
     const secretsOfIngresses = ingresses.flatMap((one) => secretsOf(one, referred, this.#service));

@@ -10,7 +10,7 @@ import type { RouteOutcome } from '../../routing/gateway/attachment.ts';
 import { gatewayRouting } from '../../routing/gateway/routing.ts';
 import { type GatewayView, ownGateways } from '../../routing/gateway/view.ts';
 import { challengeRouting, wantedCertificates } from '../../routing/ingress/acme.ts';
-import { awaitsAdoption, type Referred } from '../../routing/ingress/annotations.ts';
+import type { Referred } from '../../routing/ingress/annotations.ts';
 import { ownClassOf } from '../../routing/ingress/classes.ts';
 import { routingOf } from '../../routing/ingress/routing.ts';
 import { ownClassOfRoute } from '../../routing/ingress/traefik-classes.ts';
@@ -65,7 +65,7 @@ function routingFor(objects: ServedObjects, includes: (owner: AddressOwner) => b
   const ofTraefik = traefikRouting({ ...referred.traefik, routes: ingressRoutes, unreadableRoutes }, view.secret, view.service);
   const { routing, routes } = gatewayRouting({ ...view, gateways });
   // Without a timeout, a request must end when its client closes. Up to 1.2.0, one that closed only its sending side got its response.
-  const quiet = awaitsAdoption(referred) ? ofTraefik : withQuietStreams(ofTraefik, [...ofIngresses, routing]);
+  const quiet = withQuietStreams(ofTraefik, [...ofIngresses, routing]);
   return { routing: withAccessEnforced(merged(challengeRouting(asking), ...ofIngresses, quiet, routing)), routes };
 }
 

@@ -8,7 +8,6 @@ import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { ObjectWatches } from '../../machinery/client/held-objects.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
 import type { PodEvents } from '../../machinery/pods/pod-events.ts';
 import type { BuiltIn } from '../../machinery/settings/built-ins.ts';
@@ -29,7 +28,6 @@ type NetworkOptions = NodeFirewallOptions['options'] & {
   resolvConf?: string;
   ingress?: TrafficSettings;
   servicesBypassFirewall?: boolean;
-  pendingDefaults?: PendingDefaults;
   logLevel: 'debug' | 'info' | 'warn' | 'error';
 };
 

@@ -14,13 +14,13 @@ import type { ServiceParts } from './services.ts';
 export function announcementsPart(context: NetworkContext & ServiceParts) {
   const { options, events, executor, clock, random, logger, statusUpdater, services, slices, contact, retry } = context;
   const { network, client, node } = context;
-  const { nodeName, nodeIp, nodeExternalIp: externalIp, pendingDefaults, podCidrs = [] } = options;
+  const { nodeName, nodeIp, nodeExternalIp: externalIp, podCidrs = [] } = options;
   const shared = { nodeName, services, nodes: statusUpdater.nodes, contact, clock, logger, retry };
 
   const isBalancing = !options.disabled?.includes('load-balancer');
   const pool = new AddressPool(isBalancing ? options.balancerAddresses : []);
   const filtersClients = !options.servicesBypassFirewall && network.setClientFilters !== undefined;
-  const host = { nodeIp, externalIp, pendingDefaults, filtersClients };
+  const host = { nodeIp, externalIp, filtersClients };
   const addressChecks = new AddressChecks({ ...shared, pool, host, podCidrs, node, client, executor });
   const announcer = new AddressAnnouncer({ executor, pool, nodeIp, onConflicts: (all) => announcements.setConflicts(all) });
   const announcements: PoolAnnouncements = new PoolAnnouncements({ ...shared, pool, slices, announcer, checks: addressChecks });

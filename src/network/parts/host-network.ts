@@ -24,14 +24,13 @@ export function hostNetworkPart(context: NetworkContext & { announcer: AddressAn
     restore: () => announcer.repair(),
   });
 
-  const { nodeIp, nodeExternalIp: externalIp, servicesBypassFirewall: isBypassed, pendingDefaults } = options;
+  const { nodeIp, nodeExternalIp: externalIp, servicesBypassFirewall: isBypassed } = options;
   const clientFilter = new ClientFilterSync({
     network,
     executor,
     nodeIp,
     externalIp,
     isBypassed,
-    pendingDefaults,
     clock,
     logger,
   });

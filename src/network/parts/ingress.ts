@@ -59,12 +59,11 @@ export function ingressPart(context: Needs) {
     setDatagrams: (frontends) => proxy.setExtraFrontends(frontends),
     setNames: (names) => localNames.setRouted(names),
     disabled: options.disabled,
-    pendingDefaults: options.pendingDefaults,
     traffic: options.ingress,
     moveToCgroup: (master) => context.cgroups.addIngress(master),
     ports,
     addresses,
-    isDedicated: (gateway) => gatewayRequest(gateway, nodes.list(), options.pendingDefaults) !== undefined,
+    isDedicated: (gateway) => gatewayRequest(gateway, nodes.list()) !== undefined,
     warn,
   });
   statusUpdater.onLabels(() => ingress.labelsChanged());

@@ -3,7 +3,6 @@
  * closed. Pure.
  */
 
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/kinds/types.ts';
 import type { Budget } from '../budget.ts';
@@ -45,16 +44,6 @@ function restrictionOf(name: string, value: string): Restriction {
   return /config-snippet$|^config-/.test(name) ? haproxyRestriction(value) : 'none';
 }
 
-/** Whether a snippet closes the Ingress without a directive that releases up to 1.2.0 took for an access rule. */
-export function closesByNewRule(ingress: Ingress, referred: Referred): boolean {
-  const { annotations = {} } = ingress.metadata;
-  const isNew = (name: string, text = '') => snippets.test(name) && !denyDirectives.test(text);
-  return (
-    Object.values(annotations).some((text) => text.includes('ngx.exit')) ||
-    routeOptionsOf(ingress, referred).closing.some((name) => isNew(name, annotations[name]))
-  );
-}
-
 /** Applies the objects that Traefik's annotations reference. */
 function applyTraefikRefs(draft: Draft, traefik: TraefikView): void {
   const found = (kind: string, id: string, all: Parameters<typeof referenceOf>[1]) => {
@@ -75,15 +64,13 @@ export const hasDialectAnnotations = ({ metadata }: KubeObject): boolean =>
   Object.keys(metadata.annotations ?? {}).some((name) => ofServices.some(({ prefix }) => prefix.test(name)));
 
 /** Applies the annotations to the draft. */
-function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: readonly Dialect[], isPending: boolean): void {
+function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: readonly Dialect[]): void {
   for (const [name, text] of Object.entries(metadata.annotations ?? {})) {
     const dialect = known.find(({ prefix }) => prefix.test(name));
     const value = text.trim();
     const meant = known.includes(nginx) ? meantBy(name) : undefined;
     if (meant) draft.reasons = { ...draft.reasons, [name]: suggestionOf(meant) };
-    // Releases up to 1.2.0 served such an Ingress, as ingress-nginx does.
-    const isMistypedGuard =
-      meant !== undefined && !isPending && (mayGuard(nginx, meant, value) || restrictionOf(meant, value) !== 'none');
+    const isMistypedGuard = meant !== undefined && (mayGuard(nginx, meant, value) || restrictionOf(meant, value) !== 'none');
     if (!dialect && meant) (isMistypedGuard ? draft.closing : draft.ignored).push(name);
     if (!dialect || name === classAnnotation) continue;
 
@@ -91,21 +78,15 @@ function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: r
     draft.prefix = name.slice(0, name.length - short.length);
     if (dialect === nginx) draft.isNginx = true;
 
-    const optIn = readerIn(dialect.optIn, short);
-    const reader = optIn ?? readerIn(dialect.readers, short);
+    const reader = readerIn(dialect.readers, short);
     const isGuard = mayGuard(dialect, short, value);
-    const waits = optIn !== undefined && isPending && !isGuard;
-    const result = attempt(() => reader?.(value, waits ? draftFor(draft.namespace) : draft));
-    if (result === true) {
-      if (waits) draft.pending.push(name);
-      continue;
-    }
+    const result = attempt(() => reader?.(value, draft));
+    if (result === true) continue;
 
     if (result instanceof RoutingError && snippets.test(short)) draft.reasons = { ...draft.reasons, [name]: result.message };
-    if (nginxSnippets.test(short) && !isPending) applyRequestHeaders(value, draft);
+    if (nginxSnippets.test(short)) applyRequestHeaders(value, draft);
     const restriction = restrictionOf(short, value);
-    // A directive that is merely unknown may be harmless, so it closes no site that worked before the upgrade.
-    const closes = isGuard || isMistypedGuard || restriction === 'diverts' || (restriction === 'unknown' && !isPending);
+    const closes = isGuard || isMistypedGuard || restriction === 'diverts' || restriction === 'unknown';
     (closes ? draft.closing : draft.ignored).push(name);
   }
 }
@@ -127,24 +108,19 @@ export const beyondPaths = ({ closing, ignored }: RouteOptions): string[] => [
 export interface Referred {
   traefik?: TraefikView;
   kong?: KongView;
-  /** They decide which annotations apply. */
-  pendingDefaults?: PendingDefaults;
 }
-
-export const awaitsAdoption = ({ pendingDefaults = [] }: Referred): boolean => pendingDefaults.includes('nginx-annotations');
 
 /** `service`: a backend of the Ingress, since some controllers read the annotations of both. What cannot be read denies all requests. */
 export function routeOptionsOf(ingress: Ingress, referred: Referred = {}, service?: Service, budget?: Budget): RouteOptions {
   const { traefik = noTraefik, kong = noKong } = referred;
   const draft = draftFor(ingress.metadata.namespace ?? '', budget);
-  read(ingress, draft, dialects, awaitsAdoption(referred));
-  // ingress-nginx keeps the password from pods. Releases up to 1.2.0 passed it on, which a site may use.
-  if (nginx.prefix.test(draft.login.wanted ?? '') && !awaitsAdoption(referred))
-    changeHeaders(draft, 'request', [headerChange('del', 'Authorization')]);
+  read(ingress, draft, dialects);
+  // ingress-nginx keeps the password from pods.
+  if (nginx.prefix.test(draft.login.wanted ?? '')) changeHeaders(draft, 'request', [headerChange('del', 'Authorization')]);
   applyTraefikRefs(draft, traefik);
   if (service) {
     const { wanted } = draft.login;
-    read(service, draft, ofServices, awaitsAdoption(referred));
+    read(service, draft, ofServices);
     // The proxy reads only Secrets that Ingresses reference.
     if (draft.login.wanted && !wanted) draft.closing.push(draft.login.wanted);
   }
@@ -158,11 +134,6 @@ export const withReasons = (names: readonly string[], { reasons = {} }: RouteOpt
 /** `service`: the Service that has the annotations; omitted if the Ingress has them. */
 export const ignoredText = (names: readonly string[], service?: string): string =>
   `These annotations${service ? ` of Service ${service}` : ''} or their values are not supported and have no effect: ${names.join(', ')}`;
-
-export const adoptionText = 'you run kontiki upgrade defaults --adopt nginx-annotations';
-
-export const pendingText = (names: readonly string[]): string =>
-  `These annotations have no effect until ${adoptionText}: ${names.join(', ')}`;
 
 export const closingText = (names: readonly string[]): string =>
   `All requests are refused, because these annotations or their values are not supported: ${names.join(', ')}`;

@@ -19,8 +19,6 @@ export interface Dialect {
   prefix: RegExp;
   /** Keyed by the rest of the name. */
   readers: Record<string, Reader | undefined>;
-  /** Releases up to 1.2.0 ignored these. They can restrict or reroute a site, so they wait for the default `nginx-annotations`. */
-  optIn?: Record<string, Reader | undefined>;
   /** Names that look like access control, but are not. */
   harmless?: RegExp;
   /** Whether the controller also reads them from Services. */
@@ -121,7 +119,8 @@ export const aliasesIn = (value: string): string[] | undefined => {
     : undefined;
 };
 
-const optIn: Dialect['readers'] = {
+/** Only with the prefix of ingress-nginx. */
+const ofNginxOnly: Dialect['readers'] = {
   'configuration-snippet': configurationSnippet,
   'server-snippet': serverSnippet,
   'app-root': appRoot,
@@ -147,61 +146,63 @@ const optIn: Dialect['readers'] = {
   'limit-whitelist': v.ranges(({ limits }, exempt) => Object.assign(limits, { exempt })),
 };
 
+const ofNginx: Dialect['readers'] = {
+  ...shared,
+  ...needlessAnnotations,
+  // Paths with groups are always read as regular expressions.
+  'use-regex': v.flag((isOn, options) => {
+    if (isOn) options.regular = true;
+  }),
+  'proxy-buffer-size': set('backendOptions', 'headerBytes', v.bytes),
+  'proxy-connect-timeout': set('backendOptions', 'connectSeconds', v.seconds),
+  'proxy-read-timeout': v.timeout,
+  'proxy-send-timeout': v.timeout,
+  'auth-type': v.authType('basic'),
+  'auth-secret': v.authSecret,
+  'auth-secret-type': set('login', 'form', (value) => forms.find((form) => form === value)),
+  'auth-url': v.authUrl,
+  'auth-method': set('forwardAuth', 'method', matching(/^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/, asText)),
+  'auth-signin': v.signInPage,
+  'auth-signin-redirect-param': set('forwardAuth', 'parameter', matching(/^[\w.-]+$/, asName)),
+  'auth-response-headers': set('forwardAuth', 'responseHeaders', (value) =>
+    v.listOf(value.replace(/,\s*$/, ''), (one) => /^[\w-]+$/.test(one))?.map(asHeaderName),
+  ),
+  'auth-request-redirect': set('forwardAuth', 'returnsTo', templateIn),
+  'auth-always-set-cookie': set('forwardAuth', 'always', parseGoBool),
+  'auth-snippet': (value) => value.split('\n').every((line) => needless.test(line.trim())),
+  'permanent-redirect': v.redirect(301),
+  'temporal-redirect': v.redirect(302),
+  'upstream-vhost': set('backendOptions', 'host', authority),
+  canary: set('canary', 'wanted', parseGoBool),
+  'canary-by-header': set('canary', 'header', name),
+  'canary-by-header-value': set('canary', 'headerValue', v.oneLine),
+  'canary-by-cookie': set('canary', 'cookie', name),
+  'canary-weight': set('canary', 'weight', v.count),
+  'canary-weight-total': set('canary', 'total', (value) => v.count(value) || undefined),
+};
+
 export const nginx: Dialect = {
-  optIn,
   prefix: /^nginx\.ingress\.kubernetes\.io\//,
-  readers: {
-    ...shared,
-    ...needlessAnnotations,
-    // Paths with groups are always read as regular expressions.
-    'use-regex': v.flag((isOn, options) => {
-      if (isOn) options.regular = true;
-    }),
-    'proxy-buffer-size': set('backendOptions', 'headerBytes', v.bytes),
-    'proxy-connect-timeout': set('backendOptions', 'connectSeconds', v.seconds),
-    'proxy-read-timeout': v.timeout,
-    'proxy-send-timeout': v.timeout,
-    'auth-type': v.authType('basic'),
-    'auth-secret': v.authSecret,
-    'auth-secret-type': set('login', 'form', (value) => forms.find((form) => form === value)),
-    'auth-url': v.authUrl,
-    'auth-method': set('forwardAuth', 'method', matching(/^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/, asText)),
-    'auth-signin': v.signInPage,
-    'auth-signin-redirect-param': set('forwardAuth', 'parameter', matching(/^[\w.-]+$/, asName)),
-    'auth-response-headers': set('forwardAuth', 'responseHeaders', (value) =>
-      v.listOf(value.replace(/,\s*$/, ''), (one) => /^[\w-]+$/.test(one))?.map(asHeaderName),
-    ),
-    'auth-request-redirect': set('forwardAuth', 'returnsTo', templateIn),
-    'auth-always-set-cookie': set('forwardAuth', 'always', parseGoBool),
-    'auth-snippet': (value) => value.split('\n').every((line) => needless.test(line.trim())),
-    'permanent-redirect': v.redirect(301),
-    'temporal-redirect': v.redirect(302),
-    'upstream-vhost': set('backendOptions', 'host', authority),
-    canary: set('canary', 'wanted', parseGoBool),
-    'canary-by-header': set('canary', 'header', name),
-    'canary-by-header-value': set('canary', 'headerValue', v.oneLine),
-    'canary-by-cookie': set('canary', 'cookie', name),
-    'canary-weight': set('canary', 'weight', v.count),
-    'canary-weight-total': set('canary', 'total', (value) => v.count(value) || undefined),
-  },
+  readers: { ...ofNginx, ...ofNginxOnly },
   harmless:
     /^(auth-(realm|tls-(error-page|pass-certificate-to-upstream|verify-depth)|signin.*|cache.*|keepalive.*|snippet|request-redirect|proxy-set-headers|always-set-cookie)|enable-global-auth|limit-.*|global-rate-limit.*|modsecurity-.*|proxy-.*|connection-proxy-header|.*-redirect.*)$/,
+};
+
+const ofOld: Dialect['readers'] = {
+  ...ofNginx,
+  'auth-type': v.authType('basic', 'any'),
+  'auth-secret': v.usersSecret,
+  'frontend-entry-points': entryPoints,
+  'redirect-entry-point': redirectEntryPoint,
+  'rule-type': ruleType,
+  'custom-request-headers': pairs('request'),
+  'custom-response-headers': pairs('response'),
 };
 
 /** Legacy annotations of ingress-nginx, HAProxy Ingress and Traefik. */
 const old: Dialect = {
   prefix: /^ingress\.kubernetes\.io\//,
-  optIn: { 'ssl-passthrough': optIn['ssl-passthrough'], 'app-root': appRoot },
-  readers: {
-    ...nginx.readers,
-    'auth-type': v.authType('basic', 'any'),
-    'auth-secret': v.usersSecret,
-    'frontend-entry-points': entryPoints,
-    'redirect-entry-point': redirectEntryPoint,
-    'rule-type': ruleType,
-    'custom-request-headers': pairs('request'),
-    'custom-response-headers': pairs('response'),
-  },
+  readers: { ...ofOld, 'ssl-passthrough': ofNginxOnly['ssl-passthrough'], 'app-root': appRoot },
   harmless:
     /^(auth-(realm|remove-header|header-field|signin|headers-.*|tls-cert-header|tls-error-page|tls-verify-depth)|limit-.*|rate-limit|secure-.*|content-security-policy|public-key|proxy-.*|.*-redirect.*)$/,
 };
@@ -360,7 +361,7 @@ const traefik: Dialect = {
       return value === 'default' || ofKubernetes.test(value);
     },
     // Traefik 1 annotations.
-    ...old.readers,
+    ...ofOld,
   },
   harmless:
     /^(router\.(priority|rulesyntax|observability\..*|tls\.(certresolver|domains\..*))|service\.(?!middlewares).*|auth-(realm|remove-header|header-field|tls-verify-depth)|rate-limit|.*-redirect.*)$/,

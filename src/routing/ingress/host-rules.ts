@@ -15,7 +15,6 @@ export function addHostRules(table: Table, ingress: Ingress): void {
   const { options, budget } = table.stateOf(ingress);
   if (options.hostRules.length === 0) return;
 
-  if (table.isGuarded(ingress)) table.widened.add(ingress);
   for (const host of hostsOf(ingress).map(asHost)) {
     for (const rule of options.hostRules) {
       table.countExpression(ingress, host, rule.rank >= ranks.expression ? 'costly' : 'prefix');
@@ -81,8 +80,8 @@ export function addHostNames(table: Table, ingress: Ingress): void {
 
 /** The requests for an alias that has no effect would reach a wildcard of the namespace, without the access rules of its host. */
 export function closeUnservedAliases(table: Table, ingress: Ingress): void {
-  const { ignored, pending } = table.routeOptionsOf(ingress);
-  const annotation = [...ignored, ...pending].find((name) => name.endsWith('/server-alias'));
+  const { ignored } = table.routeOptionsOf(ingress);
+  const annotation = ignored.find((name) => name.endsWith('/server-alias'));
   if (!annotation) return;
 
   const ownAt = (host: string) =>

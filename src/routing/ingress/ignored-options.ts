@@ -1,6 +1,5 @@
 /** Apply-time warnings for a routing object. Referenced objects may be created later, so only the object itself is checked. Pure. */
 
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Ingress, IngressClass } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Service } from '../../machinery/kinds/types.ts';
 import { accessRulesOf } from '../access.ts';
@@ -19,7 +18,7 @@ import { traefikRouting } from '../traefik/routing.ts';
 import { traefikGroups } from '../traefik/types.ts';
 import { noTraefik } from '../traefik/view.ts';
 import { unservedProblems } from '../unserved.ts';
-import { closingText, hasDialectAnnotations, ignoredText, pendingText, routeOptionsOf, withReasons } from './annotations.ts';
+import { closingText, hasDialectAnnotations, ignoredText, routeOptionsOf, withReasons } from './annotations.ts';
 import { isServed, servicesOf, sharesAddress } from './classes.ts';
 import { hostsOf } from './host-names.ts';
 import { routingOf } from './routing.ts';
@@ -34,7 +33,6 @@ export interface RoutingLookups {
   classes(): readonly IngressClass[];
   ingresses(): readonly Ingress[];
   service(name: string): Service | undefined;
-  pendingDefaults?: PendingDefaults;
 }
 
 /** Empty if the original controller runs in the cluster and reads the object. */
@@ -94,43 +92,35 @@ function neighboursOf(ingress: Ingress, { ingresses, classes }: RoutingLookups):
 }
 
 /** What is not served of it, and what its access rules close. */
-function problemsOf(
-  ingress: Ingress,
-  neighbours: readonly Ingress[],
-  { service, pendingDefaults = [] }: RoutingLookups,
-): string[] {
-  const { problems } = routingOf([...neighbours, ingress], nothing, (_, name) => service(name), { pendingDefaults });
+function problemsOf(ingress: Ingress, neighbours: readonly Ingress[], { service }: RoutingLookups): string[] {
+  const { problems } = routingOf([...neighbours, ingress], nothing, (_, name) => service(name));
   const own = problems.filter((one) => one.ingress === ingress);
   return [...own.flatMap(({ reason, message }) => (lastingReasons.includes(reason) ? message : [])), ...closingMessages(own)];
 }
 
 function ofIngress(ingress: Ingress, lookups: RoutingLookups): string[] {
-  const { service, pendingDefaults = [] } = lookups;
-  const options = routeOptionsOf(ingress, { pendingDefaults });
-  const { ignored, pending, closing } = options;
+  const { service } = lookups;
+  const options = routeOptionsOf(ingress);
+  const { ignored, closing } = options;
   const services = servicesOf(ingress).flatMap((key) => service(key.slice(key.indexOf('/') + 1)) ?? []);
   const mayBeGuarded = accessRulesOf(options) !== '' || services.some(hasDialectAnnotations);
   const problems = problemsOf(ingress, mayBeGuarded || options.passesTls ? neighboursOf(ingress, lookups) : [], lookups);
-  const waiting = pending.length > 0 ? [pendingText(pending)] : [];
   const all = [
     ...sentences(withReasons(ignored, options), withReasons(closing, options)),
-    ...waiting,
-    ...services.flatMap((one) => ofService(one, pendingDefaults)),
+    ...services.flatMap((one) => ofService(one)),
     ...problems,
   ];
   return [...new Set(all)];
 }
 
-function ofUsedService(service: Service, { ingresses, classes, pendingDefaults = [] }: RoutingLookups): string[] {
+function ofUsedService(service: Service, { ingresses, classes }: RoutingLookups): string[] {
   const key = `${service.metadata.namespace}/${service.metadata.name}`;
-  return ingresses().some((one) => servicesOf(one).includes(key) && isServed(one, classes()))
-    ? ofService(service, pendingDefaults)
-    : [];
+  return ingresses().some((one) => servicesOf(one).includes(key) && isServed(one, classes())) ? ofService(service) : [];
 }
 
-function ofService(service: Service, pendingDefaults: PendingDefaults): string[] {
+function ofService(service: Service): string[] {
   const { name, namespace = '' } = service.metadata;
-  const { ignored, closing } = routeOptionsOf({ metadata: { name, namespace } } as Ingress, { pendingDefaults }, service);
+  const { ignored, closing } = routeOptionsOf({ metadata: { name, namespace } } as Ingress, {}, service);
   return sentences(ignored, closing, name);
 }
 

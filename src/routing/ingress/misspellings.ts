@@ -3,7 +3,7 @@ import { nearest } from '../../lib/text/nearest.ts';
 import { nginx } from './dialects.ts';
 
 const domain = 'nginx.ingress.kubernetes.io';
-const known = Object.keys({ ...nginx.readers, ...nginx.optIn });
+const known = Object.keys(nginx.readers);
 
 /** Two swapped letters count as two. With more, real annotations would pass for others. */
 const distanceMax = 2;

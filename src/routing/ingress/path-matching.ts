@@ -12,8 +12,6 @@ export interface PathContext {
   isGuarded: boolean;
   /** Whether an Ingress of its namespace makes all paths of the host regular expressions. */
   isOnExpressionHost: boolean;
-  /** Whether the cluster has yet to adopt the default `nginx-annotations`. */
-  isPending: boolean;
 }
 
 /** At least one of `segments` and `expression` is set. */
@@ -41,16 +39,15 @@ const coveringEnd = /(\(\/\|\$\)|\/\?)?(\(\.\*\)|\.\*)$/;
 export const coversSegments = (written: string, { path }: RoutedPath): boolean => written.replace(coveringEnd, '') === path;
 
 export function matchOf(written: string, pathType: string | undefined, context: PathContext): PathMatch | RoutingProblem {
-  const { options, isGuarded, isOnExpressionHost, isPending } = context;
+  const { options, isGuarded, isOnExpressionHost } = context;
   const isSpecific = pathType !== 'Exact' && pathType !== 'Prefix';
   const exact = pathType === 'Exact' || (isSpecific && options.exact === true);
   const found = segmentsOf(written, exact, options);
   const segments = 'reason' in found ? {} : { segments: found };
   const bySegments = 'reason' in found ? found : { exact, ...segments };
 
-  const isWhole = isOnExpressionHost && !isPending;
   if (written === '/' && !exact && 'segments' in bySegments) return bySegments;
-  if (!isWhole && !isGuarded) return bySegments;
+  if (!isOnExpressionHost && !isGuarded) return bySegments;
 
   // Other controllers have expressions and wildcards of their own, such as Kong's `/~`. Only a wildcard at the end is clear.
   const isCostly = hasOperators(written.replace(coveringEnd, '').replace(/\/\*$/, ''));
@@ -67,7 +64,7 @@ export function matchOf(written: string, pathType: string | undefined, context: 
     ...(options.rewrite !== undefined && { change: pathRewrite(`^${written}`, 'any-case', options.rewrite) }),
   }));
   if (expression instanceof RoutingError) return notSupported(written, expression.message);
-  return { exact, ...segments, expression: { ...expression, isCostly, role: isWhole ? 'whole' : 'widens' } };
+  return { exact, ...segments, expression: { ...expression, isCostly, role: isOnExpressionHost ? 'whole' : 'widens' } };
 }
 
 const notSupported = (written: string, why: string): RoutingProblem => ({

@@ -5,7 +5,7 @@ import { asHost, asPath } from '../checked.ts';
 import type { Route } from '../model.ts';
 import type { RoutingProblem } from '../problems.ts';
 import { type RouteOptions, ranks } from '../route-options.ts';
-import { awaitsAdoption, beyondPaths } from './annotations.ts';
+import { beyondPaths } from './annotations.ts';
 import { canaryRoutes } from './canary.ts';
 import { isAmong } from './clients.ts';
 import { hostsOf } from './host-names.ts';
@@ -50,9 +50,8 @@ export function addRules(table: Table, ingress: Ingress): void {
   }
 }
 
-function requireClients({ clients, referred, findSecret }: Table, ingress: Ingress, secret: string): RoutingProblem | undefined {
-  // Up to 1.2.0, the handshake guarded the other namespace's paths too. They may rely on that.
-  const host = awaitsAdoption(referred) ? undefined : clients.foreignHostOf(ingress);
+function requireClients({ clients, findSecret }: Table, ingress: Ingress, secret: string): RoutingProblem | undefined {
+  const host = clients.foreignHostOf(ingress);
   if (!host) return clients.add(ingress, secret, findSecret);
 
   const message = `All requests are refused: an older Ingress of another namespace serves ${host} without client certificates`;
@@ -75,7 +74,6 @@ function addPath(table: Table, ingress: Ingress, path: RulePath): Location | und
     options,
     isGuarded: accessRules !== '',
     isOnExpressionHost: table.expressionHosts.has(`${namespaceOf(ingress)} ${path.host}`),
-    isPending: awaitsAdoption(table.referred),
   });
   if (!('reason' in match)) return claimPath(table, ingress, path, match);
 
@@ -141,7 +139,6 @@ function locationOf(
   if (!expression) return location;
 
   table.countExpression(ingress, host, expression.isCostly ? 'costly' : 'prefix');
-  if (accessRules) table.widened.add(ingress);
   const { condition, change, role } = expression;
   const backend = table.pathBackend(ingress, path.backend, change ? undefined : segments?.rewrite, change);
   location.isPrefix = !expression.isCostly;
@@ -199,7 +196,7 @@ export function addCanary(table: Table, ingress: Ingress): void {
 function primaryOf(table: Table, canary: Ingress, path: RulePath): Location | undefined {
   const options = { ...table.routeOptionsOf(canary) };
   delete options.rewrite;
-  const match = matchOf(path.written, path.pathType, { options, isGuarded: false, isOnExpressionHost: false, isPending: true });
+  const match = matchOf(path.written, path.pathType, { options, isGuarded: false, isOnExpressionHost: false });
   const keys = [`${path.host} ~ ${path.written}`, ...('reason' in match ? [] : [keyOf(path, match)])];
   return keys.flatMap((key) => table.owners.get(`443 ${key}`) ?? table.owners.get(`80 ${key}`) ?? [])[0];
 }

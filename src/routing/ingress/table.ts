@@ -27,17 +27,7 @@ import type { Rewrite } from '../paths.ts';
 import { type Cause, invalidRoute, type RoutingProblem } from '../problems.ts';
 import type { LoginSpec, RouteOptions } from '../route-options.ts';
 import { errorPageProblems } from '../traefik/error-pages.ts';
-import {
-  adoptionText,
-  awaitsAdoption,
-  closingText,
-  hasDialectAnnotations,
-  ignoredText,
-  pendingText,
-  type Referred,
-  routeOptionsOf,
-  withReasons,
-} from './annotations.ts';
+import { closingText, hasDialectAnnotations, ignoredText, type Referred, routeOptionsOf, withReasons } from './annotations.ts';
 import { HostClients } from './clients.ts';
 import { externalHostOf } from './external-names.ts';
 import { hostsOf } from './host-names.ts';
@@ -52,8 +42,6 @@ export interface Problem extends RoutingProblem {
 
 export interface IngressRouting extends Routing {
   problems: Problem[];
-  /** Those whose access rules cover more than the whole segments of their paths. */
-  widened: Ingress[];
 }
 
 /** What the table keeps about one Ingress, so that the work for its paths does not multiply. */
@@ -117,7 +105,6 @@ export class Table {
   readonly closed: ClosedHost[] = [];
   /** The Ingress that closes a host, by `NAMESPACE HOST`. */
   readonly #closers = new Map<string, Ingress>();
-  readonly widened = new Set<Ingress>();
   /** By host. */
   readonly locations = new Map<string, Location[]>();
   /** By port and the key of the path. */
@@ -162,7 +149,6 @@ export class Table {
       streams: this.streams,
       datagrams: [],
       closed: this.closed,
-      widened: [...this.widened],
     };
   }
 
@@ -359,7 +345,7 @@ export class Table {
     const service = this.#findService(namespaceOf(ingress), name);
     if (service?.spec?.type !== 'ExternalName') return {};
 
-    const found = awaitsAdoption(this.referred) ? { why: `is not served until ${adoptionText}` } : externalHostOf(service, port);
+    const found = externalHostOf(service, port);
     if (!('why' in found)) return { external: found };
     this.report({
       ingress,
@@ -384,9 +370,8 @@ export class Table {
 
   reportAnnotations(ingress: Ingress): void {
     const options = this.routeOptionsOf(ingress);
-    const { pending, refusals } = options;
+    const { refusals } = options;
     const [ignored, closing] = [withReasons(options.ignored, options), withReasons(options.closing, options)];
-    if (pending.length > 0) this.report({ ingress, reason: 'AnnotationIgnored', message: pendingText(pending) });
     if (ignored.length > 0) this.report({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored) });
     if (closing.length > 0) this.report({ ingress, reason: 'AccessClosed', message: closingText(closing) });
     if (refusals.length > 0) {

@@ -14,7 +14,6 @@ import { sync } from '../../lib/files/sync.ts';
 import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { destroy, type RemovalReason } from '../../lib/removal.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { type DiskShares, shareDisk } from '../../machinery/nodes/disk-shares.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
 import { isSparse, volumeFileName } from '../../machinery/volumes/local.ts';
@@ -45,7 +44,6 @@ export interface LocalDiskOptions {
   /** The directory of the file system templates, on the same disk. */
   blanks: string;
   executor: Executor;
-  pendingDefaults?: PendingDefaults | undefined;
   /** How many bytes of a disk with this capacity must stay free. */
   keepFree: (capacity: number) => number;
   /** Default: `keepFree` is the only limit. */

@@ -35,9 +35,9 @@ const withDeviceScript = `
  * The words before a command that mounts the volume, which fit its loop device to the disk for direct I/O. That needs sectors as large
  * as the disk's, while ext4 needs sectors that are no larger than its blocks. ext4 reads `stable_writes` only when it is mounted.
  */
-export async function withDeviceForDisk(file: string, sectors: 'of-disk' | 'default'): Promise<string[]> {
+export async function withDeviceForDisk(file: string): Promise<string[]> {
   if (isReplicated(file)) return [];
-  const diskBytes = sectors === 'of-disk' ? Number((await diskSetting(file, 'logical_block_size')) ?? sectorBytes) : sectorBytes;
+  const diskBytes = Number((await diskSetting(file, 'logical_block_size')) ?? sectorBytes);
   const bytes = diskBytes > (await blockBytesOf(file)) ? sectorBytes : diskBytes;
   const isStable = await needsStableWrites(file);
   if (bytes === sectorBytes && !isStable) return [];

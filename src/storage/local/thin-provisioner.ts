@@ -15,7 +15,6 @@ import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
 import { thawAbandoned } from '../capture/freezer.ts';
 import { DeletedSpace } from './deleted-space.ts';
@@ -30,7 +29,6 @@ export interface ThinProvisionerOptions {
   /** The directory of the volumes' files. */
   dir: string;
   executor: Executor;
-  pendingDefaults?: PendingDefaults | undefined;
   /** See `free` below. */
   free: () => Promise<number>;
   /** How many bytes of a disk with this capacity `free` leaves out. */
@@ -163,8 +161,7 @@ export class ThinProvisioner {
   }
 
   async #mountWith(file: string, command: readonly string[]): Promise<void> {
-    const sectors = this.#options.pendingDefaults?.includes('volume-sectors') ? 'default' : 'of-disk';
-    await this.#locked(file, [...(await withDeviceForDisk(file, sectors)), ...command]);
+    await this.#locked(file, [...(await withDeviceForDisk(file)), ...command]);
   }
 
   /** Releases the devices of unused volumes. */

@@ -6,7 +6,6 @@ import type { Lifetime } from '../../lib/process/lifetime.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import type { PendingDefaults } from '../../machinery/defaults/table.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
 import type { PodEvents } from '../../machinery/pods/pod-events.ts';
 
@@ -19,7 +18,6 @@ export interface StorageContext extends Lifetime {
     apiSocket: string;
     streamsSocket?: string;
     controlSocket?: string;
-    pendingDefaults?: PendingDefaults;
   };
   client: Client;
   events: PodEvents;

@@ -121,7 +121,6 @@ export function localVolumesPart(context: LocalVolumesContext, system = linuxRep
     mirrors,
     blanks: join(dataDir, 'blank-volumes'),
     executor,
-    pendingDefaults: options.pendingDefaults,
     keepFree: (capacity) => diskShares(capacity).volumes,
     diskShares,
     freeImageCache,

@@ -150,7 +150,7 @@ async function inspectRules(
     return { state: 'possibly not served', isServed: false, why, fixes: [] };
   }
 
-  const referred = { ...(traefik && { traefik }), ...(kong && { kong }), pendingDefaults: sources.pendingDefaults };
+  const referred = { ...(traefik && { traefik }), ...(kong && { kong }) };
   const keys = [ingress, ...neighbours].flatMap((one) => secretsOf(one, referred, serviceOf));
   const secrets = await readSecrets(keys, sources);
   const rivals = neighbours.filter((one) => !readClasses || sharesAddress(one, ingress, readClasses));

@@ -4,7 +4,7 @@ import { remedy } from '../../machinery/diagnosis/advice.ts';
 import type { NetworkPolicy } from '../../machinery/kinds/kind-types.ts';
 import type { EndpointSlice, Pod, Service } from '../../machinery/kinds/types.ts';
 import { externalIpFix } from '../../machinery/network/address-holders.ts';
-import { addressesOf, addressProblemOf, ignoredRequestOf, isAddressService } from '../../machinery/network/address-requests.ts';
+import { addressesOf, addressProblemOf, isAddressService } from '../../machinery/network/address-requests.ts';
 import { virtualIpAnnotation, virtualIpOfAnnotation } from '../../machinery/network/compose-services.ts';
 import type { ServicePort } from '../../machinery/network/endpoint-ports.ts';
 import { labelSelectorMatches } from '../../machinery/objects/selectors.ts';
@@ -47,9 +47,6 @@ export async function explainService(service: Service, sources: Sources): Promis
 
   const balanced = balancedAddresses(service);
   if (balanced.length > 0 && !isAddressService(service)) why.push(`its load balancer has the address ${listed(balanced)}`);
-
-  const ignored = ignoredRequestOf(service);
-  if (ignored) why.push(`its request for an address does not count yet: ${ignored}`);
 
   const lacksAddress = spec?.type === 'LoadBalancer' && !spec.loadBalancerClass && !status?.loadBalancer?.ingress?.length;
   if (!lacksAddress || !sources.isDisabled('load-balancer')) return { ...explanation, why };

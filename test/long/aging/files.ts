@@ -61,7 +61,7 @@ export function levelsOfFiles(peer: LabPeer): Level[] {
   return [
     { name: 'audit log', share: count('audit/audit-*.log') / audit.maxBackups },
     { name: 'access log', share: accessLogBytes / (2 * accessLogBytesMax) },
-    { name: 'container log', share: count(`agent/logs/pods/default_${peer.name}_*/main/*`) / logFilesMax() },
+    { name: 'container log', share: count(`agent/logs/pods/default_${peer.name}_*/main/*`) / logFilesMax },
     { name: 'volume templates', share: count('agent/blank-volumes/*') / templatesMax },
     { name: 'cluster keys', share: keyFileOf(peer).all.length / clusterKeysMax },
   ];

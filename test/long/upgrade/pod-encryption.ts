@@ -1,11 +1,8 @@
 /** Upgrades two sites whose pods use WireGuard, and then blocks its port. */
 import { join } from 'node:path';
-import * as assert from 'uvu/assert';
-import type { UpgradeCheck } from '../../../src/cli/nodes/upgrade-check.ts';
 import { type PodPath, podPath } from '../../../src/machinery/network/pod-paths.ts';
 import { autoWireguardPort } from '../../../src/machinery/network/tunnel-ports.ts';
 import { nodes } from '../../../src/machinery/resources/resources.ts';
-import { execute } from '../../support/lab.ts';
 import { unpackRelease } from '../../support/programs.ts';
 import { Sites } from '../../support/sites.ts';
 import { run } from './rolling.ts';
@@ -27,12 +24,6 @@ export async function upgradeEncryptedPath(release: string): Promise<void> {
     await sites.bootstrap(1, program);
     await sites.join(2, 1, { program });
     await pathIs('wireguard');
-
-    const check = ['./kontiki', 'upgrade', 'check', '-o', 'json', '--config', sites.state.peers[0]!.configFile];
-    const { stdout } = await execute('ip', ['netns', 'exec', sites.namespace(1), ...check]);
-    const { changes } = JSON.parse(stdout) as UpgradeCheck;
-    assert.equal(changes.find(({ name }) => name === 'pod-encryption')?.objects, ['Node peer-1', 'Node peer-2']);
-    assert.equal(changes.find(({ name }) => name === 'firewall-rules')?.unchecked, ['Node peer-2']);
 
     for (const peer of ['1', '2']) {
       await sites.dev('stop', peer);

@@ -3,20 +3,15 @@
  * each direction, every pod is replaced.
  */
 
-import type { ChildProcess } from 'node:child_process';
 import { copyFileSync, existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import type { LabPeer } from '../../../src/cli/lab-state/state.ts';
-import { saveLab } from '../../../src/cli/lab-state/state.ts';
-import { defaultNames, defaultsOf, isEnforced } from '../../../src/machinery/defaults/table.ts';
 import { configMaps, pods } from '../../../src/machinery/resources/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { unpackRelease } from '../../support/programs.ts';
-import { proxyVariables, setUpBehaviors, writeNodeFiles } from './behavior-setup.ts';
-import { expectBehaviors } from './behaviors.ts';
 import { type Postponed, Writers } from './writers.ts';
 
 const writersCount = 6;
@@ -30,8 +25,6 @@ const tolerations = ['not-ready', 'unreachable'].map((what) => ({
   tolerationSeconds: 300,
 }));
 const inNamespace = { namespace: 'default' };
-/** These lack features that the cases of behaviors.ts use. */
-const earlyReleases = ['32b177d', '1061250c', 'e16c4e04', '6004f112'];
 
 export interface Rolled {
   writes: number;
@@ -49,15 +42,8 @@ const stops = 'the server is shutting down';
 export async function rollOver(release: string): Promise<Rolled> {
   const lab = new Lab();
   const old = unpackRelease(release, join(lab.dir, 'release'));
-  const hasBehaviors = !earlyReleases.includes(release);
-  const oldDefaults = defaultsOf((await run(old, '--version')).trim());
-  let mirror: ChildProcess | undefined;
   try {
-    const variables = hasBehaviors ? proxyVariables : {};
-    const assignments = Object.entries(variables).map((pair) => pair.join('='));
-    const config = hasBehaviors ? ['--config', writeNodeFiles(lab)] : [];
-    await run('env', ...assignments, old, 'dev', 'up', '--peers', '4', '--dir', lab.dir, ...config);
-    saveLab({ ...lab.state, env: { ...lab.state.env, ...variables } });
+    await run(old, 'dev', 'up', '--peers', '4', '--dir', lab.dir);
 
     const [workers, voters] = await byRole(lab);
     await importImage(lab);
@@ -67,13 +53,6 @@ export async function rollOver(release: string): Promise<Rolled> {
       await lab.ok(['delete', 'pods', '--all', '--grace-period=1']);
       before = await startPods(lab);
     };
-
-    // A worker gets the defaults from the control plane, so its pods show both.
-    const target = { lab, nodeName: workers[0]!.name };
-    if (hasBehaviors) {
-      mirror = await setUpBehaviors(lab, old);
-      await expectBehaviors(target, oldDefaults);
-    }
 
     const writers = new Writers(lab.state, voters, writersCount);
     const [first, second] = voters as [LabPeer, LabPeer];
@@ -109,11 +88,6 @@ export async function rollOver(release: string): Promise<Rolled> {
       });
 
       await replacePods();
-      if (hasBehaviors) {
-        await expectBehaviors(target, [...oldDefaults, ...defaultNames.filter(isEnforced)]);
-        await run('./kontiki', 'upgrade', 'defaults', '--adopt', 'all', '--yes', '--config', first.configFile);
-        await expectBehaviors(target, defaultNames);
-      }
 
       postponed = writers.postponed;
       for (const peer of [...voters, ...workers]) await replace(peer, './kontiki', old);
@@ -136,7 +110,6 @@ export async function rollOver(release: string): Promise<Rolled> {
     console.error(`the daemons' logs are in ${keepLogs(lab)}`);
     throw error;
   } finally {
-    mirror?.kill();
     await lab.down();
   }
 }

@@ -37,14 +37,4 @@ test("volumes keep their owners in a user namespace, hold nothing of the host's,
   await until('the removal', () => !existsSync(dir));
 });
 
-test('a cluster that has not adopted the default mounts nothing', async () => {
-  await lab.stopAgent();
-  lab.options.pendingDefaults = ['declared-volumes'];
-  await lab.startAgent();
-
-  await lab.createPod('earlier', { containers: [container] });
-  await lab.running('earlier');
-  assert.match(await lab.shell('earlier', 'touch /data/new'), 'Read-only');
-});
-
 test.run();

@@ -386,19 +386,4 @@ test('the summary reports reserved resources', async () => {
   assert.is(summary.allocatable.cpuMilli, 4_000);
 });
 
-test('without the default exec-output, a daemon does not block an exec, and the client is warned', async () => {
-  await lab.stopAgent();
-  lab.options.pendingDefaults = ['exec-output'];
-  await lab.startAgent();
-  await lab.running('host');
-
-  const stderrOf = async (script: string) => {
-    const session = await Session.open(socket(), execPath('host', ['sh', '-c', script], 'stdout=true&stderr=true'));
-    assert.is((await session.ended).status, 'Success');
-    return session.stderr;
-  };
-  assert.match(await stderrOf('sleep 1000 &'), '--adopt exec-output');
-  assert.is(await stderrOf('sleep 1000 >/dev/null 2>&1 &'), '');
-});
-
 test.run();

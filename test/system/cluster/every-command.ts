@@ -42,7 +42,7 @@ const ofAdministrator: Step[] = [
   ...['kubeconfig --kubeconfig OWN --file new.kubeconfig', 'why cluster', 'what-if peer-2 fails', 'top nodes', 'manifests prune'],
   ...['member add', 'member promote peer-3', 'member auto peer-3', 'token create', 'token list', 'key rotate'],
   ...ending('declined', 'member demote nobody', 'member remove nobody', 'token revoke nothing'),
-  ...['upgrade check', 'upgrade status', 'upgrade defaults'],
+  ...['upgrade check', 'upgrade status'],
   ...ending('declined', 'upgrade start compose.yaml', 'upgrade pause', 'upgrade resume', 'upgrade rollback'),
   ...['access add ann --role edit -n shop -o ann.kubeconfig', 'access renew ann', 'access list'],
 

@@ -8,8 +8,6 @@ import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { trySignal } from '../../../src/cli/lab/peers.ts';
 import { commandOf } from '../../../src/cli/lab-state/state.ts';
 import { pathsOf } from '../../../src/config/paths.ts';
-import type { Impact } from '../../../src/machinery/defaults/impact.ts';
-import { defaultNames } from '../../../src/machinery/defaults/table.ts';
 import { controlPlaneLabel } from '../../../src/machinery/nodes/node-role.ts';
 import { execute } from '../../support/lab.ts';
 import { unpackRelease } from '../../support/programs.ts';
@@ -101,16 +99,6 @@ test('once confirmed, the node runs a trial pod and keeps the old defaults', asy
   assert.equal((await report())?.running, ['solo']);
   const started = '--field-selector=involvedObject.name=upgrade-trial-solo,reason=Started';
   await until(() => node.kubectl('get', 'events', '-n', 'kube-system', started, '-o', 'name'));
-  await until(async () =>
-    (await callDaemon(socket(), 'GET /alerts')).alerts.find(({ id }) => id === 'defaults/privileged-inputs'),
-  );
-
-  const pending = JSON.parse((await upgrade('defaults', '-o', 'json')).stdout) as Impact[];
-  assert.equal(
-    pending.map(({ name }) => name),
-    defaultNames,
-  );
-  assert.not(await isLabelled());
 });
 
 test('an adopted default applies', async () => {

@@ -112,18 +112,6 @@ test('on a disk that needs stable pages, a volume keeps its pages stable, and a 
     }
   }));
 
-test('without the default volume-sectors, O_DIRECT may still be aligned to 512 bytes on sectors of 4 KiB', () =>
-  TestDisk.with(
-    'ext4',
-    'defaults',
-    async (on) => assert.ok(write(await withVolume(on), randomBytes(512), 'oflag=direct', 'bs=512')),
-    {
-      mebibytes: 768,
-      sectorBytes: 4_096,
-      pendingDefaults: ['volume-sectors'],
-    },
-  ));
-
 test('a volume that an earlier release has mounted gets direct I/O at its next mount', () =>
   TestDisk.with('ext4', 'defaults', async (on) => {
     await on.disk.make('db', 16 * mebibyte);

@@ -9,7 +9,6 @@ import { removeTree } from '../../../src/host/linux/file-systems/mounts.ts';
 import { DetachedProcess } from '../../../src/host/linux/processes/detached-process.ts';
 import { createLogger, silentLogger } from '../../../src/lib/logging/logger.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
-import type { PendingDefaults } from '../../../src/machinery/defaults/table.ts';
 import { LocalDisk } from '../../../src/storage/local/local-disk.ts';
 import { until } from '../agent/support/agent-lab.ts';
 
@@ -32,7 +31,7 @@ export class TestDisk {
   readonly #outside: string;
   #agent: { stop: AbortController; ended: Promise<void> } | undefined;
 
-  private constructor(outside: string, executor: Executor, pendingDefaults: PendingDefaults) {
+  private constructor(outside: string, executor: Executor) {
     this.#outside = outside;
     this.root = join(outside, 'disk');
     this.executor = executor;
@@ -43,7 +42,7 @@ export class TestDisk {
       close: () => executor.close(),
     };
     const [dir, blanks] = [join(this.root, 'volumes'), join(this.root, 'blanks')];
-    this.disk = new LocalDisk({ dir, blanks, executor: recording, pendingDefaults, keepFree: () => 32 * mebibyte });
+    this.disk = new LocalDisk({ dir, blanks, executor: recording, keepFree: () => 32 * mebibyte });
   }
 
   /** Runs `test` with a disk, and removes it afterwards. */
@@ -51,10 +50,10 @@ export class TestDisk {
     type: 'btrfs' | 'xfs' | 'ext4',
     options: string,
     test: (disk: TestDisk) => Promise<void>,
-    { mebibytes = 512, sectorBytes = 512, pendingDefaults = [] as PendingDefaults } = {},
+    { mebibytes = 512, sectorBytes = 512 } = {},
   ): Promise<void> {
     const outside = mkdtempSync(join(tmpdir(), 'kontiki-disk-'));
-    const made = new TestDisk(outside, await createExecutor({ logger: createLogger('test', 'error') }), pendingDefaults);
+    const made = new TestDisk(outside, await createExecutor({ logger: createLogger('test', 'error') }));
     try {
       run('mount', '-t', 'tmpfs', '-o', `size=${mebibytes + 88}m`, 'tmpfs', outside);
       mkdirSync(made.root);

@@ -81,16 +81,6 @@ test('a target that is too full for its ID can still be pruned', async () => {
   assert.is(await claimRepository(target, { to: '/nas', isExpected: true, newId: 'a' }), undefined);
 });
 
-test('an upgraded cluster accepts an emptied target until it adopts the default', async () => {
-  const to = mkdtempSync(join(root, 'emptied-'));
-  const makers = [{ nodeName: 'a', to, everyMs: 1, sinceMs: 0, repository: { location: to } }];
-  const openWith = (pending: 'backup-repository'[]) =>
-    openRepository({ place: knownTarget(placeAt(to), { makers }, 'a', pending) }, systemClock);
-
-  assert.is(await openWith([]).catch(({ code }) => code), 'NoRepository');
-  assert.ok((await openWith(['backup-repository'])).repository.id);
-});
-
 test('a node that takes over refuses the bare mount point, but accepts a disk of its own', () => {
   const makers = [
     { nodeName: 'a', to: '/srv/nas', everyMs: 1, sinceMs: 0, repository: { location: '/srv/nas', mountPoint: '/srv/nas' } },

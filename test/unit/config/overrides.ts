@@ -135,7 +135,7 @@ export const overrides: Override[] = [
       ...['agent.staticPodPath', 'agent.lxcfs.mode', 'agent.devices', 'encryption', 'backup.to', 'backup.s3', 'alerts'],
       ...['manifests.repositories', 'builtIns', 'audit.enabled'],
     ],
-    agent: ['runtime', 'cpuManager', 'devices', 'lxcfs', 'staticPodPath', 'labels', 'disabled', 'pendingDefaults'],
+    agent: ['runtime', 'cpuManager', 'devices', 'lxcfs', 'staticPodPath', 'labels', 'disabled'],
     variables: ['KONTIKI_TOKEN', 'KONTIKI_SERVER', 'KONTIKI_RECOVERY_KEY', 'NODE_EXTRA_CA_CERTS'],
     installedIn: [vm],
   },

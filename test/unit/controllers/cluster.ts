@@ -7,7 +7,6 @@ import { seededRandom } from '../../../src/lib/random.ts';
 import { Informer } from '../../../src/machinery/client/informer.ts';
 import { SharedInformerCaches } from '../../../src/machinery/client/shared-informer-caches.ts';
 import { isEstablished } from '../../../src/machinery/custom/definition.ts';
-import type { PendingDefaults } from '../../../src/machinery/defaults/table.ts';
 import { type Decision, decisionKey, type RecordDecision } from '../../../src/machinery/diagnosis/decisions.ts';
 import type { PersistentVolume, PodMetrics, ResourceUsage } from '../../../src/machinery/kinds/kind-types.ts';
 import type { Deployment, Node, Pod, Service } from '../../../src/machinery/kinds/types.ts';
@@ -88,7 +87,6 @@ export class Cluster {
   readonly decisions = new Map<string, Decision[]>();
   apiAddresses: ApiAddress[] = [];
   /** A change takes effect with `changeLeader`. */
-  pendingDefaults: PendingDefaults = [];
   /** Images whose pods never become ready. */
   readonly brokenImages = new Set<string>();
   /** The exit code of a pod that ends right after it starts. Undefined: it keeps running. */
@@ -134,7 +132,7 @@ export class Cluster {
     const controllers = { ...common, nodeHealth: health, clusterCidr: '10.42.0.0/16' };
     this.#startControllers = (signal) => {
       const caches = new SharedInformerCaches();
-      const current = { ...options, pendingDefaults: this.pendingDefaults };
+      const current = { ...options };
       this.#ended.push(startControllers({ ...controllers, options: current as never, caches }, signal));
       if (scheduler) this.#ended.push(startScheduler({ ...common, caches }, signal));
     };

@@ -150,12 +150,6 @@ test('a service that has passed the trial of 1.1.0 stays withheld, also after th
     assert.is(objectOf(next, 'Service/web').metadata.annotations?.[trialSecondsAnnotation], '30');
   }));
 
-function withUpgraded(image: string, more: string, run: (cluster: Cluster) => Promise<void>): Promise<void> {
-  const cluster = new Cluster();
-  cluster.pendingDefaults = ['compose-health-gate'];
-  return withProject(image, more, run, proxy, cluster);
-}
-
 /** The images that a client reaches if it resolves the name now. */
 function resolved(cluster: Cluster): string {
   const zone = new Zone('local');
@@ -177,33 +171,18 @@ function resolved(cluster: Cluster): string {
 const rolling = 'healthcheck: {test: check}';
 const asking = 'labels: [kontiki.io/needs-caller=false]';
 
-for (const [more, before, adopted] of [
-  [rolling, 'broken,good', 'good'],
-  [`${rolling}, deploy: {endpoint_mode: dnsrr}`, 'broken,good', 'good'],
-  [checked, 'broken', 'broken'],
-  [stopFirst, 'broken', 'broken'],
-  ['restart: always', 'good', 'good'],
-  [`${rolling}, ${asking}`, 'good', 'good'],
-  [`${rolling}, ${asking}, deploy: {endpoint_mode: dnsrr}`, 'good', 'good'],
-  [`${checked}, ${asking}`, '', ''],
+for (const [more, reached] of [
+  [rolling, 'good'],
+  [`${rolling}, deploy: {endpoint_mode: dnsrr}`, 'good'],
+  ['restart: always', 'good'],
+  [`${checked}, ${asking}`, ''],
 ] as const) {
-  test(`an update in an upgraded cluster, before and after adoption, with ${more}`, () =>
-    withUpgraded('good', more, async (cluster) => {
+  test(`the name of a service leads to no broken version, with ${more}`, () =>
+    withProject('good', more, async (cluster) => {
       await update(cluster, 'broken');
-      assert.is(resolved(cluster), before);
+      assert.is(resolved(cluster), reached);
       assert.not.match(served(cluster)[1]!, 'broken');
-
-      cluster.pendingDefaults = [];
-      cluster.changeLeader();
-      await cluster.clock.advance(1_000);
-      assert.is(resolved(cluster), adopted);
     }));
 }
-
-test('dependents start before a first version is healthy', () =>
-  withUpgraded('broken', checked, async (cluster) => {
-    assert.is(resolved(cluster), 'broken');
-    assert.is(podOf(cluster, 'proxy')!.status!.phase, 'Running');
-  }));
 
 test.run();

@@ -154,7 +154,6 @@ async function startNode(number: number, join?: DaemonOptions['join']) {
       balanceAt: nothing,
       trustProxies: nothing,
       disable: nothing,
-      setPendingDefaults: nothing,
       tryPod: done,
     }),
     createVipAssigner: () => ({

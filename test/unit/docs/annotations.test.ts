@@ -8,7 +8,7 @@ test("the table of ingress-nginx's annotations has exactly those that the code r
   const rows = sections.find((one) => one.startsWith('ingress-nginx annotations'))?.match(/^\|.*/gm) ?? [];
   const listed = [...rows.join().matchAll(/`([^`]+)`/g)].map(([, name]) => name);
 
-  assert.equal(listed.sort(), Object.keys({ ...nginx.readers, ...nginx.optIn }).sort());
+  assert.equal(listed.sort(), Object.keys(nginx.readers).sort());
 });
 
 test.run();

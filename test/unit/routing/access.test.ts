@@ -1,12 +1,9 @@
 /** No access rule is dropped, whatever leaves out its path, rule or object. */
 import { rootCertificates } from 'node:tls';
 import * as assert from 'uvu/assert';
-import type { Survey } from '../../../src/machinery/defaults/survey.ts';
-import { changedDefaults } from '../../../src/machinery/defaults/table.ts';
 import type { Ingress } from '../../../src/machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../../src/machinery/kinds/types.ts';
 import { nodeRouting } from '../../../src/network/ingress/node-routing.ts';
-import { routeFinders } from '../../../src/routing/changed-routes.ts';
 import { routeOptionsOf } from '../../../src/routing/ingress/annotations.ts';
 import { ingressController } from '../../../src/routing/ingress/classes.ts';
 import { differencesIn } from '../../../src/routing/ingress/differences.ts';
@@ -20,7 +17,6 @@ import { type Site, siteIngress } from './ingress/sites.ts';
 
 const range = '192.0.2.0/24';
 const office = { 'whitelist-source-range': range };
-const pendingDefaults = ['nginx-annotations'] as const;
 const classes = [
   {
     kind: 'IngressClass',
@@ -39,7 +35,7 @@ const elsewhere = siteIngress('elsewhere', { paths: ['/'], host: 'b.test' });
 const stranger = siteIngress('stranger', { paths: ['/stranger'], namespace: 'other' });
 const solver = siteIngress('solver', { paths: ['/.well-known/acme-challenge/token'] });
 
-function served(objects: readonly KubeObject[], isPending = false): Routing {
+function served(objects: readonly KubeObject[]): Routing {
   const ofKind = (kind: string) => objects.filter((one) => one.kind === kind);
   const [routes, httpRoutes] = ['IngressRoute', 'HTTPRoute'].map((kind) => readable({ kind }, ofKind(kind)));
   const unreadable = (kind: string) => ofKind(kind).filter((one) => readable({ kind }, [one]).length === 0);
@@ -50,7 +46,6 @@ function served(objects: readonly KubeObject[], isPending = false): Routing {
     ...{ classes, servedClasses: classes, ingresses: ofKind('Ingress'), answersChallenges: false },
     referred: {
       traefik: { routes, unreadableRoutes: unreadable('IngressRoute'), middlewares: [middleware], options: [] },
-      pendingDefaults: isPending ? pendingDefaults : [],
     },
     view: {
       ...gateways,
@@ -64,12 +59,6 @@ function served(objects: readonly KubeObject[], isPending = false): Routing {
 function openServices({ routes, backends }: Routing): string[] {
   const used = backends.filter(({ name }) => routes.some(({ backend }) => backend === name));
   return [...new Set(used.flatMap(({ service, backendOptions }) => (backendOptions.sources ? [] : service || [])))].sort();
-}
-
-function named(name: 'access-rules' | 'nginx-annotations', objects: readonly { kind?: string }[]): Promise<string[]> {
-  const list: Survey['list'] = async ({ kind, group }) =>
-    [...classes, middleware, ...objects].filter((one) => one.kind === kind && group !== 'traefik.containo.us') as never;
-  return changedDefaults[name].affected({ list, routes: routeFinders });
 }
 
 const warningsOf = (object: KubeObject) =>
@@ -112,14 +101,12 @@ const leftOut: Record<string, object> = {
 };
 
 for (const [name, written] of Object.entries(leftOut)) {
-  test(`${name} closes its namespace's paths on the host, with a warning`, async () => {
+  test(`${name} closes its namespace's paths on the host, with a warning`, () => {
     const object = written as KubeObject;
     const objects = [open, elsewhere, stranger, solver, object];
 
-    for (const isPending of [true, false])
-      assert.equal(openServices(served(objects, isPending)), ['elsewhere', 'solver', 'stranger']);
+    assert.equal(openServices(served(objects)), ['elsewhere', 'solver', 'stranger']);
     assert.ok(warningsOf(object).length > 0);
-    assert.equal(await named('access-rules', objects), [`${object.kind} shop/guard`]);
   });
 }
 
@@ -213,68 +200,30 @@ test('an alias is closed with its host, by any kind of object', () => {
   for (const object of Object.values(leftOut)) assert.equal(openServices(served([aliased, object] as never)), []);
 });
 
-test("a guarded host's alias that has no effect is closed in the namespace's wildcard", async () => {
+test("a guarded host's alias that has no effect is closed in the namespace's wildcard", () => {
   const wildcard = siteIngress('wildcard', { paths: ['/'], host: '*.example' });
   const withAlias = (alias: string) => guard({ paths: ['/'], annotations: { ...office, 'server-alias': alias } });
-  const first = (alias: string) => routesAt(served([wildcard, withAlias(alias)], true), '*.example')[0]!;
+  const first = (alias: string) => routesAt(served([wildcard, withAlias(alias)]), '*.example')[0]!;
 
-  assert.equal([first('b.example').backend, first('b.example').when], ['access_closed', [{ what: 'host', value: 'b.example' }]]);
   assert.equal([first('~^b').backend, first('b.other').backend], ['access_closed', 'shop_wildcard_80']);
-  assert.equal(await named('access-rules', [wildcard, withAlias('b.example')]), ['Ingress shop/guard']);
-  assert.equal(await named('access-rules', [withAlias('b.example')]), []);
 });
 
-test('until the default is adopted, only access rules route in a new way', async () => {
-  const plain = routingOf([siteIngress('x', { paths: ['/', '/a'] })], () => undefined);
-  const waiting: Record<string, string>[] = [
-    { 'app-root': '/a' },
-    { 'server-alias': 'b.test' },
-    { 'from-to-www-redirect': 'true' },
-    { 'ssl-passthrough': 'true' },
-    { 'limit-rps': '1' },
-    { 'use-regex': 'true' },
-    { 'configuration-snippet': 'return 301 /b;' },
-    { 'server-snippet': 'add_header X-A b;' },
-  ];
-  for (const annotations of waiting) {
-    const ingress = siteIngress('x', { paths: ['/', '/a'], annotations });
-    const { routes, backends, streams } = routingOf([ingress], () => undefined, undefined, { pendingDefaults });
-    assert.equal({ routes, backends, streams }, { routes: plain.routes, backends: plain.backends, streams: [] });
-    assert.equal(await named('nginx-annotations', [ingress, elsewhere]), ['Ingress shop/x']);
-  }
-
-  const guarded = guard({ paths: ['/(admin|metrics)'], annotations: { ...office, 'use-regex': 'true' } });
-  const [first] = served([open, guarded], true).routes;
-  assert.equal([first?.when?.[0]?.what, first?.backend.startsWith('shop_guard')], ['location', true]);
-  assert.equal(await named('access-rules', [open, guarded]), ['Ingress shop/guard']);
-});
-
-test('client certificates are named only if their host may have other routes', async () => {
-  const checking = guard({ paths: ['/'], annotations: { 'auth-tls-secret': 'shop/ca' } });
-  const beside = siteIngress('beside', { paths: ['/a'] });
-  assert.equal(await named('access-rules', [checking, elsewhere, stranger]), []);
-  assert.equal(await named('access-rules', [checking, beside]), ['Ingress shop/guard']);
-});
-
-test("an ExternalName waits for the default, and names neither a Service of the cluster nor a node's own address", async () => {
+test("an ExternalName names neither a Service of the cluster nor a node's own address", () => {
   const ingress = siteIngress('x', { paths: ['/'] });
   const serviceTo = (externalName: string) => ({
     ...{ apiVersion: 'v1', kind: 'Service', metadata: { name: 'x', namespace: 'shop' } },
     spec: { type: 'ExternalName', externalName },
   });
-  const outcome = (externalName: string, referred = {}) => {
+  const outcome = (externalName: string) => {
     const { backends, problems } = routingOf(
       [ingress],
       () => undefined,
       () => serviceTo(externalName),
-      referred,
     );
     return backends[0]?.external ?? problems[0]?.reason;
   };
 
   assert.equal(outcome('NAS.example.'), { name: 'nas.example', port: 80 });
-  assert.is(outcome('nas.example', { pendingDefaults }), 'BackendMissing');
-  assert.equal(await named('nginx-annotations', [ingress, serviceTo('nas.example')]), ['Ingress shop/x']);
   for (const name of ['web.other.svc.cluster.local.', 'kubernetes.default.svc', '127.0.0.1', `${'x'.repeat(64)}.example`])
     assert.is(outcome(name), 'BackendMissing', name);
 });
@@ -284,11 +233,9 @@ test("custom-http-errors is reported without the administrator's Service", () =>
   assert.is(differencesIn([ingress])[0]?.differences[0]?.reason, 'ErrorPagesMissing');
 });
 
-test('an IngressRoute keeps its timeout, and so its half-closed clients, until the default is adopted', async () => {
+test('an IngressRoute has no timeout for responses', () => {
   const plain = { apiVersion: 'traefik.io/v1alpha1', ...ingressRoute('Host(`a.test`)') };
-  const mayBeQuiet = (isPending: boolean) => served([plain], isPending).backends.some((one) => one.backendOptions.mayBeQuiet);
-  assert.equal([mayBeQuiet(true), mayBeQuiet(false)], [false, true]);
-  assert.equal(await named('nginx-annotations', [plain]), [`IngressRoute shop/${plain.metadata.name}`]);
+  assert.ok(served([plain]).backends.some((one) => one.backendOptions.mayBeQuiet));
 });
 
 test('a snippet applies whole or not at all', () => {
@@ -311,20 +258,19 @@ test('a snippet applies whole or not at all', () => {
 });
 
 const withAnnotation = (name: string, value: string) => siteIngress('x', { paths: ['/'], annotations: { [name]: value } });
-const isClosed = (ingress: Ingress, referred = {}) => routeOptionsOf(ingress, referred).closing.length > 0;
+const isClosed = (ingress: Ingress) => routeOptionsOf(ingress).closing.length > 0;
 
-test('a snippet that is left out closes at once if it diverts some clients, and the check names it', async () => {
+test('a snippet that is left out closes if it diverts some clients', () => {
   for (const ingress of [
     withAnnotation('configuration-snippet', 'if ($http_x_token != "s") { return 302 https://login.test; }'),
     withAnnotation('configuration-snippet', 'if ($remote_addr != 10.0.0.1) { rewrite ^ / redirect; }'),
     withAnnotation('server-snippet', 'location /admin { if ($cookie_user = "") { return 302 /login; } }'),
   ]) {
-    assert.equal([isClosed(ingress), isClosed(ingress, { pendingDefaults })], [true, true]);
-    assert.equal(await named('access-rules', [ingress]), ['Ingress shop/x']);
+    assert.ok(isClosed(ingress));
   }
 });
 
-test('a snippet that is left out and answers for some pages closes no site before the default is adopted', async () => {
+test('a snippet that is left out and answers for some pages closes its Ingress', () => {
   for (const ingress of [
     withAnnotation('server-snippet', 'location = /healthz { return 200 ok; }'),
     withAnnotation('configuration-snippet', 'rewrite ^/old-page$ /new-page permanent; expires 1h;'),
@@ -332,13 +278,11 @@ test('a snippet that is left out and answers for some pages closes no site befor
     withAnnotation('configuration-snippet', 'if ($http_user_agent ~* Mobile) { return 302 https://m.test/; }'),
     withAnnotation('server-snippet', 'location /admin { return 301 /; } gzip on; keepalive_timeout 5;'),
   ]) {
-    assert.equal([isClosed(ingress), isClosed(ingress, { pendingDefaults })], [true, false]);
-    assert.equal(await named('access-rules', [ingress]), []);
-    assert.equal(await named('nginx-annotations', [ingress]), ['Ingress shop/x']);
+    assert.ok(isClosed(ingress));
   }
 });
 
-test('an unknown directive and a mistyped access rule close once the default is adopted', async () => {
+test('an unknown directive and a mistyped access rule close their Ingress', () => {
   for (const ingress of [
     withAnnotation('server-snippet', 'location /admin { dney all; }'),
     withAnnotation('configuration-snippet', 'retrun 403;'),
@@ -348,8 +292,7 @@ test('an unknown directive and a mistyped access rule close once the default is 
     withAnnotation('server-snipet', 'deny all;'),
     withAnnotation('nginx.ingress.kubernete.io/whitelist-source-range', range),
   ]) {
-    assert.equal([isClosed(ingress), isClosed(ingress, { pendingDefaults })], [true, false]);
-    assert.equal(await named('nginx-annotations', [ingress]), ['Ingress shop/x']);
+    assert.ok(isClosed(ingress));
   }
 });
 
@@ -382,7 +325,7 @@ test('the warning for a mistyped annotation names the likely one', () => {
   }
 });
 
-test("client certificates on another namespace's host close only the newcomer's paths", async () => {
+test("client certificates on another namespace's host close only the newcomer's paths", () => {
   const [pem = ''] = rootCertificates;
   const secret = {
     apiVersion: 'v1',
@@ -392,11 +335,10 @@ test("client certificates on another namespace's host close only the newcomer's 
   };
   const newcomer = siteIngress('new', { paths: ['/team'], namespace: 'team', annotations: { 'auth-tls-secret': 'team/ca' } });
   newcomer.spec!.tls = [{ hosts: ['a.test'] }];
-  const closedBy = (ingresses: Ingress[], referred = {}) => routingOf(ingresses, () => secret, undefined, referred).closed;
+  const closedBy = (ingresses: Ingress[]) => routingOf(ingresses, () => secret).closed;
 
   assert.equal(closedBy([open, newcomer]), [{ namespace: 'team', host: 'a.test' }]);
-  assert.equal([closedBy([newcomer]), closedBy([open, newcomer], { pendingDefaults })], [[], []]);
-  assert.equal(await named('nginx-annotations', [open, newcomer]), ['Ingress team/new']);
+  assert.equal(closedBy([newcomer]), []);
 });
 
 test('kubectl apply warns of what the check of manifests reports', () => {

@@ -4,11 +4,9 @@ import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
 import { DefinedKinds } from '../../../src/api/custom-resources/definitions.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
-import { surveyOf } from '../../../src/machinery/defaults/survey.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { failure } from '../../../src/machinery/values/status.ts';
 import { haproxyState, wholeText } from '../../../src/network/ingress/haproxy-config.ts';
-import { routeFinders } from '../../../src/routing/changed-routes.ts';
 import { gateways, grpcRoutes } from '../../../src/routing/gateway/resources.ts';
 import { gatewayRouting } from '../../../src/routing/gateway/routing.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
@@ -192,29 +190,6 @@ test('why judges the routes of a user who may not read TLSOptions', async () => 
   };
 
   for (const asked of ['ingressroute/site', 'ingress/site']) assert.match(await why(client, asked), '"object-missing"');
-});
-
-test('the upgrade check names what is refused, and nothing else', async () => {
-  const client = await testClient();
-  const listener = (name: string) => ({ protocol: 'HTTPS', port: 443, tls: { certificateRefs: [{ name }] } });
-  const stored: [r.Resource, object][] = [
-    [r.ingressClasses, ourClass],
-    [ingressRoutes[0]!, typo],
-    [ingressRoutes[0]!, named('good', { tls: { secretName: 'cert' }, routes: [rule('Host(`a.test`)'), rule('Path(`/`)')] })],
-    [ingressRoutes[0]!, named('host', { routes: [rule('Host(`https://a.test`)')] })],
-    [ingressRoutes[1]!, named('path', { tls: { secretName: 'cert/../../x' } })],
-    [middlewares[0]!, named('dash', { chain: { middlewares: { name: 'auth' } } })],
-    [middlewares[0]!, named('good', { chain: { middlewares: [{ name: 'auth' }] } })],
-    [gateways, gateway('good', [listener('cert')])],
-    [gateways, gateway('path', [listener('cert/../x')])],
-    [grpcRoutes, route('lines', 'good', [{ matches: [{ method: { service: 'a\nb' } }] }])],
-  ];
-  for (const [resource, object] of stored) await client.put(resource, object);
-
-  assert.equal(await routeFinders.refused(surveyOf(client, routeFinders)), [
-    ...['host', 'typo', 'path'].map((name) => `IngressRoute default/${name}`),
-    ...['Middleware default/dash', 'Gateway default/path', 'GRPCRoute default/lines'],
-  ]);
 });
 
 test.run();

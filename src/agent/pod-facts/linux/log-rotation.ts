@@ -20,13 +20,12 @@ import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { ignoring, tolerating } from '../../../lib/errors.ts';
-import type { PendingDefaults } from '../../../machinery/defaults/table.ts';
 import type { PodPaths } from '../record.ts';
 
 /** A larger log is rotated. It is checked every few seconds. */
 export const logBytesMax = 10 * 1024 * 1024;
 /** For each run, with the current file. The oldest is deleted. */
-export const logFilesMax = (pendingDefaults?: PendingDefaults): number => (pendingDefaults?.includes('rotated-logs') ? 2 : 5);
+export const logFilesMax = 5;
 
 /** Log shippers that are not root read logs with group 0. */
 const logMode = 0o640;
@@ -68,7 +67,7 @@ export async function lastRotatedFile(file: string): Promise<string | undefined>
 }
 
 /** Renames the log if it is full. Its writer must then reopen it. */
-export async function renameFullLog(file: string, bytesMax = logBytesMax, filesMax = logFilesMax()): Promise<boolean> {
+export async function renameFullLog(file: string, bytesMax = logBytesMax, filesMax = logFilesMax): Promise<boolean> {
   const size = await sizeOf(file);
   if (size === undefined || size <= bytesMax) return false;
 
@@ -112,7 +111,7 @@ export async function rotateLog(
   container: string,
   attempt: number,
   bytesMax = logBytesMax,
-  filesMax = logFilesMax(),
+  filesMax = logFilesMax,
 ): Promise<boolean> {
   const file = paths.log(container, attempt);
   const found = await stat(file).catch(ignoring('ENOENT'));

@@ -52,7 +52,7 @@ export interface LaunchParts extends ReleaseParts {
   prepareSpec(context: LaunchContext, container: Container, attempt: number, image: Image, id: string): Promise<OciSpec>;
   removeOldRun(paths: PodPaths, container: string, attempt: number): Promise<void>;
   layout: Pick<NodeLayout, 'addContainer' | 'addRun'>;
-  options: Pick<AgentOptions, 'nodeName' | 'lxcfs' | 'pendingDefaults'>;
+  options: Pick<AgentOptions, 'nodeName' | 'lxcfs'>;
   clock: Clock;
   events: PodEvents;
   logger: Logger;

@@ -8,7 +8,6 @@ import { proxyFor, proxyVariables } from '../../../lib/net/proxy.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { oomScores, withOomScore } from '../../../lib/process/oom-score.ts';
 import { removeScratchSync } from '../../../lib/removal.ts';
-import type { PendingDefaults } from '../../../machinery/defaults/table.ts';
 
 /** The credentials for a Git server. */
 export interface Access {
@@ -57,8 +56,6 @@ const credentialHelper = `[credential]
 const firstLine = (text: string) => text.split(/[\r\n]/)[0];
 
 const passedOn = ['PATH', 'GIT_SSL_CAINFO'];
-/** The proxy variables that git reads by itself. */
-const proxyNames = ['HTTPS_PROXY', 'https_proxy', 'http_proxy', 'NO_PROXY', 'no_proxy'];
 
 export type GitSession = Pick<Git, 'run' | 'close'>;
 
@@ -66,10 +63,9 @@ export class Git {
   /** A private home directory, deleted with this session. */
   readonly #home: string;
   readonly #environment: Record<string, string>;
-  readonly #selectsProxy: boolean;
 
   /** `dir`: a writable directory, which also keeps the servers' host keys. */
-  constructor(dir: string, { key, knownHosts, username = 'git', password }: Access, pendingDefaults?: PendingDefaults) {
+  constructor(dir: string, { key, knownHosts, username = 'git', password }: Access) {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     this.#home = mkdtempSync(join(dir, 'fetch-'));
     const write = (name: string, content: string, mode = 0o600) => {
@@ -92,9 +88,7 @@ export class Git {
       UserKnownHostsFile: hosts,
     };
     const ssh = ['ssh', '-F', '/dev/null', ...Object.entries(options).flatMap(([name, value]) => ['-o', `'${name}="${value}"'`])];
-    this.#selectsProxy = !pendingDefaults?.includes('http-proxy');
-    const names = this.#selectsProxy ? passedOn : [...passedOn, ...proxyNames];
-    const known = names.flatMap((name) => (process.env[name] ? [[name, process.env[name]]] : []));
+    const known = passedOn.flatMap((name) => (process.env[name] ? [[name, process.env[name]]] : []));
     this.#environment = {
       ...Object.fromEntries(known),
       HOME: this.#home,
@@ -118,7 +112,7 @@ export class Git {
       // It runs in its own process group, with its transport helpers.
       const child = spawn(line.command, line.args, {
         cwd: this.#home,
-        env: { ...this.#environment, ...(this.#selectsProxy && proxyEnvironment(args)) },
+        env: { ...this.#environment, ...proxyEnvironment(args) },
         detached: true,
       });
       const pieces: Buffer[] = [];

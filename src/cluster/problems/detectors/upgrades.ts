@@ -1,13 +1,8 @@
 /** What an upgrade or a rollback has left to do. */
 
-import { type Impact, impactsOf, needsConfirmation } from '../../../machinery/defaults/impact.ts';
-import { surveyOf } from '../../../machinery/defaults/survey.ts';
-import { isEnforced } from '../../../machinery/defaults/table.ts';
 import type { Problem } from '../../../machinery/diagnosis/problems.ts';
 import { upgradeProblemText } from '../../../machinery/nodes/upgrade-report.ts';
-import { routeFinders } from '../../../routing/changed-routes.ts';
 import type { Detector } from '../detector.ts';
-import type { Facts } from '../facts.ts';
 
 /** After a complete rollback, the failure is reported for this long. */
 const failureShownMs = 24 * 3_600_000;
@@ -38,43 +33,12 @@ export const upgradeDetector: Detector = {
   },
 };
 
-export const defaultsDetector: Detector = {
-  name: 'changed defaults',
-  area: 'defaults',
-  resources: [],
-  async detect(facts) {
-    const impacts = await facts.slow(enforcedImpacts);
-    return enforcedChanges(impacts.filter(({ name }) => facts.node.defaults.pending.includes(name)));
-  },
-};
-
 export const settingsDetector: Detector = {
   name: 'cluster settings',
   area: 'settings',
   resources: [],
   detect: ({ node }) => ignoredSettings(node.shared.ignoredKeys),
 };
-
-const enforcedImpacts = ({ node }: Facts) =>
-  impactsOf(node.defaults.pending.filter(isEnforced), surveyOf(node.api.client(), routeFinders));
-
-/** The rest is counted. */
-const objectsMax = 10;
-
-export function enforcedChanges(impacts: readonly Impact[]): Problem[] {
-  return impacts.filter(needsConfirmation).map(({ name, release, change, fix, objects }) => {
-    const rest = objects.length > objectsMax ? ` and ${objects.length - objectsMax} more` : '';
-    return {
-      id: `defaults/${name}`,
-      name: 'ChangeEnforced',
-      severity: 'warning',
-      about: 'the cluster',
-      cause: `${change} (new in ${release}); this affects ${objects.slice(0, objectsMax).join(', ')}${rest}`,
-      fix: `${fix}; then run: kontiki upgrade defaults --adopt ${name}`,
-      afterMs: 0,
-    };
-  });
-}
 
 export function ignoredSettings(keys: readonly string[]): Problem[] {
   return [...new Set(keys)].map((key) => ({

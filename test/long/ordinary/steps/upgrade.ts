@@ -25,11 +25,6 @@ export const upgrade: Step = {
       });
       const wanted = await cluster.admin.run('kontiki --version');
       for (const server of cluster.liveServers) assert.is(await server.run('kontiki --version'), wanted, JSON.stringify(report));
-      if (!isAffected) return;
-
-      // An alert names the project until the change is adopted.
-      await month.check({ impaired: ['cluster'] });
-      await cluster.onNode('kontiki upgrade defaults --adopt compose-releases --yes');
     }),
 };
 

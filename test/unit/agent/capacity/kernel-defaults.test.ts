@@ -31,7 +31,7 @@ test("the kernel's defaults are replaced, and an administrator's values stay", a
   ];
   for (const [path, before, after] of cases) {
     write(path, before);
-    await setKernelDefaults(silentLogger, [], root, 8);
+    await setKernelDefaults(silentLogger, root, 8);
     assert.is(Number(readFileSync(join(root, path), 'utf8')), after, path);
   }
 });
@@ -44,15 +44,6 @@ test("only a service in the host's own network namespace changes them", () => {
   assert.ok(ownsKernel(service, root));
   assert.not(ownsKernel({}, root));
   assert.not(ownsKernel({ ...service, KONTIKI_CONTAINER: '1' }, root));
-});
-
-test('until the cluster adopts them, only the conntrack limits change', async () => {
-  const before = { 'vm/overcommit_memory': 0, 'kernel/panic': 0, 'kernel/panic_on_oops': 0, 'net/netfilter/nf_conntrack_max': 1 };
-  for (const [path, value] of Object.entries(before)) write(path, value);
-
-  await setKernelDefaults(silentLogger, ['kernel-settings'], root, 8);
-  const after = Object.keys(before).map((path) => Number(readFileSync(join(root, path), 'utf8')));
-  assert.equal(after, [0, 0, 0, 262_144]);
 });
 
 test.run();

@@ -29,7 +29,7 @@ async function received(bytes: number, pauseMs: number): Promise<number> {
   const runtime = { commandFor: async () => ({ command: 'head', args: ['-c', String(bytes), '/dev/zero'] }) };
   const request = { target: { id: 'i', bundle }, argv: ['cat'], stdin: false, stdout: true, stderr: true, tty: false };
   const finished = new Promise((resolve) => client.once('finish', resolve));
-  await serveExec({ runtime, pendingDefaults: ['exec-output'] }, request, new FrameSocket(client), Buffer.alloc(0));
+  await serveExec({ runtime }, request, new FrameSocket(client), Buffer.alloc(0));
   await finished;
   return count;
 }

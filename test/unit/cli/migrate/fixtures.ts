@@ -3,7 +3,6 @@ import { randomUUID } from 'node:crypto';
 import { json } from 'node:stream/consumers';
 import { kinds } from '../../../../src/api/kinds/index.ts';
 import type { Api } from '../../../../src/cli/client/api-access.ts';
-import { controlPath } from '../../../../src/cli/client/cluster-call.ts';
 import { type Archive, archiveFormat, type Entry } from '../../../../src/cli/migrate/archive.ts';
 import type { PlanOptions } from '../../../../src/cli/migrate/plan-types.ts';
 import { checkedPlan } from '../../../../src/cli/migrate/preflight.ts';
@@ -11,7 +10,6 @@ import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
 import { createHttpClient } from '../../../../src/machinery/client/http-client.ts';
-import type { PendingDefaults } from '../../../../src/machinery/defaults/table.ts';
 import type { ObjectMeta } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { provisionedBy } from '../../../../src/machinery/volumes/binding.ts';
@@ -76,9 +74,8 @@ export async function startTarget() {
 
   return {
     client,
-    planned(archive: Archive, options: PlanOptions = {}, pending: PendingDefaults = []) {
-      const answer: typeof ask = async (method, path, body) => (path === controlPath ? { pending } : ask(method, path, body));
-      return checkedPlan({ client, ask: answer as Api['ask'] }, { dir: '', keys: [], archive }, options);
+    planned(archive: Archive, options: PlanOptions = {}) {
+      return checkedPlan({ client, ask: ask as Api['ask'] }, { dir: '', keys: [], archive }, options);
     },
     async close() {
       client.close();

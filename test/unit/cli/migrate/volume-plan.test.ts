@@ -239,7 +239,6 @@ test('a pod that waits for a device plugin is only a warning, and its volume sta
   assert.equal([nodesOf(plan), plan.problems, titles(plan.warnings)], [['b'], [], ['default/deployments.apps/app']]);
 });
 
-/** Has a case of each part of the default `migrate-import`. */
 function affectedExport(fields: Partial<Archive> = {}): Archive {
   const archive = withData(...localPath('own'), deployment('large', podSpec(['own'], {}, '99')));
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.9' }] } };
@@ -254,33 +253,10 @@ function affectedExport(fields: Partial<Archive> = {}): Archive {
 const namesOf = (remarks: readonly { object: string }[]) => titles(remarks).map((title) => title.split('/').at(-1));
 const effectsOf = ({ omitted, addresses, problems }: Plan) => [omitted, addresses, problems].map(namesOf);
 
-test('an export of 1.0.0, or a cluster that has not adopted migrate-import, gets only warnings and corrections', async () => {
-  const plans = [
-    await planned(affectedExport({ format: 1 })),
-    await planned(affectedExport({ firstFormat: 1 })),
-    await planned(affectedExport(), {}, ['migrate-import']),
-  ];
-  for (const plan of plans) {
-    assert.equal(effectsOf(plan), [[], [], []]);
-    assert.equal(namesOf(plan.warnings).sort(), ['data', driver, 'large', 'metallb-speaker', 'web']);
-    assert.is(objectOf<StorageClass>(plan, 'StorageClass').provisioner, driver);
-    assert.ok(plan.steps.some(({ object }) => object.metadata.annotations?.[fsGroupPolicy] === 'None'));
-  }
-
-  const oversized = await planned({ ...withData(...localPath('media', 'old', '1Ti')), format: 1 });
-  assert.equal(namesOf(oversized.problems), ['media']);
-});
-
-test('a new option opts in to what it concerns, and --new-defaults to all', async () => {
-  const old = affectedExport({ format: 1 });
+test('an import replaces add-ons, requests addresses and stops at pods that cannot run, in each format', async () => {
   const all = [[driver, 'metallb-speaker'], ['web'], ['data', 'large']];
   assert.equal(effectsOf(await planned(affectedExport())), all);
-  assert.equal(effectsOf(await planned(old, { newDefaults: true }, ['migrate-import'])), all);
-
-  const storage = [[driver], [], ['data']];
-  assert.equal(effectsOf(await planned(affectedExport({ withPods: true }), {}, ['migrate-import'])), storage);
-  assert.equal(effectsOf(await planned(old, { keepAddOn: ['rook'] })), storage);
-  assert.equal(effectsOf(await planned(old, { newAddresses: true })), [['metallb-speaker'], [], []]);
+  assert.equal(effectsOf(await planned(affectedExport({ format: 1 }))), all);
 });
 
 test("the plan's JSON has the keys of 1.0.0", async () => {

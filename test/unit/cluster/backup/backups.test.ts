@@ -106,7 +106,6 @@ async function cluster({ everyMs, takesMs, pruneRounds = 1, archives = [] }: Opt
         clusterId: async () => '0123456789',
         random: systemRandom,
         inventory: noInventory,
-        pendingDefaults: () => [],
         snapshot: async () => (async function* () {})(),
       }),
   );
@@ -187,7 +186,6 @@ test('a node reports its images before and during their upload', async () => {
     scheduler: schedulers[0]!,
     records: new StoredBackupRecords(store),
     clusterId: async () => '0123456789',
-    pendingDefaults: () => [],
     clock,
     logger: silentLogger,
   });
@@ -228,7 +226,6 @@ test('a resumed state keeps its time and gets no record from a changed inventory
       settings: { place: { to: '/nas', onRootDisk: false, s3: { addressing: 'auto' } }, everyMs: hour, keep: 3 },
       clusterId: async () => '01234567',
       inventory: noInventory,
-      pendingDefaults: () => [],
       snapshot: async () => (async function* () {})(),
       clock,
       random: systemRandom,

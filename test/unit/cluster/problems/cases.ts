@@ -145,13 +145,6 @@ function expiringUser({ api }: NodeState): Partial<NodeState> {
   return { api: { ...api, certificates: { live: () => [{ id: '1', name: 'ann', groups: [], purpose: 'access', ...times }] } } };
 }
 
-const consolePod = inShop(r.pods, {
-  spec: {
-    containers: [{ ...containers[0], volumeMounts: [{ name: 'tty', mountPath: '/tty' }] }],
-    volumes: [{ name: 'tty', hostPath: { path: '/dev/console' } }],
-  },
-});
-
 export const cases: Case[] = [
   {
     detector: 'state size',
@@ -385,12 +378,6 @@ export const cases: Case[] = [
         },
       ],
     }),
-  },
-  {
-    detector: 'changed defaults',
-    problem: 'ChangeEnforced',
-    objects: [consolePod],
-    state: () => ({ defaults: { pending: ['host-console'] } }),
   },
   {
     detector: 'virtual IP',

@@ -64,7 +64,6 @@ export async function problemCluster(
     failingLoops: () => [],
     alerts: () => record,
     stateUsage: () => ({ usedBytes: 74, budget: { bytes: 100 }, limitBytes: 100 }),
-    defaults: { pending: [] },
     shared: { ignoredKeys: [] },
     clock,
   };

@@ -210,7 +210,7 @@ test('a Service that is being deleted holds its address until it is gone', () =>
   ));
 
 test('a Service takes one address per family, and a request that cannot be met reserves none', () => {
-  const state = { pool: new AddressPool(balancerAddresses), others: [], nodeIps: [], keepsAddresses: false };
+  const state = { pool: new AddressPool(balancerAddresses), others: [], nodeIps: [] };
   const asking = (ips: string) => stored('guest', on(80), { annotations: { 'metallb.io/loadBalancerIPs': ips } });
   const greedy = asking(`${first},${second}`);
   const late = { service: stored('owner', on(80)), addresses: [] };

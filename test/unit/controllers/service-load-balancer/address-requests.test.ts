@@ -15,7 +15,7 @@ import { type World, withControllers } from '../real-controllers.ts';
 
 const [first, second] = ['192.0.2.10', '192.0.2.11'];
 const balancerAddresses = [first, second];
-const state = { pool: new AddressPool(balancerAddresses), others: [], nodeIps: [], keepsAddresses: false };
+const state = { pool: new AddressPool(balancerAddresses), others: [], nodeIps: [] };
 const requesting = (ip: string) => ({ 'metallb.io/loadBalancerIPs': ip });
 const serviceOf = (name: string, annotations = {}, spec = {}, namespace = 'default'): Service => ({
   apiVersion: 'v1',
@@ -33,25 +33,6 @@ test('each dialect requests an address; a request that cannot be met gets no oth
     for (const { addresses, problem } of ['192.0.2.99', 'nonsense', `${second},fd00::1`].map(outcome))
       assert.ok(addresses.length === 0 && problem, key);
   }
-});
-
-test('after an upgrade, a Service keeps its address whatever its annotation says', () => {
-  const upgraded = { ...state, keepsAddresses: true };
-  for (const ip of [second, '192.0.2.99', 'nonsense']) {
-    const { addresses, problem } = allocate({ service: serviceOf('a', requesting(ip)), addresses: [first] }, upgraded);
-    assert.equal([addresses, Boolean(problem)], [[first], true]);
-  }
-  assert.equal(allocate({ service: serviceOf('new', requesting(second)), addresses: [] }, upgraded), { addresses: [second] });
-});
-
-test('after an upgrade, an annotation adds no address and does not override loadBalancerIP', () => {
-  const cases: [Service, string][] = [
-    [serviceOf('a', requesting(`${first},${second}`)), first],
-    [serviceOf('a', requesting(second), { loadBalancerIP: first }), first],
-    [serviceOf('a', { 'kube-vip.io/loadbalancerIPs': first }, { loadBalancerIP: second }), second],
-  ];
-  for (const [service, ip] of cases)
-    assert.equal(allocate({ service, addresses: [first] }, { ...state, keepsAddresses: true }).addresses, [ip]);
 });
 
 test('a changed request replaces the one that kube-vip or an import has written', () => {
@@ -90,7 +71,6 @@ test('sharing follows the rules of each load balancer', () => {
     const others = [{ service: serviceOf('tcp', annotations, holder), addresses: [first] }];
     const service = serviceOf('udp', annotations, { ports: [{ port: 53, protocol: 'UDP' }], ...spec }, namespace);
     assert.is(allocate({ service, addresses: [] }, { ...state, others }).addresses.includes(first), shares, `case ${index}`);
-    assert.equal(allocate({ service, addresses: [] }, { ...state, others, keepsAddresses: true }).addresses, [second]);
   }
 });
 
@@ -151,15 +131,15 @@ for (const pool of [[first], []]) {
     ));
 }
 
-const unmetRequests: [title: string, service: Service, pool: string[], isProblem: boolean][] = [
-  ["MetalLB's annotation", serviceOf('web', requesting(second)), [first], false],
-  ["MetalLB's annotation without a pool", serviceOf('web', requesting(second)), [], false],
-  ['loadBalancerIP without a pool', serviceOf('web', {}, { loadBalancerIP: second }), [], false],
-  ['loadBalancerIP', serviceOf('web', {}, { loadBalancerIP: second }), [first], true],
-  ['our annotation', serviceOf('web', { 'kontiki.io/address': second }), [], true],
+const unmetRequests: [title: string, service: Service, pool: string[]][] = [
+  ["MetalLB's annotation", serviceOf('web', requesting(second)), [first]],
+  ["MetalLB's annotation without a pool", serviceOf('web', requesting(second)), []],
+  ['loadBalancerIP without a pool', serviceOf('web', {}, { loadBalancerIP: second }), []],
+  ['loadBalancerIP', serviceOf('web', {}, { loadBalancerIP: second }), [first]],
+  ['our annotation', serviceOf('web', { 'kontiki.io/address': second }), []],
 ];
-for (const [title, service, pool, isProblem] of unmetRequests) {
-  test(`after an upgrade, an unmet request by ${title} is ${isProblem ? 'a' : 'no'} problem`, () =>
+for (const [title, service, pool] of unmetRequests) {
+  test(`an unmet request by ${title} is a problem`, () =>
     withControllers(
       async (world) => {
         await world.make('Node', nodeOf('1.1.0'));
@@ -169,14 +149,11 @@ for (const [title, service, pool, isProblem] of unmetRequests) {
         const { spec, status } = await read(world, 'web');
         await using cluster = await problemCluster([inShop(r.services, { spec, status })], [addressDetector], {});
         const { causes = [], why } = await cluster.why('owner', 'service/web');
-        assert.is(
-          causes.some(({ code }) => code === 'address-not-assigned'),
-          isProblem,
-        );
-        assert.is((await cluster.problems()).items.length, Number(isProblem));
+        assert.ok(causes.some(({ code }) => code === 'address-not-assigned'));
+        assert.is((await cluster.problems()).items.length, 1);
         assert.match(why.join(), second);
       },
-      { balancerAddresses: pool, pendingDefaults: ['address-requests'] },
+      { balancerAddresses: pool },
     ));
 }
 

@@ -1,13 +1,11 @@
 /** The pods of a ReadWriteMany volume stay on one node: scheduler and controllers together. */
 
 import * as assert from 'uvu/assert';
-import { planClaim } from '../../../../src/controllers/persistent-volume/claim-plan.ts';
 import type { Unplaced } from '../../../../src/machinery/diagnosis/decisions.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kinds/kind-types.ts';
 import type { Pod, PodSpec } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { conflict } from '../../../../src/machinery/values/status.ts';
-import { selectedNode } from '../../../../src/machinery/volumes/binding.ts';
 import { moveTarget } from '../../../../src/machinery/volumes/moving.ts';
 import { placementMessage } from '../../../../src/scheduler/placement-messages.ts';
 import { suite } from '../../../support/uvu.ts';
@@ -174,18 +172,6 @@ test('a matching NFS volume is preferred, and its pods spread', () =>
     await deploy(cluster);
     await cluster.clock.advance(30_000);
     assert.equal([cluster.volumeOf()?.metadata.name, new Set(placement(cluster)).size], ['nas', 3]);
-  }));
-
-test('in an upgraded cluster, a PVC keeps waiting for its NFS volume', () =>
-  withClaim(async ({ client }) => {
-    const claim = structuredClone(client.find(r.persistentVolumeClaims, 'data', namespace)!);
-    claim.metadata.annotations = { [selectedNode]: 'a' };
-    const storage = { companions: [], classes: client.all(r.storageClasses), hasNode: () => true };
-    const plan = (known: PersistentVolume[]) =>
-      planClaim(claim, { ...storage, volumes: known, pendingDefaults: ['shared-volumes'] });
-
-    assert.is(plan([]).step, 'phase');
-    assert.equal(plan([nfs]), { step: 'bind', volume: nfs });
   }));
 
 test.run();

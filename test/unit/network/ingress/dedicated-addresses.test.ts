@@ -87,7 +87,7 @@ test('only a ready node that serves all ports announces, and it passes unknown c
   assert.is(handoverPeerOf(ip, nodes, { nodeName: '1', zone: undefined }), '192.0.2.2');
 });
 
-test("a Gateway stays on the nodes if it names a node's address, or until an upgraded cluster opts in", () => {
+test("a Gateway stays on the nodes if it names a node's address", () => {
   const nodes = [node('1', 'True')];
   const gateway = (value: string, annotations = {}) => ({
     metadata: { name: 'a', annotations },
@@ -95,8 +95,7 @@ test("a Gateway stays on the nodes if it names a node's address, or until an upg
   });
   assert.is(gatewayRequest(gateway(ip), nodes), ip);
   assert.is(gatewayRequest(gateway('192.0.2.1'), nodes), undefined);
-  assert.is(gatewayRequest(gateway(ip), nodes, ['address-requests']), undefined);
-  assert.is(gatewayRequest(gateway(ip, { 'kontiki.io/address': 'auto' }), nodes, ['address-requests']), ip);
+  assert.is(gatewayRequest(gateway(ip, { 'kontiki.io/address': 'auto' }), nodes), ip);
 });
 
 test.run();

@@ -158,9 +158,6 @@ test('ingress-nginx annotations are parsed carefully, and reported where they ar
     const { routes, backends, problems } = routingOf(
       [ingressOf('a', [['a.test', path, 'Prefix', 'a']], {}, annotated(annotations))],
       () => undefined,
-      undefined,
-      // test/system/network/nginx-annotations.test.ts has the paths of a cluster with this default.
-      { pendingDefaults: ['nginx-annotations'] },
     );
     const [backend] = backends;
     const { login, cors, ...backendOptions } = backend?.backendOptions ?? {};

@@ -130,12 +130,11 @@ export async function prepareSpec(
   ];
   const qos = pod.status?.qosClass ?? qosClassOf(pod.spec!);
   const privileged = security.privileged === true;
-  const { pendingDefaults } = parts.options;
-  const capabilities = new Set(containerCapabilities(capabilityRequest(pod, container, pendingDefaults), parts.bounding));
+  const capabilities = new Set(containerCapabilities(capabilityRequest(pod, container), parts.bounding));
   const wanted = security.seccompProfile ?? podSecurity.seccompProfile;
-  const seccomp = privileged ? undefined : await parts.seccomp.filter(wanted, capabilities, pendingDefaults);
+  const seccomp = privileged ? undefined : await parts.seccomp.filter(wanted, capabilities);
   const defaultAppArmorProfile = await parts.appArmor.defaultProfile();
-  const volumesDir = pendingDefaults?.includes('declared-volumes') ? undefined : parts.images.volumesDir?.(id);
+  const volumesDir = parts.images.volumesDir?.(id);
   const declared = volumesDir ? await declaredVolumeMounts(seeding, volumesDir, mounts) : [];
   const described = buildSpec({
     pod,
@@ -154,7 +153,6 @@ export async function prepareSpec(
     hugePages: parts.hugePages,
     oomScoreAdj: oomScoreAdjust(qos, pod.spec!, container, parts.nodeMemoryBytes),
     bounding: parts.bounding,
-    pendingDefaults,
     nodeInUserNamespace: parts.nodeInUserNamespace,
     hostDevices: privileged ? await parts.hostDevices() : [],
     volumeDevices: await context.volumes.containerDevices(pod, container),
@@ -164,7 +162,6 @@ export async function prepareSpec(
   });
   const spec = await withRawVariables(applyEdits(described, edits), bundle);
   if (rootfs === undefined) return spec;
-  if (!mapping && pendingDefaults?.includes('mount-flags')) return spec;
 
   // In a user namespace, the kernel forbids clearing the flags of any mount.
   const keeping = mapping ? spec.mounts : mountsKeepingFlags(pod, container, spec.mounts);

@@ -1,26 +1,20 @@
 /** Reads a cluster through its API, so that it also works with an earlier release. */
 import { versionIn } from '../../lib/version.ts';
-import type { Client } from '../client/client.ts';
-import type { Container, KubeObject, Pod } from '../kinds/types.ts';
-import * as r from '../resources/resources.ts';
-import { ifFound } from '../values/status.ts';
+import type { Client } from '../../machinery/client/client.ts';
+import type { Container, KubeObject, Pod } from '../../machinery/kinds/types.ts';
+import * as r from '../../machinery/resources/resources.ts';
+import { ifFound } from '../../machinery/values/status.ts';
 
 export interface Survey {
   /** Empty if the cluster does not serve the kind. */
   list<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]>;
-  routes: RouteFinders;
-  /** What the API does not show. It is known only for the node on which a command runs. */
-  node?: { name: string; unmirroredRegistries(): readonly string[]; hasFirewall(): Promise<boolean> };
 }
 
 /** Names what a change may affect, as `KIND NAMESPACE/NAME`. */
 export type Finder = (survey: Survey) => Promise<string[]>;
 
-/** They need src/routing, which this module cannot import. */
-export type RouteFinders = Record<'refused' | 'guarded' | 'annotated', Finder>;
-
 /** Each kind is listed once. */
-export function surveyOf(client: Client, routes: RouteFinders, node?: Survey['node']): Survey {
+export function surveyOf(client: Client): Survey {
   const lists = new Map<object, KubeObject[]>();
 
   async function list<T extends KubeObject>(resource: r.Resource<T>): Promise<T[]> {
@@ -28,7 +22,7 @@ export function surveyOf(client: Client, routes: RouteFinders, node?: Survey['no
     return lists.get(resource) as T[];
   }
 
-  return { list, routes, node };
+  return { list };
 }
 
 /** The Kontiki version of each node. */
