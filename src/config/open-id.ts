@@ -3,6 +3,7 @@
 import type { Files } from '../host/host.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { NodeError } from '../lib/node-error.ts';
+import { fileText } from '../lib/text/text-encoding.ts';
 import type { OpenIdSettings } from '../machinery/settings/open-id.ts';
 import type { NodeConfig } from './config.ts';
 
@@ -21,12 +22,7 @@ export function openIdSettings(
 ): OpenIdSettings | undefined {
   const { issuerUrl, clientId, clientSecret: secret, clientSecretFile, caFile: file, ...known } = openId;
   if (issuerUrl === undefined || clientId === undefined) return undefined;
-  const read = (path: string): string => {
-    const text = files.read(path);
-    if (text === undefined) throw new Error('ENOENT: no such file or directory');
-    if (text.includes('\0')) throw new Error('it is not UTF-8 text; save it as UTF-8');
-    return text;
-  };
+  const read = (path: string): string => fileText(path, files.readBytes(path));
   const clientSecret = () => secret ?? read(clientSecretFile ?? '').trim();
   if (clientSecretFile !== undefined) {
     try {
@@ -39,8 +35,7 @@ export function openIdSettings(
   const rest = { ...known, ...((secret ?? clientSecretFile) !== undefined && { clientSecret }) };
   if (file === undefined) return { ...rest, issuerUrl, clientId };
   const ca = () => {
-    // Before the first line, a byte order mark would hide the first certificate.
-    const text = read(file).trimStart();
+    const text = read(file);
     if (!/^-----BEGIN .*CERTIFICATE-----/m.test(text)) throw new Error('no PEM certificate found');
     return text;
   };

@@ -52,6 +52,8 @@ export interface HostNetwork {
 export interface Files {
   /** Undefined if the file does not exist. */
   read(path: string): string | undefined;
+  /** Throws if the file does not exist. */
+  readBytes(path: string): Uint8Array;
   /** Atomic and durable: after a crash the file has its old or its new content. Mode 0600. */
   write(path: string, content: string | Uint8Array): void;
   /** Like `write`, but does not wait for the disk. A power failure may leave the file empty. */

@@ -2,7 +2,7 @@
 
 import { readFile, stat } from 'node:fs/promises';
 import { errorMessage } from '../../lib/errors.ts';
-import { lenientText } from '../../lib/text/text-encoding.ts';
+import { fileText } from '../../lib/text/text-encoding.ts';
 import { type S3Settings, TargetError, type TargetSettings } from '../target.ts';
 
 export interface S3Credentials {
@@ -49,7 +49,7 @@ async function valuesOf(file: string, profile: string): Promise<Record<string, s
     if (mode & readableByAll) {
       throw new TargetError('Credentials', `the credentials file ${file} is world-readable: run chmod 600 ${file}`);
     }
-    text = lenientText(await readFile(file));
+    text = fileText(file, await readFile(file));
   } catch (error) {
     if (error instanceof TargetError) throw error;
     throw new TargetError('Credentials', `failed to read the credentials: ${errorMessage(error)}`, {}, error);

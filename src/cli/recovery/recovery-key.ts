@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import { beginsEncrypted, type Secrets, secretsIn } from '../../backup/encryption.ts';
 import { loadSnapshotFiles } from '../../cluster/backup/cli.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { lenientText } from '../../lib/text/text-encoding.ts';
+import { fileText } from '../../lib/text/text-encoding.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { askHidden } from '../terminal/hidden-input.ts';
 import { stderr } from '../terminal/streams.ts';
@@ -55,7 +55,7 @@ function keysIn(text: string, where: string): readonly string[] {
 
 function textOf(file: string): string {
   try {
-    return lenientText(readFileSync(file));
+    return fileText(file, readFileSync(file));
   } catch (error) {
     throw usageError(`cannot read the recovery key: ${errorMessage(error)}`, error);
   }

@@ -1,6 +1,5 @@
 /** Parses `.env` and `env_file` files with Docker Compose's grammar. */
-import { isUtf8 } from 'node:buffer';
-import { decodeText } from '../../lib/text/text-encoding.ts';
+import { encodingProblem, strictText } from '../../lib/text/text-encoding.ts';
 import { ComposeError } from '../errors.ts';
 import type { ReportNote } from '../sources.ts';
 import { interpolated, unsetText, type Variables } from './interpolation.ts';
@@ -61,7 +60,7 @@ export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
     } else value = expand(trimEnd(take(/[^\n]*/y)![0].split(' #', 1)[0]!));
     if (value === undefined) continue;
     if (name === '') refuse('a variable has no name; expected NAME=value');
-    found.set(name, checked(value, name, source, location));
+    found.set(name, value);
   }
 }
 
@@ -72,31 +71,17 @@ export function readRawEnvFile(source: EnvFile, found: Map<string, string>): voi
     const [, name = '', value = source.variables(name)] = /^([^=]*)(?:=(.*))?$/s.exec(written.trimStart())!;
     if (name.startsWith('#') || written.trim() === '') continue;
     if (!/^[^ \t]+$/.test(name)) throw new ComposeError(location, 'invalid variable name; expected NAME=value');
-    if (value !== undefined) found.set(name, checked(value, name, source, location));
+    if (value !== undefined) found.set(name, value);
   }
-}
-
-/** Comments may contain invalid UTF-8. */
-function checked(value: string, name: string, { bytes }: EnvFile, location: { file: string; line: number }): string {
-  if (value.includes('\0')) throw new ComposeError(location, `the value of ${name} contains a NUL byte`);
-  if (value.includes('\ufffd') && !isUtf8(bytes))
-    throw new ComposeError(location, `the value of ${name} is not valid UTF-8; save the file as UTF-8`);
-  return value;
 }
 
 /** CRLF stays, since Compose keeps it inside quotes. */
-function textOf({ bytes, file, dir, report }: EnvFile): string {
-  if (bytes[0] === 0xff || bytes[0] === 0xfe || bytes.subarray(0, 2).includes(0)) {
-    const { text, problem } = decodeText(bytes);
-    if (problem !== undefined) throw new ComposeError({ file }, problem);
-    return text;
-  }
-  const text = bytes.toString().replace(/^\ufeff/, '');
-  const lone = text.search(/\r(?![\r\n]|$)/);
-  if (lone < 0) return text;
-  const location = { file, dir, line: text.slice(0, lone).split('\n').length };
-  report({ location, of: 'CR', text: 'counts as a line ending here, but not in Docker Compose; save the file with LF or CRLF' });
-  return text.replace(/\r(?!\n)/g, '\n');
+function textOf({ bytes, file }: EnvFile): string {
+  const text = strictText(bytes);
+  if (text === undefined) throw new ComposeError({ file }, encodingProblem);
+  // Compose would read all lines as one value.
+  if (/\r[^\r\n]/.test(text) && !text.includes('\n')) throw new ComposeError({ file }, 'its lines end with CR alone; save it with LF or CRLF');
+  return text;
 }
 
 function trimEnd(text: string): string {

@@ -53,5 +53,5 @@ export function readOptional(file: string): Promise<string | undefined> {
 
 /** `readOptional`, blocking. */
 export function readIfExists(file: string): string | undefined {
-  return tolerating(['ENOENT'], () => readFileSync(file, 'utf8'));
+  return tolerating(['ENOENT'], () => new TextDecoder().decode(readFileSync(file)));
 }

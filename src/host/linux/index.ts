@@ -1,7 +1,7 @@
 /** The real Host. */
 
 import { generateKeyPairSync } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { syncNow } from '../../lib/files/sync.ts';
 import { probeTcpPort } from '../../lib/net/tcp-port-probe.ts';
 import { systemRandom } from '../../lib/random.ts';
@@ -16,6 +16,7 @@ import { linuxSockets } from './sockets.ts';
 
 export const linuxFiles: Files = {
   read: readIfExists,
+  readBytes: (path) => readFileSync(path),
   write: writeDurably,
   replace: writeReplacingSync,
   exists: existsSync,

@@ -7,7 +7,7 @@ import { patternComplaint } from '../../lib/regex/index.ts';
 import { nativePattern } from '../../lib/regex/native.ts';
 import { lookalikeSpaces } from '../../lib/text/lookalike-spaces.ts';
 import { trimTrailingSlashes } from '../../lib/text/slashes.ts';
-import { lenientText } from '../../lib/text/text-encoding.ts';
+import { decodeText } from '../../lib/text/text-encoding.ts';
 import { readYaml, Unquoted, YamlProblem } from '../../machinery/bodies/yaml-text.ts';
 import { ImageError } from '../errors.ts';
 import type { PullCredentials } from '../types.ts';
@@ -40,7 +40,8 @@ export class RegistriesFile {
   /** A missing file is empty. Throws ImageError 'ImagePull' for an invalid one: ignoring it would bypass the mirrors. */
   read(): Registries {
     try {
-      const text = this.#path ? lenientText(readFileSync(this.#path)) : '';
+      const { text, problem } = decodeText(this.#path ? readFileSync(this.#path) : new Uint8Array());
+      if (problem !== undefined) throw new Error(problem);
       if (text !== this.#last.text) this.#last = { text, registries: parseRegistries(text) };
     } catch (error) {
       if (errorCode(error) !== 'ENOENT') throw new ImageError('ImagePull', `${this.#path}: ${errorMessage(error)}`);

@@ -35,11 +35,10 @@ export function parseStored<T>(file: string, text: string | undefined, format: F
 
   let value: unknown;
   try {
-    // `trim` also removes an editor's byte order mark.
-    value = parse(text.trim());
+    value = parse(text);
   } catch {
     // The parser's message is left out, since it may quote a private key.
-    throw damaged(whyUnparsable(text));
+    throw damaged(/^[\s\0]*$/.test(text) ? 'it is empty' : 'it is not valid JSON');
   }
 
   // A newer format may have any shape.
@@ -52,12 +51,6 @@ export function parseStored<T>(file: string, text: string | undefined, format: F
   const mismatch = shape(value, '');
   if (mismatch) throw damaged(mismatch);
   return value as T;
-}
-
-function whyUnparsable(text: string): string {
-  if (/^[\s\0]*$/.test(text)) return 'it is empty';
-  if (/^\ufffd{0,2}\0?[[{]\0[^\0]/.test(text)) return 'it is saved as UTF-16, not UTF-8';
-  return 'it is not valid JSON';
 }
 
 /** For a file whose loss needs no action, such as one that is not synced: a damaged one counts as missing. */

@@ -27,8 +27,7 @@ export const isChartPart = (name: string, names: readonly string[]): boolean =>
 export function manifestsIn(source: Uint8Array, file: string, options: ReadOptions = {}): Manifest[] {
   const { text, problem } = decodeText(source);
   if (problem !== undefined) throw new ManifestError({ file }, problem);
-  // Concatenated files have a BOM each.
-  return valuesIn(text.replaceAll('\n\ufeff', '\n'), file, options).flatMap(({ value, location }) =>
+  return valuesIn(text, file, options).flatMap(({ value, location }) =>
     itemsOf(value, location, file),
   );
 }
@@ -80,7 +79,8 @@ function documentsIn(text: string): Document[] {
     const piece = text.slice(start, at);
     // Directives belong to the document after them.
     if (at < text.length && /^%/m.test(piece) && piece.split('\n').every((one) => /^(?:[%#].*|\s*)$/.test(one))) continue;
-    documents.push({ text: piece, line });
+    // As in kubectl, each document is a YAML stream of its own, which may begin with a BOM.
+    documents.push(piece.startsWith('---\n') ? { text: piece.slice('---\n'.length), line: line + 1 } : { text: piece, line });
     line += piece.split('\n').length - 1;
     start = at;
   }

@@ -161,7 +161,7 @@ kind: Service
     'as it is': written,
     'with a byte-order mark': Buffer.from(`\ufeff${written}`),
     'by Windows, as Unicode': Buffer.from(`\ufeff${written.replaceAll('\n', '\r\n')}`, 'utf16le'),
-    'in UTF-16 without a mark, the other way round': Buffer.from(written, 'utf16le').swap16(),
+    'in big-endian UTF-16': Buffer.from(`\ufeff${written}`, 'utf16le').swap16(),
   };
   for (const [how, content] of Object.entries(saved)) {
     const { pod, warnings } = podOfManifest(content, origin);
@@ -171,7 +171,7 @@ kind: Service
     assert.equal([defaultMode, items?.[0]?.mode], [0o440, 0o400], how);
     assert.equal(warnings, ['unknown field "x-common"', 'only the first document of a file is read'], how);
   }
-  assert.throws(() => podOfManifest(Buffer.from('kind: Pod\n# M\u00fcller\n', 'latin1'), origin), /line 2: invalid UTF-8/);
+  assert.throws(() => podOfManifest(Buffer.from('kind: Pod\n# M\u00fcller\n', 'latin1'), origin), /not UTF-8/);
 });
 
 const spec = '{containers: [{name: a, image: b}]';

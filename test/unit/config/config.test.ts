@@ -82,12 +82,12 @@ agent: {labels: {disk: ssd, topology.kubernetes.io/zone: cellar, node-role.kuber
 
 test('a file is read however it was saved; ignored parts are reported', () => {
   const text = 'nodeName: a\r\napi: {port: 1}\r\n';
-  for (const bytes of [Buffer.from(`\ufeff${text}`), Buffer.from(`\ufeff${text}`, 'utf16le'), Buffer.from(text, 'utf16le')]) {
+  for (const bytes of [Buffer.from(`\ufeff${text}`), Buffer.from(`\ufeff${text}`, 'utf16le')]) {
     const { nodeName, api, warnings } = parseConfig(bytes, 'x');
     assert.equal([nodeName, api.port, warnings], ['a', 1, []]);
   }
   assert.match(parseConfig('nodeName: a\n---\nnodeName: b\n', 'x').warnings.join(), /only the first YAML document is used/);
-  assert.throws(() => parseConfig(Buffer.from('# Gerät\n', 'latin1'), 'x.yaml'), /x\.yaml: yaml: line 1: invalid UTF-8/);
+  assert.throws(() => parseConfig(Buffer.from('# Gerät\n', 'latin1'), 'x.yaml'), /x\.yaml: yaml: not UTF-8/);
 });
 
 test('errors point out invisible tabs and no-break spaces', () => {

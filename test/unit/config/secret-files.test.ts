@@ -20,15 +20,21 @@ test.after(() => rmSync(dir, { recursive: true }));
 const utf16 = (text: string) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
 const encodings = [
   (text: string) => Buffer.from(`\ufeff${text}`),
-  (text: string) => Buffer.from(text, 'latin1'),
   utf16,
   (text: string) => utf16(text).swap16(),
 ];
 const key = `AGE-SECRET-KEY-1${'Q'.repeat(58)}`;
 
+const openIdSecret = () =>
+  openIdSettings(
+    linuxFiles,
+    parseConfig(JSON.stringify({ openId: { issuerUrl: 'https://a.test', clientId: 'a', clientSecretFile: file } }), 'x'),
+  )?.clientSecret?.();
+
 const readers: [name: string, text: string, read: () => unknown, expected: unknown][] = [
   ['a recovery key', `# Büro\n${key}\n`, () => recoveryKeys({ recoveryKey: file })(), [key]],
   ['a join token', 'kontiki.a.b.c\n', () => readGivenToken(file), 'kontiki.a.b.c'],
+  ['an OpenID client secret', 'sesame\n', openIdSecret, 'sesame'],
   ["an alert receiver's token", '123:abc\n', () => receiverIo.readSecret(file), '123:abc'],
   [
     'an S3 credentials file',
@@ -51,15 +57,14 @@ for (const [name, text, read, expected] of readers) {
       assert.equal(await read(), expected);
     }
   });
-}
 
-test('an OpenID client secret in UTF-16 is an error, and is not sent garbled', () => {
-  writeFileSync(file, utf16('secret\n'));
-  const config = parseConfig(
-    JSON.stringify({ openId: { issuerUrl: 'https://a.test', clientId: 'a', clientSecretFile: file } }),
-    'x',
-  );
-  assert.throws(() => openIdSettings(linuxFiles, config), /save it as UTF-8/);
-});
+  test(`${name} in another encoding is refused with the file's name`, async () => {
+    for (const bytes of [Buffer.from(`# Büro\n${text}`, 'latin1'), Buffer.from(text, 'utf16le'), utf16(text).subarray(0, -1)]) {
+      writeFileSync(file, bytes, { mode: 0o600 });
+      const error = await Promise.resolve().then(read).then(() => undefined, (caught) => caught);
+      assert.match(error?.message ?? '', file);
+    }
+  });
+}
 
 test.run();

@@ -1,7 +1,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { lenientText } from '../../../lib/text/text-encoding.ts';
+import { fileText } from '../../../lib/text/text-encoding.ts';
 import type { ReceiverIo } from '../receivers.ts';
 import { postMessage } from './post.ts';
 
@@ -13,7 +13,7 @@ async function readSecret(file: string): Promise<string> {
     if ((await stat(file)).mode & readableByAll) {
       throw new NodeError('AlertNotSent', `the secret in ${file} is world-readable: chmod 600 ${file}`);
     }
-    return lenientText(await readFile(file)).trim();
+    return fileText(file, await readFile(file)).trim();
   } catch (error) {
     if (error instanceof NodeError) throw error;
     throw new NodeError('AlertNotSent', `failed to read a secret: ${errorMessage(error)}`);

@@ -3,10 +3,10 @@
 import { createReadStream } from 'node:fs';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import { lenientText } from '../../../lib/text/text-encoding.ts';
+import { decodeText, fileText } from '../../../lib/text/text-encoding.ts';
 
 /** Far longer than any token; a longer file is the wrong one. */
-const charactersMax = 4_096;
+const bytesMax = 8_192;
 
 /**
  * `file` may be `-` for stdin. Throws NodeError 'JoinRefused' when there is no token: a node that has lost its data may rejoin
@@ -16,14 +16,14 @@ export async function readGivenToken(file: string): Promise<string> {
   const isInput = file === '-';
   const name = isInput ? 'standard input' : file;
   if (isInput && process.stdin.isTTY) process.stderr.write('join token: ');
-  const chunks: Buffer[] = [];
-  let text = '';
+  let bytes = Buffer.alloc(0);
+  let text: string;
   try {
     for await (const chunk of isInput ? process.stdin : createReadStream(file)) {
-      chunks.push(chunk);
-      text = lenientText(Buffer.concat(chunks));
-      if (text.length > charactersMax || text.trimStart().includes('\n')) break;
+      bytes = Buffer.concat([bytes, chunk]);
+      if (bytes.length > bytesMax || decodeText(bytes).text.trimStart().includes('\n')) break;
     }
+    text = fileText(name, bytes);
   } catch (error) {
     throw new NodeError('JoinRefused', `cannot read the join token: ${errorMessage(error)}`, { file }, error);
   }

@@ -39,7 +39,7 @@ test('mistakes and excessive texts are refused as bad requests', () => {
 });
 
 test('concatenated files may each have a BOM', () => {
-  assert.is(parse(`\ufeff${note()}---\n\ufeff${note()}\ufeff---\n${note()}`).length, 3);
+  assert.is(parse(`\ufeff${note()}---\n\ufeff${note()}`).length, 2);
 });
 
 test('a refusal names the line of a stray character or of an unknown field', () => {

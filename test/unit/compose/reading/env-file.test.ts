@@ -54,10 +54,8 @@ test('unquoted numbers get the spelling that Compose gives them, with a note', (
 const savedAs: Record<string, (text: string) => Buffer> = {
   BOM: (text) => Buffer.from(`\ufeff${text}`),
   CRLF: (text) => Buffer.from(text.replaceAll('\n', '\r\n')),
-  CR: (text) => Buffer.from(text.replaceAll('\n', '\r')),
   'UTF-16LE': (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
   'UTF-16BE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
-  'UTF-16 without BOM': (text) => Buffer.from(text, 'utf16le'),
 };
 
 test('a Compose file and a .env mean the same however they are saved', () => {
@@ -70,9 +68,12 @@ test('a Compose file and a .env mean the same however they are saved', () => {
   }
 });
 
+test('a file in another encoding, or with CR alone, is refused with its name', () => {
+  for (const bytes of [Buffer.from('# grün\nA=1', 'latin1'), Buffer.from('A=1', 'utf16le'), Buffer.from('A=1\rB=2\r')])
+    assert.throws(() => withEnv(bytes), /^\.env: /);
+});
+
 test('what cannot be read is an error with its line', () => {
-  assert.throws(() => withEnv(Buffer.from('A=1\nB=grün', 'latin1')), /^\.env:2: .*UTF-8/);
-  assert.equal(variablesOf(withEnv(Buffer.from('# grün\nA=1', 'latin1'))), { A: '1' });
   assert.throws(() => withEnv('A=1\n\nB="open\nC=3'), /^\.env:3: /);
   assert.throws(() => withEnv('A="1\n2"\nset B=2'), /^\.env:3: /);
 });

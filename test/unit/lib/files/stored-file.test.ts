@@ -25,8 +25,8 @@ function errorOf(text: string): StoredFileError {
   throw new Error(`no StoredFileError for ${text}`);
 }
 
-test('unknown fields are kept, and a byte order mark is ignored', () => {
-  assert.equal(parse('\ufeff{"key":"k",\r\n"later":[null]}\r\n'), { key: 'k', later: [null] });
+test('unknown fields are kept', () => {
+  assert.equal(parse('{"key":"k",\r\n"later":[null]}\r\n'), { key: 'k', later: [null] });
 });
 
 test('only a missing file gives undefined', () => {
@@ -38,9 +38,8 @@ test('only a missing file gives undefined', () => {
   }
 });
 
-test('the error names the field or the encoding, and quotes no value', () => {
+test('the error names the field, and quotes no value', () => {
   assert.match(errorOf('{"key":"k","ports":{"tcp":[1,"2"]}}').message, '.ports.tcp[1]');
-  assert.match(errorOf(Buffer.from('\ufeff{"key":"k"}', 'utf16le').toString()).message, 'UTF-16');
   for (const text of ['{"key":secret}', '{"key":["secret"]}']) assert.not.match(errorOf(text).message, 'secret');
 });
 

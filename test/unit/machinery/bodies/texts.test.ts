@@ -134,13 +134,14 @@ test('YAML reports on request how plain values were written', () => {
 test('YAML is read in every encoding that it may have, with all line ends', () => {
   const text = 'a: é\r\nb: |\r\n  x\r\n  y\r\n';
   const wanted = { a: 'é', b: 'x\ny\n' };
-  for (const form of [text, `\ufeff${text}`, text.replaceAll('\r\n', '\r')]) {
+  for (const form of [text, text.replaceAll('\r\n', '\r')]) {
     assert.equal(readYaml(Buffer.from(form)).value, wanted);
-    assert.equal(readYaml(Buffer.from(form, 'utf16le')).value, wanted);
-    assert.equal(readYaml(Buffer.from(form, 'utf16le').swap16()).value, wanted);
+    assert.equal(readYaml(Buffer.from(`\ufeff${form}`)).value, wanted);
+    assert.equal(readYaml(Buffer.from(`\ufeff${form}`, 'utf16le')).value, wanted);
+    assert.equal(readYaml(Buffer.from(`\ufeff${form}`, 'utf16le').swap16()).value, wanted);
   }
-  assert.throws(() => readYaml(Buffer.from('a: 1\nb: \xe9\n', 'latin1')), /yaml: line 2: invalid UTF-8/);
-  assert.throws(() => readYaml(Buffer.from('a: 1', 'utf16le').subarray(0, 5)), /truncated UTF-16/);
+  assert.throws(() => readYaml(Buffer.from('a: 1\nb: \xe9\n', 'latin1')), /yaml: not UTF-8/);
+  assert.throws(() => readYaml(Buffer.from('a: 1', 'utf16le')), /yaml: not UTF-8/);
 });
 
 test('YAML takes lines in brackets and quotes at any indentation, as Kubernetes does', () => {
