@@ -1,4 +1,4 @@
-/** The types of the fields in traefik/types.ts. Releases up to 1.1.0 checked none, so what they could serve is still read as they did. */
+/** The types of the fields in traefik/types.ts. A stored object may never have met a schema, so reading is lenient. */
 
 import { portsFor } from './entry-points.ts';
 import { anything, type FieldType, listOf, mapping, text } from './field-types.ts';

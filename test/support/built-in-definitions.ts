@@ -10,7 +10,7 @@ const kinds = [...traefikDefinitions.values(), snapshotDefinitions]
   .flat()
   .flatMap((definition) => kindsOf(definition as CustomResourceDefinition));
 
-export const builtInKindOf = (object: KubeObject): KindDefinition =>
+const builtInKindOf = (object: KubeObject): KindDefinition =>
   kinds.find((one) => one.kind === object.kind && object.apiVersion?.startsWith(`${one.group}/`))!;
 
 /** The paths of the fields that the schema refuses, with strict field validation. Decodes `object` in place. */

@@ -9,7 +9,6 @@ import {
 } from './certificates.ts';
 import { composeAuthors } from './compose-authors.ts';
 import { composePermissionCheck } from './compose-permissions.ts';
-import { dedicatedAddresses } from './dedicated-addresses.ts';
 import { defaultIngressClass } from './default-ingress-class.ts';
 import { defaultStorageClass } from './default-storage-class.ts';
 import { defaultTolerationSeconds } from './default-toleration-seconds.ts';
@@ -74,7 +73,6 @@ const builtIn: readonly AdmissionPlugin[] = [
   hostOwners,
   serviceClaimRanks,
   settingsWarnings,
-  dedicatedAddresses,
   dialectWarnings,
   sharedClaims,
   replacedAddOns,

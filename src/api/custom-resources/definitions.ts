@@ -12,7 +12,6 @@ import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
 import { followPrefix } from '../objects/follow-prefix.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { parseUnmanaged, parseValue } from '../objects/stored-objects.ts';
-import { withTolerance } from '../traefik/tolerance.ts';
 import type { ConversionClient } from './conversion.ts';
 import { customKinds } from './custom-kind.ts';
 import { StoredSchema } from './stored-schema.ts';
@@ -115,7 +114,7 @@ export class DefinedKinds {
 
     try {
       const kinds = customKinds(definition, schemaOf, this.#options.conversion);
-      return known.unclaimed ? kinds.map((kind) => ({ ...withTolerance(kind), hasBuiltInDefinition: true })) : kinds;
+      return known.unclaimed ? kinds.map((kind) => ({ ...kind, hasBuiltInDefinition: true })) : kinds;
     } catch (error) {
       this.#options.logger.error({ error, definition: definition.metadata.name }, 'failed to serve a CRD');
       return [];

@@ -1,6 +1,6 @@
 /**
- * Built-in CRDs of Traefik, for clusters without others. They keep unknown fields, and set no defaults. tolerance.ts decides
- * whether a mistyped field is refused. Pure. Source: Traefik's CRDs, their fields and types.
+ * Built-in CRDs of Traefik, for clusters without others. They keep unknown fields, and set no defaults. Pure.
+ * Source: Traefik's CRDs, their fields and types.
  */
 import { type JsonSchema, memberSchema } from '../../machinery/custom/json-schema.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';

@@ -1,6 +1,6 @@
 /**
- * Parts that the schemas of Traefik's kinds share. Releases before 1.2.0 checked no types, so each part also accepts the other
- * spellings that src/routing reads as their author means them. Pure.
+ * Parts that the schemas of Traefik's kinds share. Each also accepts the other spellings that src/routing reads as their
+ * author means them. Pure.
  */
 import type { JsonSchema } from '../../machinery/custom/json-schema.ts';
 import { each, list, object, oneOf, text } from '../built-in-definition.ts';

@@ -80,7 +80,8 @@ function textOf({ bytes, file }: EnvFile): string {
   const text = strictText(bytes);
   if (text === undefined) throw new ComposeError({ file }, encodingProblem);
   // Compose would read all lines as one value.
-  if (/\r[^\r\n]/.test(text) && !text.includes('\n')) throw new ComposeError({ file }, 'its lines end with CR alone; save it with LF or CRLF');
+  if (/\r[^\r\n]/.test(text) && !text.includes('\n'))
+    throw new ComposeError({ file }, 'its lines end with CR alone; save it with LF or CRLF');
   return text;
 }
 

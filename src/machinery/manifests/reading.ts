@@ -27,9 +27,7 @@ export const isChartPart = (name: string, names: readonly string[]): boolean =>
 export function manifestsIn(source: Uint8Array, file: string, options: ReadOptions = {}): Manifest[] {
   const { text, problem } = decodeText(source);
   if (problem !== undefined) throw new ManifestError({ file }, problem);
-  return valuesIn(text, file, options).flatMap(({ value, location }) =>
-    itemsOf(value, location, file),
-  );
+  return valuesIn(text, file, options).flatMap(({ value, location }) => itemsOf(value, location, file));
 }
 
 /** The documents that are not empty. Throws ManifestMistake. */

@@ -2,13 +2,12 @@
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
 import { builtInDefinition, object, objectFields } from '../../../src/api/built-in-definition.ts';
-import { withTolerance } from '../../../src/api/traefik/tolerance.ts';
 import { providedAnnotation } from '../../../src/api/writes/unclaimed-definitions.ts';
 import { anyObject } from '../../../src/machinery/custom/json-schema.ts';
 import { customResourceDefinitions, namespaces, type Resource } from '../../../src/machinery/resources/resources.ts';
 import { isReason } from '../../../src/machinery/values/status.ts';
 import { ingressRoutes, middlewares, traefikGroups } from '../../../src/routing/traefik/types.ts';
-import { builtInKindOf, refusedFields } from '../../support/built-in-definitions.ts';
+import { refusedFields } from '../../support/built-in-definitions.ts';
 import { suite } from '../../support/uvu.ts';
 import { type Loose, type RestoringApi, restoringApi } from './history/restoring-api.ts';
 
@@ -179,7 +178,7 @@ test('after an upgrade, a stored typo can be read, labeled, applied again, corre
     await apply(it, 'new', mistyped);
   }));
 
-test('what 1.1.0 served can be created and applied after the upgrade, with a warning', () =>
+test('a mistyped field is refused, even if the object could be served', () =>
   upgraded({}, async (it) => {
     const cases: [Resource, string, string][] = [
       [middlewares[0]!, 'redirectScheme: {scheme: https, permanent: "true"}', 'spec.redirectScheme.permanent'],
@@ -190,13 +189,8 @@ test('what 1.1.0 served can be created and applied after the upgrade, with a war
 
     for (const [resource, spec, field] of cases) {
       const given = objectOf('traefik.io/v1alpha1', resource.kind, spec);
-      assert.equal(((await it.client.create(resource, given, { namespace })) as Loose).spec, given.spec);
-      await it.client.delete(resource, 'a', { namespace });
-      await it.client.patch(resource, 'a', 'apply', given, { namespace, fieldManager: 'helm' });
-      await it.client.delete(resource, 'a', { namespace });
-
-      const warnings = withTolerance(builtInKindOf(given)).warnings!(given, undefined);
-      assert.equal(new Set(warnings.map((text) => text.split(' ')[0])), new Set([field]));
+      assert.equal(refusedFields(given), [field]);
+      assert.ok(isReason(await refusal(it.client.create(resource, given, { namespace })), 'Invalid'));
     }
   }));
 

@@ -18,11 +18,7 @@ const file = join(dir, 'secret');
 test.after(() => rmSync(dir, { recursive: true }));
 
 const utf16 = (text: string) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
-const encodings = [
-  (text: string) => Buffer.from(`\ufeff${text}`),
-  utf16,
-  (text: string) => utf16(text).swap16(),
-];
+const encodings = [(text: string) => Buffer.from(`\ufeff${text}`), utf16, (text: string) => utf16(text).swap16()];
 const key = `AGE-SECRET-KEY-1${'Q'.repeat(58)}`;
 
 const openIdSecret = () =>
@@ -61,7 +57,12 @@ for (const [name, text, read, expected] of readers) {
   test(`${name} in another encoding is refused with the file's name`, async () => {
     for (const bytes of [Buffer.from(`# Büro\n${text}`, 'latin1'), Buffer.from(text, 'utf16le'), utf16(text).subarray(0, -1)]) {
       writeFileSync(file, bytes, { mode: 0o600 });
-      const error = await Promise.resolve().then(read).then(() => undefined, (caught) => caught);
+      const error = await Promise.resolve()
+        .then(read)
+        .then(
+          () => undefined,
+          (caught) => caught,
+        );
       assert.match(error?.message ?? '', file);
     }
   });
