@@ -2,14 +2,7 @@
 import type { PersistentVolume } from '../machinery/kinds/kind-types.ts';
 import type { Pod } from '../machinery/kinds/types.ts';
 import { csiDrivers } from '../machinery/resources/resources.ts';
-import {
-  detachFences,
-  guardsMounts,
-  type Lookup,
-  lookedUp,
-  type OutsideWrite,
-  outsideWriteOf,
-} from '../machinery/volumes/outside-writers.ts';
+import { detachFences, type Lookup, lookedUp, type OutsideWrite, outsideWriteOf } from '../machinery/volumes/outside-writers.ts';
 import type { ControllerContext } from './context.ts';
 
 export class OutsideStorage {
@@ -27,21 +20,17 @@ export class OutsideStorage {
     return outsideWriteOf(pod, this.#find);
   }
 
-  /** Whether the volume may be detached from this node once that is fenced, without its confirmation. */
-  detachFences(volume: PersistentVolume | undefined, nodeName: string): boolean {
-    return volume !== undefined && detachFences(volume, this.#find) && guardsMounts(nodeName, this.#find);
+  /** Whether the volume may be detached from a node once that is fenced, without its confirmation. */
+  detachFences(volume: PersistentVolume | undefined): boolean {
+    return volume !== undefined && detachFences(volume, this.#find);
   }
 
   /** Calls `listener` with the pods whose answer may have changed, other than through their PVCs and PVs. */
   onChange(listener: (pods: readonly Pod[]) => void): void {
-    const { deployments, nodes, pods } = this.#context;
+    const { deployments, pods } = this.#context;
     this.#context.informer(csiDrivers).onChange(() => listener(pods.list()));
     deployments.onChange(({ object, previous }) => {
       if (previous && object.spec?.strategy?.type !== previous.spec?.strategy?.type) listener(pods.list());
-    });
-    nodes.onChange(({ object, previous }) => {
-      if (!previous || object.status?.nodeInfo?.kubeletVersion === previous.status?.nodeInfo?.kubeletVersion) return;
-      listener(pods.list().filter(({ spec }) => spec?.nodeName === object.metadata.name));
     });
   }
 }

@@ -125,7 +125,10 @@ export class GracefulShutdown {
     if (moved && (await waitAtMost(clock, apiMs, moved))) await gone;
   }
 
-  /** A ReplicaSet replaces a pod as soon as its deletion begins, which would give outside storage a second writer. */
+  /**
+   * A ReplicaSet replaces a pod as soon as its deletion begins, which would give outside storage a second writer. The data of a host
+   * path would stay behind.
+   */
   async #actionOf(pod: Pod): Promise<ReturnType<typeof shutdownActionOf> | 'movesOnceStopped'> {
     const { options, client, clock, logger } = this.#parts;
     const action = shutdownActionOf(pod, this.#nodeStatus.nodes.list().some(canTakePods(options.nodeName)));
@@ -136,7 +139,9 @@ export class GracefulShutdown {
     const read = async (resource: Resource, namespace: string | undefined, name: string) =>
       resource === replicaSets ? undefined : ifFound(client.get(resource, name, { namespace, signal }));
     try {
-      return (await readOutsideWrite(pod, read)) ? 'movesOnceStopped' : 'moves';
+      const write = await readOutsideWrite(pod, read);
+      if (write?.hostPath) return 'returns';
+      return write ? 'movesOnceStopped' : 'moves';
     } catch (error) {
       logger.warn({ error, pod: pod.metadata.name }, 'failed to read the volumes of a pod during node shutdown; it stays here');
       return 'returns';

@@ -5,6 +5,7 @@
  * To add a change: its row here, its finder in a file of this directory, and its upgrade step in CHANGELOG.md. The next release
  * deletes all rows and their finders.
  */
+import { writingToHostPaths } from './host-paths.ts';
 import type { Finder } from './survey.ts';
 
 export interface ReleaseChange {
@@ -17,4 +18,12 @@ export interface ReleaseChange {
   affected: Finder;
 }
 
-export const releaseChanges: readonly ReleaseChange[] = [];
+export const releaseChanges: readonly ReleaseChange[] = [
+  {
+    name: 'host-paths',
+    change:
+      'a pod with a writable hostPath stays on its node through a reboot, and leaves a lost node only when Kubernetes would move it',
+    fix: 'for a failover in seconds, mount the path readOnly, or use a mirrored volume',
+    affected: writingToHostPaths,
+  },
+];

@@ -1,9 +1,9 @@
 /**
  * Decides whether a pod may be replaced sooner than in Kubernetes (docs/adr/0116-outside-storage.md). Storage that Kontiki does not
- * control accepts a second writer, and an expired lease does not show that a node has unmounted it. Pure.
+ * control accepts a second writer, and an expired lease does not show that a node has unmounted it. A host path may
+ * be such storage, or the only copy of the data. Pure.
  */
-import { isAtLeast, versionIn } from '../../lib/version.ts';
-import type { PersistentVolume } from '../kinds/kind-types.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../kinds/kind-types.ts';
 import type { KubeObject, Pod, Volume } from '../kinds/types.ts';
 import { bindMountsAnnotation, systemPath } from '../pods/bind-mounts.ts';
 import { ownPolicyOf } from '../pods/lease-loss.ts';
@@ -29,7 +29,6 @@ export const lookedUp = [
   r.csiDrivers,
   r.replicaSets,
   r.deployments,
-  r.nodes,
 ] as r.Resource[];
 
 export interface OutsideWrite {
@@ -37,24 +36,24 @@ export interface OutsideWrite {
   volume: string;
   /** `attached`: to one node at a time. `unknown`: its PVC or PV is. */
   storage: 'attached' | 'unattached' | 'unknown';
+  /** A host path to which the pod writes. Another node may lack its data, so a shutdown does not move the pod. */
+  hostPath?: string;
 }
 
 /**
- * The volume for which the pod must wait until its node confirms the stop and the unmount: it is outside the node, and the pod is
- * meant to be its only writer. Undefined if the pod may be replaced early.
+ * The volume for which the pod must wait until its node confirms the stop and the unmount: it is a host path, or it is outside the
+ * node and the pod is meant to be its only writer. Undefined if the pod may be replaced early.
  */
-export function outsideWriteOf(
-  pod: Pod,
-  find: Lookup,
-  isGuarded = () => guardsMounts(pod.spec?.nodeName, find),
-): OutsideWrite | undefined {
-  const writes = (pod.spec?.volumes ?? []).flatMap((volume) => soleWrite(pod, volume, find) ?? []);
-  const isFenced = ({ source }: SoleWrite) => source && detachFences(source, find) && ownPolicyOf(pod) !== 'Keep' && isGuarded();
+export function outsideWriteOf(pod: Pod, find: Lookup): OutsideWrite | undefined {
+  const writes = (pod.spec?.volumes ?? []).flatMap(
+    (volume) => hostWrite(pod, volume, find) ?? soleWrite(pod, volume, find) ?? [],
+  );
+  const isFenced = ({ source }: SoleWrite) => source && detachFences(source, find) && ownPolicyOf(pod) !== 'Keep';
   if (writes.every(isFenced)) return undefined;
 
   const first = (wanted: OutsideWrite['storage']) => writes.find(({ storage }) => storage === wanted);
   const { volume, storage } = (first('attached') ?? first('unattached') ?? first('unknown')) as SoleWrite;
-  return { volume, storage };
+  return { volume, storage, hostPath: writes.find(({ hostPath }) => hostPath)?.hostPath };
 }
 
 /** Whether the owner has declared that detaching this volume cuts its node off. */
@@ -63,20 +62,38 @@ export function detachFences(volume: PersistentVolume, find: Lookup): boolean {
   return driver?.metadata.annotations?.[detachFencesAnnotation] === 'true' && isAttachedExclusively(volume, [driver]);
 }
 
-/** Up to 1.2.0, only a running agent unmounts the volumes of a fenced pod. */
-export function guardsMounts(nodeName: string | undefined, find: Lookup): boolean {
-  const version = versionIn(find(r.nodes, undefined, nodeName ?? '')?.status?.nodeInfo?.kubeletVersion);
-  return version !== undefined && isAtLeast(version, '1.3.0');
-}
-
 interface SoleWrite extends OutsideWrite {
   source?: PersistentVolume;
 }
 
+/** Any number of writers counts, since each may have its own data there. */
+function hostWrite(pod: Pod, volume: Volume, find: Lookup): SoleWrite | undefined {
+  const hostPath = hostPathOf(pod, volume, find);
+  if (hostPath === undefined || systemPath.test(hostPath) || hostPath.endsWith('.sock')) return undefined;
+
+  // These pods are never replaced on another node.
+  const isPerNode = ['DaemonSet', 'Node'].includes(controllerOf(pod)?.kind ?? '');
+  return isWritable(pod, volume) && !isPerNode ? { volume: volume.name, storage: 'unattached', hostPath } : undefined;
+}
+
+/** Undefined too if its owner has said where the data is: on all hosts, or on those of a PV's node affinity. */
+function hostPathOf(pod: Pod, volume: Volume, find: Lookup): string | undefined {
+  if (volume.hostPath && isDeclaredShared(pod)) return undefined;
+
+  const { source } = claimedBy(pod, volume, find);
+  const hostPath = volume.hostPath ?? (source && isOutside(source) ? source.spec?.hostPath : undefined);
+  return ['Socket', 'CharDevice', 'BlockDevice'].includes(hostPath?.type ?? '') ? undefined : hostPath?.path;
+}
+
+function claimedBy(pod: Pod, volume: Volume, find: Lookup): { claim?: PersistentVolumeClaim; source?: PersistentVolume } {
+  const claimName = claimNameOf(pod, volume);
+  const claim = claimName === undefined ? undefined : find(r.persistentVolumeClaims, pod.metadata.namespace, claimName);
+  return { claim, source: claim?.spec?.volumeName ? find(r.persistentVolumes, undefined, claim.spec.volumeName) : undefined };
+}
+
 function soleWrite(pod: Pod, volume: Volume, find: Lookup): SoleWrite | undefined {
   const { name } = volume;
-  const claimName = claimNameOf(pod, volume);
-  if (claimName === undefined) {
+  if (claimNameOf(pod, volume) === undefined) {
     const isSole = isInlineOutside(pod, volume) && isWritable(pod, volume) && runsAlone(pod, find);
     return isSole ? { volume: name, storage: 'unattached' } : undefined;
   }
@@ -84,8 +101,7 @@ function soleWrite(pod: Pod, volume: Volume, find: Lookup): SoleWrite | undefine
   // A replacement gets a new ephemeral volume. Under the same name, a driver may give it the same directory.
   if (volume.ephemeral && controllerOf(pod)?.kind !== 'StatefulSet') return undefined;
 
-  const claim = find(r.persistentVolumeClaims, pod.metadata.namespace, claimName);
-  const source = claim?.spec?.volumeName ? find(r.persistentVolumes, undefined, claim.spec.volumeName) : undefined;
+  const { claim, source } = claimedBy(pod, volume, find);
   if (!claim || !source) return { volume: name, storage: 'unknown' };
   if (!isOutside(source)) return undefined;
 
@@ -99,7 +115,7 @@ function soleWrite(pod: Pod, volume: Volume, find: Lookup): SoleWrite | undefine
   return isSole ? { volume: name, storage: 'unattached', source } : undefined;
 }
 
-/** A host path that every node may use is probably a share that the hosts have mounted. */
+/** A host path that every node may use may be a share that the hosts have mounted. */
 function isOutside(volume: PersistentVolume): boolean {
   const { hostPath, local, nodeAffinity } = volume.spec ?? {};
   return !localVolumeOf(volume) && !((hostPath || local) && nodeAffinity);
@@ -107,9 +123,11 @@ function isOutside(volume: PersistentVolume): boolean {
 
 const nodeSources = ['name', 'configMap', 'downwardAPI', 'emptyDir', 'gitRepo', 'image', 'projected', 'secret'];
 
-function isInlineOutside({ metadata }: Pod, volume: Volume): boolean {
+const isDeclaredShared = ({ metadata }: Pod) => metadata.annotations?.[bindMountsAnnotation] === 'shared';
+
+function isInlineOutside(pod: Pod, volume: Volume): boolean {
   const { hostPath } = volume;
-  if (hostPath) return metadata.annotations?.[bindMountsAnnotation] === 'shared' && !systemPath.test(hostPath.path);
+  if (hostPath) return isDeclaredShared(pod) && !systemPath.test(hostPath.path);
   return Object.keys(volume).some((source) => !nodeSources.includes(source));
 }
 

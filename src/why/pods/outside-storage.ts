@@ -1,4 +1,4 @@
-/** Says what the only writer of outside storage waits for on a lost node, and how to release it. */
+/** Says what a writer of outside storage or of a host path waits for on a lost node, and how to release it. */
 
 import type { KubeObject, Pod } from '../../machinery/kinds/types.ts';
 import { conditionOf, isUnreachable } from '../../machinery/objects/conditions.ts';
@@ -26,7 +26,10 @@ export const forLaterOutages = (fix: string): string => `for later outages only,
 
 export const secondWriterText = 'the old pod may still write beside its replacement, as in Kubernetes';
 
-export const secondWriterFix = `to prevent a second writer, give the pod template a toleration for ${unreachableTaint.key} without tolerationSeconds`;
+export const hostPathText =
+  'its replacement may find an empty directory, or write beside the old pod on a share, as in Kubernetes';
+
+export const secondWriterFix = `to prevent that replacement, give the pod template a toleration for ${unreachableTaint.key} without tolerationSeconds`;
 
 /** From when the node is declared dead. Infinity: its replacement cannot start by itself. */
 export function secondsUntilReleased(pod: Pod, { storage }: OutsideWrite): number {
@@ -154,22 +157,25 @@ async function ownWait(pod: Pod, release: string, sources: Sources): Promise<Wai
 }
 
 function writerText(pod: Pod, write: OutsideWrite): string[] {
-  const { volume, storage } = write;
-  const isCertain = storage !== 'unknown' || exemptionOf(pod) === 'OutsideStorage';
-  const cause = isCertain
-    ? `it is the only writer of its volume ${volume}, which is outside the node, so`
-    : `if its volume ${volume} is outside the node, as with CSI or NFS,`;
-
+  const { storage, hostPath } = write;
   const seconds = secondsUntilReleased(pod, write);
   const isEvicted = pod.metadata.deletionTimestamp !== undefined;
   const unlessAttached = storage === 'unknown' ? ', unless the volume is attached to one node at a time' : '';
   const hasDeadline = Number.isFinite(seconds) && !isEvicted;
   const deadline = hasDeadline ? `, or until the node has been unreachable for ${durationText(seconds)}${unlessAttached}` : '';
 
-  const wait = `${cause} it waits until the node confirms the stop and the unmount${deadline}`;
+  const wait = `${causeText(pod, write)} it waits until the node confirms the stop and the unmount${deadline}`;
   if (!risksSecondWriter(pod, write)) return [wait];
-  return [
-    wait,
-    isEvicted ? `its controller does not wait: ${secondWriterText}${unlessAttached}` : `after that time, ${secondWriterText}`,
-  ];
+
+  const risk = hostPath ? hostPathText : secondWriterText;
+  return [wait, isEvicted ? `its controller does not wait: ${risk}${unlessAttached}` : `after that time, ${risk}`];
+}
+
+function causeText(pod: Pod, { volume, storage, hostPath }: OutsideWrite): string {
+  if (hostPath && storage !== 'attached') return `it writes to the hostPath ${hostPath}, so`;
+
+  const isCertain = storage !== 'unknown' || exemptionOf(pod) === 'OutsideStorage';
+  return isCertain
+    ? `it is the only writer of its volume ${volume}, which is outside the node, so`
+    : `if its volume ${volume} is outside the node, as with CSI or NFS,`;
 }

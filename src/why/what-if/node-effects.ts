@@ -21,7 +21,7 @@ import { placementMessage } from '../../scheduler/placement-messages.ts';
 import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/simulation.ts';
 import { belongsToNode, controllerOf, isReplaced, type Outcome, type UnschedulablePod } from '../../scheduler/trial.ts';
 import type { NodeFailure } from '../explanation.ts';
-import { secondsUntilReleased, secondWriterText } from '../pods/outside-storage.ts';
+import { hostPathText, secondsUntilReleased, secondWriterText } from '../pods/outside-storage.ts';
 import { stoppedWithoutQuorum } from './quorum-loss.ts';
 
 export interface Voter {
@@ -105,7 +105,7 @@ export function heldByReplicas(
   return { volumes, pods };
 }
 
-/** The outside storage for which a pod would wait on its failed node. Undefined too if no other node could run the pod. */
+/** The outside storage or host path for which a pod would wait on its failed node. Undefined too if no other node could run the pod. */
 export function awaitedStorage(pod: Pod, { volumes, find }: ClusterSnapshot): OutsideWrite | undefined {
   const write = belongsToNode(pod) || exemptionOf(pod) === 'TiedToNode' ? undefined : outsideWriteOf(pod, find);
   if (!write || write.storage === 'unknown') return undefined;
@@ -158,6 +158,7 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   const writers = isDown || isUnreachable(host) ? pods.filter((pod) => awaitedStorage(pod, known)) : [];
   const lateWriters = writers.filter((pod) => leaving.includes(pod));
   const heldWriters = writers.filter((pod) => staying?.includes(pod));
+  const hostWriters = isDown ? [] : leaving.filter((pod) => !writers.includes(pod) && awaitedStorage(pod, known)?.hostPath);
   const others = staying?.filter((pod) => !writers.includes(pod)) ?? [];
   const down = leaving.filter((pod) => readyNodes.get(workloadOf(pod))?.size === 1 && !writers.includes(pod));
   const back = isDown ? 'the node recovers' : 'the node is uncordoned';
@@ -170,15 +171,18 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
       `could not be scheduled on another node: ${crowded[0] && placementMessage(crowded[0].decision).why}`,
     ),
     ...describePods(forDisk, `would be down until ${back}, because no other node has the volume data`),
-    ...describePods(
+    ...describeWriters(
       heldWriters,
-      'would be down until the node confirms the unmount or is out of service: the only writer of storage outside the node',
+      known,
+      ({ cause }) => `would be down until the node confirms the unmount or is out of service: ${cause}`,
     ),
     ...describePods(unconfirmed, 'would not move until the unreachable node confirms the stop, or is out of service'),
-    ...describePods(
+    ...describeWriters(
       lateWriters,
-      `would be replaced ${isDown ? 'only as late as in Kubernetes' : 'at once'}: the only writer of storage outside the node. If the node still runs, ${secondWriterText}`,
+      known,
+      ({ cause, risk }) => `would be replaced ${isDown ? 'only as late as in Kubernetes' : 'at once'}: ${cause}. ${risk}`,
     ),
+    ...describePods(hostWriters, 'would move, but the data of a writable hostPath would not, unless it is on a share'),
     ...describePods(others.filter(lacksFencing), 'would be down until the node recovers: no failover without fencing'),
     ...describePods(
       others.filter((pod) => !lacksFencing(pod)),
@@ -215,6 +219,20 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
 }
 
 const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
+
+const writerTexts = {
+  outside: { cause: 'the only writer of storage outside the node', risk: `If the node still runs, ${secondWriterText}` },
+  host: { cause: 'a writer of a hostPath', risk: `Then ${hostPathText}` },
+};
+
+function describeWriters(
+  writers: readonly Pod[],
+  known: ClusterSnapshot,
+  what: (texts: typeof writerTexts.host) => string,
+): string[] {
+  const groups = Map.groupBy(writers, (pod) => writerTexts[awaitedStorage(pod, known)?.hostPath ? 'host' : 'outside']);
+  return [...groups].flatMap(([texts, pods]) => describePods(pods, what(texts)));
+}
 
 /** The pods on other nodes that stop if the quorum is lost with this node. */
 export function stoppedOnSurvivors(failed: string, { rehearsal, allVolumes, drivers }: ClusterSnapshot) {

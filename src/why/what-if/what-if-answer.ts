@@ -60,7 +60,7 @@ const identityOf = ({ metadata, spec }: Pod) => ({
 export const waitingOutcomes = (pods: readonly Pod[], why: string): PodOutcome[] =>
   pods.map((pod) => ({ ...identityOf(pod), fate: 'waits', why }));
 
-/** `writers`: the only writers of storage outside a failed node. */
+/** `writers`: the pods that wait for a failed node because of their storage. */
 type PodGroup = 'staying' | 'held' | 'writers';
 
 export function podOutcomesOf(
@@ -68,7 +68,7 @@ export function podOutcomesOf(
   delayOf: (pod: Pod) => number,
 ): PodOutcome[] {
   const whyStaying = (pod: Pod) => {
-    if (writers.includes(pod)) return 'its node must confirm the unmount of storage outside it';
+    if (writers.includes(pod)) return 'its node must confirm the unmount of a hostPath or of storage outside it';
     return lacksFencing(pod) ? 'it is not fenced' : 'it tolerates an unreachable node';
   };
 

@@ -117,7 +117,7 @@ export const fencingGuards: GuardedFile[] = [
       ['an unknown volume counts as safe', "return { volume: name, storage: 'unknown' };", 'return undefined;'],
       ['an unknown Deployment counts as a rolling one', '!deployment || deployment.spec', 'deployment?.spec'],
       ['one disk with the opt-in suffices', 'writes.every(isFenced)', 'writes.length === 0 || writes.some(isFenced)'],
-      ['the opt-in counts for a node that does not unmount', '&& isGuarded()', ''],
+      ['a host path counts as safe', 'hostWrite(pod, volume, find) ?? ', ''],
       ['the opt-in counts without an attachment', '&& isAttachedExclusively(volume, [driver])', ''],
     ],
   ),
@@ -138,14 +138,17 @@ export const fencingGuards: GuardedFile[] = [
     'controllers/csi/attacher/index.ts',
     ['unit/controllers/outside-storage'],
     [
-      ['time alone releases a disk', 'isFenced && outside.detachFences(volume, nodeName)', 'isFenced'],
+      ['time alone releases a disk', 'isFenced && outside.detachFences(volume)', 'isFenced'],
       ['a disk is taken from a Ready node', 'return isHealthy ||', 'return'],
     ],
   ),
   guarded(
     'agent/pods/graceful-shutdown.ts',
     ['simulator/cluster/tests/outside-storage'],
-    [['a shutdown replaces a writer that still runs', "? 'movesOnceStopped' : 'moves'", "? 'moves' : 'moves'"]],
+    [
+      ['a shutdown replaces a writer that still runs', "? 'movesOnceStopped' : 'moves'", "? 'moves' : 'moves'"],
+      ['a reboot takes a pod from its host path', "if (write?.hostPath) return 'returns';", ''],
+    ],
   ),
   guarded(
     'cluster/membership/leave/vote-transfer.ts',

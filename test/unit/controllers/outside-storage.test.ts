@@ -1,6 +1,5 @@
 /** When the controllers move a pod with a CSI disk off a lost node, and its disk. */
 import * as assert from 'uvu/assert';
-import { kubernetesVersion } from '../../../src/lib/version.ts';
 import { exemptionOf, leaseLossAnnotation } from '../../../src/machinery/pods/lease-loss.ts';
 import { unreachableTaint } from '../../../src/machinery/pods/tolerations.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
@@ -12,21 +11,19 @@ const minuteMs = 60_000;
 
 interface Given {
   isOptedIn?: boolean;
-  kubeletVersion?: string;
   policy?: string;
   tolerationSeconds?: number;
 }
 
 /** Starts a StatefulSet with a disk on the node `one`. */
 async function start(storage: Storage, given: Given) {
-  const { isOptedIn = false, kubeletVersion = kubernetesVersion, policy, tolerationSeconds } = given;
+  const { isOptedIn = false, policy, tolerationSeconds } = given;
   const { client, clock, health } = storage;
   const optIn = () =>
     client.patch(r.csiDrivers, driver, 'merge', { metadata: { annotations: { [detachFencesAnnotation]: 'true' } } });
   await client.create(r.csiDrivers, { metadata: { name: driver }, spec: {} });
   if (isOptedIn) await optIn();
   for (const node of ['one', 'two']) await storage.addDriver(node);
-  await client.patch(r.nodes, 'one', 'merge', { status: { nodeInfo: { kubeletVersion } } }, { subresource: 'status' });
   await storage.storageClass();
   await storage.claim('db');
 
@@ -82,7 +79,6 @@ const waiting: Record<string, Given> = {
   'a disk': {},
   'the policy Stop': { policy: 'Stop' },
   'the opt-in and the policy Keep': { isOptedIn: true, policy: 'Keep' },
-  'the opt-in on a node of 1.2.0': { isOptedIn: true, kubeletVersion: 'v1.37.0+kontiki1.2.0' },
 };
 for (const [name, given] of Object.entries(waiting)) {
   story(`a pod with ${name} is evicted as in Kubernetes, and moves once its node is out of service`, given, async (steps) => {

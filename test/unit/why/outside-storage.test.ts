@@ -19,6 +19,7 @@ import { StorageError } from '../../../src/storage/errors.ts';
 import { explainer } from '../../../src/why/index.ts';
 import {
   forLaterOutages,
+  hostPathText,
   optInFix,
   outOfServiceFix,
   outOfServiceKey,
@@ -35,7 +36,7 @@ const driver = 'san.example.com';
 const { signal } = new AbortController();
 
 /** The node `a` has the pod `disk` with an attached volume, and `share` with NFS. */
-async function cluster() {
+async function cluster(share: object = { nfs: { server: 'nas', path: '/' } }) {
   const client = await testClient();
   for (const name of ['a', 'b', 'c']) await client.put(r.nodes, nodeNamed(name));
 
@@ -58,7 +59,7 @@ async function cluster() {
 
   const sources = {
     disk: { csi: { driver, volumeHandle: 'disk' } },
-    share: { nfs: { server: 'nas', path: '/' } },
+    share,
   };
   for (const [name, source] of Object.entries(sources)) {
     const [accessModes, status] = [['ReadWriteOnce'], { phase: 'Bound' }];
@@ -235,6 +236,19 @@ test('what-if says which pods would wait, for how long, and how to release them'
   assert.match(effects.join('\n'), /^default\/disk .* out of service.*\ndefault\/share .* as late as in Kubernetes.*$/);
   assert.match(effects.join(), secondWriterText);
   assert.equal((await whatIfIn(client, 'drain')).fates, ['default/disk,moves,0', 'default/share,moves,0']);
+});
+
+test('why and what-if name a host path as the reason to wait', async () => {
+  const { client } = await cluster({ hostPath: { path: '/srv/data' } });
+  const { fates, effects } = await whatIfIn(client, 'fails');
+  assert.equal(fates, ['default/disk,stays,', 'default/share,moves,348']);
+  assert.ok(effects.some((effect) => effect.startsWith('default/share') && effect.includes(hostPathText)));
+
+  await cutOff(client);
+  const { why, fixes } = await whyIn(client, 'pod/share');
+  assert.match(why.join(), '/srv/data');
+  assert.match(why.join(), hostPathText);
+  assert.equal(fixes, [outOfServiceFix('a'), secondWriterFix]);
 });
 
 test('a drain does not move an attached disk off an unreachable node', async () => {

@@ -117,7 +117,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     const volume = volumes.get(undefined, name);
     const users = usersOf(volume);
     // A fenced pod has stopped, even if its object still waits for the node.
-    const isCutOff = stopped.isFenced(node) && outside.detachFences(volume, node);
+    const isCutOff = stopped.isFenced(node) && outside.detachFences(volume);
     const hasStopped = (pod: Pod) => isCutOff && pod.metadata.deletionTimestamp && !mayRunUnfenced(pod) && !outside.writeOf(pod);
     const here = users.filter((pod) => pod.spec?.nodeName === node && !hasStopped(pod));
     const attachment = attachmentsOf(name).find(({ spec }) => spec?.nodeName === node);
@@ -252,7 +252,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     const nowMs = clock.monotonicMs();
     const volume = volumes.get(undefined, source?.persistentVolumeName ?? '');
     const isFenced = nowMs >= (fencedSinceMs.get(nodeName) ?? Number.POSITIVE_INFINITY) + releaseMs;
-    if (isFenced && outside.detachFences(volume, nodeName)) return false;
+    if (isFenced && outside.detachFences(volume)) return false;
 
     const node = nodes.get(undefined, nodeName);
     const isHealthy = node !== undefined && readiness(node) === 'True';

@@ -1,4 +1,4 @@
-/** Long outages of a node whose pods write to NFS. The share judges: it notes when it gets a second writer. */
+/** Long outages of a node whose pods write to NFS or to a host path. The share judges: it notes when it gets a second writer. */
 import '../kernel/index.ts';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources/resources.ts';
@@ -11,6 +11,7 @@ import { eventually, isolate, withCluster } from './story.ts';
 
 const namespace = 'default';
 const nfs = { server: 'nas', path: '/' };
+const hostPath = { path: '/srv/data' };
 /** Kubernetes notices a lost node after 40 s at the earliest, and evicts its pods 300 s later. */
 const kubernetesMs = 340_000;
 
@@ -20,6 +21,8 @@ const apps = {
   mixed: { kind: r.statefulSets, volumes: [claim('mirrored'), claim('many')] },
   recreate: { kind: r.deployments, strategy: { type: 'Recreate' }, volumes: [claim('many')] },
   once: { kind: r.deployments, volumes: [claim('once')] },
+  host: { kind: r.deployments, volumes: [{ hostPath }] },
+  'host-set': { kind: r.statefulSets, volumes: [{ hostPath }] },
   shared: { kind: r.deployments, volumes: [claim('many')] },
 };
 const soleWriters = ['mixed', 'once', 'recreate', 'set'];
@@ -84,7 +87,7 @@ for (const [name, begin] of Object.entries(outages)) {
       assert.equal(here(), Object.keys(apps).sort(), 'none is fenced');
 
       await cluster.sleep(30_000);
-      assert.equal(elsewhere(), ['once', 'recreate', 'shared']);
+      assert.equal(elsewhere(), ['host', 'once', 'recreate', 'shared']);
 
       node.host.powerOff();
       const value = { key: 'node.kubernetes.io/out-of-service', effect: 'NoExecute' };
@@ -93,12 +96,23 @@ for (const [name, begin] of Object.entries(outages)) {
     }));
 }
 
-test('a node that shuts down stops each writer before it is replaced', () =>
+test('a node that shuts down stops each writer before it is replaced, and keeps those of host paths', () =>
   withCluster(3, async (cluster) => {
-    const { node, elsewhere, doubled } = await start(cluster);
+    const { node, here, elsewhere, doubled } = await start(cluster);
     const shutdown = node.shutDownHost();
-    await eventually(cluster, () => elsewhere().length === Object.keys(apps).length, 60_000);
+    await eventually(cluster, () => elsewhere().length === soleWriters.length + 1, 60_000);
     await shutdown;
+
+    await cluster.sleep(kubernetesMs / 2);
+    node.boot();
+    await eventually(cluster, () => here().length === 2, 60_000);
+    assert.equal(
+      [here(), elsewhere()],
+      [
+        ['host', 'host-set'],
+        [...soleWriters, 'shared'],
+      ],
+    );
 
     assert.equal(
       doubled().filter((app) => soleWriters.includes(app)),

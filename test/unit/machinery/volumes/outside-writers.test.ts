@@ -27,6 +27,7 @@ const claims: Record<string, [mode: string, source: object]> = {
   'nfs-offering-many': ['ReadWriteOnce', { nfs, accessModes: ['ReadWriteOnce', 'ReadWriteMany'] }],
   iscsi: ['ReadWriteOnce', { iscsi: {} }],
   'host-share': ['ReadWriteOnce', { hostPath: { path: '/mnt/nas' } }],
+  'host-many': ['ReadWriteMany', { hostPath: { path: '/mnt/nas' } }],
   'host-disk': ['ReadWriteOnce', { hostPath: { path: '/srv' }, nodeAffinity: {} }],
   mirrored: ['ReadWriteOnce', { csi: localSource('mirrored', 'new') }],
   'db-v0': ['ReadWriteOnce', csi('san')],
@@ -52,31 +53,30 @@ const objects = [
     metadata: { name: type, namespace },
     spec: { strategy: { type } },
   })),
-  ...Object.entries({ old: '1.2.0', new: '1.3.0' }).map(([name, version]) => ({
-    kind: 'Node',
-    metadata: { name },
-    status: { nodeInfo: { kubeletVersion: `v1.37.0+kontiki${version}` } },
-  })),
 ] as KubeObject[];
 
 interface Given {
-  /** A ReplicaSet's name, or `StatefulSet`. */
+  /** A ReplicaSet's name, `StatefulSet` or `DaemonSet`. */
   of?: string;
   /** The names of PVCs, or volume sources. */
   uses: (string | object)[];
   readOnlyMounts?: boolean[];
   annotations?: Record<string, string>;
-  nodeName?: string;
 }
 
-function podOf({ of = 'RollingUpdate', uses, readOnlyMounts = [false], annotations, nodeName = 'new' }: Given): Pod {
+function podOf({ of = 'RollingUpdate', uses, readOnlyMounts = [false], annotations }: Given): Pod {
   const volumes = uses.map((use, index) => ({
     name: `v${index}`,
     ...(typeof use === 'string' ? { persistentVolumeClaim: { claimName: use } } : use),
   }));
   const containers = readOnlyMounts.map((readOnly) => ({ volumeMounts: volumes.map(({ name }) => ({ name, readOnly })) }));
-  const metadata = { name: 'db', namespace, annotations, ...ownedBy(of === 'StatefulSet' ? of : 'ReplicaSet', of) };
-  return { metadata, spec: { nodeName, volumes, containers } } as Pod;
+  const metadata = {
+    name: 'db',
+    namespace,
+    annotations,
+    ...ownedBy(['StatefulSet', 'DaemonSet'].includes(of) ? of : 'ReplicaSet', of),
+  };
+  return { metadata, spec: { volumes, containers } } as Pod;
 }
 
 const policy = (value: string) => ({ 'kontiki.io/on-lease-loss': value });
@@ -90,8 +90,6 @@ const cases: Record<OutsideWrite['storage'] | 'early', Record<string, Given>> = 
     'a disk, and the policy Stop': { uses: ['san'], annotations: policy('Stop') },
     "a StatefulSet's ephemeral disk": { of: 'StatefulSet', uses: [{ ephemeral: {} }] },
     'the opt-in, and the policy Keep': { uses: ['cloud'], annotations: policy('Keep') },
-    'the opt-in, on a node of 1.2.0': { uses: ['cloud'], nodeName: 'old' },
-    'the opt-in, on an unknown node': { uses: ['cloud'], nodeName: 'gone' },
     'the opt-in, and NFS': { uses: ['nfs', 'cloud'] },
   },
   unattached: {
@@ -101,7 +99,6 @@ const cases: Record<OutsideWrite['storage'] | 'early', Record<string, Given>> = 
     'an NFS PV': { uses: ['nfs'] },
     'a ReadWriteOnce PVC on a PV that offers more': { uses: ['nfs-offering-many'] },
     'another in-tree PV': { uses: ['iscsi'] },
-    'a hostPath PV for all nodes': { uses: ['host-share'] },
     'ReadWriteMany in a StatefulSet': { of: 'StatefulSet', uses: ['nfs-many'] },
     'ReadWriteMany with Recreate': { of: 'Recreate', uses: ['san-many'] },
     'ReadWriteMany, and an unknown ReplicaSet': { of: 'uncached', uses: ['nfs-many'] },
@@ -120,7 +117,18 @@ const cases: Record<OutsideWrite['storage'] | 'early', Record<string, Given>> = 
     'an unknown PV': { uses: ['no-volume'] },
   },
   early: {
-    'only files of its node': { of: 'StatefulSet', uses: [{ emptyDir: {} }, { projected: {} }, bindMount, 'host-disk'] },
+    'only files of its node': { of: 'StatefulSet', uses: [{ emptyDir: {} }, { projected: {} }, 'host-disk'] },
+    'a read-only host path': { uses: [bindMount, 'host-share'], readOnlyMounts: [true] },
+    'a host path, in a DaemonSet': { of: 'DaemonSet', uses: [bindMount] },
+    'a shared bind mount with many writers': { uses: [bindMount], annotations: { 'kontiki.io/bind-mounts': 'shared' } },
+    'system paths': {
+      uses: [
+        { path: '/dev/dri' },
+        { path: '/var/run/docker.sock' },
+        { path: '/srv/app.sock' },
+        { path: '/srv/a', type: 'Socket' },
+      ].map((hostPath) => ({ hostPath })),
+    },
     'a replicated volume': { of: 'StatefulSet', uses: ['mirrored'] },
     'a replicated volume, and a share that others write to': { uses: ['mirrored', 'nfs-many', { nfs }] },
     'read-only mounts': { of: 'StatefulSet', uses: ['nfs', 'smb', { nfs }], readOnlyMounts: [true, true] },
@@ -139,9 +147,25 @@ for (const [expected, examples] of Object.entries(cases)) {
       const find = await listedLookup(async ({ kind }) => objects.filter((one) => one.kind === kind));
       const write = outsideWriteOf(podOf(given), find);
       assert.is(write?.storage ?? 'early', expected);
+      assert.is(write?.hostPath, undefined);
       assert.equal(await readOutsideWrite(podOf(given), async (...named) => find(...named)), write);
     });
   }
+}
+
+const hostWriters: Record<string, Given> = {
+  'in a rolling Deployment': { uses: [bindMount] },
+  'without a type': { of: 'Recreate', uses: [{ hostPath: { path: '/mnt/nas' } }] },
+  'beside a replicated volume': { of: 'StatefulSet', uses: ['mirrored', bindMount] },
+  'beside a disk with the opt-in': { uses: ['cloud', bindMount] },
+  'of a PV for all nodes': { uses: ['host-share'] },
+  'of a ReadWriteMany PV': { uses: ['host-many'] },
+};
+for (const [name, given] of Object.entries(hostWriters)) {
+  test(`a pod waits for a host path ${name}`, async () => {
+    const find = await listedLookup(async ({ kind }) => objects.filter((one) => one.kind === kind));
+    assert.is(outsideWriteOf(podOf(given), find)?.hostPath, '/mnt/nas');
+  });
 }
 
 test.run();
