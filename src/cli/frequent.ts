@@ -4,7 +4,6 @@
  */
 import type { Command } from 'commander';
 import { emptyProgram } from './kontiki-command.ts';
-import { addAliases } from './tree/aliases.ts';
 
 type AddCommands = (program: Command) => void;
 
@@ -32,6 +31,5 @@ export async function programFor(word: string): Promise<Command | undefined> {
   const addCommands = await load();
   const program = emptyProgram();
   addCommands(program);
-  addAliases(program);
   return program;
 }

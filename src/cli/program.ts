@@ -24,7 +24,6 @@ import { addResetCommand } from './nodes/reset-command.ts';
 import { addUpgradeCommand } from './nodes/upgrade-command.ts';
 import { addRecoveryCommands } from './recovery/recovery-commands.ts';
 import { addSetupCommands } from './setup/setup-commands.ts';
-import { addAliases } from './tree/aliases.ts';
 import { addVolumeCommands } from './volumes/volume-commands.ts';
 
 export function kontikiProgram(): Command {
@@ -52,6 +51,5 @@ export function kontikiProgram(): Command {
   addMigrateCommands(program);
   addTopCommand(program);
   addDevCommands(program);
-  addAliases(program);
   return program;
 }

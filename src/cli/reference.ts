@@ -7,8 +7,7 @@ import { accessHelp } from './client/api-access.ts';
 import { metricsPage } from './metrics-reference.ts';
 import { kontikiProgram } from './program.ts';
 import { closedPipeExitCode } from './terminal/closed-pipe.ts';
-import { aliases } from './tree/aliases.ts';
-import { commandAt, pathOf } from './tree/command.ts';
+import { pathOf } from './tree/command.ts';
 import { descriptionOf, examplesOf, operandsOf, topics } from './tree/help.ts';
 
 /** Their texts by path. */
@@ -54,21 +53,7 @@ A command needs only a kubeconfig, unless its description says otherwise. As wit
 Without these options, root on a node is that cluster's administrator; a worker uses your kubeconfig for what it may not do. There, \`KUBECONFIG\` counts only for \`backup key\`, \`compose\`, \`diff\`, \`history\`, \`image -n\`, \`logs\`, \`migrate\`, \`restore\`, \`top\`, \`ui\`, \`volume\`, \`what-if\`, \`why\` and \`setup\`, except \`setup backups\`. If your kubeconfig is another cluster's, a note says which is used.
 
 ${sections.join('\n\n')}
-
-## Aliases from earlier releases
-
-These spellings keep working. \`--help\` lists them; \`-h\` does not. \`upgrade check\`, \`defaults\`, \`pause\`, \`resume\`, \`rollback\` and \`status\` always mean the command: for a release binary with such a name, use \`upgrade start\`.
-
-| Alias | Same as |
-|---|---|
-${aliases.map((pair) => aliasRow(program, pair)).join('\n')}
 `;
-}
-
-function aliasRow(program: Command, [old, current]: readonly [string, string]): string {
-  const implied = commandAt(program, old.split(' '))?.impliedVerb;
-  const operands = implied ? ` ${operandsOf(implied)}` : '';
-  return `| \`kontiki ${old}${operands}\` | \`kontiki ${current}${operands}\` |`;
 }
 
 /** A group does nothing itself. */
@@ -81,7 +66,7 @@ function leavesOf(command: Command): Command[] {
   return visible.filter((part) => part.name() !== 'help').flatMap(leavesOf);
 }
 
-const ownOptions = ({ options }: Command): Option[] => options.filter((option) => !option.hidden && !isCommon(option));
+const ownOptions = ({ options }: Command): Option[] => options.filter((option) => !isCommon(option));
 
 const optionRow = (command: Command, option: Option): string =>
   `| \`${option.flags}\` | ${command.createHelp().optionDescription(option).replaceAll('|', '\\|')} |`;

@@ -60,6 +60,6 @@ export async function examinePodTraffic({ network }: Settings, test: () => Promi
   const lost = paths.filter(({ outcome }) => outcome !== 'ok');
   if (lost.length === 0) return [good(about, `small and full-size packets pass from a pod to ${names(paths)}`)];
   const packets = lost.every(({ outcome }) => outcome === 'large') ? 'full-size packets' : 'packets';
-  const fix = 'the faulty node names the cause within 15 s: see kontiki alerts';
+  const fix = 'the faulty node names the cause within 15 s: see kontiki alert list';
   return [problem(about, `${packets} from a pod to ${names(lost)} are lost`, fix)];
 }

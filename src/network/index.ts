@@ -69,7 +69,7 @@ export type { AddressHandover } from './ingress/handover.ts';
 export { type KernelFeatures, kernelFix, probeKernel } from './kernel-features.ts';
 export { contains, isPublicIp } from './pod/addresses/ranges.ts';
 export { bridgeName } from './pod/links/bridge.ts';
-export { noFilter, restrictsClients } from './pod/nftables/client-filter.ts';
+export { noFilter } from './pod/nftables/client-filter.ts';
 export { type Content, readContent } from './pod/nftables/elements.ts';
 export type { ClientFilter, FilterRule, Match } from './pod/types.ts';
 export { type Listener, listenersIn } from './ports/listeners.ts';

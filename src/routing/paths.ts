@@ -39,7 +39,7 @@ export function pathOf(
   if (prefix === undefined) {
     if (!exact && (regular ? /[[\]{}()*+?^$|\\]/ : /^[^(]*\(.*\)/).test(written)) {
       return {
-        problem: `Path ${written} is not supported: this regular expression needs ingress-nginx's use-regex, and the default nginx-annotations`,
+        problem: `Path ${written} is not supported: this regular expression needs ingress-nginx's use-regex`,
       };
     }
     const path = exact ? asPath(encoded(written)) : prefixOf(written);

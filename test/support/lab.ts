@@ -240,7 +240,7 @@ export class Lab {
     return peerRows(this.state);
   }
 
-  /** What `kontiki members` prints on a peer's node. */
+  /** What `kontiki member list` prints on a peer's node. */
   members(peer: number): Promise<MemberView[]> {
     const { dataDir } = peerOf(this.state, String(peer));
     return callDaemon(pathsOf(dataDir).controlSocket, 'GET /members');

@@ -10,7 +10,7 @@ export function alertsRoute(authorizer: Authorizer, alerts: () => Promise<Firing
       const namespace = query.get('namespace');
       const inScope = (await alerts()).filter(({ object }) => !namespace || !object || object.namespace === namespace);
 
-      // Alerts without an object name backup targets, repositories and users, so they need the permission of `kontiki alerts`.
+      // Alerts without an object name backup targets, repositories and users, so they need the permission of `kontiki alert list`.
       const isAdmin = authorizer.decidePath({ user, verb: 'post', path: '/kontiki/control' }).allowed;
       const visible = inScope.filter(({ object }) => (object ? maySee(authorizer, user, object) : isAdmin));
       return { items: visible.map(({ undiagnosed, ...alert }) => (isAdmin ? alert : { ...alert, ...undiagnosed })) };

@@ -91,7 +91,7 @@ export class ContainerCluster {
     const text = await this.#runWithRetry('exec', first, 'kontiki', 'kubeconfig', '--server', server);
     writeFileSync(kubeconfig, text, { mode: 0o600 });
     if (count > 1) {
-      const token = this.#run('exec', first, 'kontiki', 'token', 'create', '--machines', String(count - 1)).trim();
+      const token = this.#run('exec', first, 'kontiki', 'token', 'create', '--nodes', String(count - 1)).trim();
       const address = `${this.#run('exec', first, 'hostname', '-i').trim().split(' ')[0]}:7420`;
       // The engine inherits it. Every local user could read an argument.
       process.env.KONTIKI_TOKEN = token;

@@ -1,4 +1,4 @@
-/** `kontiki alerts`: active alerts and their notification status. */
+/** `kontiki alert list`: active alerts and their notification status. */
 
 import type { Command } from 'commander';
 import { quorumAlertId } from '../../cluster/alerts/cli.ts';

@@ -1,4 +1,4 @@
-/** The JSON output of `kontiki recover`: the directories and the recovery plan. Pure. */
+/** The JSON output of `kontiki quorum recover`: the directories and the recovery plan. Pure. */
 import type { Inspected, RecoveryPlan } from '../../cluster/backup/cli.ts';
 
 export const dirsShown = (inspected: readonly Inspected[]) =>

@@ -1,6 +1,6 @@
-/** The layout of help: commands by topic, aliases last and only for `--help`, then examples. */
+/** The layout of help: commands by topic, then examples. */
 import type { Command, Help, HelpConfiguration } from 'commander';
-import { capitalized, KontikiCommand, pathOf } from './command.ts';
+import { pathOf } from './command.ts';
 import { examples } from './examples.ts';
 import { placeText } from './places.ts';
 
@@ -15,11 +15,9 @@ export const topics: Record<string, readonly string[]> = {
   Development: ['dev'],
 };
 
-const aliasHeading = 'Aliases from earlier releases';
+const capitalized = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
 
-const targetOf = (command: Command) => (command instanceof KontikiCommand ? command.aliasOf : undefined);
-
-export const examplesOf = (command: Command): readonly string[] => examples[pathOf(targetOf(command) ?? command)] ?? [];
+export const examplesOf = (command: Command): readonly string[] => examples[pathOf(command)] ?? [];
 
 /** The arguments of a command, such as `<pvc> <file>`. */
 export const operandsOf = (command: Command): string => command.usage().replace(/^(\[options\] ?)?(\[command\] ?)?/, '');
@@ -46,13 +44,6 @@ function commandBlocks(command: Command, help: Help): Block[] {
   ];
 }
 
-function commandAliases(command: Command): Item[] {
-  if (targetOf(command)) return [];
-  const items = command.commands.filter(targetOf).map((alias): Item => [alias.name(), summaryOf(alias)]);
-  const implied = command instanceof KontikiCommand ? command.impliedVerb : undefined;
-  return implied ? [...items, [operandsOf(implied), `Same as ${pathOf(implied)}`]] : items;
-}
-
 /** Tools read these sections, so headings within one are indented and capitalized: none looks like a section or a command. */
 function section(title: string, blocks: readonly Block[], help: Help): string[] {
   const filled = blocks.filter(([, items]) => items.length > 0);
@@ -64,19 +55,13 @@ function section(title: string, blocks: readonly Block[], help: Help): string[] 
 }
 
 function formatHelp(command: Command, help: Help): string {
-  const withAliases = (blocks: Block[], aliases: Item[]): Block[] =>
-    command.args.includes('--help') ? [...blocks, [aliasHeading, aliases]] : blocks;
-  const optionItems = (options: Command['options']) => options.map((one): Item => [one.flags, help.optionDescription(one)]);
-  const options = withAliases(
-    [['', optionItems(help.visibleOptions(command))]],
-    optionItems(command.options.filter(({ hidden }) => hidden)),
-  );
+  const options = help.visibleOptions(command).map((one): Item => [one.flags, help.optionDescription(one)]);
   const shown = examplesOf(command).map((example) => `  ${example}`);
   return `${[
     `Usage: ${help.commandUsage(command)}`,
     help.boxWrap(descriptionOf(command), help.helpWidth ?? 80),
-    ...section('Commands', withAliases(commandBlocks(command, help), commandAliases(command)), help),
-    ...section('Options', options, help),
+    ...section('Commands', commandBlocks(command, help), help),
+    ...section('Options', [['', options]], help),
     ...(shown.length > 0 ? [`Examples:\n${shown.join('\n')}`] : []),
   ].join('\n\n')}\n`;
 }

@@ -1,6 +1,6 @@
 /** Where each command runs. Help shows it, and client/wrong-host.ts enforces it. A test demands an entry for every command. */
 import type { Command } from 'commander';
-import { KontikiCommand, pathOf } from './command.ts';
+import { pathOf } from './command.ts';
 
 /**
  * - `anywhere`: it needs only a kubeconfig, or nothing. Only these run on macOS and Windows.
@@ -39,7 +39,7 @@ export const places: Record<string, Place | Varying> = {
   ...all('anywhere', 'migrate', 'check-ingresses export import'),
   ...all('anywhere', 'setup', 'addresses backups alerts heartbeat dismiss'),
   ...all('anywhere', 'token', 'create list revoke'),
-  ...all('anywhere', 'upgrade', 'check start status pause resume rollback defaults'),
+  ...all('anywhere', 'upgrade', 'check start status pause resume rollback'),
   ...all('anywhere', 'volume', 'list purge move mirror accept-loss verify resolve evacuate import'),
   ...all('anywhere', 'volume backup', 'create list restore'),
 
@@ -66,7 +66,7 @@ export const places: Record<string, Place | Varying> = {
   'quorum recover': { text: texts.node, of: ({ from, output }) => (from || output ? 'host' : 'node') },
 };
 
-const entryOf = (command: Command) => places[pathOf((command instanceof KontikiCommand && command.aliasOf) || command)];
+const entryOf = (command: Command) => places[pathOf(command)];
 
 /** For a parsed command. */
 export function placeOf(command: Command): Place {

@@ -1,5 +1,5 @@
 /**
- * A file next to the data directory that records the cluster's backup target. `kontiki snapshot restore latest` needs it when
+ * A file next to the data directory that records the cluster's backup target. `kontiki backup restore latest` needs it when
  * there is no cluster, and often no data directory either. Like the data directory, only root can read it.
  */
 import type { NodeConfig } from '../../config/config.ts';

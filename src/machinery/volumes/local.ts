@@ -15,7 +15,7 @@ export const localFinalizer = 'kontiki.io/local-volume';
 export const localSize = 'kontiki.io/local-size';
 /** Used space as a quantity, updated periodically by the agent while a pod uses the volume. */
 export const usedSize = 'kontiki.io/used';
-/** The volume is created by `kontiki volume restore` instead of empty. */
+/** The volume is created by `kontiki volume backup restore` instead of empty. */
 export const awaitsBackup = 'kontiki.io/awaits-backup';
 /** The value of `awaitsBackup` for an upload that may be interrupted for days. */
 export const resumable = 'resumable';

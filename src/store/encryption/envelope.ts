@@ -13,7 +13,7 @@ import type { StoreRecord } from '../types.ts';
 const magic = Buffer.from('kontiki:sealed:1:');
 const idBytes = 16;
 /**
- * Random nonces of this length are safe for 2^32 values under one key. Values are not counted; `kontiki keys rotate --secrets` makes a
+ * Random nonces of this length are safe for 2^32 values under one key. Values are not counted; `kontiki key rotate --secrets` makes a
  * new key.
  */
 const nonceBytes = 12;

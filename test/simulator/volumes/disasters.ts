@@ -43,7 +43,7 @@ export async function injectDisasters(world: World, audit: Audit): Promise<void>
 const inject: Record<(typeof disasters)[number], (scene: Scene) => void> = {
   restoredRecord({ world, audit, snapshot: { record } }) {
     for (const node of world.nodes) world.takeDown(node, 8_000);
-    // `snapshot restore` marks the record. Restoring the control plane's disks from images does not.
+    // `backup restore` marks the record. Restoring the control plane's disks from images does not.
     const isMarked = world.chance(0.7);
     world.record = (isMarked && changedReplicaRecord(record, { type: 'restore' })) || { ...record };
     audit.onRecordRestored({ isMarked });

@@ -133,7 +133,7 @@ async function replaceMember(lab: Lab, lost: number, by: number): Promise<void> 
   await lab.eventually(
     `${name} removed`,
     async () => {
-      const members = JSON.parse(await on(by, 'members', '-o', 'json')) as { name: string }[];
+      const members = JSON.parse(await on(by, 'member', 'list', '-o', 'json')) as { name: string }[];
       if (!members.some((member) => member.name === name)) return true;
       await on(by, 'member', 'remove', name, '--force');
       return undefined;

@@ -46,7 +46,7 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
   const lab = new Lab();
   const run = new Run(lab, options);
   try {
-    await lab.kontiki('dev', 'up', '--no-ports', '--peers', String(options.peers), '--disk', String(diskMiB));
+    await lab.kontiki('dev', 'up', '--no-ports', '--nodes', String(options.peers), '--disk', String(diskMiB));
     await run.work();
   } catch (error) {
     run.problems.push(String((error as Error).stack ?? error));

@@ -35,7 +35,8 @@ test.before(async () => {
 });
 test.after(() => hosts.close());
 
-const names = async () => (JSON.parse(await first.run('kontiki members -o json')) as MemberView[]).map(({ name }) => name).sort();
+const names = async () =>
+  (JSON.parse(await first.run('kontiki member list -o json')) as MemberView[]).map(({ name }) => name).sort();
 
 test('a witness that cannot connect to the nodes behind NAT joins', async () => {
   assert.is(await first.run('kontiki member add --witness root@198.51.100.2'), 'rented is ready\n');

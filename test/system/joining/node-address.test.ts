@@ -54,9 +54,9 @@ test('after a restore in another network, the kubeconfig names the node instead 
   const backup = `${hosts.directory}/state`;
   await old.run(`echo 'api: {sharedAddress: 10.0.0.10}' >>/etc/kontiki/config.yaml; sh /run/kontiki install
     until kontiki kubeconfig | grep -q 10.0.0.10:; do sleep 0.2; done
-    kontiki backup key create ${backup}.key --yes; kontiki snapshot save ${backup}; sv force-stop kontiki || :`);
+    kontiki backup key create ${backup}.key --yes; kontiki backup create ${backup}; sv force-stop kontiki || :`);
   await moved.run(`ip address flush eth0; ip address add 10.1.0.1/24 dev eth0
-    sh /run/kontiki snapshot restore ${backup} --recovery-key ${backup}.key --yes; sh /run/kontiki install --node-external-ip 203.0.113.7`);
+    sh /run/kontiki backup restore ${backup} --recovery-key ${backup}.key --yes; sh /run/kontiki install --node-external-ip 203.0.113.7`);
   assert.match(await moved.run('kontiki status -o json'), '10.0.0.10');
   assert.is(await moved.server(), 'https://10.1.0.1:6443');
   assert.match(await readyNode(moved, 'status.addresses[?(@.type=="ExternalIP")].address'), '203.0.113.7');

@@ -43,7 +43,7 @@ test('the server is found at its new address', async () => {
   await home.run('sed -i s/10.0.0.1/10.0.0.9/ /etc/hosts');
 
   await until('the home has the new address', async () => {
-    const members = JSON.parse(await home.run('kontiki members -o json')) as MemberView[];
+    const members = JSON.parse(await home.run('kontiki member list -o json')) as MemberView[];
     return JSON.stringify(members.find(({ name }) => name === 'server')).includes('10.0.0.9');
   });
 });

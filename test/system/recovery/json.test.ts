@@ -1,4 +1,4 @@
-/** The JSON output of `kontiki recover` and `kontiki snapshot restore`: always exactly one document. */
+/** The JSON output of `kontiki quorum recover` and `kontiki backup restore`: always exactly one document. */
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,18 +26,18 @@ function kontiki(dir: string, nodeName: string, ...words: string[]) {
 
 test('recover reports directories and plan, changes nothing without --yes, and then reports what it did', async () => {
   await withDir(async (dir) => {
-    const none = kontiki(dir, 'one', 'recover', '--yes');
+    const none = kontiki(dir, 'one', 'quorum', 'recover', '--yes');
     assert.equal([none.status, none.output.done, none.output.problem, none.output.folders], [1, false, 'NothingToRecover', []]);
 
     const dataDir = join(dir, 'data');
     await writePeer(dataDir, { nodeName: 'one', members: ['one'], term: 2, entries, committed: 1, applied: 1 });
-    const asked = kontiki(dir, 'one', 'recover');
+    const asked = kontiki(dir, 'one', 'quorum', 'recover');
     assert.equal([asked.status, asked.output.done, asked.output.problem], [1, false, 'Usage']);
     assert.match(asked.output.message, /nothing was changed/);
     assert.is(asked.output.folders[0].last.index, 2);
     assert.equal([asked.output.plan.log, asked.output.plan.uncertain[0].index], [dataDir, 2]);
 
-    const { status, output, stderr } = kontiki(dir, 'one', 'recover', '--yes');
+    const { status, output, stderr } = kontiki(dir, 'one', 'quorum', 'recover', '--yes');
     assert.equal([status, stderr, output.done, output.outcome.formerClusterId], [0, '', true, 'old']);
     assert.equal([output.plan, output.folders], [asked.output.plan, asked.output.folders]);
   });
@@ -47,10 +47,10 @@ test('restore reports the snapshot, then the new cluster', async () => {
   await withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(entries)));
-    const asked = kontiki(dir, 'fresh', 'snapshot', 'restore', file);
+    const asked = kontiki(dir, 'fresh', 'backup', 'restore', file);
     assert.equal([asked.status, asked.output.done, asked.output.problem], [1, false, 'Usage']);
     assert.is(asked.output.snapshot.objects.nodes, 3);
-    const { status, output } = kontiki(dir, 'fresh', 'snapshot', 'restore', file, '--yes');
+    const { status, output } = kontiki(dir, 'fresh', 'backup', 'restore', file, '--yes');
     assert.equal([status, output.done, output.snapshot], [0, true, asked.output.snapshot]);
     assert.equal(output.outcome.nodes.sort(), [...members].sort());
   });

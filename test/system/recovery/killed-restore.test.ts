@@ -24,7 +24,7 @@ function killedAt(file: string, dir: string, moment: string): Promise<void> {
   const config = `${dir}.json`;
   writeFileSync(config, JSON.stringify({ nodeName: 'fresh', nodeIp: '10.1.0.1', dataDir: dir }));
   return new Promise((resolve, reject) => {
-    const restore = ['snapshot', 'restore', file, '--config', config, '--yes'];
+    const restore = ['backup', 'restore', file, '--config', config, '--yes'];
     const child = spawn('./kontiki', restore, { stdio: ['ignore', 'ignore', 'inherit'] });
     child.on('error', reject);
     child.on('close', () => {

@@ -57,7 +57,7 @@ export class Cluster {
   /** Makes a node that is off the only member of a cluster with the state of this snapshot. */
   async restore(node: Node, snapshot: string, clusterKey: string): Promise<void> {
     await this.on(node, 'reset', '--yes');
-    await this.on(node, 'snapshot', 'restore', '--yes', '--cluster-key', clusterKey, snapshot);
+    await this.on(node, 'backup', 'restore', '--yes', '--cluster-key', clusterKey, snapshot);
     await this.powerOn(node);
     await this.#importImage();
   }

@@ -20,7 +20,7 @@ test.before(async () => {
   await cluster.up();
   await Promise.all(restored.map((database) => database.create()));
   const [snapshot, key] = [join(lab.dir, 'state.snapshot'), join(lab.dir, 'cluster.key')];
-  await cluster.on('peer-1', 'snapshot', 'save', snapshot);
+  await cluster.on('peer-1', 'backup', 'create', snapshot);
   copyFileSync(cluster.dataPath('peer-1', 'cluster.key'), key);
   for (const node of ['peer-2', 'peer-1', 'peer-2', 'peer-1'] as const) {
     await cluster.kontiki('volume', 'move', moved.claim, '--to', node);
@@ -72,7 +72,7 @@ test('after a recovery, a node that joins again serves its replicas, whether it 
   await Promise.all(both.map((database) => database.create()));
   await cluster.powerOff('peer-2', 'peer-3');
   await lab.dev('stop', 'peer-1');
-  await cluster.on('peer-1', 'recover', '--yes');
+  await cluster.on('peer-1', 'quorum', 'recover', '--yes');
   await cluster.powerOn('peer-1');
   // The controller ends the terms of the removed nodes. It must not drop their replicas from the record.
   for (const database of both) await database.until('no writer', ({ writer }) => writer === undefined);

@@ -9,7 +9,7 @@ const program = kontikiProgram();
 /** `kontiki` where a shell expects a command, with the words up to the end of that command. */
 const invocation = /(?:^[$#]? *|[|&;(] *|\b(?:sudo|sh|exec(?: -i)? kontiki) )(?:\.\/)?kontiki ([^|&;()>#]+)/g;
 
-/** What is wrong with the words after `kontiki`. Hidden aliases count as wrong: the manual uses what `--help` lists. */
+/** What is wrong with the words after `kontiki`. Hidden commands count as wrong. */
 function problemOf(words: string[], command: Command = program): string | undefined {
   const help = command.createHelp();
   const [first = '', ...rest] = words;

@@ -20,12 +20,20 @@ test('each asks the cluster of the context that is named, as its user', () =>
   withMockApi(refusal, async (world) => {
     const access = ['--kubeconfig', twoContexts(world), '--context', 'live'];
     const commands = [
-      ...['members', 'version', 'alerts', 'member add', 'member remove a', 'member remove a --stolen', 'member promote a'],
-      ...['member demote a', 'member auto a', 'token create', 'token list', 'token revoke a', 'keys rotate'],
-      ...['keys rotate --authority', 'upgrade status', 'upgrade --undo', `upgrade ${world.write('program', 'x')}`],
-      `snapshot save ${join(world.dir, 'saved')}`,
+      ...[
+        'member list',
+        'version',
+        'alert list',
+        'member add',
+        'member remove a',
+        'member remove a --stolen',
+        'member promote a',
+      ],
+      ...['member demote a', 'member auto a', 'token create', 'token list', 'token revoke a', 'key rotate'],
+      ...['key rotate --ca', 'upgrade status', 'upgrade rollback', `upgrade start ${world.write('program', 'x')}`],
+      `backup create ${join(world.dir, 'saved')}`,
     ].map((command) => [...command.split(' '), ...access]);
-    for (const words of [...commands, ['upgrade', ...access, 'status']]) {
+    for (const words of commands) {
       assert.match(await failureOf(...words), /cluster-admin/, words.join(' '));
       const asked = world.asked.splice(0).map(({ path, headers }) => [path, headers.authorization]);
       assert.equal(asked, [['/kontiki/control', 'Bearer of-live']], words.join(' '));
@@ -34,7 +42,7 @@ test('each asks the cluster of the context that is named, as its user', () =>
 
 test("a backup to the cluster's target is not made by another cluster's daemon", () =>
   withMockApi(refusal, async (world) => {
-    assert.match(await failureOf('snapshot', 'save', '--kubeconfig', twoContexts(world)), /cluster-admin/);
+    assert.match(await failureOf('backup', 'create', '--kubeconfig', twoContexts(world)), /cluster-admin/);
     assert.equal(
       world.asked.map(({ path }) => path),
       ['/kontiki/control'],
@@ -45,8 +53,11 @@ test('a kubeconfig without a current context, and one of another Kubernetes, are
   withMockApi({ ...refusal, code: 404, reason: 'NotFound', details: {} }, async ({ cluster, write, dir }) => {
     const config = kubeconfigOf('other', cluster, { token: 'a' });
     const undecided = write('undecided', { ...config, 'current-context': '' });
-    assert.match(await failureOf('members', '--kubeconfig', undecided), /no current context: .* --context; it has other$/);
-    for (const words of [['members'], ['snapshot', 'save', join(dir, 'saved')]])
+    assert.match(await failureOf('member', 'list', '--kubeconfig', undecided), /no current context: .* --context; it has other$/);
+    for (const words of [
+      ['member', 'list'],
+      ['backup', 'create', join(dir, 'saved')],
+    ])
       assert.match(await failureOf(...words, '--kubeconfig', write('config', config)), /is not Kontiki/);
   }));
 
@@ -55,7 +66,7 @@ test('upgrade chunks and the upgrade request share one connection, which a load 
   const answer = () => (++count <= 3 ? { has: count * 2 ** 20 } : refusal);
   return withMockApi(answer, async (world) => {
     const file = world.write('program', 'x'.repeat(3 * 2 ** 20));
-    assert.match(await failureOf('upgrade', file, '--kubeconfig', twoContexts(world)), /cluster-admin/);
+    assert.match(await failureOf('upgrade', 'start', file, '--kubeconfig', twoContexts(world)), /cluster-admin/);
     assert.equal([world.asked.length, new Set(world.asked.map(({ from }) => from)).size], [4, 1]);
   });
 });
@@ -65,7 +76,7 @@ test('chunks that alternate between two nodes are not resent forever', () => {
   const answer = () => (++count > 100 ? refusal : { has: (count % 2) * 2 ** 20 });
   return withMockApi(answer, async (world) => {
     const file = world.write('program', 'x'.repeat(3 * 2 ** 20));
-    assert.match(await failureOf('upgrade', file, '--kubeconfig', twoContexts(world)), /makes no progress.*--server/);
+    assert.match(await failureOf('upgrade', 'start', file, '--kubeconfig', twoContexts(world)), /makes no progress.*--server/);
   });
 });
 

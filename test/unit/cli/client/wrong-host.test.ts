@@ -18,7 +18,7 @@ const addresses = [
 ];
 const nodeList = { metadata: {}, items: [{ metadata: { name: 'one' }, status: { addresses } }] };
 const forbidden = { kind: 'Status', status: 'Failure', code: 403, reason: 'Forbidden', message: 'no' };
-const nodeCommands = ['logs', 'reset', 'quorum recover', 'recover', 'image pin web', 'image unpin web', 'image export web f'];
+const nodeCommands = ['logs', 'reset', 'quorum recover', 'image pin web', 'image unpin web', 'image export web f'];
 
 const failureOf = (line: string) => printed(...line.split(' ')).catch((error) => error);
 const notesOf = (line: string) => printedBy(() => failureOf(line), process.stderr);

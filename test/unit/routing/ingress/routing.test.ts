@@ -102,22 +102,16 @@ test('paths are written as clients send them; what cannot be served is reported'
 });
 
 test('ingress-nginx annotations are parsed carefully, and reported where they are not understood', () => {
+  const requestHeaders = [{ verb: 'del', name: 'Authorization', value: '' }];
+  const rewriting = (expression: string, to: string) => ({ path: '', paths: [{ match: `^(?i:^${expression}).*`, to }] });
   const table: [path: string, annotations: Record<string, string>, expected: object][] = [
-    ['/app(/|$)(.*)', { 'rewrite-target': '/$2', 'use-regex': 'true' }, { path: '/app', rewrite: { from: '/app', to: '/' } }],
-    ['/app/(.*)', { 'rewrite-target': '/new/$1' }, { path: '/app', rewrite: { from: '/app', to: '/new/' } }],
+    ['/app(/|$)(.*)', { 'rewrite-target': '/$2', 'use-regex': 'true' }, rewriting('/app(/|$)(.*)', '/\\2')],
+    ['/app/(.*)', { 'rewrite-target': '/new/$1' }, rewriting('/app/(.*)', '/new/\\1')],
+    ['/app', { 'rewrite-target': '/' }, rewriting('/app', '/')],
+    ['/v[0-9]+/.*', { 'use-regex': 'true' }, { path: '' }],
+    ['/a(b|c)/(.*)', {}, { problem: 'PathNotSupported' }],
     ['/(.*)', {}, { path: '' }],
-    ['/api/?(.*)', { 'rewrite-target': '/$1', 'use-regex': 'true' }, { path: '/api', rewrite: { from: '/api', to: '/' } }],
-    ['/?(.*)', { 'rewrite-target': '/$1' }, { path: '', rewrite: { from: '', to: '/' } }],
-    ['/()(.*)', { 'rewrite-target': '/$2' }, { path: '', rewrite: { from: '', to: '/' } }],
-    ['/api/.*', { 'use-regex': 'true' }, { path: '/api' }],
     ['/.*', {}, { path: '' }],
-    ['/v[0-9]+/.*', { 'use-regex': 'true' }, { problem: 'PathNotSupported' }],
-    ['/api/v1.0', { 'use-regex': 'true' }, { path: '/api/v1.0' }],
-    ['/api/.*', { 'rewrite-target': '/$1' }, { problem: 'PathNotSupported' }],
-    ['/app', { 'rewrite-target': '/' }, { path: '/app', rewrite: { to: '/' } }],
-    ['/a(b|c)/(.*)', { 'rewrite-target': '/$2' }, { problem: 'PathNotSupported' }],
-    ['/app', { 'rewrite-target': '/$2' }, { problem: 'PathNotSupported' }],
-    ['/app/(.*)', { 'rewrite-target': '/$2' }, { problem: 'PathNotSupported' }],
     ['/', { 'rewrite-target': '/x if TRUE\n  http-request deny' }, { path: '', problem: 'AnnotationIgnored' }],
     ['/', { 'proxy-body-size': '8m', 'proxy-read-timeout': '120' }, { path: '', bodyBytesMax: 8_388_608, answerSeconds: 120 }],
     ['/', { 'proxy-read-timeout': '3600', 'proxy-send-timeout': '60' }, { path: '', answerSeconds: 3_600 }],
@@ -130,17 +124,17 @@ test('ingress-nginx annotations are parsed carefully, and reported where they ar
     [
       '/',
       { 'auth-type': 'digest', 'auth-secret': 'users' },
-      { path: '', sources: [], login: 'default_users_auth-file', problem: 'AccessClosed' },
+      { path: '', requestHeaders, sources: [], login: 'default_users_auth-file', problem: 'AccessClosed' },
     ],
     [
       '/',
       { 'auth-type': 'basic', 'auth-secret': 'other/users' },
-      { path: '', sources: [], login: 'default_users_auth-file', problem: 'AccessClosed' },
+      { path: '', requestHeaders, sources: [], login: 'default_users_auth-file', problem: 'AccessClosed' },
     ],
     [
       '/',
       { 'auth-type': 'basic', 'auth-secret': 'default/users' },
-      { path: '', login: 'default_users_auth-file', problem: 'UsersMissing' },
+      { path: '', requestHeaders, login: 'default_users_auth-file', problem: 'UsersMissing' },
     ],
     [
       '/',
