@@ -97,7 +97,6 @@ Internal annotations on nodes:
   driver-folders: [CSINode, "each driver's socket directory, as JSON"]
   managed-role-label: [Node, "Kontiki set the control-plane label, and may remove it"]
   network-policies: [Node, whether CNI plugins enforce network policies instead of the agent]
-  host-firewall: [Node, "`true` while its host's firewall restricts the clients of Services"]
   network-probe: [Node, "the result of the pod network probe, as JSON"]
   pod-paths: [Node, how it sends pod traffic to each other node]
   address-report: [Node, "its subnets in the load balancer pool, and what keeps it from serving addresses"]

@@ -30,6 +30,7 @@ import { ownsKernel } from './capacity/kernel-defaults.ts';
 import { createCgroups } from './cgroups/cgroups.ts';
 import { chooseRuntime } from './composition/chosen-runtime.ts';
 import { containerCheckOf } from './composition/containers.ts';
+import { migrateNodeFiles } from './migration.ts';
 import { allocatableOf } from './node-status/node-object.ts';
 
 /** Less than the daemon's timeout for stopping an agent. */
@@ -117,6 +118,7 @@ async function main(): Promise<void> {
   const { dataDir, podsMax, capacity } = options;
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   await succeedAgent(options.agentSocket);
+  await migrateNodeFiles(dataDir, logger);
   await raiseInotifyInstances(podsMax, logger);
   const cgroups = await createCgroups({ root: options.cgroupRoot });
   // Started while this process is small, because a fork copies its memory map.

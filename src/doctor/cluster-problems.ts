@@ -7,7 +7,7 @@ import { type Finding, good, unknown, warning } from './finding.ts';
 const shownMax = 30;
 
 export function examineProblems(list: ProblemList): Finding[] {
-  // Scripts look for the findings about backups, which releases before 1.1.0 had too.
+  // Scripts look for the findings about backups.
   const { backups = [], cluster = [] } = Object.groupBy(list.items, ({ id }) =>
     areaOf(id) === 'backups' ? 'backups' : 'cluster',
   );

@@ -28,7 +28,7 @@ export interface NetworkState {
 export interface OwnTable {
   family: Family;
   content: Content;
-  /** Not so with an agent of a release before 1.2.0, or one that is stopped or has failed to apply the client filter. */
+  /** Not so until an agent has applied the client filter. */
   isFiltered: boolean;
 }
 

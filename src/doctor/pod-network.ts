@@ -4,10 +4,9 @@ import type { NodeConfig } from '../config/config.ts';
 import { OperationalError } from '../host/errors.ts';
 import { errorMessage } from '../lib/errors.ts';
 import { type ConnectionResult, networkFix } from '../machinery/network/network-probe.ts';
-import { isReason } from '../machinery/values/status.ts';
 import { listed } from '../machinery/values/words.ts';
 import { NetworkDir, pluginProgram } from '../network/index.ts';
-import { type Finding, good, problem, unknown, warning } from './finding.ts';
+import { type Finding, good, problem, warning } from './finding.ts';
 
 type Settings = Pick<NodeConfig['agent'], 'network' | 'cni'>;
 
@@ -48,8 +47,6 @@ export async function examinePodTraffic({ network }: Settings, test: () => Promi
   try {
     result = await test();
   } catch (error) {
-    // During an upgrade, the agent of a release up to 0.2.0 may still run.
-    if (error instanceof Error && isReason(error.cause, 'NotFound')) return [unknown(about, 'the agent runs an earlier release')];
     return [problem(about, `the agent failed to send probes: ${errorMessage(error)}`, 'kontiki logs')];
   }
   const { paths, unprobed, problem: known } = result;

@@ -16,8 +16,8 @@ export interface JsonPollerOptions {
 
 /** A longer response counts as none. */
 const responseBytesMax = 16_384;
-/** The body is one line of JSON. Releases up to e16c4e04 send it as one chunk. */
-const wholeResponse = /^HTTP\/1\.1 200 .*?\r\n\r\n(?:(\{.*\})|[\da-f]+\r\n(\{.*\})\r\n0\r\n\r\n)$/s;
+/** The body is one line of JSON. */
+const wholeResponse = /^HTTP\/1\.1 200 .*?\r\n\r\n(\{.*\})$/s;
 
 /** Resolves with the object in the body; undefined if there is none in time, or after an abort. Calls must not overlap. */
 type Poll = (signal?: AbortSignal) => Promise<unknown>;
@@ -68,7 +68,7 @@ export function jsonPoller({ sockets, socketPath, url, clock, timeoutMs }: JsonP
 function bodyOf(response: string): unknown {
   const match = wholeResponse.exec(response);
   try {
-    return match ? JSON.parse((match[1] ?? match[2])!) : undefined;
+    return match ? JSON.parse(match[1]!) : undefined;
   } catch {
     // A part of the body may end with a brace too.
     return undefined;

@@ -30,7 +30,7 @@ export const imageNodesReader =
     return (JSON.parse(await textOf(answer)) as ImageNodes).nodes;
   };
 
-/** Whether any workload of the cluster names the image by one of these normalized names. An API server of 1.2.0 ignores `only`. */
+/** Whether any workload of the cluster names the image by one of these normalized names. */
 export type IsImageNamed = (names: readonly string[], signal: AbortSignal, only?: 'batch/cronjobs') => Promise<boolean>;
 
 export const namedImageReader =

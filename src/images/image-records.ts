@@ -45,7 +45,7 @@ interface Names {
   digests: Record<string, string>;
 }
 
-const recordFormat: FileFormat = {
+export const recordFormat: FileFormat = {
   shape: shape.object({
     id: shape.string,
     config: shape.object(),
@@ -55,7 +55,7 @@ const recordFormat: FileFormat = {
   fix: 'if the image is gone, pull or import it again',
 };
 
-const configFormat: FileFormat = {
+export const configFormat: FileFormat = {
   shape: shape.object({ rootfs: shape.optional(shape.object({ diff_ids: shape.list(shape.string) })) }),
   fix: 'remove the image, and pull or import it again',
 };
@@ -87,7 +87,7 @@ export class ImageRecords {
     for (const name of await readdir(join(this.#dir, 'records'))) {
       const file = join(this.#dir, 'records', name);
       const record = await this.#readRecord(file);
-      if (record) this.#records.set(record.id, await this.#withVolumes(record));
+      if (record) this.#records.set(record.id, record);
       else await rm(file, { force: true });
     }
 
@@ -143,18 +143,6 @@ export class ImageRecords {
     return parseStored<OriginalConfig>(file, await readFile(file, 'utf8'), configFormat);
   }
 
-  /** Records of releases up to 0.2.0 lack the image's `VOLUME`s and `HEALTHCHECK`. They stay unknown if the original config cannot be read. */
-  async #withVolumes(record: ImageRecord): Promise<ImageRecord> {
-    if (record.config.volumes && record.config.healthcheck) return record;
-    try {
-      const { config } = await this.#readConfig(record.id);
-      return { ...record, config: { ...runConfigOf(config), ...record.config } };
-    } catch (error) {
-      this.#logger.warn({ image: record.id, error }, 'failed to read the original config of an image');
-      return record;
-    }
-  }
-
   all(): ImageRecord[] {
     return [...this.#records.values()];
   }
@@ -168,7 +156,7 @@ export class ImageRecords {
     return readFile(this.#configFile(id)).catch(ignoring('ENOENT'));
   }
 
-  /** The documents that prove repository@digest. Undefined when nothing does, as for images that a release before 0.2.0 has pulled. */
+  /** The documents that prove repository@digest. Undefined if none are stored. */
   async documents(digestName: string): Promise<string[] | undefined> {
     const text = await readOptional(this.#manifestFile(digestName));
     return parseDisposable(text, shape.list(shape.string));

@@ -33,7 +33,7 @@ export { type ImagePeers, type ImageQuery, imagesService, peersQuery, type Reque
 export type { DiskUsage, GarbagePolicy } from './garbage.ts';
 export { diskUsage } from './image-collector.ts';
 export { holdersOf, ImageMarks } from './image-marks.ts';
-export type { ImageRecord } from './image-records.ts';
+export { configFormat, type ImageRecord, recordFormat } from './image-records.ts';
 export { ImageRetention, type KeptRecords } from './image-retention.ts';
 export { runConfigOf } from './manifest.ts';
 export { RegistriesFile, unmirroredHosts } from './registry/registries-file.ts';

@@ -17,7 +17,7 @@ export interface ImageConfig {
   volumes?: string[];
   /** Its `HEALTHCHECK`; the test is empty without one. Unset: unknown. */
   healthcheck?: Healthcheck;
-  /** The TCP ports of its `EXPOSE`. Unset: none, or recorded by a release before 1.0.0. */
+  /** The TCP ports of its `EXPOSE`. Unset: none, or unknown. */
   ports?: number[];
 }
 

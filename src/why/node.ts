@@ -6,7 +6,7 @@ import { commandRemedy } from '../machinery/diagnosis/advice.ts';
 import { findingOn } from '../machinery/diagnosis/findings.ts';
 import type { PodDisruptionBudget } from '../machinery/kinds/kind-types.ts';
 import type { Node, Pod } from '../machinery/kinds/types.ts';
-import { currentProbeCondition, networkFix } from '../machinery/network/network-probe.ts';
+import { networkFix, probeCondition } from '../machinery/network/network-probe.ts';
 import { fullDiskOf, fullDiskText, refusalText } from '../machinery/nodes/full-disk.ts';
 import { pressuresOf } from '../machinery/nodes/pressure.ts';
 import { conditionOf } from '../machinery/objects/conditions.ts';
@@ -62,7 +62,7 @@ export async function explainNode(node: Node, sources: Sources): Promise<Explana
   if (state === 'ready' && pressuresOf(node).length > 0) state += caveats.pressure;
   const refusal = sources.diskPressure();
   if (refusal) why.push(`${refusalText}: ${refusal}`);
-  const network = currentProbeCondition(node);
+  const network = probeCondition(node);
   if (network?.reason === 'PeerUnreachable') why.push(withoutPeriod(network.message ?? ''));
   if (network && network.reason !== 'PodNetworkReady') fixes.push(networkFix(network.reason));
   if (node.spec?.unschedulable) {

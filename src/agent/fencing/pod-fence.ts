@@ -52,7 +52,7 @@ export class PodFence {
     this.#parts = parts;
     this.#cgroupDir = cgroupDir;
     this.#leasedFiles = parts.leaseGuard?.leasedFilesOf(context.uid) ?? [];
-    // An earlier agent may have recorded an exemption without applying it. Up to 1.2.0, it gave the guard no mounts.
+    // An earlier agent may have recorded an exemption without applying it. Guard entries that 1.2.0 stored lack the mounts.
     const isInDoubt = mayRunUnfenced(context.pod()) || parts.driverVolumes.hasAttached(context.uid);
     this.#applied = isInDoubt ? undefined : policyOf(context.pod());
   }

@@ -56,7 +56,7 @@ export class NodeLayout {
   /** Call before any pod worker runs. */
   async start(): Promise<void> {
     await this.#try('create the log directories', () => this.#logs.prepare());
-    await this.#try('clean up after pods that an earlier release deleted', () => this.#removeLeftovers());
+    await this.#try('remove the logs and namespace names of pods that are gone', () => this.#removeLeftovers());
     this.#task.start();
   }
 
@@ -64,7 +64,7 @@ export class NodeLayout {
     return this.#task.stop();
   }
 
-  /** For a pod of an earlier agent, perhaps of a release before 1.0.0. Does not wait for the API. */
+  /** For a pod of an earlier agent. Does not wait for the API. */
   async adopt(record: PodRecord, { hasSandbox }: { hasSandbox: boolean }): Promise<void> {
     const { pod, containers } = record;
     for (const [container, { last, current }] of Object.entries(containers)) {
@@ -124,7 +124,7 @@ export class NodeLayout {
     await this.#logs.remove(podUid);
   }
 
-  /** After a rollback, a release before 1.0.0 removes only a deleted pod's own directory. */
+  /** Removes the logs and namespace names that belong to no pod's directory. */
   async #removeLeftovers(): Promise<void> {
     const { dataDir } = this.#options;
     const present = await listPods(dataDir);

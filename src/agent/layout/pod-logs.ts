@@ -1,13 +1,12 @@
 /**
- * Container logs under the kubelet's names. All other code, and releases before 1.0.0, reach them through the symlink
+ * Container logs under the kubelet's names. All other code reaches them through the symlink
  * `pods/UID/CONTAINER`. The calls are synchronous: each takes less time than a thread hop, and pods wait for them.
  */
-import { existsSync, lstatSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { removeData, routinely } from '../../lib/removal.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
-import { correctLogModes } from '../pod-facts/linux/log-rotation.ts';
 import { type ContainerRun, podPaths } from '../pod-facts/record.ts';
 import { addLink, namesIn, removeOwnLink, targetOf } from './host-entries.ts';
 import { containerLogName, logDirNames, logRootOf, podLogName, podUidIn } from './names.ts';
@@ -37,17 +36,15 @@ export class PodLogs {
     }
   }
 
-  /** Creates a container's directory. That of a release before 1.0.0 is moved, which its writer does not notice. */
+  /** Creates a container's directory. */
   addContainer(pod: Pod, container: string): void {
     const ofPod = join('pods', podLogName(pod));
     const dir = join(this.#root, ofPod, container);
     const link = join(podPaths(this.#options.dataDir, pod.metadata.uid!).dir, container);
 
     mkdirSync(dir, { recursive: true, mode: 0o755 });
-    if (lstatSync(link, { throwIfNoEntry: false })?.isDirectory()) renameSync(link, dir);
     addLink(relative(dirname(link), dir), link);
     this.#onHost((host) => addLink(dirname(dir), join(host, ofPod)));
-    correctLogModes(dir);
   }
 
   /** Links the log of a run into `containers`. Call once the file exists: some shippers do not retry a dangling link. */

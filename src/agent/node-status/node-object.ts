@@ -21,7 +21,7 @@ export interface NodeFacts {
   /** Default: the address in the options. */
   nodeIps?: readonly string[];
   hostInfo: Omit<HostInfo, 'usage'>;
-  /** The runtime's version, for example `kontiki://1.0.0`, as shown in Node.status. */
+  /** The runtime's version, for example `kontiki://VERSION`, as shown in Node.status. */
   runtimeVersion: string;
   kubeletVersion: string;
   images: readonly Image[];
@@ -159,8 +159,6 @@ function conditions({ notReady, network, pressure, nowMs, conditions: known }: N
     const lastTransitionTime = before?.status === status && before.lastTransitionTime ? before.lastTransitionTime : now;
     return { type, status, reason, message, lastHeartbeatTime: now, lastTransitionTime };
   };
-  // After a rollback, a release up to 0.2.0 corrects this message. That write shows that the network condition is no longer maintained.
-  const probed = network ? '. Pod network probe enabled' : '';
   return [
     pressure.has('MemoryPressure')
       ? make('MemoryPressure', true, 'KubeletHasInsufficientMemory', 'kubelet has insufficient memory available')
@@ -174,7 +172,7 @@ function conditions({ notReady, network, pressure, nowMs, conditions: known }: N
     ...(network ? [make(networkConditionType, network.isUnavailable, network.reason, network.message)] : []),
     notReady
       ? make('Ready', false, notReady.reason, notReady.message)
-      : make('Ready', true, 'KubeletReady', `kubelet is posting ready status${probed}`),
+      : make('Ready', true, 'KubeletReady', 'kubelet is posting ready status'),
   ];
 }
 

@@ -198,7 +198,7 @@ export class NodeStatusUpdater {
     this.#batch?.cancel();
   }
 
-  /** Removes what the probe has published: the next agent may be of a release that would leave it there forever. */
+  /** Removes what the probe has published: other nodes must not probe this one while no agent answers. */
   async withdrawProbe(signal: AbortSignal): Promise<void> {
     if (!probeCondition(this.#node)) return;
     const { client, options } = this.#options;

@@ -7,7 +7,6 @@ import type { Image, ImageStore } from '../../images/index.ts';
 import { ignoring } from '../../lib/errors.ts';
 import { mountsAt } from '../../lib/files/mount-table.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import { recentMs } from '../../machinery/diagnosis/counters.ts';
 import type { Container } from '../../machinery/kinds/types.ts';
 import type { Evidence, EvidenceRequest } from '../../machinery/pods/evidence.ts';
 import { badRequest } from '../../machinery/values/status.ts';
@@ -91,7 +90,7 @@ async function lastLines(file: string, nowMs: number, signal: AbortSignal): Prom
     }
     parts = [];
   }
-  return { log, logAges, recentLines: logAges.filter((age) => age * 1_000 < recentMs).length };
+  return { log, logAges };
 }
 
 async function inspect(target: Target, image: Image | undefined, request: EvidenceRequest): Promise<Evidence> {

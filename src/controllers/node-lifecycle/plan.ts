@@ -147,7 +147,7 @@ export function lostConditions(node: Node, lost: Lost, nowMs: number): NodeCondi
   return changed ? conditions : undefined;
 }
 
-/** The conditions without that of the pod network probe, if the node was rolled back to a release without one. Otherwise undefined. */
+/** The conditions without that of the pod network probe, if the node is back without one. Otherwise undefined. */
 export function withoutStaleProbe(node: Node): NodeCondition[] | undefined {
   const stale = staleProbeCondition(node);
   return stale && node.status?.conditions?.filter((condition) => condition !== stale);

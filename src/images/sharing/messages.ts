@@ -42,11 +42,11 @@ export type ImageQuery =
   | { image: string; proof?: string }
   /** Whether an image of this name exists. Answered only for control-plane nodes. */
   | { has: string }
-  /** Which of these layers exist, by layerToken. Releases before 1.0.0 ignore `onlyPublic`. */
+  /** Which of these layers exist, by layerToken. */
   | { layers: string[]; onlyPublic?: boolean }
   /** The layer's tar from this byte on. */
   | { layer: string; from: number }
-  /** Whether the requester can follow this node's download with this id: see downloads.ts. Releases before 1.2.0 refuse it. */
+  /** Whether the requester can follow this node's download with this id: see downloads.ts. */
   | { download: string }
   /** That download's blob from this byte on, as it arrives. `token` is the layerToken of its secret. */
   | { relay: string; token: string; from: number };

@@ -24,7 +24,7 @@ export interface ServedImagesOptions {
   downloads: Downloads;
 }
 
-/** The credential marks that may use an image. Undefined if a release before 0.2.0 pulled it, so its access is unknown. */
+/** The credential marks that may use an image. Undefined for a pulled image without marks, whose access is unknown. */
 export function openTo(
   id: string,
   { records, marks }: Pick<ServedImagesOptions, 'records' | 'marks'>,

@@ -4,7 +4,7 @@ import type { Node } from '../kinds/types.ts';
 import { jsonIn } from '../objects/annotation-json.ts';
 
 export const devicesAnnotation = 'kontiki.io/devices';
-/** The states of devices, as JSON. Agents of releases before 0.2.0 do not write it. */
+/** The states of devices, as JSON. */
 export const deviceStatesAnnotation = 'kontiki.io/device-states';
 
 export interface DeviceState {

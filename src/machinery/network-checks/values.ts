@@ -1,6 +1,6 @@
 /**
- * Checks the fields that a node's network reads. The API accepts spellings that nft does not, and a release before 1.2.0 may have
- * stored anything. A check returns the value in canonical form, which is the same object if nothing changes, or a Fault. Pure.
+ * Checks the fields that a node's network reads. The API accepts spellings that nft does not, and objects that were stored before
+ * 1.2.0 may hold anything. A check returns the value in canonical form, which is the same object if nothing changes, or a Fault. Pure.
  */
 import { canonicalCidr, canonicalIp } from '../../lib/net/addresses.ts';
 import { fixText } from '../diagnosis/hints.ts';

@@ -8,7 +8,7 @@ import { AddressPool } from './address-pool.ts';
 export const addressReportAnnotation = 'kontiki.io/address-report';
 
 export interface AddressReport {
-  /** The writer's `kubeletVersion`. After a rollback nobody removes the report. */
+  /** The writer's `kubeletVersion`. The report counts only while the Node has that version. */
   version: string;
   /** The node's subnets that overlap the pool. */
   subnets: Subnet[];
@@ -51,7 +51,7 @@ type ParsedReport = AddressReport & { ranges: AddressPool[] };
 /** Each ranking reads the reports of all nodes for each address. */
 const parsed = new WeakMap<Node, ParsedReport | undefined>();
 
-/** Undefined for a node of a release before 1.2.0, and for a malformed value. */
+/** Undefined until the node's agent has reported, and for a malformed value. */
 export function addressReportOf(node: Node): ParsedReport | undefined {
   if (parsed.has(node)) return parsed.get(node);
 

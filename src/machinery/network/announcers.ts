@@ -33,7 +33,7 @@ export function announcersOf(ip: string, eligible: readonly Node[], isDedicated:
   const plain = byHash(ip, withMostPorts(eligible));
   const usable = eligible.filter((node) => !isUnusable(obstaclesAt(node, ip)));
 
-  // A node without a report ranks by the hash alone, as releases before 1.2.0 do. So it takes no address that another leaves to it.
+  // Nothing is known about a node without a report, so it takes no address that another leaves to it.
   const willing = usable.filter((node) => node === plain[0] || obstaclesAt(node, ip));
   const costs = new Map(byHash(ip, withMostPorts(willing)).map((node) => [node, costOf(obstaclesAt(node, ip))]));
   if (costs.size === 0) return plain;

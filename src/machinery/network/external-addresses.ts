@@ -4,7 +4,7 @@ import { canonicalIp } from '../../lib/net/addresses.ts';
 import type { KubeObject } from '../kinds/types.ts';
 import { jsonIn } from '../objects/annotation-json.ts';
 
-/** ExternalAddresses in JSON. It is an annotation of ClusterSettings and no key, since earlier releases refuse unknown keys. */
+/** ExternalAddresses in JSON. It is an annotation of ClusterSettings. */
 export const externalAddressesAnnotation = 'kontiki.io/external-addresses';
 
 export interface ExternalAddresses {

@@ -18,7 +18,7 @@ type Kept = [start: number, end: number];
 type Members = Record<string, unknown>;
 
 export interface ListChange extends KubeObject {
-  /** The previous version. A release before 0.2.0 may have sent it with items that this view omits, which `length` reveals. */
+  /** The previous version, and the length of its list. */
   since: { resourceVersion: string | undefined; length: number };
 }
 

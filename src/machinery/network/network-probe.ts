@@ -12,7 +12,7 @@ export const networkConditionType = 'NetworkUnavailable';
 export interface ProbeReport {
   /** The pod IP addresses at which the node answers probes, one of each family. */
   ips: string[];
-  /** The addresses for a Service in front of `ips`, which each peer sets up for itself. Releases before 1.1.0 answer no such probes. */
+  /** The addresses for a Service in front of `ips`, which each peer sets up for itself. */
   serviceIps?: string[];
   /** The pod IP addresses of other nodes' probes that it cannot reach. */
   unreachable: string[];
@@ -57,28 +57,19 @@ export function probeCondition(node: WithStatus): NodeCondition | undefined {
 }
 
 /**
- * The condition, unless it is stale. An agent writes all its conditions at once, so after a rollback to a release without the probe, Ready has
- * a later heartbeat.
+ * The condition of a probe that no longer runs, if the controller made it Unknown while the node was down. An agent writes all its
+ * conditions at once, so Ready then has a later heartbeat.
  */
-export function currentProbeCondition(node: Node): NodeCondition | undefined {
-  const condition = probeCondition(node);
-  return isCurrent(condition, node) ? condition : undefined;
-}
-
-const isCurrent = (condition: NodeCondition | undefined, node: Node) =>
-  condition?.lastHeartbeatTime === conditionOf(node, 'Ready')?.lastHeartbeatTime;
-
-/** The condition of a probe that no longer runs. While the node was down, the controller may have made it Unknown. */
 export function staleProbeCondition(node: Node): NodeCondition | undefined {
   const condition = conditionOf(node, networkConditionType);
   const wasLost = condition?.status === 'Unknown' && node.metadata.annotations?.[probeAnnotation] !== undefined;
-  return (wasLost || probeCondition(node)) && !isCurrent(condition, node) ? condition : undefined;
+  return wasLost && condition.lastHeartbeatTime !== conditionOf(node, 'Ready')?.lastHeartbeatTime ? condition : undefined;
 }
 
 /** The annotation for the reduced Node that all agents watch; none if it is stale. */
 export function currentProbeAnnotation(node: Node): Record<string, string> {
   const text = node.metadata.annotations?.[probeAnnotation];
-  return text !== undefined && currentProbeCondition(node) ? { [probeAnnotation]: text } : {};
+  return text !== undefined && probeCondition(node) ? { [probeAnnotation]: text } : {};
 }
 
 /** Undefined for a node without a probe, and for a malformed value. */

@@ -40,7 +40,7 @@ export function formatPodPaths(
   });
 }
 
-/** Undefined for nodes of releases up to 0.2.0, with CNI plugins, or without other nodes. */
+/** Undefined for nodes with CNI plugins, or without other nodes. */
 export function podPathsOf({ metadata }: Pick<Node, 'metadata'>): PodPaths | undefined {
   const text = metadata.annotations?.[podPathsAnnotation];
   if (text === undefined) return undefined;

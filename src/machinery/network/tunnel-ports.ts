@@ -7,7 +7,7 @@ export const wireguardPort = 51_820;
 export const autoWireguardPort = 8473;
 /** The public key of a node with `podRoutes: wireguard`. Two such nodes never use VXLAN between them. */
 export const wireguardKeyAnnotation = 'kontiki.io/wireguard-key';
-/** `KEY:PORT` of a node that runs WireGuard, measures its paths, and relays for others. Releases up to 0.2.0 do not read it. */
+/** `KEY:PORT` of a node that runs WireGuard, measures its paths, and relays for others. */
 export const meshAnnotation = 'kontiki.io/wireguard-mesh';
 
 export interface MeshIdentity {

@@ -24,10 +24,8 @@ export interface EvidenceRequest {
 export interface Evidence {
   /** The last lines. */
   log?: string[];
-  /** The age of each line, in seconds. Releases up to 1.1.0 send none. */
+  /** The age of each line, in seconds. */
   logAges?: number[];
-  /** How many of the lines are recent, for API servers up to 1.1.0. */
-  recentLines?: number;
   speaksTls?: boolean;
   /** Its main process is PID 1 and has no handler for SIGTERM, so the kernel drops that signal. */
   ignoresSigterm?: boolean;

@@ -45,8 +45,8 @@ export function needsLease(pod: PodMetadata, hasAttached = false): boolean {
 }
 
 /**
- * A merge patch for the status subresource, which sets or removes the exemption if the pod is unchanged. Releases before 1.0.0 know
- * only `Keep`, so that stays for as long as the exemption.
+ * A merge patch for the status subresource, which sets or removes the exemption if the pod is unchanged. The pod has
+ * `Keep` for as long as the exemption.
  */
 export function exemptionPatch(pod: PodMetadata, exemption: Exemption | undefined) {
   const { uid, resourceVersion } = pod.metadata;

@@ -64,7 +64,6 @@ function routingFor(objects: ServedObjects, includes: (owner: AddressOwner) => b
   const unreadableRoutes = (referred.traefik.unreadableRoutes ?? []).filter((one) => includes(ownClassOfRoute(one, classes)!));
   const ofTraefik = traefikRouting({ ...referred.traefik, routes: ingressRoutes, unreadableRoutes }, view.secret, view.service);
   const { routing, routes } = gatewayRouting({ ...view, gateways });
-  // Without a timeout, a request must end when its client closes. Up to 1.2.0, one that closed only its sending side got its response.
   const quiet = withQuietStreams(ofTraefik, [...ofIngresses, routing]);
   return { routing: withAccessEnforced(merged(challengeRouting(asking), ...ofIngresses, quiet, routing)), routes };
 }

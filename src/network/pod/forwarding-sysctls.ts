@@ -85,7 +85,7 @@ export class ForwardingSysctls {
   /** Whether this node reports the path MTU to pods. Otherwise the tunnel would silently drop large packets. */
   async #forwardIPv4(): Promise<boolean> {
     const pathMtu = '/proc/sys/net/ipv4/ip_forward_use_pmtu';
-    // For pods of early builds of 0.1.0, which see their neighbors on the bridge, IP rules must also apply to bridged traffic. Otherwise a
+    // Where pods see their neighbors on a bridge, IP rules must also apply to bridged traffic. Otherwise a
     // reply from a neighbor reached through a Service has the wrong source address.
     const filter = '/proc/sys/net/bridge/bridge-nf-call-iptables';
     const present = await this.#sysctls.set({

@@ -11,7 +11,6 @@ import type { Logger } from '../../lib/logging/logger.ts';
 import { type Family, families, familyOf, parseAddress } from '../../lib/net/addresses.ts';
 import { systemClock } from '../../lib/time/clock.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
-import { hostFirewallAnnotation } from '../../machinery/network/host-firewall.ts';
 import { formatPodPaths, podPathsAnnotation } from '../../machinery/network/pod-paths.ts';
 import { formatMeshIdentity, meshAnnotation, vxlanPort, wireguardPort } from '../../machinery/network/tunnel-ports.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
@@ -27,7 +26,6 @@ import { HiddenNodes } from './mesh/hidden-nodes.ts';
 import { Mesh } from './mesh/mesh.ts';
 import { PathHistory } from './mesh/path-history.ts';
 import { wireguardBytes } from './mesh/wireguard.ts';
-import { restrictsClients } from './nftables/client-filter.ts';
 import { tunnelBytes, tunnelNames } from './routes/tunnel.ts';
 import { uplinkOf } from './routes/uplink.ts';
 import type {
@@ -240,7 +238,6 @@ class NodePodNetwork implements PodNetwork {
 
   async setClientFilters(clientFilters: Record<Family, ClientFilter>): Promise<void> {
     await this.#change({ clientFilters }, (family) => family.setClientFilter(clientFilters[family.family]));
-    this.#annotate({ [hostFirewallAnnotation]: Object.values(clientFilters).some(restrictsClients) ? 'true' : undefined });
   }
 
   async setPolicies(isolations: readonly PodIsolation[]): Promise<void> {

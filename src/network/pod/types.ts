@@ -171,7 +171,7 @@ export interface PodNetwork {
   readonly tunnelPorts?: readonly number[];
   /** NetworkPolicies are enforced by another component. */
   readonly leavesPolicies?: boolean;
-  /** Sets the routes to the other nodes. Takes the complete list after every change. `own` has the paths that a release before 1.0.0 published. */
+  /** Sets the routes to the other nodes. Takes the complete list after every change. `own` has the paths that this node last published. */
   setPeers(peers: readonly NodePeer[], own?: Pick<Node, 'metadata'>): Promise<void>;
   /** Restricts the clients from outside the cluster. Established connections continue. */
   setClientFilters?(filters: Record<Family, ClientFilter>): Promise<void>;

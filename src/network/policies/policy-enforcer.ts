@@ -20,7 +20,6 @@ import { policyEntriesMax } from '../../machinery/network-checks/policies.ts';
 import { podAddresses } from '../../machinery/pods/addresses.ts';
 import type { PodEvents } from '../../machinery/pods/pod-events.ts';
 import * as r from '../../machinery/resources/resources.ts';
-import { isReason } from '../../machinery/values/status.ts';
 import type { PodIsolation, PodNetwork } from '../pod/types.ts';
 import { isolationsOf, mayBePeerOf, type PodWithIp, peerNamespacesOf } from './isolation.ts';
 import { PeerPods } from './peer-pods.ts';
@@ -96,14 +95,10 @@ export class PolicyEnforcer {
 
   /** Called when the pod network is up. Resolves when the policies of all running pods are in effect. */
   async start(): Promise<void> {
-    const { client, signal, logger } = this.#options;
-    try {
-      await client.list(r.networkPolicies, { signal });
-      await this.#policies.synced(signal);
-    } catch (error) {
-      if (!isReason(error, 'Forbidden')) throw error;
-      logger.warn({}, 'NetworkPolicies are not enforced: the control-plane node that serves this node runs an older release');
-    }
+    const { client, signal } = this.#options;
+    // The informer would retry a refusal forever. This makes it the reason why the node is not ready.
+    await client.list(r.networkPolicies, { signal });
+    await this.#policies.synced(signal);
     this.#live = true;
     await this.#writes.written();
   }

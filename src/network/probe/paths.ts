@@ -34,7 +34,7 @@ export interface Path extends Target {
 /** A path that has failed in so many rounds is reported to its peer, and diagnosed. */
 export const suspectRounds = 2;
 
-/** Undefined for a node that is not Ready or runs no probe, as with CNI plugins or a release up to 0.2.0. */
+/** Undefined for a node that is not Ready or runs no probe, as with CNI plugins. */
 export function peerOf(node: Node): Peer | undefined {
   const report = answers(node) ? probeReportOf(node) : undefined;
   const addresses = (node.status?.addresses ?? []).filter(({ type }) => type === 'InternalIP' || type === 'ExternalIP');

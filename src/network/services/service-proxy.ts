@@ -15,7 +15,6 @@ import { headlessKeyOf } from '../../machinery/network/compose-services.ts';
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import { entriesOfService, ServiceLimit } from '../../machinery/network-checks/service-limit.ts';
 import { serviceCidrs } from '../../machinery/resources/resources.ts';
-import { unless } from '../../machinery/values/status.ts';
 import { addressesOf } from '../pod/addresses/ranges.ts';
 import type { PodNetwork, ServiceFrontend } from '../pod/types.ts';
 import type { ContactState } from '../quorum-contact.ts';
@@ -246,8 +245,7 @@ export class ServiceProxy {
   }
 }
 
-/** Empty if the API server runs an early build of 0.1.0 that does not let agents read them. */
 export async function serviceRanges(client: Client, signal: AbortSignal): Promise<string[]> {
-  const list = await unless(['Forbidden'], client.list(serviceCidrs, { signal }));
-  return list?.items.flatMap(({ spec }) => spec?.cidrs ?? []) ?? [];
+  const { items } = await client.list(serviceCidrs, { signal });
+  return items.flatMap(({ spec }) => spec?.cidrs ?? []);
 }

@@ -1,6 +1,6 @@
 /** Verifies with real packets a connection that the configuration allows. */
 import { hostPort } from '../../lib/net/addresses.ts';
-import { type ConnectionResult, currentProbeCondition, networkFix } from '../../machinery/network/network-probe.ts';
+import { type ConnectionResult, networkFix, probeCondition } from '../../machinery/network/network-probe.ts';
 import { listed, withoutPeriod } from '../../machinery/values/words.ts';
 import type { End } from '../diagnosis/policy-verdict.ts';
 import type { Explanation } from '../explanation.ts';
@@ -86,7 +86,7 @@ function withCauses(
 ): Explanation {
   const causes = [...new Set(involved)].flatMap((name) => {
     const node = nodeOf({ name, node: name }, cluster);
-    const condition = node && currentProbeCondition(node);
+    const condition = node && probeCondition(node);
     return condition && condition.reason !== 'PodNetworkReady' ? { name, ...condition } : [];
   });
   const fixes = [...new Set(causes.map(({ reason }) => networkFix(reason)))];

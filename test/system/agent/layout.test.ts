@@ -99,19 +99,19 @@ test('the log of a pod from an earlier release moves while it runs; a reset remo
   fs.chmodSync(link, 0o700);
   fs.writeFileSync(join(link, '0.log.1'), '', { mode: 0o600 });
   fs.rmSync(join(lab.dataDir, 'logs'), { recursive: true });
-  const leftover = join(lab.dataDir, 'logs/pods/default_deleted-after-rollback_5678');
+  const leftover = join(lab.dataDir, 'logs/pods/default_deleted_5678');
   fs.mkdirSync(leftover, { recursive: true });
 
   await lab.startAgent();
   await until('its three entries', () => hostEntries().length === foreign.length + 3);
   assert.not.ok(fs.existsSync(leftover));
   const modeOf = (name: string) => fs.statSync(join(link, name)).mode & 0o777;
-  assert.equal(['.', '0.log.1'].map(modeOf), [0o755, 0o640]);
+  assert.equal(['.', '0.log.19700101-000000'].map(modeOf), [0o755, 0o640]);
   assert.is((await getText(lab.options.agentSocket, '/logs/default/old/main')).text, 'old\n');
 
   assert.ok(await rotateLog(old.paths, 'main', 0, 0));
   await until('a new file', () => fs.existsSync(old.paths.log('main', 0)));
-  assert.equal(['0.log', '0.log.1.gz'].map(modeOf), [0o640, 0o640]);
+  assert.equal(['0.log', '0.log.19700101-000000.gz'].map(modeOf), [0o640, 0o640]);
   await lab.shell('old', 'echo later >/proc/1/fd/1');
   await until('the line', () => fs.readFileSync(join(host, 'log', old.logs[1]!), 'utf8').includes('F later'));
   await remove(old);

@@ -112,7 +112,7 @@ test('after each fault traffic is back, or that node names the cause', async () 
   }
 });
 
-test('an agent that stops leaves no condition for an earlier release to keep', async () => {
+test('an agent that stops withdraws its condition and its report', async () => {
   await lab.dev('stop', '3');
   const node = await nodeOf(3);
   assert.equal([probeCondition(node), probeReportOf(node)], [undefined, undefined]);

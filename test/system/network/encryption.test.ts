@@ -2,7 +2,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { migrateNodeFiles } from '../../../src/agent/migration.ts';
 import { unencryptedPodTraffic } from '../../../src/cluster/problems/detectors/pod-network.ts';
+import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { podPath, podPathsOf } from '../../../src/machinery/network/pod-paths.ts';
 import { test } from '../../support/uvu.ts';
 import { type SiteNode, SiteNodes, until } from './site-nodes.ts';
@@ -59,7 +61,10 @@ async function powerOff(node: SiteNode): Promise<void> {
 }
 
 /** Earlier releases have no such file. */
-const forgetHistory = ({ options }: SiteNode) => rmSync(join(options.dataDir, 'network', 'paths.json'), { force: true });
+async function forgetHistory({ options: { dataDir } }: SiteNode): Promise<void> {
+  rmSync(join(dataDir, 'network', 'paths.json'), { force: true });
+  await migrateNodeFiles(dataDir, silentLogger);
+}
 
 test('a new node neither sends to nor accepts from a public node without WireGuard', async () => {
   await Promise.all([one.startAgent(), two.startAgent('tunnel')]);
@@ -95,7 +100,7 @@ test('an upgraded cluster keeps its plain path with an alert, until WireGuard an
   for (const node of nodes.all) {
     await node.killAgent();
     node.options.allowsUnencrypted = false;
-    forgetHistory(node);
+    await forgetHistory(node);
   }
   await startBoth();
   await until(
@@ -138,7 +143,7 @@ test('a path that an earlier release has encrypted stays so, also if the upgrade
   await allowWireGuard();
   await nodes.pathIs(one, two, 'wireguard');
   await powerOff(one);
-  forgetHistory(one);
+  await forgetHistory(one);
   await blockWireGuard();
   await one.startAgent();
   await one.call('repair');

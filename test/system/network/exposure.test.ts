@@ -6,7 +6,6 @@ import type { Executor } from '../../../src/host/executor.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { families } from '../../../src/lib/net/addresses.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
-import { hostFirewallAnnotation } from '../../../src/machinery/network/host-firewall.ts';
 import { ClientFilterSync } from '../../../src/network/firewall/client-filter-sync.ts';
 import { Firewalld } from '../../../src/network/firewall/firewalld.ts';
 import { Iptables } from '../../../src/network/firewall/iptables.ts';
@@ -132,7 +131,6 @@ async function publishedOnly(): Promise<void> {
     assert.match((await speakers.ask(pod.netnsFile, host, port))[0] ?? '', ' ', `a pod reaches ${name}`);
   }
   assert.equal(await listedByDoctor('pub0'), [`${publicIp}:445/tcp`]);
-  assert.is(node.network.annotations?.[hostFirewallAnnotation], 'true');
 }
 
 async function ufw(...commands: string[]): Promise<void> {

@@ -208,7 +208,7 @@ const answer = () => bound;`,
   });
   assert.is(podPathsOf(two.object)?.problem, undefined);
 
-  // As after a rollback: the earlier release removes the device, and leaves the annotation that it does not know.
+  // The node has removed its device, but its annotation remains.
   const stale = two.annotations;
   Object.defineProperty(two, 'annotations', { get: () => stale, set: () => undefined });
   await two.startAgent('tunnel');

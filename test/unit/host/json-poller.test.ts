@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer, type ServerResponse } from 'node:http';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
@@ -32,18 +32,13 @@ function scripted() {
   return { clock, connections, poll, respond };
 }
 
-test('it reads what node:http sends, with a length or chunked, over one connection', async () => {
+test('it reads what node:http sends over one connection', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'ktk-poller-'));
   const socketPath = join(dir, 'socket');
   const poll = jsonPoller({ sockets: linuxSockets, socketPath, url: '/a', clock: new ManualClock(), timeoutMs: 1_000 });
   assert.is(await poll(), undefined, 'nothing listens');
-  const responses = [
-    (response: ServerResponse, body: string) => response.end(body),
-    (response: ServerResponse, body: string) => response.writeHead(200).end(body),
-    (response: ServerResponse, body: string) => response.end(body),
-  ];
   let connections = 0;
-  const server = createServer(({ url }, response) => responses.shift()!(response, JSON.stringify({ url })));
+  const server = createServer(({ url }, response) => response.end(JSON.stringify({ url })));
   await once(server.on('connection', () => connections++).listen(socketPath), 'listening');
   try {
     for (let count = 0; count < 3; count++) assert.equal(await poll(), { url: '/a' });
@@ -57,7 +52,6 @@ test('it reads what node:http sends, with a length or chunked, over one connecti
 test('a response may arrive byte by byte', async () => {
   const { respond, connections } = scripted();
   assert.equal(await respond(...whole('{"a":{"b":1},"c":2}')), { a: { b: 1 }, c: 2 });
-  assert.equal(await respond(...'HTTP/1.1 200 OK\r\n\r\n7\r\n{"a":1}\r\n0\r\n\r\n'), { a: 1 });
   assert.is(connections.length, 1);
 });
 

@@ -28,7 +28,7 @@ export const logBytesMax = 10 * 1024 * 1024;
 export const logFilesMax = 5;
 
 /** Log shippers that are not root read logs with group 0. */
-const logMode = 0o640;
+export const logMode = 0o640;
 /** The mode with which conmon before 2.1.13 creates a log. */
 const monitorMode = 0o600;
 
@@ -40,15 +40,7 @@ export function createLog(file: string): void {
   });
 }
 
-/** Corrects the modes of a container's directory and logs, which a release before 1.1.0 may have created. */
-export function correctLogModes(dir: string): void {
-  chmodSync(dir, 0o755);
-  const logs = readdirSync(dir).filter((name) => name.endsWith('.log') || rotatedPattern.test(name));
-  for (const name of logs) tolerating(['ENOENT'], () => chmodSync(join(dir, name), logMode));
-}
-
-/** Releases before 1.0.0 used the suffix `.1`, which sorts first. */
-const rotatedPattern = /\.log\.(1|\d{8}-\d{6})(\.gz)?$/;
+const rotatedPattern = /\.log\.\d{8}-\d{6}(\.gz)?$/;
 
 export function rotatedNameOf(file: string, atMs = Date.now()): string {
   return `${file}.${new Date(atMs).toISOString().slice(0, 19).replace(/[-:]/g, '').replace('T', '-')}`;

@@ -44,8 +44,8 @@ export function pullSecretFit(secret: Secret | undefined, image: Reference): Pul
 
 function registriesOf(secret: Secret | undefined): Record<string, RegistryEntry> {
   const current = secret?.data?.['.dockerconfigjson'];
-  const legacy = secret?.data?.['.dockercfg'];
-  const text = current ?? legacy;
+  const dockercfg = secret?.data?.['.dockercfg'];
+  const text = current ?? dockercfg;
   if (!text) return {};
   // Like Kubernetes, continue without the credentials of a malformed secret; the registry then reports what is missing.
   const parsed = tryParse(Buffer.from(text, 'base64').toString('utf8')) as Record<string, unknown> | null | undefined;

@@ -3,7 +3,7 @@
 import { timeMs } from '../../../controllers/pod-state.ts';
 import { explainedObject, type Problem, problemObject } from '../../../machinery/diagnosis/problems.ts';
 import type { Node } from '../../../machinery/kinds/types.ts';
-import { currentProbeCondition } from '../../../machinery/network/network-probe.ts';
+import { probeCondition } from '../../../machinery/network/network-probe.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import type { MemberView } from '../../../rpc/messages/membership.ts';
 import type { Detector } from '../detector.ts';
@@ -75,7 +75,7 @@ export function quorumAtRisk(members: readonly MemberView[]): Problem[] {
 
 function badCondition(node: Node): Problem[] {
   // The pod network has its own detector.
-  const probed = currentProbeCondition(node)?.type;
+  const probed = probeCondition(node)?.type;
   const bad = node.status?.conditions?.find(({ type, status }) => type !== probed && (type === 'Ready') !== (status === 'True'));
   if (!bad) return [];
 

@@ -2,7 +2,7 @@
 import { asBuffer } from '../../../lib/text/bytes.ts';
 import { type Problem, problemObject } from '../../../machinery/diagnosis/problems.ts';
 import type { Node } from '../../../machinery/kinds/types.ts';
-import { currentProbeCondition, networkFix } from '../../../machinery/network/network-probe.ts';
+import { networkFix, probeCondition } from '../../../machinery/network/network-probe.ts';
 import { podPathsOf } from '../../../machinery/network/pod-paths.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import { listed } from '../../../machinery/values/words.ts';
@@ -54,7 +54,7 @@ export function unencryptedPodTraffic(nodes: readonly Node[]): Problem[] {
 
 export function brokenPodNetworks(nodes: readonly Node[]): Problem[] {
   return nodes.flatMap((node) => {
-    const { status, reason, message } = currentProbeCondition(node) ?? {};
+    const { status, reason, message } = probeCondition(node) ?? {};
     if (reason === undefined || reason === 'PodNetworkReady') return [];
     const { name } = node.metadata;
     const isCutOff = status === 'True';

@@ -15,8 +15,8 @@ import { isAlive, type ProcessIdentity, processStart, signalProcess } from './pr
 interface Running extends ProcessIdentity {
   /** Identifies the command and version that it was started with. */
   key: string;
-  /** Its output after `ready`; missing from early builds of 0.1.0. */
-  said?: string;
+  /** Its output after `ready`. */
+  said: string;
   /** Set during a takeover. If this process exits, that one counts again. */
   predecessor?: Running | undefined;
 }
@@ -71,7 +71,7 @@ export class DetachedProcess {
     const before = await this.#known();
     const key = keyOf(command, args, version);
     if (before?.key === key && (await isAlive(before))) {
-      await use(before.said ?? '');
+      await use(before.said);
       return false;
     }
 
@@ -106,7 +106,7 @@ export class DetachedProcess {
     });
   }
 
-  async #start(command: string, args: readonly string[], key: string): Promise<Running & { said: string }> {
+  async #start(command: string, args: readonly string[], key: string): Promise<Running> {
     const { pid, line } = await this.#options.executor.detach(command, [...args, sparedName], { syncPipe: true });
     const start = await processStart(pid);
     const [word, ...rest] = line.trim().split(' ');

@@ -50,7 +50,7 @@ export async function succeedExecutor(cgroups: MonitorCgroup, pid: number): Prom
   await endProcesses(orphans).catch(ignoring('CommandFailed'));
   await cgroups.addMonitor(pid);
 
-  // Those that a release before 1.0.0 has started are unprotected.
+  // Monitors outlive upgrades. Those that were started before 1.0.0 are unprotected.
   for (const survivor of await cgroups.monitors()) setOomScore(survivor, oomScores.node);
 }
 

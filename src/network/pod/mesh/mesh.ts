@@ -112,7 +112,7 @@ export class Mesh {
     if (this.#peers) await this.#apply();
   }
 
-  /** Records the paths that a release before 1.0.0 has left. After a reboot, only the annotation of `own` still shows them. */
+  /** Fills in a migrated history with the paths as they are. After a reboot, only the annotation of `own` still shows them. */
   async inheritPaths(peers: readonly NodePeer[], own: Pick<Node, 'metadata'> | undefined): Promise<void> {
     const { history } = this.#options;
     const routed = this.#links ? await this.#routedRanges() : new Set();
@@ -243,7 +243,7 @@ export class Mesh {
     return this.#isConfigured(peer) ? peer.publicKey : peer.mesh?.publicKey;
   }
 
-  /** Peers of releases up to 0.2.0 answer no probes, and are reached as they were. */
+  /** A peer that has published no mesh identity is not probed. */
   #pathTo(peer: NodePeer): MeshPath {
     if (this.isBlocked(peer)) return { type: 'none' };
     return this.#links?.pathTo(this.#keyOf(peer) ?? '') ?? { type: this.#isConfigured(peer) ? 'wireguard' : 'vxlan' };

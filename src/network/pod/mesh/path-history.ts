@@ -1,10 +1,8 @@
 /** Stores which paths to other nodes have been encrypted, so that neither a restart nor a reboot returns them to plain text. */
-import { existsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readUnsynced, writeAtomic } from '../../../host/linux/durable-file.ts';
 import * as shape from '../../../lib/files/shape.ts';
-import { addressFiles } from '../addresses/pod-ip-allocator.ts';
 import type { NodePeer } from '../types.ts';
 
 /** Nodes that are missing from the API stay listed, since they may return. Beyond this number the oldest are forgotten. */
@@ -12,7 +10,7 @@ const nodesMax = 5_000;
 
 interface Stored {
   encrypted: [nodeName: string, podCidr: string][];
-  /** The public paths that a release before 1.0.0 left unencrypted. Unset: upgraded, but the peers were not known yet. */
+  /** The public paths that were unencrypted when the node's files were migrated. Unset: the peers were not known yet. */
   inherited?: string[] | undefined;
 }
 
@@ -34,11 +32,10 @@ export class PathHistory {
     this.#file = join(dataDir, 'network', 'paths.json');
   }
 
-  /** Must precede the first IP allocation file: a node that has one without this file has run a release before 1.0.0. */
+  /** Must precede the first IP allocation file: the migration lets a node that has one without this file inherit its paths. */
   async open(): Promise<void> {
     if (this.#saved !== undefined) return;
 
-    const directory = dirname(this.#file);
     const stored = await readUnsynced<Stored>(this.#file, storedShape);
     if (stored) {
       this.#encrypted = new Map(stored.encrypted);
@@ -48,14 +45,13 @@ export class PathHistory {
     }
 
     // A corrupt file permits nothing.
-    const isUpgraded = !existsSync(this.#file) && Object.values(addressFiles).some((name) => existsSync(join(directory, name)));
     this.#encrypted.clear();
-    this.#inherited = isUpgraded ? undefined : [];
-    await mkdir(directory, { recursive: true });
+    this.#inherited = [];
+    await mkdir(dirname(this.#file), { recursive: true });
     await this.save();
   }
 
-  /** True after an upgrade, until `inherit` is called. */
+  /** True after the migration, until `inherit` is called. */
   get isUpgrading(): boolean {
     return this.#inherited === undefined;
   }

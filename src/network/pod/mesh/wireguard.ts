@@ -158,7 +158,7 @@ export class WireGuard {
 
   async #ownKey(): Promise<string> {
     const stored = await readOptional(this.#keyFile);
-    // Releases up to 0.2.0 did not sync the key, so a power failure may have left the file empty, or full of zeros.
+    // A file that a power failure has left empty, or full of zeros, holds no key.
     if (!stored?.replaceAll('\0', '')) {
       const { d = '' } = generateKeyPairSync('x25519').privateKey.export({ format: 'jwk' });
       await mkdir(dirname(this.#keyFile), { recursive: true });

@@ -8,8 +8,6 @@ import { table } from './elements.ts';
 
 export const noFilter: ClientFilter = { published: [], anyAddress: [], internal: [], nodeInterfaces: [] };
 
-export const restrictsClients = ({ internal, published }: ClientFilter): boolean => internal.length + published.length > 0;
-
 /** The chains that the NAT chains jump to. They allow everything while empty, and keep an earlier agent's rules until these are set. */
 export const clientChains = ['clients', 'node_port_clients', 'host_port_clients'].map((name) => `add chain ${table} ${name}`);
 

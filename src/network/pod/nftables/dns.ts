@@ -11,11 +11,6 @@ const port = 53;
 /** CoreDNS's metrics port. */
 export const metricsPort = 9_153;
 const ports = `{ ${port}, ${metricsPort} }`;
-/**
- * Marks packets that these rules redirected. An early build of 0.1.0 knows only the first two chains and listens on port 53: after a
- * rollback the third chain must do nothing.
- */
-const mark = 53;
 
 export function dnsRules(listener: DnsListener | undefined): string[] {
   const chains = {
@@ -43,7 +38,7 @@ function rulesFor({ address, udp, tcp, metrics }: DnsListener): string[] {
   ];
   return [
     `add map ${table} policies_out { type ipv4_addr : verdict; }`,
-    `add rule ${table} dns_in ${asked} notrack meta mark set ${mark}`,
+    `add rule ${table} dns_in ${asked} notrack`,
     // For queries from the node itself, both directions pass all hooks.
     `add rule ${table} dns_in ${answered} notrack`,
     ...listening.map(
@@ -52,7 +47,6 @@ function rulesFor({ address, udp, tcp, metrics }: DnsListener): string[] {
     ),
     `add rule ${table} dns_out ${asked} notrack`,
     `add rule ${table} dns_out ${answered} notrack`,
-    `add rule ${table} dns_asked meta mark != ${mark} return`,
     // In other distributions DNS runs in pods, so NetworkPolicies apply.
     `add rule ${table} dns_asked ${asked} ip saddr vmap @policies_out`,
     ...listening.map(

@@ -5,7 +5,7 @@
 import type { IpTool } from '../kernel/ip-tool.ts';
 
 const protocol = '243';
-/** Ranks these below all other routes to pods, also those of a release before 1.0.0 after a rollback. */
+/** Ranks these below all other routes to pods. */
 const metric = 4_000;
 
 export class Blackholes {

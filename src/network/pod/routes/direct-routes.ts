@@ -47,7 +47,7 @@ export class DirectRoutes {
     this.#working = {};
     const routes = await this.#ip.routes(['proto', String(number)]);
     const source = own && sourceOf(own);
-    // The routes of early builds of 0.1.0 have another source.
+    // A route with another source is corrected in place, so that no packet is lost.
     const old = routes.filter(({ prefsrc }) => source && prefsrc !== source);
     await this.#ip.batch(
       old.map(({ dst, gateway, dev }) => `route replace ${dst} ${gateway ? `via ${gateway} ` : ''}dev ${dev} ${kindOf(source!)}`),

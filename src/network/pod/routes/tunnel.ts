@@ -168,7 +168,7 @@ export class Tunnel {
       good.neighbours.add(tunnelIp);
       good.entries.add(mac);
     }
-    // The routes of early builds of 0.1.0 have another source.
+    // A route with another source is corrected in place, so that no packet is lost.
     const old = routes.filter(({ dst, prefsrc }) => good.routes.has(dst) && prefsrc !== this.#source);
     await this.#ip.batch([
       ...old.flatMap(({ dst }) => this.#routeTo(dst)),

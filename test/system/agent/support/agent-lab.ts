@@ -13,6 +13,7 @@ import { readHostInfo } from '../../../../src/agent/capacity/host-info.ts';
 import type { Cgroups } from '../../../../src/agent/cgroups/cgroups.ts';
 import { createCgroups } from '../../../../src/agent/cgroups/cgroups.ts';
 import type { AgentDependencies } from '../../../../src/agent/composition/context.ts';
+import { migrateNodeFiles } from '../../../../src/agent/migration.ts';
 import type { Executor } from '../../../../src/host/executor.ts';
 import { createExecutor } from '../../../../src/host/linux/executor/executor.ts';
 import { changeNetwork } from '../../../../src/host/linux/executor/system-calls.ts';
@@ -120,6 +121,7 @@ export class AgentLab {
 
   async startAgent(): Promise<void> {
     const { options, executor, cgroups, images } = this;
+    await migrateNodeFiles(options.dataDir, this.#logger);
     this.#agent = await createAgent({
       options,
       client: this.nodeClient,

@@ -40,7 +40,6 @@ const read = (namespaceUid: string, query = '') =>
   answerRetainedLogs(open(), [namespaceUid, 'u', 'main', '0'], new URLSearchParams(query), signal) as Promise<RetainedText>;
 
 test("rotation keeps four files under the kubelet's names, all but the newest compressed", async () => {
-  writeFileSync(`${file}.1`, 'of an earlier release');
   for (const text of 'abcdef') {
     writeFileSync(file, text);
     assert.ok(await renameFullLog(file, 0));

@@ -117,6 +117,17 @@ test('policies are in force before a pod may start, and track remote changes', a
   await watching;
 });
 
+test('an agent that may not read the policies does not start, and removes no rule', async ({ api, stop }) => {
+  const stranger = await api.issuer.issue('CN=stranger');
+  const enforcer = new PolicyEnforcer({
+    client: createHttpClient({ url: `https://127.0.0.1:${api.port}`, ca: api.issuer.ca, ...stranger }),
+    network: { setPolicies: async () => assert.unreachable() },
+    ...{ nodeName: 'n1', clock: systemClock, random: systemRandom, logger: silentLogger, signal: stop.signal },
+    retry: () => undefined,
+  });
+  assert.is((await failureOf(enforcer.start())).code, 403);
+});
+
 test('a pod that overtakes a policy made before it is isolated from the start', async ({ api, stop }) => {
   const { admin, agent } = await clientsOf(api);
   let applied: readonly PodIsolation[] = [];

@@ -1,4 +1,4 @@
-/** The NetworkUnavailable condition from agent to taint and alert, also across a rollback. */
+/** The NetworkUnavailable condition from agent to taint and alert. */
 
 import * as assert from 'uvu/assert';
 import {
@@ -46,14 +46,11 @@ test('a broken path has an alert, but no taint', () => {
   assert.equal([planTaints(node, 0), brokenPodNetworks([node])[0]?.name], [undefined, 'PodPathBroken']);
 });
 
-test('after an agent without the probe has reported, the condition is removed and the node is not probed', () => {
-  const stale = statusOf(cutOff).conditions!.find(({ type }) => type === 'NetworkUnavailable')!;
-  const earlier = statusOf(undefined, 5_000).conditions!;
-  const readyOf = (conditions: NodeCondition[] = []) => conditions.find(({ type }) => type === 'Ready')?.message;
-  assert.is.not(readyOf(earlier), readyOf(statusOf(cutOff).conditions), 'which makes that agent write');
-  const node = nodeWith([...earlier, stale]);
-  assert.equal(withoutStaleProbe(node), earlier);
-  assert.equal(withoutStaleProbe(nodeWith([...earlier, { ...stale, status: 'Unknown', reason: 'NodeStatusUnknown' }])), earlier);
+test('a lost node that is back without the probe has its condition removed, and is not probed', () => {
+  const probed = statusOf(cutOff).conditions!.find(({ type }) => type === 'NetworkUnavailable')!;
+  const reported = statusOf(undefined, 5_000).conditions!;
+  const node = nodeWith([...reported, { ...probed, status: 'Unknown', reason: 'NodeStatusUnknown' }]);
+  assert.equal(withoutStaleProbe(node), reported);
   assert.equal([brokenPodNetworks([node]), networkPart(node).metadata.annotations], [[], undefined]);
 });
 

@@ -12,23 +12,19 @@ import { test } from '../../../support/uvu.ts';
 import { addressService, balanced, closed, ip, reportingNode, type State } from './reporting-nodes.ts';
 
 const pool = new AddressPool([ip]);
-/** In the order of their hashes, which is all that release 1.1.0 knows. */
+/** In the order of their hashes. */
 const names = ['a', 'b', 'c'].sort((x, y) => (rankOf(x, ip, [x, y]) === 0 ? -1 : 1));
 
 /** The positions of the nodes that announce. */
 function holders(states: readonly State[], service = balanced): number[] {
   const nodes = states.map((state, index) => reportingNode(names[index]!, state));
   const options = { pool, nodes, services: [service], slicesOf: () => [], served: [ip] };
-  return states.flatMap((state, index) => {
-    const isOld = state === 'old' || state === 'rolled back';
-    const rank = isOld ? index : addressRanks({ ...options, nodeName: names[index]! }).get(ip);
-    return rank === 0 ? index : [];
-  });
+  return names.flatMap((nodeName, index) => (addressRanks({ ...options, nodeName }).get(ip) === 0 ? index : []));
 }
 
 const partly = { closed: ['80/tcp'] };
 const choices: [title: string, states: State[], holder: number][] = [
-  ['healthy nodes keep the order of earlier releases', [{}, {}, {}], 0],
+  ['healthy nodes keep the order of their hashes', [{}, {}, {}], 0],
   ['a closed firewall', [closed, {}, {}], 1],
   ['a pulled cable', ['no carrier', closed, {}], 2],
   ['no interface in the subnet', ['off subnet', partly, 'off subnet'], 1],
@@ -36,8 +32,8 @@ const choices: [title: string, states: State[], holder: number][] = [
   ['a firewall that admits only some', [{ isRestricted: true }, {}, {}], 1],
   ['a node that may work goes before one that cannot', ['no carrier', 'off subnet', closed], 1],
   ['it stays if it works nowhere', [closed, 'no carrier', closed], 0],
-  ['it is not left to an old node, which would not take it', [{ isRestricted: true }, 'old', {}], 2],
-  ['an old node keeps it, whatever it has reported before a rollback', ['rolled back', {}, {}], 0],
+  ['it is not left to a node without a report', [{ isRestricted: true }, 'old', {}], 2],
+  ['a report of another version does not count', ['rolled back', {}, {}], 0],
 ];
 for (const [title, states, holder] of choices) {
   test(`the holder of an address: ${title}`, () => {
@@ -45,7 +41,7 @@ for (const [title, states, holder] of choices) {
   });
 }
 
-test('exactly one node announces, in every mix of states and releases', () => {
+test('exactly one node announces, in every mix of states', () => {
   const all: State[] = [{}, closed, partly, { isRestricted: true }, 'no carrier', 'off subnet', 'old', 'rolled back'];
   for (const states of all.flatMap((a) => all.flatMap((b) => all.map((c) => [a, b, c])))) {
     for (const service of [balanced, addressService('Gateway')])
@@ -53,7 +49,7 @@ test('exactly one node announces, in every mix of states and releases', () => {
   }
 });
 
-test('the reduced Node that agents watch has the report, unless the node was rolled back', () => {
+test('the reduced Node that agents watch has the report, unless it is of another version', () => {
   const reduced = (state: State) => addressReportOf(networkPart(reportingNode('a', state)) as Node);
   assert.equal([reduced(closed)?.addresses, reduced('rolled back')], [{ [ip]: closed }, undefined]);
 });

@@ -7,7 +7,7 @@ import { servedAddressesAnnotation } from '../../../../src/machinery/network/ser
 
 export const ip = '10.0.0.240';
 
-/** `old`: a node of release 1.1.0. `rolled back`: the same, with the report of a later release. */
+/** `old`: it has no report. `rolled back`: its report is of another version. */
 export type State = AddressFinding | 'old' | 'rolled back' | 'no carrier' | 'off subnet';
 
 export const closed = { closed: ['80/tcp', '443/tcp'], isClosed: true };
