@@ -20,12 +20,7 @@ own:
     NodeLeaseLost: [Warning, "the node has lost its [fencing](behavior/failover.md#fencing) lease"]
     NodeLeaseRegained: [Normal, the node has its lease again]
     PortOfPod: [Warning, "a pod's `hostPort` takes the traffic of a host process"]
-    ReplicationProcessOutdated:
-      [
-        Warning,
-        "pods still use the replication process of an [earlier release](../user/upgrading/from-1.0.0.md#replicated-volumes); drain the node once",
-      ]
-    ReplicationSecretExposed: [Warning, an outdated replication process shows its secret to local users; drain the node once]
+    ReplicationProcessOutdated: [Warning, "pods still use a replication process that is [too old](behavior/replicas.md#upgrades)"]
     RuntimeNotChanged: [Warning, the node keeps its previous container runtime until it is drained and restarted]
     VolumeTrashErased: [Warning, "low disk space has purged a volume from the [trash](../user/volume-trash.md)"]
     WireGuardUnavailable: [Warning, the node cannot run WireGuard]

@@ -8,16 +8,13 @@ import { type VolumeMoves, volumeAnswer } from '../../storage/index.ts';
 
 export interface VolumeSources {
   moves: Pick<VolumeMoves, 'open' | 'isStored' | 'lineage'>;
-  backups: Pick<
-    VolumeBackups,
-    'formats' | 'stream' | 'save' | 'fill' | 'fillEmpty' | 'uploadDigests' | 'upload' | 'finishUpload'
-  >;
+  backups: Pick<VolumeBackups, 'formats' | 'stream' | 'fill' | 'fillEmpty' | 'uploadDigests' | 'upload' | 'finishUpload'>;
   left: LocalVolumes['left'];
   purge: LocalVolumes['purge'];
   /** Unset: the node has no trash. */
   trash?: Pick<VolumeTrash, 'list'>;
   /** Unset: no volume is replicated. */
-  mirrors?: Pick<Mirrors, 'way' | 'stateOf' | 'dataRegions'>;
+  mirrors?: Pick<Mirrors, 'way' | 'stateOf'>;
 }
 
 interface Asked {
@@ -50,7 +47,6 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
   }
   if (route === 'GET formats') return sendJson(await backups.formats(signal));
   if (route === 'GET backup' && query.get('extents') === 'true') return backups.stream(name, send, signal);
-  if (route === 'GET backup') return backups.save(name, send, signal, query.get('encrypted') === 'true');
   if (route === 'POST backup') {
     await backups.fill(name, request, signal);
     return sendJson({});
@@ -71,11 +67,6 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
   if (route === 'GET way' && sources.mirrors) {
     const { key, ...endpoint } = await sources.mirrors.way(name, Number(asked.names[2]));
     return sendJson({ ...endpoint, key: Buffer.from(key).toString('hex') });
-  }
-  if (route === 'GET replica' && sources.mirrors && query.has('dataFrom')) {
-    const from = query.get('dataFrom')!;
-    if (!/^\d{1,8}$/.test(from)) throw failure(400, 'BadRequest', 'dataFrom must be the number of a region');
-    return sendJson({ data: await sources.mirrors.dataRegions(name, Number(from), signal) });
   }
   if (route === 'GET replica' && sources.mirrors) return sendJson({ state: await sources.mirrors.stateOf(name) });
   await using file = await moves.open(name);

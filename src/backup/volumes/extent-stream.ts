@@ -30,7 +30,7 @@ export async function* encodeExtents(extents: AsyncIterable<Extent>, bytes: numb
   yield endFrame(bytes);
 }
 
-/** Releases before 1.0.0 send a compressed image instead. `whole` yields everything from the start. */
+/** A file is sent as a compressed image instead. `whole` yields everything from the start. */
 export async function detectExtents(stream: AsyncIterable<Uint8Array>) {
   const { head, whole } = await peek(stream, (read) => read.length >= streamMagic.length);
   return { isExtents: streamMagic.equals(head.subarray(0, streamMagic.length)), whole };

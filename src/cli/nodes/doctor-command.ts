@@ -50,7 +50,6 @@ import { CliError, usageError } from '../terminal/errors.ts';
 import { print, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { stdout } from '../terminal/streams.ts';
-import { noneOfEarlier } from '../volumes/left-volumes.ts';
 import { clusterCheckMs, examineRemoteCluster, hostSummary } from './remote-doctor.ts';
 
 interface DoctorOptions extends AccessOptions {
@@ -256,8 +255,8 @@ async function examineNames(config: NodeConfig): Promise<Finding[]> {
 
 async function examineVolumes(agentSocket: string): Promise<Finding[]> {
   return [
-    ...examineLeftVolumes(await requestJson<StoredVolume[]>(agentSocket, 'GET /volumes').catch(noneOfEarlier)),
-    ...examineTrash(await requestJson<TrashedVolume[]>(agentSocket, `GET ${agentTrashPath}`).catch(noneOfEarlier)),
+    ...examineLeftVolumes(await requestJson<StoredVolume[]>(agentSocket, 'GET /volumes')),
+    ...examineTrash(await requestJson<TrashedVolume[]>(agentSocket, `GET ${agentTrashPath}`)),
   ];
 }
 

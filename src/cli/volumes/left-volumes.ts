@@ -7,7 +7,6 @@ import { errorMessage } from '../../lib/errors.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import { nodes } from '../../machinery/resources/resources.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
-import { isReason } from '../../machinery/values/status.ts';
 import type { ListedReplicas } from '../../machinery/volumes/listed-replicas.ts';
 import type { Api } from '../client/api-access.ts';
 import { stderr } from '../terminal/streams.ts';
@@ -41,10 +40,7 @@ export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume
   const ask = async (node: string) => {
     // Otherwise the command would not exit until the node responds.
     const stop = new AbortController();
-    const asked = stream('GET', `/api/v1/nodes/${node}/proxy/volumes`, undefined, stop.signal).then(
-      (answer) => json(answer),
-      noneOfEarlier,
-    );
+    const asked = stream('GET', `/api/v1/nodes/${node}/proxy/volumes`, undefined, stop.signal).then((answer) => json(answer));
     const late = delay(answerMs, undefined, { ref: false }).then(() => Promise.reject(new Error('the node is unreachable')));
     const found = (await Promise.race([asked, late]).finally(() => stop.abort())) as StoredVolume[];
     return found.map(({ handle, claim = null, bytes, pendingFor }) => {
@@ -65,10 +61,4 @@ export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume
     }),
   );
   return (await Promise.all(found)).flat();
-}
-
-/** Agents of early builds of 0.1.0 treat the request as one for an unnamed volume. Rethrows all other errors. */
-export function noneOfEarlier(error: unknown): [] {
-  if (error instanceof Error && isReason(error.cause, 'NotFound')) return [];
-  throw error;
 }

@@ -8,7 +8,6 @@ import { formatBytes } from '../../machinery/values/quantity.ts';
 import { listed } from '../../machinery/values/words.ts';
 import { isOnHold, type ReplicaRecord, replicaNodesOf } from '../../machinery/volumes/replica-record.ts';
 import {
-  coversAllData,
   differingReplicas,
   lastScrub,
   type Scrub,
@@ -24,7 +23,7 @@ import { stdout } from '../terminal/streams.ts';
 import { pollIntervalMs, type VolumeOptions, volumeOf } from './volume-access.ts';
 import { readyNodes, recordOf, writeConfirmed } from './volume-replicas.ts';
 
-/** A slice takes less than a minute. A node of release 0.2.0 never begins one. */
+/** A slice takes less than a minute. */
 const progressTimeoutMs = 5 * 60_000;
 
 export async function verify(claim: string, options: VolumeOptions): Promise<void> {
@@ -47,13 +46,13 @@ export async function verify(claim: string, options: VolumeOptions): Promise<voi
   });
 }
 
-/** Empty only if the replicas are identical. CliError when the scrub has found no difference, but has left out data. */
+/** Empty only if the replicas are identical. CliError when a node of 1.3.0 has found no difference, but has left out data. */
 export function differingFromWriter(scrub: Scrub): string[] {
   const { writer, differing } = scrub;
   const others = Object.keys(differing).filter((node) => differing[node]! > 0);
-  if (others.length > 0 || coversAllData(scrub)) return others;
+  if (others.length > 0 || scrub.coverage === 'all') return others;
 
-  const fix = `make sure that ${listed([writer, ...Object.keys(differing)])} are upgraded and Ready, and run this command again`;
+  const fix = 'drain and uncordon it, and run this command again';
   throw commandFailed(`only a part of the data was compared, because ${writer} replicates with an earlier release: ${fix}`);
 }
 
@@ -71,7 +70,7 @@ async function result(api: Api, name: string, claim: string, report: (text: stri
     [offset, sinceMs] = [now, performance.now()];
     report(`compared ${formatBytes(offset)} of ${volume.spec?.capacity?.storage} …`);
   }
-  const why = `its node may be down, or run an earlier release: kontiki why pvc/${claim}`;
+  const why = `its node may be down: kontiki why pvc/${claim}`;
   throw commandFailed(`the comparison has made no progress for five minutes, and remains queued; ${why}`);
 }
 

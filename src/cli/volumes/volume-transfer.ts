@@ -1,4 +1,4 @@
-/** Downloads the content of a volume from its node. Agents of releases before 1.0.0 know only images, not extents. */
+/** Downloads the content of a volume from its node. */
 
 import { dirname } from 'node:path';
 import { encrypted, peek } from '../../backup/encryption.ts';
@@ -7,10 +7,11 @@ import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput } from '../../lib/files/output.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
+import type { BackupFormats } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { hasReason } from '../../restore-engine/session.ts';
 import { imageOf, largeTemporaryDir } from '../../restore-engine/volume/image.ts';
-import { contentPath, formatsOf } from '../../restore-engine/volume/transfer.ts';
+import { contentPath } from '../../restore-engine/volume/transfer.ts';
 import type { Api } from '../client/api-access.ts';
 import { download } from '../terminal/download.ts';
 import { say } from '../terminal/output.ts';
@@ -45,13 +46,11 @@ export function downloadVolume(api: Api, volume: PersistentVolume, target: strin
   const isDevice = isStandardOutput(target) || target.startsWith('/dev/');
 
   return download(target, async () => {
-    const formats = await formatsOf(api, node);
-    if (!formats?.extents) return api.stream('GET', `${path}?encrypted=true`);
-
+    const { recipient } = await api.ask<BackupFormats>('GET', `/api/v1/nodes/${node}/proxy/volumes/-/formats`);
     const image = await wholeImage(
       () => api.stream('GET', `${path}?extents=true`),
       isDevice ? largeTemporaryDir() : dirname(target),
     );
-    return formats.recipient ? encrypted(image, formats.recipient) : image;
+    return recipient ? encrypted(image, recipient) : image;
   });
 }

@@ -3,7 +3,7 @@
 import { errorMessage } from '../../lib/errors.ts';
 import { persistentVolumes } from '../../machinery/resources/resources.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
-import { isReason, unless } from '../../machinery/values/status.ts';
+import { unless } from '../../machinery/values/status.ts';
 import { deletedVolumesCodec, trashedVolumeCodec } from '../../machinery/volumes/codecs.ts';
 import { type DeletedVolumes, deletedVolumesPath } from '../../machinery/volumes/deleted-volumes.ts';
 import { choiceFix, pendingChoices } from '../../machinery/volumes/restoring.ts';
@@ -26,11 +26,7 @@ export interface PurgeTarget extends Pick<ListedVolume, 'claim' | 'volume' | 'no
 }
 
 async function readTrash(api: Api): Promise<DeletedVolumes> {
-  const response = await api.ask('GET', deletedVolumesPath).catch((error: Error) => {
-    if (!isReason(error.cause, 'NotFound')) throw error;
-    throw commandFailed('the node that responded runs an earlier release without a volume trash', error);
-  });
-  return deletedVolumesCodec.decode<DeletedVolumes>(response);
+  return deletedVolumesCodec.decode<DeletedVolumes>(await api.ask('GET', deletedVolumesPath));
 }
 
 /** Empty for a user who may read only the trash of a namespace. */

@@ -1,7 +1,6 @@
 /** Workers read and write the backup records through a control-plane node. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { ignoring } from '../../lib/errors.ts';
 import * as shape from '../../lib/files/shape.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Clock } from '../../lib/time/clock.ts';
@@ -10,8 +9,7 @@ import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import { leaseExpiry } from './lease.ts';
 import type { BackupRecords } from './record.ts';
 
-/** Undefined if the control plane runs a release before 1.1.0. */
-export type ReadInventory = (signal: AbortSignal) => Promise<BackupInventory | undefined>;
+export type ReadInventory = (signal: AbortSignal) => Promise<BackupInventory>;
 
 type RecordRequest = Exclude<BackupRecordRequest, { name: 'inventory' }>;
 type Answer<Request extends RecordRequest> = Awaited<ReturnType<BackupRecords[Request['name']]>>;
@@ -31,8 +29,7 @@ export function remoteBackupRecords(relay: Pick<RpcClient, 'call'>): BackupRecor
 export function remoteInventory(relay: Pick<RpcClient, 'call'>, nodeName: string): ReadInventory {
   return async (signal) => {
     const request = { name: 'inventory', argument: { nodeName } } as const;
-    const response = await relay.call('POST /cluster/backups', request, signal).catch(ignoring('MemberRefused'));
-    return response?.answer as BackupInventory | undefined;
+    return (await relay.call('POST /cluster/backups', request, signal)).answer as BackupInventory;
   };
 }
 
@@ -69,7 +66,7 @@ export function recordHandlers(
       if (name === 'setMaker') await records.setMaker(argument, signal);
       else if (name === 'setImages') await records.setImages(checkedReport(argument), signal);
       else if (name === 'setLast') await records.setLast(argument, signal);
-      else throw new NodeError('MemberRefused', `this node runs an older version that does not support the backup call ${name}`);
+      else throw new NodeError('MemberRefused', `unknown backup call ${name}`);
       return {};
     },
   };

@@ -41,7 +41,7 @@ export function imageBackups(options: Options) {
   async function listAndReport(signal: AbortSignal): Promise<ImportedImage[]> {
     const images = await source.list(agentSocket, timeoutSignal(clock, pollMs, signal));
     const ids = images.map(({ id }) => id);
-    // A control plane of release 1.0.0 refuses the report.
+    // The images are worth uploading without it, and the next poll reports again.
     await report(ids, signal).catch(failure);
     return images;
   }

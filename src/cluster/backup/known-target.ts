@@ -11,7 +11,7 @@ export function knownTarget(
 ): TargetSettings {
   let known = place;
   for (const maker of makers) {
-    // Releases up to 1.0.0 record only the last backup.
+    // Releases up to 1.0.0 stored only the last backup.
     const madeLast = last?.nodeName === maker.nodeName && last.to === place.to && last.savedMs >= maker.sinceMs;
     const use = maker.repository ?? (madeLast ? { location: locationOf(place) } : undefined);
     known = withUse(known, use, maker.nodeName === nodeName);

@@ -13,7 +13,7 @@ import type { BackupInventory, LastBackup, PointStatus } from '../../rpc/message
 export interface PointUpdate {
   /** Missing if the attempt has failed. */
   added?: Omit<PointDescription, 'volumes' | 'nodes' | 'images'>;
-  /** Missing if it could not be read, as from a release before 1.1.0. The point then gets no record. */
+  /** Missing if it could not be read. The point then gets no record. */
   inventory?: BackupInventory;
   last?: Partial<Pick<LastBackup, 'name' | 'regularMs' | 'repositoryId' | 'points'>>;
   progress?: ReadProgress;

@@ -54,7 +54,7 @@ export function backupStateIn(store: StoreReader): BackupState {
 /** The images that belong into a recovery point. */
 export function reportedImagesIn(store: StoreReader): NodeImage[] {
   return backupStateIn(store).makers.flatMap(({ nodeName: node, imageProblem }) => {
-    // Release 1.0.0 reports only that its upload fails.
+    // A node whose upload fails has images, even if it has not reported which.
     const ids = imageRecords.at(node).get(store)?.ids ?? (imageProblem ? ['unknown'] : []);
     return ids.map((id) => ({ node, id }));
   });

@@ -18,9 +18,9 @@ export interface BackupKey {
 
 /** An agent's answer to `GET /volumes/-/formats`. */
 export interface BackupFormats {
-  /** It sends and accepts extent streams. */
-  extents: boolean;
-  /** The key for which the receiver of such a stream must encrypt the backup. */
+  /** Only the CLI of 1.3.0 reads it. */
+  extents: true;
+  /** The key for which the receiver of an extent stream must encrypt the backup. */
   recipient?: string | null;
 }
 
@@ -90,7 +90,7 @@ export interface VolumeBackupTarget {
   keySinceMs?: number;
 }
 
-/** Undefined if only releases up to 1.0.0 have backed up the volume. */
+/** Undefined until a backup has recorded it. */
 export const backupTargetOf = ({ metadata }: PersistentVolume): VolumeBackupTarget | undefined =>
   parseDisposable(metadata.annotations?.[backupTarget], shape.object({ location: shape.string, node: shape.string }));
 
@@ -147,7 +147,7 @@ export function backupAnswerOf({ metadata }: PersistentVolume): BackupAnswer | u
   }
 }
 
-/** The error of the last attempt, unless a backup has followed. A release up to 1.2.0 may have made that one. */
+/** The error of the last attempt, unless a backup has followed. */
 export function backupErrorOf(volume: PersistentVolume): string | undefined {
   const stored = volume.metadata.annotations?.[backupFailure];
   const failure = parseDisposable<{ error: string; failedMs: number }>(

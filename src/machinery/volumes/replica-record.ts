@@ -78,7 +78,7 @@ export type ReplicaRecordChange =
   | { type: 'fill'; term: number; node: string }
   /** While there is no writer, a node finds its out-of-sync replica complete. It has the writes up to `at`. */
   | { type: 'complete'; node: string; at: string }
-  /** The writer reports that this node is in sync. `since`: that of the replica which it has resynced; 1.0.0 sends none. */
+  /** The writer reports that this node is in sync. With `since`, this holds only for that out-of-sync replica. */
   | { type: 'join'; term: number; node: string; since?: string | undefined }
   /** The writer ends its term, or the leader does once the writer has certainly stopped; the replicas may then differ. */
   | { type: 'end'; term: number; equal: boolean }

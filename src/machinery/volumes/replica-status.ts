@@ -42,13 +42,11 @@ export interface Scrub {
   /** ISO time of the last progress. */
   at: string;
   /**
-   * The replication process of releases up to 1.0.0 compares only the regions that the writer has `marked`. The scrub is
-   * `completed` once the agents have checked the others. The agents of those releases leave this out.
+   * Anything but `all` was stored for the replication process of a release up to 1.0.0, which skipped data and could leave new
+   * differences afterwards.
    */
   coverage?: 'all' | 'marked' | 'completed';
 }
-
-export const coversAllData = ({ coverage }: Scrub): boolean => coverage === 'all' || coverage === 'completed';
 
 type Annotated = Pick<PersistentVolume, 'metadata'>;
 
@@ -73,19 +71,13 @@ export function differingReplicas(volume: PersistentVolume): string[] {
   return [];
 }
 
-/**
- * Whether a scrub is in progress, requested or scheduled, or a release up to 1.0.0 may have left the replicas different.
- * `isLegacyProcess`: whether the volume's node runs the replication process of such a release, if that is known.
- */
-export function isScrubDue(volume: PersistentVolume, nowMs: number, isLegacyProcess?: boolean): boolean {
+/** Whether a scrub is in progress, requested or scheduled, or a release up to 1.0.0 may have left the replicas different. */
+export function isScrubDue(volume: PersistentVolume, nowMs: number): boolean {
   const { annotations = {}, creationTimestamp } = volume.metadata;
   const last = scrubOf(volume, lastScrub);
   if (scrubOf(volume, scrubProgress) || annotations[scrubRequest] !== last?.request) return true;
 
-  if (last ? !last.coverage : !annotations[replicatedSince]) return true;
-  // A legacy process can cause new differences, so a volume is scrubbed both when it comes to one and when it has left it.
-  const wasLegacyProcess = last !== undefined && last.coverage !== 'all';
-  if (isLegacyProcess !== undefined && isLegacyProcess !== wasLegacyProcess) return true;
+  if (last ? last.coverage !== 'all' : !annotations[replicatedSince]) return true;
 
   // A time in the future comes from a wrong clock, and must not stop the schedule.
   return Math.abs(nowMs - new Date(last?.at ?? creationTimestamp ?? 0).getTime()) >= scrubIntervalMs;

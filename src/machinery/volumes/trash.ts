@@ -20,7 +20,7 @@ export const agentTrashPath = '/volumes/-/trash';
 /** Milliseconds; undefined for invalid text. */
 export const trashRetentionFrom = (text: string): number | undefined => (text === noTrash ? 0 : periodMs(text));
 
-/** A missing or invalid annotation, as under a leader of a release up to 0.2.0, never turns the trash off. */
+/** A missing or invalid annotation never turns the trash off. */
 export function trashRetentionOf({ metadata }: PersistentVolume): number {
   return trashRetentionFrom(metadata.annotations?.[trashRetentionAnnotation] ?? '') ?? periodMs(defaultTrashRetention)!;
 }

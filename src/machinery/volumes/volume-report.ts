@@ -38,7 +38,7 @@ export interface VolumeBackupReport {
   progress?: string;
   /** The error that the running backup is retrying. */
   retry?: string;
-  /** The result of the last request for a backup. Releases up to 1.2.0 omit `name` and `storedBytes`. */
+  /** The result of the last request for a backup. */
   answer?: { request: string; name?: string; storedBytes?: number; error?: string };
 }
 

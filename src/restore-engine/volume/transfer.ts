@@ -1,11 +1,10 @@
-/** Sends a volume its data. Agents of releases before 1.0.0 know only images, not extents. */
+/** Sends a volume its data. */
 import { retry } from '../../lib/async/retry.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import { persistentVolumes } from '../../machinery/resources/resources.ts';
 import { quantityValue } from '../../machinery/values/quantity.ts';
-import type { BackupFormats } from '../../machinery/volumes/backups.ts';
 import { localVolumeOf, wantedSize } from '../../machinery/volumes/local.ts';
 import { noMove } from '../../machinery/volumes/moving.ts';
 import { replicaRecordAnnotation } from '../../machinery/volumes/replica-record.ts';
@@ -18,16 +17,6 @@ const sendsMax = 40;
 const retryMs = 250;
 
 export const contentPath = (node: string | undefined, volume: string) => `/api/v1/nodes/${node}/proxy/volumes/${volume}/backup`;
-
-/** Undefined for an agent of a release before 1.0.0. */
-export async function formatsOf({ ask }: Pick<Session, 'ask'>, node: string | undefined): Promise<BackupFormats | undefined> {
-  try {
-    return await ask<BackupFormats>('GET', `/api/v1/nodes/${node}/proxy/volumes/-/formats`);
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  }
-}
 
 /** The agent may not yet know the volume, or that it is lost. */
 export function untilAccepted<T>(clock: Clock, request: () => Promise<T>): Promise<T> {
@@ -42,9 +31,8 @@ export async function createUnfilled(client: Client, volume: PersistentVolume): 
 
 /** Fills a volume that is new or lost. */
 export async function sendVolume(session: Session, node: string, volume: string, source: VolumeContent): Promise<void> {
-  const content = source.extents && (await formatsOf(session, node))?.extents ? source.extents : source.content;
   await untilAccepted(session.clock, async () => {
-    for await (const _ of await session.stream('POST', contentPath(node, volume), content()));
+    for await (const _ of await session.stream('POST', contentPath(node, volume), source.content()));
   });
 }
 

@@ -19,7 +19,7 @@ import type { SpoolSpace } from './spool.ts';
 import type { VolumeSource } from './volume-reader.ts';
 
 interface Guarded {
-  /** A daemon of a release before 1.2.0 passes none. */
+  /** Without it, nothing holds the pruning. */
   guard?: PruneGuard;
   /** One for each volume. */
   memories?: (BackupMemory & { repositoryId?: string })[];

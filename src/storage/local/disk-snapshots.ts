@@ -4,7 +4,6 @@ import { dirname, join } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
 import { convertingSuffix, dataBytes } from '../../host/linux/file-systems/copy-on-write.ts';
 import { loopMounts } from '../../host/linux/file-systems/mounts.ts';
-import { formatBytes } from '../../machinery/values/quantity.ts';
 import { thawAbandoned } from '../capture/freezer.ts';
 import { type CaptureListeners, runCapture } from '../capture/run-capture.ts';
 import { type SpoolSpace, scratchFileIn, scratchSuffix } from '../capture/spool.ts';
@@ -57,15 +56,13 @@ export class DiskSnapshots {
 
   /**
    * Returns the path of a copy, which the caller owns. It shares no blocks with the volume, since overwriting those would fail on a
-   * full disk. StorageError 'Volume' when the disk has no space for it. The trash is never erased for a `temporary` one.
+   * full disk. StorageError 'Volume' when the disk has no space for it.
    */
-  async take(handle: string, signal: AbortSignal, lifetime: 'temporary' | 'lasting' = 'lasting'): Promise<string> {
-    const { executor, checkFreeSpace, spareBytes, dir } = this.#options;
+  async take(handle: string, signal: AbortSignal): Promise<string> {
+    const { executor, checkFreeSpace, dir } = this.#options;
     const source = await this.#sourceOf(handle);
     const bytes = await dataBytes(executor, source.content);
-    if (lifetime === 'lasting') await checkFreeSpace(bytes);
-    else if (bytes > (await spareBytes()))
-      throw new StorageError('Volume', `the disk has no space for a copy of ${formatBytes(bytes)}`);
+    await checkFreeSpace(bytes);
 
     const to = scratchFileIn(dir);
     try {

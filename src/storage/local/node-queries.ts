@@ -5,7 +5,6 @@ import type { BackupSettings } from '../../backup/targets/index.ts';
 import { socketGet } from '../../machinery/client/socket-get.ts';
 import { type BackupKey, backupKeyPath, backupSettingsPath } from '../../machinery/volumes/backups.ts';
 import type { ReplicaEndpoint } from '../replication/process/process-calls.ts';
-import type { DataRegions } from '../replication/process/replica-host.ts';
 import type { ReplicaState } from '../replication/protocol/history.ts';
 
 /** Sends a GET request to another node's agent. Rejects with a StatusError if there is no response. */
@@ -34,14 +33,6 @@ export const replicaStateReader =
   async (node: string, volume: string, signal: AbortSignal): Promise<ReplicaState | undefined> => {
     const path = `/api/v1/nodes/${encodeURIComponent(node)}/proxy/volumes/${volume}/replica`;
     return (JSON.parse(await textOf(await socketGet(apiSocket, path, `node ${node}`, signal))) as { state?: ReplicaState }).state;
-  };
-
-/** Reads where another node's replica has data. An agent of a release up to 1.0.0 ignores the query, which gives undefined. */
-export const dataRegionsReader =
-  (apiSocket: string) =>
-  async (node: string, volume: string, from: number, signal: AbortSignal): Promise<DataRegions | undefined> => {
-    const answer = await nodeReader(apiSocket)(node, `/volumes/${volume}/replica?dataFrom=${from}`, signal);
-    return (JSON.parse(await textOf(answer)) as { data?: DataRegions }).data;
   };
 
 export const recipientReader =

@@ -293,7 +293,7 @@ export class ScheduledBackups {
     return salt;
   }
 
-  /** The data is worth saving without it. API servers of releases before 1.0.0 show a node only the PVCs of its pods. */
+  /** The data is worth saving without it. A node may not read a PVC that is deleted, or whose volume has just moved. */
   async #claimOf(volume: PersistentVolume, signal: AbortSignal): Promise<SavedClaim | undefined> {
     const { namespace, name = '', uid } = volume.spec?.claimRef ?? {};
     try {

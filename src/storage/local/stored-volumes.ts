@@ -13,11 +13,11 @@ import { ifThere, readTrash } from './trash-files.ts';
 
 export interface StoredVolume {
   handle: string;
-  /** The PVC's namespace and name. Missing when an early build of 0.1.0 created the volume and this one has not seen it in the cluster. */
+  /** The PVC's namespace and name. Missing when none is stored with the file, and the cluster does not know the volume. */
   claim?: string;
   bytes: number;
   file: string;
-  /** For display only. Missing in the trash, and from agents up to 1.1.0. */
+  /** For display only. Missing in the trash. */
   modifiedAt?: string;
   /** Its PersistentVolume was deleted, and the file is in the trash. */
   isTrashed?: true;

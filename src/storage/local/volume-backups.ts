@@ -1,13 +1,12 @@
 /**
- * Sends this node's volumes to the CLI, and fills new ones from it. The content is an extent stream, or an image that is compressed by
- * zstd with a checksum.
+ * Sends this node's volumes to the CLI, and fills new ones from it. The content is an extent stream. A file arrives as an image
+ * that is compressed by zstd with a checksum.
  */
 import { randomUUID } from 'node:crypto';
-import { type FileHandle, open, rm } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { constants, createZstdCompress, createZstdDecompress } from 'node:zlib';
-import { encrypted } from '../../backup/encryption.ts';
+import { createZstdDecompress } from 'node:zlib';
 import { decodeExtents, detectExtents } from '../../backup/volumes/extent-stream.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { isZero, writeAll } from '../../lib/files/file-bytes.ts';
@@ -21,7 +20,7 @@ import type { BackupFormats } from '../../machinery/volumes/backups.ts';
 import { isAwaitingBackup, isProvisioned, localSize, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isMissing, missingFile } from '../../machinery/volumes/lost.ts';
 import { isStorageError } from '../errors.ts';
-import { digestsOf, readBlocks } from './blocks.ts';
+import { digestsOf } from './blocks.ts';
 import type { LocalDisk } from './local-disk.ts';
 import type { ReadRecipient } from './node-queries.ts';
 import { fullDisk } from './volume-files.ts';
@@ -52,30 +51,6 @@ export class VolumeBackups {
   /** Calls `send` with the extent stream of a volume, which pods may use meanwhile. StatusError 404 when the volume is not here. */
   async stream(name: string, send: (extents: Readable) => Promise<void>, signal: AbortSignal): Promise<void> {
     await this.#options.disk.snapshots.capture([this.#find(name).handle], { type: 'stream' }, signal, { onOutput: send });
-  }
-
-  /**
-   * For the CLI of releases before 1.0.0: sends an image, which needs a local copy. With `forOwner` it is encrypted if the cluster has a
-   * recovery key. StatusError 404 when the volume is not here, 507 when the disk is full.
-   */
-  async save(
-    name: string,
-    send: (backup: NodeJS.ReadableStream) => Promise<void>,
-    signal: AbortSignal,
-    forOwner = false,
-  ): Promise<void> {
-    const { handle } = this.#find(name);
-    const recipient = forOwner ? await this.#options.recipient(signal) : undefined;
-    const copy = await this.#options.disk.snapshots.take(handle, signal, 'temporary').catch(throwInsufficientStorage);
-    try {
-      await using file = await open(copy);
-      const compressed = createZstdCompress({ params: { [constants.ZSTD_c_checksumFlag]: 1 } });
-      const packed = pipeline(readBlocks(file, 0, Number.POSITIVE_INFINITY), compressed, { signal });
-      const backup = recipient ? Readable.from(encrypted(compressed, recipient), { objectMode: false }) : compressed;
-      await Promise.all([packed, send(backup)]);
-    } finally {
-      await rm(copy, { force: true });
-    }
   }
 
   /** Restores a backup into a volume that is not created yet. StatusError 400 for a damaged backup, 409 when the volume has content. */

@@ -144,7 +144,7 @@ export class VolumeMoves {
     await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
   }
 
-  /** Undefined when that node has no lineage for the volume, or when it or the API server runs a release without lineages. */
+  /** Undefined when that node has no lineage for the volume, or is no longer its node. */
   async #lineageOn(node: string, name: string, signal: AbortSignal): Promise<string | undefined> {
     const answer = await unless(['NotFound', 'Forbidden'], this.#options.read(node, `/volumes/${name}/lineage`, signal));
     return answer && (JSON.parse(await text(answer)) as { lineage?: string }).lineage;

@@ -11,14 +11,7 @@ import { pausedVolumes } from '../local/disk-guard.ts';
 import { IoMonitor } from '../local/io-monitor.ts';
 import { LocalDisk } from '../local/local-disk.ts';
 import { LocalVolumes } from '../local/local-volumes.ts';
-import {
-  dataRegionsReader,
-  nodeReader,
-  recipientReader,
-  replicaEndpointReader,
-  replicaStateReader,
-  settingsReader,
-} from '../local/node-queries.ts';
+import { nodeReader, recipientReader, replicaEndpointReader, replicaStateReader, settingsReader } from '../local/node-queries.ts';
 import { replicasDir, volumesDir } from '../local/stored-volumes.ts';
 import { removeTemporary } from '../local/temporary-dirs.ts';
 import { MirrorProcess } from '../replication/agent/mirror-process.ts';
@@ -109,7 +102,6 @@ export function localVolumesPart(context: LocalVolumesContext, system = linuxRep
     events,
     signal,
     askState: replicaStateReader(options.apiSocket),
-    askDataRegions: dataRegionsReader(options.apiSocket),
     askEndpoint: replicaEndpointReader(options.apiSocket),
     takeFile: (handle) => localDisk.giveFile(handle, process.dir),
     hasQuorum: () => later.volumeUsers.hasQuorum(),

@@ -26,9 +26,10 @@ export const replicationGuards: GuardedFile[] = [
   ),
   guarded(
     'storage/replication/follower/follower.ts',
-    ['unit/storage/replication/safety-guards', 'unit/storage/replication/writer'],
+    ['unit/storage/replication/safety-guards', 'unit/storage/replication/writer', 'unit/storage/replication/follower'],
     [
-      ['a writer overwrites newer data', 'writer && !covers(writer, own) ?', 'false ?'],
+      ['a writer overwrites newer data', 'covers(writer, own) ? undefined', 'true ? undefined'],
+      ['a writer of an earlier revision is accepted', 'hello.state?.baseline === undefined', 'false'],
       ['a stale writer disconnects the current one', 'hello.term < this.#replica.regions.state.term', 'false'],
       ['a stale writer that has waited is accepted', 'if (term < own.term) return staleTerm;', ''],
       ['an abandoned replica is overwritten', 'if (isUsable(own) && own.line < line) return givenUp;', ''],
@@ -36,7 +37,7 @@ export const replicationGuards: GuardedFile[] = [
       ['a restarted follower forgets its grant', 'if (replica.regions.state.isFollower) this.#lease.grant();', ''],
       ['a node takes over during its resync', 'if (!isUsable(regions.state))', 'if (false)'],
       ['a takeover reads unsynced data', 'await this.#replica.sync();', ''],
-      ['a replica keeps the baseline of another writer', 'own.baseline === writer?.baseline', 'true'],
+      ['a replica keeps the baseline of another writer', 'own.baseline === writer.baseline', 'true'],
     ],
   ),
   guarded(

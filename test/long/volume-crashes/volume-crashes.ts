@@ -89,7 +89,7 @@ async function round(cluster: VolumeCluster, number: number): Promise<void> {
   const ended = Promise.all([copied, moved, grown]);
   // A failure is reported below.
   ended.catch(() => undefined);
-  const backup = await again('saved', () => cluster.ask('one', 'GET', `/volumes/${volume}/backup`));
+  const backup = await again('saved', () => cluster.ask('one', 'GET', `/volumes/${volume}/backup?extents=true`));
   const restored = named('restored');
   await client.create<PersistentVolume>(r.persistentVolumes, {
     metadata: {

@@ -310,7 +310,6 @@ test(
     const task = { type: 'backup', place, isUndecided: false, retention: { keep: 1 }, volumes } as const;
     const { backups } = await on.disk.snapshots.capture(['db'], task, signal);
     assert.is(Math.round(backups![0]!.storedBytes / mebibyte), 8);
-    assert.is(await on.disk.snapshots.take('db', signal, 'temporary').catch(errorCode), 'Volume');
     assert.ok(await on.disk.trash.has('old'));
   }),
 );

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import * as assert from 'uvu/assert';
-import { newRecoveryKey } from '../../../src/backup/encryption.ts';
+import { encrypted, newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { volumeFile } from '../../../src/cli/volumes/volume-file.ts';
 import type { Executor } from '../../../src/host/executor.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
@@ -32,6 +32,7 @@ import { awaitsBackup, localSize, localSource, onNode } from '../../../src/machi
 import { missingFile } from '../../../src/machinery/volumes/lost.ts';
 import { moveStep, moveTarget, noMove } from '../../../src/machinery/volumes/moving.ts';
 import { copyOf } from '../../../src/machinery/volumes/snapshots.ts';
+import { imageOf } from '../../../src/restore-engine/volume/image.ts';
 import { LocalDisk } from '../../../src/storage/local/local-disk.ts';
 import { LocalVolumes } from '../../../src/storage/local/local-volumes.ts';
 import { volumeAnswer } from '../../../src/storage/local/volume-moves.ts';
@@ -283,7 +284,7 @@ test('a backup holds what was there at one moment; a damaged one is refused', as
   const keep = async (backup: NodeJS.ReadableStream) => {
     for await (const piece of backup) pieces.push(piece as Buffer);
   };
-  await backups.save('stays', keep, signal);
+  await backups.stream('stays', keep, signal);
   const count = await end();
   assert.ok(count > 0, 'writes go on afterwards');
   await removeTree(dir, executor);
@@ -304,8 +305,9 @@ test('a backup holds what was there at one moment; a damaged one is refused', as
   await removeTree(restored, executor);
 
   const file = join(root, 'for-its-owner');
-  const store = (encrypted: NodeJS.ReadableStream) => pipeline(encrypted, createWriteStream(file));
-  await backups.save('again', store, signal, true);
+  const { recipient } = await backups.formats(signal);
+  const store = (extents: Readable) => pipeline(encrypted(imageOf(extents, root), recipient!), createWriteStream(file));
+  await backups.stream('again', store, signal);
   const isRaw = false;
   assert.is(await volumeFile(file, isRaw, async () => []).catch(({ code }) => code), 'WrongKey');
   const { bytes, content } = await volumeFile(file, isRaw, async () => [key.secret]);
@@ -334,7 +336,7 @@ test('a volume that the disk has lost is reported, and gets its content back', a
   const dir = await mounted('one', 'wiped');
   writeFileSync(join(dir, 'file'), 'kept');
   await removeTree(dir, executor);
-  await backups.save('wiped', keep as never, signal);
+  await backups.stream('wiped', keep as never, signal);
   const fill = () => backups.fill('wiped', Readable.from(pieces), signal);
   await fill().then(
     () => assert.unreachable('it is not lost yet'),

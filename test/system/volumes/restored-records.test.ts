@@ -71,7 +71,6 @@ async function read(node: string, path: string): Promise<AsyncIterable<Buffer>> 
   if (!agents.has(node)) throw new Error(`${node} does not answer`);
   const { moves } = agent(node).volumes;
   if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
-  // An API server of an earlier release refuses the request.
   if (what === 'lineage' && name === 'mixed') throw forbidden(nodes, node, 'unknown path');
   if (what === 'lineage') return Readable.from([JSON.stringify({ lineage: await moves.lineage(name) })]);
   const file = await moves.open(name);
@@ -94,7 +93,6 @@ function startAgent(nodeName: string): void {
     process,
     signal,
     askState: (node, name) => agent(node).mirrors.stateOf(name),
-    askDataRegions: (node, name, from) => agent(node).mirrors.dataRegions(name, from, signal),
     askEndpoint: (node, name, term) => agent(node).mirrors.way(name, term),
     hasQuorum: () => false,
     takeFile: (handle) => disk.giveFile(handle, process.dir),
@@ -275,7 +273,7 @@ test('the copy from a second move is kept when a restore brings the volume back 
   assert.equal([readFileSync(first, 'utf8'), orphansOn('two', name)], ['old', ['new']]);
 });
 
-test('a move without lineages, as during an upgrade, keeps the copy on the source', async () => {
+test('a move whose lineages cannot be read keeps the copy on the source', async () => {
   writeFileSync(fileOn('one', 'mixed.ext4'), 'x'.repeat(mebibyte));
   await restored('mixed', 'one', { [moveTarget]: 'two' });
   await finishMove('mixed', 'two');

@@ -55,6 +55,6 @@ export async function unpack(source: VolumeContent, file: FileHandle, signal: Ab
     if (offset < source.bytes) throw commandFailed(`${source.name} is truncated: it has ${offset} of ${source.bytes} bytes`);
   }
 
-  if (source.extents) await pipeline(source.extents(), writeExtents, { signal });
+  if (source.backup) await pipeline(source.content(), writeExtents, { signal });
   else await pipeline(source.content(), createZstdDecompress({ chunkSize: chunkBytes }), writeImage, { signal });
 }

@@ -46,6 +46,8 @@ export interface MirrorProcessOptions {
 
 const answerTimeoutSeconds = 30;
 const [exitPollMs, exitPollsMax] = [20, 250];
+/** All that an unsupported process is asked: enough to keep its pods' volumes running, to fence them and to unmount them. */
+const callsToUnsupported: readonly (keyof ProcessCalls)[] = ['served', 'keep', 'follow', 'fail', 'rest'];
 
 export class MirrorProcess implements ReplicaProcess {
   readonly #options: MirrorProcessOptions;
@@ -59,8 +61,8 @@ export class MirrorProcess implements ReplicaProcess {
   /** The running process is from another version. */
   #isOutdated = false;
   #isSecretPrivate = false;
-  #isLegacy: boolean | undefined;
-  /** When the legacy process was last reported (monotonic time). */
+  #isUnsupported = false;
+  /** When the unsupported process was last reported (monotonic time). */
   #reportedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: MirrorProcessOptions) {
@@ -75,8 +77,8 @@ export class MirrorProcess implements ReplicaProcess {
     return this.#connected !== undefined || (files.exists(this.dir) && files.list(this.dir).length > 0);
   }
 
-  get isLegacy(): boolean | undefined {
-    return this.#isLegacy;
+  get isUnsupported(): boolean {
+    return this.#isUnsupported;
   }
 
   answer(answers: AgentCalls): void {
@@ -85,6 +87,7 @@ export class MirrorProcess implements ReplicaProcess {
 
   async call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>> {
     const rpc = await this.#connect();
+    if (this.#isUnsupported && !callsToUnsupported.includes(method)) throw new StorageError('Volume', this.#refusal);
     return rpc.call<Answer<M>>(method, argument);
   }
 
@@ -108,7 +111,7 @@ export class MirrorProcess implements ReplicaProcess {
     try {
       const served = await this.call('served', undefined);
       if (served.length > 0) this.#options.leases?.watch();
-      if (served.length > 0 && this.#isLegacy) this.#reportLegacy();
+      if (served.length > 0 && this.#isUnsupported) this.#reportUnsupported();
       if (served.length === 0 && this.#isOutdated) await this.#process.signal('SIGTERM');
       return served;
     } finally {
@@ -137,40 +140,29 @@ export class MirrorProcess implements ReplicaProcess {
     if (await this.#process.isAlive()) {
       const rpc = await this.#open();
       const about = await rpc.call<Answer<'about'>>('about', undefined);
-      this.#isSecretPrivate = about.hasPrivateSecret === true;
-      const isLegacy = !about.savesDeletedFiles;
-      this.#isOutdated = about.version !== version || isLegacy;
+      this.#isUnsupported = !about.savesDeletedFiles;
+      this.#isSecretPrivate = !this.#isUnsupported;
+      this.#isOutdated = about.version !== version || this.#isUnsupported;
       const hasAny = async (method: 'served' | 'unsaved') => (await rpc.call<unknown[]>(method, undefined)).length > 0;
-      if (!this.#isOutdated || (await hasAny('served')) || (!isLegacy && (await hasAny('unsaved')))) {
-        this.#isLegacy = isLegacy;
-        if (!about.hasPrivateSecret) this.#reportExposedSecret();
-        return rpc;
-      }
+      if (!this.#isOutdated || (await hasAny('served')) || (!this.#isUnsupported && (await hasAny('unsaved')))) return rpc;
       await this.#end();
     }
-    this.#isOutdated = false;
-    this.#isLegacy = false;
+    this.#isOutdated = this.#isUnsupported = false;
     await this.#start();
     return this.#open();
   }
 
-  /** A running process cannot change its secret, and stopping it would fail the I/O of its pods. */
-  #reportExposedSecret(): void {
-    const message =
-      'the replication process of an earlier release shows its secret to local users; drain this node once to replace both';
-    this.#options.warnNode?.('ReplicationSecretExposed', message);
+  get #refusal(): string {
+    const what = `pods on ${this.#options.nodeName} still use the replication process of release 1.0.0 or earlier`;
+    const effect = 'so its volumes are not replicated to other nodes, and it mounts no others';
+    return `${what}, ${effect}: reboot that node, or stop all of its pods with replicated volumes for a minute`;
   }
 
-  #reportLegacy(): void {
+  #reportUnsupported(): void {
     const { clock, warnNode } = this.#options;
     if (clock.monotonicMs() - this.#reportedMs < repeatEventMs) return;
     this.#reportedMs = clock.monotonicMs();
-
-    const faults = 'which can leave replicas different, and hang a volume when another node fails';
-    warnNode?.(
-      'ReplicationProcessOutdated',
-      `pods still use the replication process of an earlier release, ${faults}; drain this node once`,
-    );
+    warnNode?.('ReplicationProcessOutdated', this.#refusal);
   }
 
   /** Two processes would write to the same replicas. */
@@ -184,8 +176,8 @@ export class MirrorProcess implements ReplicaProcess {
 
   async #start(): Promise<void> {
     const { nodeName, address, port, volumes, keepFree, streamsSocket, dataDir, files, random } = this.#options;
-    // Releases before 1.0.0 show their secret in the process list, also after a rollback. A private one is kept: without quorum,
-    // writers can get no new key.
+    // An unsupported process may have shown the stored secret in the process list. A private one is kept: without quorum, writers
+    // can get no new key.
     if (!this.#isSecretPrivate || !files.read(this.#secretFile))
       files.write(this.#secretFile, randomBytes(random, 32).toString('hex'));
     this.#isSecretPrivate = true;
@@ -224,7 +216,7 @@ export class MirrorProcess implements ReplicaProcess {
     return join(this.#options.dataDir, 'mirror.sock');
   }
 
-  /** Holds the secret of the running process, also for the agent of a release before 1.0.0. It never leaves this node. */
+  /** Holds the secret of the running process. It never leaves this node. */
   get #secretFile(): string {
     return join(this.#options.dataDir, 'mirror-secret');
   }

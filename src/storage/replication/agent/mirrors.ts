@@ -23,20 +23,16 @@ import { claimNamesOf, outlivesPod } from '../../../machinery/volumes/pod-claims
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../../machinery/volumes/replica-record.ts';
 import { isStorageError, StorageError } from '../../errors.ts';
 import type { AgentCalls, ReplicaEndpoint, RescueStep } from '../process/process-calls.ts';
-import type { DataRegions, ReplicaFiles, ReplicaProcess } from '../process/replica-host.ts';
+import type { ReplicaFiles, ReplicaProcess } from '../process/replica-host.ts';
 import { isUsable, type ReplicaState } from '../protocol/history.ts';
 import { Scrubber } from '../verification/scrubber.ts';
 import { ReplicaReports } from './replica-reports.ts';
 import { fileOf, Replicas } from './replicas.ts';
 import { isAsRecorded } from './start-plan.ts';
 import { isReplaced, startTerm, type TermStartOptions } from './term-start.ts';
-import { compareUnmarked, type UnmarkedRegionsOptions } from './unmarked-regions.ts';
 import { VolumeRecords, type VolumeRecordsOptions } from './volume-record.ts';
 
-export interface MirrorsOptions
-  extends VolumeRecordsOptions,
-    Pick<TermStartOptions, 'takeFile'>,
-    Pick<UnmarkedRegionsOptions, 'askDataRegions'> {
+export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOptions, 'takeFile'> {
   nodeName: string;
   process: ReplicaProcess;
   files: ReplicaFiles;
@@ -119,8 +115,6 @@ export class Mirrors {
       logger,
       volumes: () => volumes.list(),
       scrub: (volume, slice) => this.#using(volume, () => process.call('scrub', { file: fileOf(volume), slice })),
-      isLegacyProcess: () => process.isLegacy,
-      compareUnmarked: (volume, others) => compareUnmarked({ ...this.#options, records: this.#records }, volume, others),
       annotate: (volume, annotations) => this.#records.annotate(volume, annotations),
     });
 
@@ -252,14 +246,6 @@ export class Mirrors {
     // Another node must not give up its replica for a deleted file that is only open.
     const isOnDisk = !(await this.#replicas.isUnsaved(file)) && (await this.#replicas.hasData(file));
     return isOnDisk ? state : { term: state.term, line: state.line, common: 0 };
-  }
-
-  /** Where the local replica has data, for another node's scrub: see unmarked-regions.ts. */
-  async dataRegions(name: string, from: number, signal: AbortSignal): Promise<DataRegions> {
-    const { process, files } = this.#options;
-    const volume = await this.#records.latest(name);
-    if (!replicaRecordOf(volume)) throw notFound(persistentVolumes, name);
-    return files.dataRegions(join(process.dir, fileOf(volume)), from, signal);
   }
 
   #usedBy(pod: Pod): PersistentVolume[] {

@@ -21,7 +21,7 @@ import type { VolumeRecords } from './volume-record.ts';
 
 export interface ReplicaReportsOptions {
   nodeName: string;
-  process: Pick<ReplicaProcess, 'dir' | 'hasReplicas' | 'isLegacy' | 'served'>;
+  process: Pick<ReplicaProcess, 'dir' | 'hasReplicas' | 'isUnsupported' | 'served'>;
   files: Pick<ReplicaFiles, 'hasEntries' | 'sizeOf'>;
   records: Pick<VolumeRecords, 'annotate'>;
   warn(volume: PersistentVolume, reason: string, message: string): void;
@@ -52,7 +52,7 @@ export class ReplicaReports {
       const volume = replicated.find((each) => fileOf(each) === served.file);
       if (!volume || served.isStopped) continue;
       await this.#publishResyncs(volume, served).catch(logFailure);
-      if (process.isLegacy && served.copies.current.length === 1) await this.#warnIfDeleted(volume).catch(logFailure);
+      if (process.isUnsupported && served.copies.current.length === 1) await this.#warnIfDeleted(volume).catch(logFailure);
     }
 
     const keepsAny = replicated.length > 0 && (await files.hasEntries(differencesDirOf(process.dir)));
@@ -93,22 +93,19 @@ export class ReplicaReports {
     if (hasChanged) await this.#options.records.annotate(volume, status);
   }
 
-  /** A legacy process neither reports nor saves a deleted file, but it can copy it to another node. */
+  /** An unsupported process neither reports nor saves a deleted file, and its owner is told to stop its pods. */
   async #warnIfDeleted(volume: PersistentVolume): Promise<void> {
     const { nodeName, process, files } = this.#options;
     if ((await files.sizeOf(join(process.dir, fileOf(volume)))) !== undefined) return;
 
-    const { name, namespace } = volume.spec?.claimRef ?? {};
     const risk = `The file of the only replica, on ${nodeName}, was deleted. Its data is lost when the volume's pods stop`;
-    const fix = `copy it out of a pod, or add a replica (kontiki volume mirror ${name} -n ${namespace} --replicas 2)`;
-    this.#remind(volume, 'ReplicaFileDeleted', `${risk}: ${fix}`);
+    this.#remind(volume, 'ReplicaFileDeleted', `${risk}: copy it out of a pod first`);
   }
 
   async #publishKeptDifferences(volume: PersistentVolume, keepsAny: boolean): Promise<void> {
     const { nodeName, process, files, records } = this.#options;
     const dir = join(differencesDirOf(process.dir), fileOf(volume));
     const own = keepsAny && (await files.hasEntries(dir)) ? dir : undefined;
-    // The Event comes first: the API server of a release up to 1.0.0 refuses a follower's annotation.
     if (own) {
       const what = `The replica on ${nodeName} differed unexpectedly. The data that a resync has overwritten is kept in ${dir}`;
       this.#remind(volume, 'ReplicaDifferencesKept', `${what}: check the application's data, then delete that directory`);

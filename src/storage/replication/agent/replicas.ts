@@ -39,9 +39,7 @@ export class Replicas {
   /** Undefined when this node has no replica, or only a file without metadata. */
   async stateOf(file: string): Promise<ReplicaState | undefined> {
     const { process } = this.#options;
-    const state = process.hasReplicas ? ((await process.call('look', file)) ?? undefined) : undefined;
-    // A process of release 0.2.0 returns the file as it is, with a history that it does not advance.
-    return state && 'historyTerm' in state ? { term: state.term, line: state.line, common: state.common } : state;
+    return process.hasReplicas ? ((await process.call('look', file)) ?? undefined) : undefined;
   }
 
   /** Undefined unless the volume is mounted on this node. */
@@ -53,7 +51,7 @@ export class Replicas {
   /** Whether the file was deleted, and exists only for as long as the process has it open. `stateOf` notices a deletion. */
   async isUnsaved(file: string): Promise<boolean> {
     const { process } = this.#options;
-    return process.isLegacy === false && (await process.call('unsaved', undefined)).includes(file);
+    return process.hasReplicas && (await process.call('unsaved', undefined)).includes(file);
   }
 
   /** Gives up a deleted file that cannot be saved, if an in-sync replica on another node has all of its data on the disk. */
@@ -101,7 +99,7 @@ export class Replicas {
     if (!process.hasReplicas) return true;
     if (!(await process.call('rest', file))) return false;
     // Otherwise the process would bring the file back.
-    if (process.isLegacy === false) await process.call('abandon', file);
+    await process.call('abandon', file);
     await dispose(join(process.dir, file));
     await process.call('forget', file);
     return true;

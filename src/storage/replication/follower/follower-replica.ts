@@ -65,9 +65,6 @@ export class FollowerReplica implements VolumeReplica {
     return this.#replica.zero(at, length);
   }
 
-  /** Allocates nothing. Writers of releases before 1.1.0 ask for a share of their own disk, which this node could not take back. */
-  async allocate(): Promise<void> {}
-
   extents(at: number, length: number): Promise<Extent[]> {
     return this.#replica.extents(at, length);
   }

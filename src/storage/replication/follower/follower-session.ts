@@ -151,8 +151,6 @@ export class FollowerSession {
     switch (message.type) {
       case 'zero':
         return this.#zero(message.at, message.length);
-      case 'allocate':
-        return this.#reply(message.id, replica.allocate(message.at, message.length));
       case 'resize':
         return this.#reply(message.id, replica.resize(message.size));
       case 'keep':

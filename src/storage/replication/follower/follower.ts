@@ -7,7 +7,7 @@ import { StorageError } from '../../errors.ts';
 import { GrantedLease } from '../leases/replica-lease.ts';
 import { DiskProgress } from '../protocol/disk-progress.ts';
 import { covers, isUsable } from '../protocol/history.ts';
-import { protocolRevision, type ToReplica } from '../protocol/messages.ts';
+import { protocolRevision, type ToReplica, unsupportedPeer } from '../protocol/messages.ts';
 import type { VolumeReplica } from '../protocol/volume-replica.ts';
 import { ApplicationLoad } from '../resync/application-load.ts';
 import { FollowerSession, failure, type WriterChannel } from './follower-session.ts';
@@ -30,7 +30,7 @@ export class Follower {
   readonly #serial = new KeyedMutex();
   readonly #lease: GrantedLease;
   #channel: WriterChannel | undefined;
-  /** This node's own terms, and writers of releases before 1.1.0, leave allocated space that a follower does not need. */
+  /** This node's own terms leave allocated space that a follower does not need. */
   #mayHaveUnwrittenSpace = true;
 
   /** `hasQuorum` resolves quickly, with false if that is unknown. */
@@ -58,6 +58,8 @@ export class Follower {
       const first = await messages.next();
       if (first.done || first.value.type !== 'hello') return;
       const hello = first.value;
+      // A writer of an earlier revision can miss marks. It goes on only after it has removed this replica from the in-sync set.
+      if (hello.state?.baseline === undefined) return channel.send(failure(0, unsupportedPeer));
       if (hello.term < this.#replica.regions.state.term) return channel.send(failure(0, staleTerm));
       // The same writer may have lost its connection silently.
       this.#channel?.close();
@@ -131,7 +133,7 @@ export class Follower {
     const own = this.#replica.regions.state;
     if (term < own.term) return staleTerm;
     if (isUsable(own) && own.line < line) return givenUp;
-    return writer && !covers(writer, own) ? newerData : undefined;
+    return covers(writer, own) ? undefined : newerData;
   }
 
   async #greet(channel: WriterChannel, hello: Hello): Promise<boolean> {
@@ -144,23 +146,21 @@ export class Follower {
       return false;
     }
     // The record may list it as in sync although its disk was rolled back to an image.
-    const isOutdated = writer !== undefined && own.history !== undefined && !covers(own, writer);
+    const isOutdated = own.history !== undefined && !covers(own, writer);
     // A partial replica accepts any writer. One that was rolled back has reused its marks for other writes.
-    const sharesMarks = own.line === line && (!writer || covers(writer, { ...own, partial: undefined }));
+    const sharesMarks = own.line === line && covers(writer, { ...own, partial: undefined });
     const next = {
       term,
       line,
       isFollower: true,
       common: sharesMarks ? own.common : 0,
-      // A writer that sends no checkpoints would never advance the history or mark the replica complete.
-      history: writer && own.history,
-      baseline: own.baseline === writer?.baseline ? own.baseline : undefined,
-      partial: (writer && (own.partial || hello.isBehind || isOutdated)) || undefined,
+      baseline: own.baseline === writer.baseline ? own.baseline : undefined,
+      partial: own.partial || hello.isBehind || isOutdated || undefined,
     };
     if (Object.entries(next).some(([field, value]) => value !== own[field as keyof typeof next])) await regions.setState(next);
     if (size > this.#replica.size) await this.#replica.resize(size);
 
-    const features = { grantsLeases: true, revision: protocolRevision };
+    const features = { grantsLeases: true, revision: protocolRevision } as const;
     channel.send({ type: 'welcome', state: regions.state, mark: regions.mark, marks: regions.marks.slice(), ...features });
     regions.raise(mark);
     return true;

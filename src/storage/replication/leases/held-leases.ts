@@ -34,7 +34,7 @@ export class HeldLeases {
     if (this.#isWatching) return;
     this.#isWatching = true;
     this.#read()
-      // That of a release before 1.0.0 has no such socket.
+      // The process may have exited. Its leases then expire.
       .catch((error) => this.#options.logger.debug({ error }, 'failed to watch the replica leases'))
       .finally(() => {
         this.#isWatching = false;

@@ -1,19 +1,14 @@
-import { mkdir, open, readdir, readFile, rename, stat } from 'node:fs/promises';
+import { mkdir, open, readdir, rename, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ignoring } from '../../../lib/errors.ts';
 import { sync } from '../../../lib/files/sync.ts';
 import { removeData } from '../../../lib/removal.ts';
 import type { ReplicaFiles } from '../process/replica-host.ts';
-import { dataRegions } from './data-regions.ts';
 
 export const linuxReplicaFiles: ReplicaFiles = {
   sizeOf: async (path) => (await stat(path).catch(ignoring('ENOENT')))?.size,
 
   hasEntries: async (dir) => ((await readdir(dir).catch(ignoring('ENOENT'))) ?? []).length > 0,
-
-  dataRegions,
-
-  marksOf: async (path) => new Uint32Array(new Uint8Array(await readFile(`${path}.marks`)).buffer),
 
   async move(from, to) {
     await mkdir(dirname(to), { recursive: true, mode: 0o700 });

@@ -28,7 +28,7 @@ export interface ProcessCalls {
   abandon(file: string): Promise<void>;
   /** Closes a replica whose data file the agent has moved or deleted, and deletes its metadata files. */
   forget(file: string): Promise<void>;
-  /** The process's version and replication port. Releases before 1.0.0 have their secret in their arguments. */
+  /** The process's version and replication port. Without `savesDeletedFiles` it is unsupported. Only 1.3.0 reads `hasPrivateSecret`. */
   about(_?: undefined): Promise<{ version: string; port: number; hasPrivateSecret?: true; savesDeletedFiles?: true }>;
   /** The volumes that this node writes. */
   served(_?: undefined): Promise<ServedVolume[]>;
@@ -49,7 +49,7 @@ export interface ServedVolume {
   isDeposed?: boolean;
   /** The addresses of the replication ports that did not accept the last connection, by node. */
   unreachable?: Record<string, string>;
-  /** The nodes whose disk has hung since their replica was last in sync. A process of a release before 1.2.0 omits it. */
+  /** The nodes whose disk has hung since their replica was last in sync. A process that has outlived several upgrades may omit it. */
   hung?: string[];
 }
 

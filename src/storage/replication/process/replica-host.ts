@@ -9,8 +9,8 @@ export type Answer<M extends keyof ProcessCalls> = Awaited<ReturnType<ProcessCal
 export interface ReplicaProcess {
   /** Whether this node has had any replica. Without one no process runs. */
   readonly hasReplicas: boolean;
-  /** Whether it is of a release up to 1.0.0. Undefined until the agent has connected to it. */
-  readonly isLegacy: boolean | undefined;
+  /** Whether it is too old for this protocol. It stays only for the pods that use it, and most calls are refused. */
+  readonly isUnsupported: boolean;
   /** The directory of the replicas. */
   readonly dir: string;
   /** The directory of the mount points of the volumes that this node writes. */
@@ -34,20 +34,9 @@ export interface Launcher {
   diskBytes(): Promise<number>;
 }
 
-/** A part of the list of a replica's regions that hold anything but zeros. */
-export interface DataRegions {
-  regions: number[];
-  /** The region at which the next part begins. */
-  next?: number;
-}
-
 export interface ReplicaFiles {
   /** False if the directory is empty or missing. */
   hasEntries(dir: string): Promise<boolean>;
-  /** `from`: a region of the replica at `path`. */
-  dataRegions(path: string, from: number, signal: AbortSignal): Promise<DataRegions>;
-  /** The stored marks of the replica at `path`: see Regions. */
-  marksOf(path: string): Promise<Uint32Array>;
   /** Undefined if the file does not exist. */
   sizeOf(path: string): Promise<number | undefined>;
   /** Durable. Creates the directory of `to`. */

@@ -280,7 +280,7 @@ export class ReplicaServer implements ProcessCalls {
         keepFree,
         clock,
         bootClock,
-        // An agent of a release before 1.0.0 does not know the call.
+        // An agent that does not answer in time has no quorum.
         hasQuorum: (until) => this.#agent.call<boolean>('hasQuorum', undefined, until).catch(() => false),
         onLease: (untilMs) => this.leases.publish(file, untilMs),
         logger: this.#logger.child({ file }),

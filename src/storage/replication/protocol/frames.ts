@@ -29,7 +29,6 @@ export function putWrite(write: Write, target: Buffer, start: number): void {
   target.set(write.data, start + writeHead.length);
 }
 
-/** Releases before 1.2.0 lay their writes out differently. Those are unpacked like any other value. */
 function isWriteAt(bytes: Buffer, start: number, frameBytes: number): boolean {
   if (frameBytes < writeHead.length) return false;
   for (let index = lengthBytes; index < dataLengthAt; index++) {

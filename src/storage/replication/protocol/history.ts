@@ -19,7 +19,7 @@ export interface Timeline {
 export interface History {
   /** Oldest first, never empty. */
   timelines: readonly Timeline[];
-  /** For each node with a replica, the id of the last timeline that was sent to it. Releases up to 1.1.0 drop this. */
+  /** For each node with a replica, the id of the last timeline that was sent to it. A stored history may lack this. */
   lastSent?: Readonly<Record<string, string>>;
   /** The writer's wall time at the last checkpoint. Informational only. */
   atMs: number;

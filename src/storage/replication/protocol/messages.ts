@@ -2,7 +2,7 @@
 import type { History, ReplicaState } from './history.ts';
 import type { Extent } from './volume-replica.ts';
 
-/** Releases up to 1.0.0 name no revision. They ignore `ping`, `extents`, `dirty`, `keep` and `baseline`, and never report `isHung`. */
+/** A follower names it in its `welcome`. One that names none is refused, as is a writer whose state has no baseline. */
 export const protocolRevision = 2;
 
 /** A request to a follower's disk counts as hung after this time. */
@@ -17,6 +17,9 @@ export interface LeaseRequest {
   isAgentDown: boolean;
 }
 
+/** The error for a peer that speaks an earlier revision. */
+export const unsupportedPeer = 'EPROTONOSUPPORT';
+
 export interface Write {
   type: 'write';
   at: number;
@@ -26,14 +29,12 @@ export interface Write {
 export type ToReplica =
   /**
    * The first message. A writer with a stale term is rejected, as is one that lacks writes of the replica. `state`: the writer's
-   * own, which release 0.2.0 does not send. `isBehind`: writes are acknowledged without the replica.
+   * own. `isBehind`: writes are acknowledged without the replica.
    */
-  | { type: 'hello'; term: number; line: number; mark: number; size: number; state?: ReplicaState; isBehind?: boolean }
+  | { type: 'hello'; term: number; line: number; mark: number; size: number; state: ReplicaState; isBehind: boolean }
   | Write
   /** Zeroes the range and frees its disk space. */
   | { type: 'zero'; at: number; length: number }
-  /** From writers of releases before 1.1.0. */
-  | { type: 'allocate'; id: number; at: number; length: number }
   | { type: 'resize'; id: number; size: number }
   /** Acknowledged when all earlier writes, and then `history`, are on disk. */
   | { type: 'flush'; id: number; history?: History }
@@ -58,7 +59,8 @@ export type ToReplica =
   | { type: 'release' };
 
 export type FromReplica =
-  | { type: 'welcome'; state: ReplicaState; mark: number; marks: Uint32Array; grantsLeases?: boolean; revision?: number }
+  /** Only writers of 1.3.0 read `grantsLeases`. */
+  | { type: 'welcome'; state: ReplicaState; mark: number; marks: Uint32Array; grantsLeases: true; revision: number }
   | { type: 'granted'; askedMs: number }
   | { type: 'done'; id: number }
   /** `id` 0: the replica cannot continue. `code`: the errno name. */

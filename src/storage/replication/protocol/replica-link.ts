@@ -7,10 +7,10 @@ import type { History } from './history.ts';
 import {
   type Channel,
   type FromReplica,
-  followerTimeoutMs,
   type LeaseRequest,
   protocolRevision,
   type ToReplica,
+  unsupportedPeer,
 } from './messages.ts';
 import { SendWindow } from './send-window.ts';
 import type { Extent } from './volume-replica.ts';
@@ -50,15 +50,13 @@ export class ReplicaLink {
   /** The lease requests since the replica's last message. */
   unansweredLeaseRequests = 0;
   onGrant: ((askedMs: number) => void) | undefined;
-  /** Whether the follower speaks this release's protocol revision. */
-  isCurrent = false;
   /** The follower's ApplicationLoad. */
   load = 0;
   readonly window: SendWindow;
   /** Until then it gets no writes: they would wait for a follower that still hangs. The resync covers them. */
   isWelcomed = false;
-  #reportsHang = false;
-  #grantsLeases = false;
+  /** The follower has reported that its disk makes no progress. A late reply does not count: the network can cause that too. */
+  isHung = false;
 
   constructor(channel: ReplicaChannel, clock: Clock) {
     this.#channel = channel;
@@ -76,16 +74,6 @@ export class ReplicaLink {
 
   get isOpen(): boolean {
     return this.#ended === undefined;
-  }
-
-  /** Whether the follower's disk has stopped making progress. That of a release before 1.1.0 has a fixed time for each request. */
-  get isHung(): boolean {
-    return this.isCurrent ? this.#reportsHang : this.owedMs > followerTimeoutMs;
-  }
-
-  /** Unlike `isHung`, this is never inferred from a late reply, which the network can cause too. */
-  get reportsHang(): boolean {
-    return this.#reportsHang;
   }
 
   /** Whether a request is outstanding. */
@@ -118,7 +106,7 @@ export class ReplicaLink {
 
   /** Does not count as outstanding: no write waits for it. */
   requestLease(request: LeaseRequest): void {
-    if (!this.#grantsLeases) return;
+    if (!this.isWelcomed) return;
     this.unansweredLeaseRequests++;
     this.send(request);
   }
@@ -139,16 +127,15 @@ export class ReplicaLink {
     return answer.digest;
   }
 
-  /** See VolumeReplica. Requires `isCurrent`. */
+  /** See VolumeReplica. */
   async extents(at: number, length: number): Promise<Extent[]> {
     const answer = await this.ask((id) => ({ type: 'extents', id, at, length }));
     assert(answer.type === 'extents', 'a follower answers what it was asked');
     return answer.extents;
   }
 
-  /** A follower of a release before 1.1.0 knows no `ping`, but answers a digest of nothing. */
   async #ping(): Promise<void> {
-    const answer = await this.ask((id) => (this.isCurrent ? { type: 'ping', id } : { type: 'digest', id, at: 0, length: 0 }));
+    const answer = await this.ask((id) => ({ type: 'ping', id }));
     if (answer.type === 'pong') this.load = answer.load;
   }
 
@@ -171,13 +158,12 @@ export class ReplicaLink {
         this.#lastReceivedMs = this.#clock.monotonicMs();
         this.unansweredLeaseRequests = 0;
         if (message.type === 'welcome') {
-          this.#grantsLeases = message.grantsLeases === true;
-          this.isCurrent = (message.revision ?? 1) >= protocolRevision;
+          if (!(message.revision >= protocolRevision)) return new LinkEnded(unsupportedPeer);
           this.isWelcomed = true;
           this.#welcome.resolve(message);
         } else if (message.type === 'granted') this.onGrant?.(message.askedMs);
         else if (message.type === 'failed' && message.id === 0) return new LinkEnded(message.code);
-        else if (message.type === 'here') this.#reportsHang ||= message.isHung === true;
+        else if (message.type === 'here') this.isHung ||= message.isHung === true;
         else this.#answer(message);
       }
     } catch {

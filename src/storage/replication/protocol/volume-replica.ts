@@ -13,8 +13,6 @@ export interface VolumeReplica {
   write(at: number, data: Uint8Array): Promise<void>;
   /** Zeroes the range, and frees its space if the disk supports that. */
   zero(at: number, length: number): Promise<void>;
-  /** Allocates disk space for the range, keeping its content. */
-  allocate(at: number, length: number): Promise<void>;
   /** The parts of the range that may hold data, in order. The file system reports the rest as holes. */
   extents(at: number, length: number): Promise<Extent[]>;
   /** Frees the space that was allocated and never written. No write may be in flight. */
@@ -30,10 +28,13 @@ export interface VolumeReplica {
 }
 
 /** What a writer needs of its own replica. */
-export type SourceReplica = Omit<VolumeReplica, 'releaseUnwritten' | 'keep'>;
+export interface SourceReplica extends Omit<VolumeReplica, 'releaseUnwritten' | 'keep'> {
+  /** Allocates disk space for the range, keeping its content. */
+  allocate(at: number, length: number): Promise<void>;
+}
 
 /** A replica in a file on this node's disk. */
-export interface StoredReplica extends VolumeReplica {
+export interface StoredReplica extends VolumeReplica, SourceReplica {
   /** Its disk usage and modification time. */
   facts(): Promise<{ taken: number; modifiedMs: number }>;
   /** The free bytes of its disk. */

@@ -5,7 +5,7 @@ import { blockBytes, piecesIn, piecesOfRegion, regionsOfSpan, runsIn } from '../
 import type { RangeLocks } from '../protocol/range-locks.ts';
 import { dirtyRegions } from '../protocol/regions.ts';
 import type { ReplicaLink } from '../protocol/replica-link.ts';
-import type { Extent, SourceReplica } from '../protocol/volume-replica.ts';
+import type { SourceReplica } from '../protocol/volume-replica.ts';
 import { checksumOf, compareRange } from '../verification/comparison.ts';
 
 export interface ResyncOptions {
@@ -81,10 +81,7 @@ export class Resync {
     const { replica, link, theirs } = this.#options;
     const at = regions[0]! * replica.regions.bytes;
     const length = Math.min(this.#size, (regions.at(-1)! + 1) * replica.regions.bytes) - at;
-    const [own, remote] = await Promise.all([
-      replica.extents(at, length),
-      link.isCurrent ? link.extents(at, length) : this.#everWritten(regions),
-    ]);
+    const [own, remote] = await Promise.all([replica.extents(at, length), link.extents(at, length)]);
     const ownPieces = piecesIn(own, this.#pieceBytes);
     const theirPieces = piecesIn(remote, this.#pieceBytes);
 
@@ -98,12 +95,6 @@ export class Resync {
         this.bytes += this.#endOf(piece) - piece * this.#pieceBytes;
       }
     }
-  }
-
-  /** A follower of a release before 1.1.0 reports no extents, but has marked each region that it has written. */
-  #everWritten(regions: readonly number[]): Extent[] {
-    const { replica, theirs } = this.#options;
-    return regions.filter((region) => theirs.marks[region]).map((region) => replica.regions.extentOf(region));
   }
 
   #endOf(piece: number): number {
@@ -133,9 +124,6 @@ export class Resync {
 
   async #keep(at: number, length: number): Promise<void> {
     const { link } = this.#options;
-    if (!link.isCurrent)
-      throw new CannotKeep('its node runs the replication process of an earlier release; upgrade and drain it');
-
     await link
       .ask((id) => ({ type: 'keep', id, at, length }))
       .catch((error) => {

@@ -9,7 +9,7 @@ import type { SourceReplica } from '../protocol/volume-replica.ts';
 export const checksumOf = (data: Uint8Array): Buffer => hash('sha256', data, 'buffer');
 
 /** Empty for an unreadable range, which therefore differs from any readable one. */
-export function digestOf(replica: SourceReplica, at: number, length: number): Promise<Buffer> {
+export function digestOf(replica: Pick<SourceReplica, 'read'>, at: number, length: number): Promise<Buffer> {
   return replica.read(at, length).then(checksumOf, () => Buffer.alloc(0));
 }
 
@@ -43,8 +43,8 @@ export interface ScrubbedSlice {
   next: number | undefined;
   /** The size of the pieces that differ from the writer's, by node. */
   differing: Record<string, number>;
-  /** Missing from the process of release 1.0.0, which skips the regions that the writer has not marked. */
-  coversAllData?: true;
+  /** Only the agent of 1.3.0 reads it, after a rollback. */
+  coversAllData: true;
 }
 
 /** Changes nothing. Rejects when a connection closes. */
@@ -76,7 +76,7 @@ export async function scrub(
   return { next: undefined, differing, coversAllData: true };
 }
 
-/** The pieces from `start` on in which any replica has data. A follower of a release before 1.1.0 may have data anywhere. */
+/** The pieces from `start` on in which any replica has data. */
 async function* piecesWithData(
   replica: SourceReplica,
   links: readonly ReplicaLink[],
@@ -87,7 +87,7 @@ async function* piecesWithData(
 
   for (let from = start - (start % pieceBytes); from < replica.size; from += spanBytes) {
     const to = Math.min(replica.size, from + spanBytes);
-    const remote = links.map((link) => (link.isCurrent ? link.extents(from, to - from) : [{ from, to }]));
+    const remote = links.map((link) => link.extents(from, to - from));
     const extents = await Promise.all([replica.extents(from, to - from), ...remote]);
 
     const pieces = piecesIn(extents.flat(), pieceBytes);

@@ -4,7 +4,6 @@
  */
 
 import { abortable, type Deferred, deferred } from '../../../lib/async/deferred.ts';
-import { errorCode } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../../machinery/kinds/kind-types.ts';
@@ -26,10 +25,6 @@ export interface ScrubberOptions {
   volumes(): readonly PersistentVolume[];
   /** Begins a term if none is active. */
   scrub(volume: PersistentVolume, slice: ScrubSlice): Promise<ScrubbedSlice>;
-  /** See ReplicaProcess. */
-  isLegacyProcess(): boolean | undefined;
-  /** See unmarked-regions.ts. */
-  compareUnmarked(volume: PersistentVolume, others: readonly string[]): Promise<Record<string, number>>;
   annotate(volume: PersistentVolume, annotations: Record<string, string | null>): Promise<void>;
   warn(volume: PersistentVolume, reason: string, message: string): void;
   clock: Clock;
@@ -40,7 +35,6 @@ const sliceBytes = 1 << 30;
 const bytesPerSecond = 32 << 20;
 /** The pause between two slices. The term of a volume without pods ends in it, so that a pod can start on another node. */
 const pauseMs = 15_000;
-const completionRetryMs = 30_000;
 const pollMs = 1_000;
 
 export class Scrubber {
@@ -59,16 +53,12 @@ export class Scrubber {
     while (!signal.aborted) {
       const volume = this.#next();
       try {
-        if (volume) await (this.#isDue(volume) ? this.#scrubSlice(volume) : this.#completeLast(volume));
+        if (volume) await this.#scrubSlice(volume);
         else await this.#sleepIfUnused(signal);
         await delay(clock, pollMs, signal);
       } catch (error) {
         if (signal.aborted || !volume) return;
-        // The process of a release up to 0.2.0 cannot scrub, and stays until the volume's pods have stopped.
-        logger[errorCode(error) === 'UnknownMethod' ? 'debug' : 'warn'](
-          { volume: volume.metadata.name, error },
-          'volume scrub interrupted; it will resume later',
-        );
+        logger.warn({ volume: volume.metadata.name, error }, 'volume scrub interrupted; it will resume later');
         this.#pausedUntilMs.set(volume.metadata.name, clock.monotonicMs() + pauseMs);
       }
     }
@@ -97,21 +87,9 @@ export class Scrubber {
       if (!record || record.current.length < 2 || isOnHold(record) || localVolumeOf(volume)?.node !== nodeName) return false;
       const isLeaving = volume.metadata.deletionTimestamp !== undefined || replicaMoveOf(volume) !== undefined;
       if (isLeaving || this.#pausedUntilMs.has(volume.metadata.name)) return false;
-      return this.#isDue(volume) || scrubOf(volume, lastScrub)?.coverage === 'marked';
+      return isScrubDue(volume, clock.wallMs());
     });
     return due.find((volume) => requestOf(volume) !== scrubOf(volume, lastScrub)?.request) ?? due[0];
-  }
-
-  /** An incomplete scrub is repeated if the replicas that it has compared have changed. */
-  #isDue(volume: PersistentVolume): boolean {
-    const { nodeName, isLegacyProcess, clock } = this.#options;
-    const last = scrubOf(volume, lastScrub);
-    if (last?.coverage === 'marked') {
-      const record = replicaRecordOf(volume)!;
-      const hasLostReplica = Object.keys(last.differing).some((node) => !record.current.includes(node));
-      if (hasLostReplica || !compares(last, record, nodeName)) return true;
-    }
-    return isScrubDue(volume, clock.wallMs(), isLegacyProcess());
   }
 
   async #scrubSlice(volume: PersistentVolume): Promise<void> {
@@ -126,37 +104,16 @@ export class Scrubber {
       differing: added(slice.differing, before),
       offset: slice.next ?? 0,
       at: new Date(clock.wallMs()).toISOString(),
-      coverage: slice.coversAllData && before?.coverage !== 'marked' ? 'all' : 'marked',
+      coverage: 'all',
     };
 
     if (slice.next === undefined) {
-      const result = now.coverage === 'all' ? now : ((await this.#completed(volume, now)) ?? now);
-      await annotate(volume, { [lastScrub]: JSON.stringify(result), [scrubProgress]: null });
+      await annotate(volume, { [lastScrub]: JSON.stringify(now), [scrubProgress]: null });
     } else {
       await annotate(volume, { [scrubProgress]: JSON.stringify(now) });
       this.#pausedUntilMs.set(volume.metadata.name, clock.monotonicMs() + pauseMs);
     }
     this.#warnOf(volume, slice.differing);
-  }
-
-  async #completeLast(volume: PersistentVolume): Promise<void> {
-    const result = await this.#completed(volume, scrubOf(volume, lastScrub)!);
-    if (result) await this.#options.annotate(volume, { [lastScrub]: JSON.stringify(result) });
-  }
-
-  /** Adds the regions that a legacy process has skipped. Undefined if that has to wait, as for the upgrade of another node. */
-  async #completed(volume: PersistentVolume, scrub: Scrub): Promise<Scrub | undefined> {
-    const { compareUnmarked, clock, logger } = this.#options;
-    const { name } = volume.metadata;
-    try {
-      const differing = await compareUnmarked(volume, Object.keys(scrub.differing));
-      this.#warnOf(volume, differing);
-      return { ...scrub, differing: added(differing, scrub), coverage: 'completed' };
-    } catch (error) {
-      logger.info({ volume: name, error }, 'volume scrub is incomplete; it will resume later');
-      this.#pausedUntilMs.set(name, clock.monotonicMs() + completionRetryMs);
-      return undefined;
-    }
   }
 
   #warnOf(volume: PersistentVolume, differing: Scrub['differing']): void {
@@ -173,10 +130,10 @@ const requestOf = ({ metadata }: PersistentVolume) => metadata.annotations?.[scr
 const added = (differing: Scrub['differing'], before: Scrub | undefined): Scrub['differing'] =>
   Object.fromEntries(Object.entries(differing).map(([node, bytes]) => [node, bytes + (before?.differing[node] ?? 0)]));
 
-/** A scrub restarts when it was requested again, was begun by a release before 1.1.0, or the replicas to compare have changed. */
+/** A scrub restarts when it was requested again, has skipped data, or the replicas to compare have changed. */
 function resumable(volume: PersistentVolume, record: ReplicaRecord, writer: string): Scrub | undefined {
   const scrub = scrubOf(volume, scrubProgress);
-  return scrub?.coverage && scrub.request === requestOf(volume) && compares(scrub, record, writer) ? scrub : undefined;
+  return scrub?.coverage === 'all' && scrub.request === requestOf(volume) && compares(scrub, record, writer) ? scrub : undefined;
 }
 
 /** Whether the scrub compares the writer's replica with each of the others that are in sync. */

@@ -132,7 +132,7 @@ export class Replicator {
       if (error instanceof LinkEnded && (error.code === staleTerm || error.code === newerData)) onDeposed();
       throw error;
     } finally {
-      this.hasHung ||= link.reportsHang;
+      this.hasHung ||= link.isHung;
       link.close();
       if (links.get(node) === link) links.delete(node);
     }
@@ -176,7 +176,7 @@ export class Replicator {
 
   async #equalize(link: ReplicaLink, theirs: Welcome): Promise<void> {
     const { node, replica, locks, resyncs, baseline, record } = this.#options;
-    // In-sync replicas that a release before 1.1.0 has left different are the scrub's task: it lets the owner choose.
+    // In-sync replicas that differ without a mark are the scrub's task: it lets the owner choose.
     const isFull = !this.#isNeeded && !haveComparableMarks(this.#ownState, theirs.state);
     const resync = await Resync.plan({ replica, link, locks, theirs, isFull });
     if (!link.isOpen) throw await link.ended;

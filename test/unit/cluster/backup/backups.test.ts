@@ -34,7 +34,7 @@ import { test } from '../../../support/uvu.ts';
 import { storeOfOne } from '../state/single-node-store.ts';
 
 const [minute, hour] = [60_000, 3_600_000];
-const noInventory = async () => undefined;
+const noInventory = async () => ({ volumes: [], nodes: [], damaged: [] });
 const names = ['one', 'two', 'three'];
 
 interface Options {

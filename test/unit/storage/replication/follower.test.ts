@@ -21,7 +21,7 @@ async function storedCheckpoint(finish: (first: Sync, second: Sync) => void): Pr
   const replica = { size: 0, regions, sync: () => waiting.shift()!.promise } as VolumeReplica;
 
   const received = new PassThrough({ objectMode: true });
-  received.write({ type: 'hello', term: 1, line: 1, mark: 1, size: 0 });
+  received.write({ type: 'hello', term: 1, line: 1, mark: 1, size: 0, state: { ...regions.state, baseline: 'first' } });
   for (const checkpoint of [1, 2]) {
     const timelines = [{ id: 'a', term: 1, common: 1, checkpoint }];
     received.write({ type: 'flush', id: checkpoint, history: { timelines, atMs: 0 } });
@@ -68,7 +68,7 @@ async function writeAndFlush(positions: number[]): Promise<{ started: PromiseWit
   const replica = { size: 0, regions, write, async sync() {} } as VolumeReplica;
 
   const received = new PassThrough({ objectMode: true });
-  received.write({ type: 'hello', term: 1, line: 1, mark: 1, size: 0 });
+  received.write({ type: 'hello', term: 1, line: 1, mark: 1, size: 0, state: { ...regions.state, baseline: 'first' } });
   for (const at of positions) received.write({ type: 'write', at, data: new Uint8Array(2) });
   received.end({ type: 'flush', id: 1 });
 
@@ -114,7 +114,7 @@ test('a replica that an operator has chosen survives a handshake that waited for
   // The first connection hangs in its flush, and the second one waits behind it.
   for (const id of [1, 2]) {
     const received = new PassThrough({ objectMode: true });
-    received.write({ type: 'hello', term: 1, line: 1, mark: 5, size: 0 });
+    received.write({ type: 'hello', term: 1, line: 1, mark: 5, size: 0, state: { ...regions.state, baseline: 'first' } });
     received.end({ type: 'flush', id });
     void follower.follow({ received, send() {}, close() {} });
     await setImmediate();
@@ -126,6 +126,22 @@ test('a replica that an operator has chosen survives a handshake that waited for
   await takenOver;
   const { term, line, common } = regions.state;
   assert.equal({ term, line, common }, { term: 2, line: 2, common: 5 });
+});
+
+test('a writer of an earlier revision is refused, and changes nothing', async () => {
+  const state = { term: 1, line: 1, common: 1 };
+  const store = { writeState: async () => undefined, writeMarks: async () => undefined };
+  const regions = new Regions(store, state, new Uint32Array());
+
+  for (const theirs of [undefined, { ...state, term: 2 }]) {
+    const received = new PassThrough({ objectMode: true });
+    received.write({ type: 'hello', term: 2, line: 1, mark: 1, size: 0, state: theirs, isBehind: true });
+    received.end({ type: 'flush', id: 1 });
+    const replies: FromReplica[] = [];
+    const send = (reply: FromReplica) => replies.push(reply);
+    await new Follower({ size: 0, regions } as VolumeReplica, new EventClock()).follow({ received, send, close() {} });
+    assert.equal([replies, regions.state], [[{ type: 'failed', id: 0, code: 'EPROTONOSUPPORT' }], state]);
+  }
 });
 
 test.run();

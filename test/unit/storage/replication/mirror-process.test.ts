@@ -1,6 +1,7 @@
-/** The replication secret across an upgrade. */
+/** The replication process across an upgrade. */
 import { type Duplex, duplexPair } from 'node:stream';
 import * as assert from 'uvu/assert';
+import { errorCode } from '../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
@@ -15,7 +16,7 @@ const exposed = 'ab'.repeat(32);
 const purpose = { file: 'a.ext4', term: 1 };
 
 /** A node on which the process of an earlier release writes the volumes `served`. */
-function upgradedNode(served: object[]) {
+function upgradedNode(served: object[], earlier: object = { version: '1.0.0', hasPrivateSecret: true }) {
   const node = { secret: exposed, isAlive: true, starts: [] as string[], warnings: [] as string[] };
   let socket: Duplex | undefined;
   const newAgent = () => {
@@ -42,8 +43,9 @@ function upgradedNode(served: object[]) {
         },
         async connect() {
           const [near, far] = duplexPair();
-          const about = { version, port: 1, ...(node.starts.length > 0 && { hasPrivateSecret: true, savesDeletedFiles: true }) };
-          socketRpc(far, { about: () => about, served: () => served });
+          const about = { port: 1, ...(node.starts.length > 0 ? { version, savesDeletedFiles: true } : earlier) };
+          const done = () => 'done';
+          socketRpc(far, { about: () => about, served: () => served, look: done, serve: done, scrub: done, fail: done });
           socket = near;
           return near;
         },
@@ -68,28 +70,32 @@ test('an upgrade replaces the exposed secret, and a restart of the agent keeps t
   assert.equal([node.starts.length, node.warnings], [1, []]);
 });
 
-test('a process whose volumes are in use keeps its secret, with a warning, until its last pod has left', async () => {
+const outcomes = (agent: MirrorProcess) =>
+  Promise.all((['look', 'serve', 'scrub', 'fail'] as const).map((method) => agent.call(method, purpose.file).catch(errorCode)));
+
+test('an unsupported process gets no new work, and is reported and kept until its last pod has left', async () => {
   const served = [purpose];
   const { node, newAgent } = upgradedNode(served);
   const agent = newAgent();
-  assert.equal(await keyOf(agent), keyFor(exposed, purpose));
-  assert.equal([node.starts, node.warnings], [[], ['ReplicationSecretExposed']]);
+  await agent.served();
+  await agent.served();
+  assert.equal(await outcomes(agent), ['Volume', 'Volume', 'Volume', 'done']);
+  assert.equal([node.starts, node.warnings], [[], ['ReplicationProcessOutdated']]);
 
   const ended = Promise.withResolvers<void>();
   agent.onEnd = ended.resolve;
   served.pop();
   await agent.served();
   await ended.promise;
-  assert.equal(await keyOf(agent), keyFor(node.secret, purpose));
+  assert.equal(await outcomes(agent), ['done', 'done', 'done', 'done']);
   assert.is.not(node.secret, exposed);
 });
 
-test('a node whose pods use the process of an earlier release is reported', async () => {
-  const { node, newAgent } = upgradedNode([purpose]);
+test('an outdated process that speaks this protocol is used while it has pods', async () => {
+  const { node, newAgent } = upgradedNode([purpose], { version: '1.1.0', savesDeletedFiles: true });
   const agent = newAgent();
   await agent.served();
-  await agent.served();
-  assert.equal([agent.isLegacy, node.warnings], [true, ['ReplicationSecretExposed', 'ReplicationProcessOutdated']]);
+  assert.equal([await outcomes(agent), node.starts, node.warnings], [['done', 'done', 'done', 'done'], [], []]);
 });
 
 test.run();

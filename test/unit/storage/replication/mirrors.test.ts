@@ -85,7 +85,12 @@ test('other nodes learn that a replica is lost while only the writer has its del
   const isOffered = async (size: number | undefined) => {
     const mirrors = new Mirrors({
       files: { sizeOf: async () => size },
-      process: { hasReplicas: true, dir: '/replicas', answer() {}, call: async () => ({ term: 1, line: 1, common: 1 }) },
+      process: {
+        hasReplicas: true,
+        dir: '/replicas',
+        answer() {},
+        call: async (name: string) => (name === 'unsaved' ? [] : { term: 1, line: 1, common: 1 }),
+      },
       client: { get: async () => replicatedVolume('data', saved) },
     } as never);
     return isUsable(await mirrors.stateOf('data'));

@@ -14,17 +14,17 @@ import { test } from '../../../support/uvu.ts';
 /** It takes no byte, and never resets. */
 const toVanishedPeer = () => new Duplex({ read() {}, write() {} });
 
-/** As releases up to 1.1.0 send and receive all messages. */
-const released = {
+/** The frames without the fixed layout of writes. */
+const plain = {
   packr: new Packr({ useRecords: false, moreTypes: true }),
   frame(value: unknown) {
-    const packed = released.packr.pack(value);
+    const packed = plain.packr.pack(value);
     return Buffer.concat([new Uint8Array(Uint32Array.of(packed.length).buffer), packed]);
   },
   values(bytes: Buffer): ToReplica[] {
     const values = [];
     for (let at = 0; at < bytes.length; at += 4 + bytes.readUInt32LE(at))
-      values.push(released.packr.unpack(bytes.subarray(at + 4, at + 4 + bytes.readUInt32LE(at))));
+      values.push(plain.packr.unpack(bytes.subarray(at + 4, at + 4 + bytes.readUInt32LE(at))));
     return values;
   },
 };
@@ -41,7 +41,7 @@ function slowPeer() {
   const take = () => waiting.shift()?.();
   const takeAll = () => {
     while (waiting.length > 0) take();
-    return packets.map((packet) => released.values(packet).map(({ type }) => type));
+    return packets.map((packet) => plain.values(packet).map(({ type }) => type));
   };
   return { socket: new Duplex({ read() {}, write }), packets, take, takeAll };
 }
@@ -86,7 +86,7 @@ test('without a flush, writes are sent when they are old or large', async () => 
   assert.is(takeAll().length, 2);
 });
 
-test('an earlier release reads what was sent, although buffers are reused while the socket is full', () => {
+test('plain msgpack reads what was sent, although buffers are reused while the socket is full', () => {
   for (let seed = 1; seed <= 10; seed++) {
     const random = seededRandom(seed);
     const { socket, packets, take, takeAll } = slowPeer();
@@ -101,11 +101,11 @@ test('an earlier release reads what was sent, although buffers are reused while 
       returnBuffer(takeBuffer(384 << 10).fill(0));
     }
     takeAll();
-    deepStrictEqual(released.values(Buffer.concat(packets)), messages);
+    deepStrictEqual(plain.values(Buffer.concat(packets)), messages);
   }
 });
 
-test('the messages of this and of an earlier release arrive whole, however they are split', async () => {
+test('messages in either layout arrive whole, however they are split', async () => {
   for (let seed = 1; seed <= 10; seed++) {
     const random = seededRandom(seed);
     const sender = slowPeer();
@@ -116,7 +116,7 @@ test('the messages of this and of an earlier release arrive whole, however they 
 
     const socket = toVanishedPeer();
     const { received } = packedChannel<never, ToReplica>(socket, 1 << 20);
-    const bytes = Buffer.concat([...sender.packets, ...messages.map(released.frame)]);
+    const bytes = Buffer.concat([...sender.packets, ...messages.map(plain.frame)]);
     for (let at = 0, length = 0; at < bytes.length; at += length) {
       length = 1 + random.int(random.int(3) === 0 ? 16_384 : 40);
       socket.push(bytes.subarray(at, at + length));
@@ -135,7 +135,7 @@ test('the messages of this and of an earlier release arrive whole, however they 
 test('the socket is not read without bound while the receiver is busy', async () => {
   const socket = toVanishedPeer();
   packedChannel(socket, 1 << 20);
-  const frame = released.frame(writeOf(64 << 10));
+  const frame = plain.frame(writeOf(64 << 10));
 
   let frames = 0;
   for (await setImmediate(); frames < 100 && socket.push(frame); await setImmediate()) frames++;
@@ -145,7 +145,7 @@ test('the socket is not read without bound while the receiver is busy', async ()
 test('a frame that is too large ends the connection', async () => {
   const socket = toVanishedPeer();
   const next = packedChannel(socket, 1_000).received[Symbol.asyncIterator]().next();
-  socket.push(released.frame(writeOf(2_000)));
+  socket.push(plain.frame(writeOf(2_000)));
   assert.is(await next.catch(errorCode), 'CorruptState');
   assert.ok(socket.destroyed);
 });

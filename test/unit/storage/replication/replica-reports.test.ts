@@ -20,13 +20,13 @@ function annotated(volume: PersistentVolume, changes: Record<string, string | nu
   return { ...volume, metadata: { ...volume.metadata, annotations: Object.fromEntries(entries) as Record<string, string> } };
 }
 
-function nodeWith(volume: PersistentVolume, served?: Partial<ServedVolume>, isLegacy = false) {
+function nodeWith(volume: PersistentVolume, served?: Partial<ServedVolume>, isUnsupported = false) {
   const node = { volume, keepsFiles: false, isRefused: false, events: [] as string[], clock: new ManualClock() };
   const copies = replicaRecordOf(volume)!;
   const all = served ? [{ file: 'pv-data.ext4', copies, progress: {}, isStopped: false, ...served }] : [];
   const reports = new ReplicaReports({
     ...{ nodeName: 'b', clock: node.clock, logger: silentLogger },
-    process: { dir: '/agent/volume-copies', hasReplicas: true, isLegacy, served: async () => all },
+    process: { dir: '/agent/volume-copies', hasReplicas: true, isUnsupported, served: async () => all },
     files: { hasEntries: async () => node.keepsFiles, sizeOf: async () => undefined },
     warn: (_, reason) => node.events.push(reason),
     records: {
@@ -95,7 +95,7 @@ test('a hung disk is published, and withdrawn if the process does not report it'
   assert.equal(hungNodesOf(earlier.volume), []);
 });
 
-test('the agent reports the deleted file of an only replica for a legacy process', async () => {
+test('the agent reports the deleted file of an only replica for an unsupported process', async () => {
   const node = nodeWith(replicatedVolume('data', { current: ['b'] }), {}, true);
   await node.publish();
   assert.equal(node.events, ['ReplicaFileDeleted']);

@@ -29,7 +29,7 @@ async function fate(
   { latest = volumeOn('other'), hasState = true, line = 1, isInUse = false },
 ): Promise<string> {
   const actions: string[] = [];
-  const answers = { look: hasState ? { ...state, line } : undefined, rest: !isInUse };
+  const answers = { look: hasState ? { ...state, line } : undefined, rest: !isInUse, unsaved: [] };
   const options = {
     nodeName: 'own',
     process: { hasReplicas: true, dir: 'replicas', mountsDir: 'volumes', call: async (name: 'look' | 'rest') => answers[name] },

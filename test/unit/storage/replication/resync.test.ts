@@ -100,26 +100,27 @@ for (const [name, cause] of Object.entries(unprovable)) {
   });
 }
 
-for (const why of ['is full', 'runs an earlier release']) {
-  test(`a follower that ${why} cannot keep its side of a difference, and stays out of sync`, async () => {
-    const { world, volume, b } = await secretlyDifferent();
-    await world.run(b.regions.setState({ baseline: undefined }));
-    if (why === 'is full') b.keep = () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }));
-    else volume.hasOldFollowers = true;
+test('a follower that is full cannot keep its side of a difference, and stays out of sync', async () => {
+  const { world, volume, b } = await secretlyDifferent();
+  await world.run(b.regions.setState({ baseline: undefined }));
+  b.keep = () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }));
 
-    world.vanished.clear();
-    await world.wait(30);
-    assert.equal([volume.record.current, b.blocks.get(16 * mebibyte)], [['a'], 1]);
-  });
-}
+  world.vanished.clear();
+  await world.wait(30);
+  assert.equal([volume.record.current, b.blocks.get(16 * mebibyte)], [['a'], 1]);
+});
 
-test('a follower of an earlier release gets a new replica, and bulk writes', async () => {
-  const { volume, a, c } = await mirroredVolume();
-  await volume.save(16, 2, 7);
+test('a follower of an earlier revision leaves the in-sync set and gets no write, until its process is replaced', async () => {
+  const { world, volume, a, b } = await mirroredVolume();
   volume.hasOldFollowers = true;
-  await volume.join('c');
-  await volume.save(32, 8, 8);
-  assert.equal([volume.record.current, c.content], [['a', 'b', 'c'], a.content]);
+  await volume.begin('a');
+  await volume.save(16, 1, 7);
+  await world.wait(30);
+  assert.equal([volume.record.current, b.content], [['a'], []]);
+
+  volume.hasOldFollowers = false;
+  await volume.join('b');
+  assert.equal(b.content, a.content);
 });
 
 test('a scrub finds unmarked data on either side, and reads no common hole', async () => {

@@ -265,10 +265,11 @@ test('a replica gets its baseline only after the full resync is on its disk', as
 test('a writer of an earlier term is refused, also if it has waited for the disk, and does not disconnect the current one', async () => {
   const replica = new MemoryReplica();
   const follower = new Follower(replica, new ManualClock());
+  const { state } = replica.regions;
   const greet = (term: number) => {
     const channel = connectTo(follower);
     const replies: unknown[] = [];
-    channel.send({ type: 'hello', term, line: 1, mark: 5, size: replica.size });
+    channel.send({ type: 'hello', term, line: 1, mark: 5, size: replica.size, state, isBehind: false });
     const collect = async () => {
       for await (const reply of channel.received) replies.push(reply.type === 'failed' ? reply.code : reply.type);
     };

@@ -42,20 +42,13 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
   } as PersistentVolume;
   const slices: number[] = [];
   const events: string[] = [];
-  /** `unmarkedBytes` is undefined while the other node cannot answer. */
-  const node = { isLegacy: false, unmarkedBytes: undefined as number | undefined };
   const scrubber = new Scrubber({
     nodeName: 'a',
     volumes: () => [volume],
     async scrub(_, { from }) {
       if (slices.push(from) - 1 === failing) throw new Error('the connection has ended');
       const differing = { b: from === damaged ? 1 << 20 : 0 };
-      return { next: from < 2 ? from + 1 : undefined, differing, ...(!node.isLegacy && { coversAllData: true }) };
-    },
-    isLegacyProcess: () => node.isLegacy,
-    async compareUnmarked() {
-      if (node.unmarkedBytes === undefined) throw new Error('b runs an earlier release');
-      return { b: node.unmarkedBytes };
+      return { next: from < 2 ? from + 1 : undefined, differing, coversAllData: true };
     },
     async annotate(_, changes) {
       for (const [key, value] of Object.entries(changes)) {
@@ -71,7 +64,7 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
   const pass = (ms: number) => clock.advance(ms);
   const alerts = () =>
     unresolvedReplicas([{ claim: 'shop/data', record: replicaRecordOf(volume)!, volume }]).map(({ name }) => name);
-  return { clock, scrubber, node, volume, annotations, slices, events, pass, alerts };
+  return { clock, scrubber, volume, annotations, slices, events, pass, alerts };
 }
 
 test('a volume is scrubbed once when its interval is over', async () => {
@@ -101,37 +94,15 @@ const ofEarlierRelease = { line: 1, writer: 'a', differing: { b: 0 }, offset: 2,
 
 test('a volume of an earlier release is scrubbed at once and from its start, whatever that release has scrubbed', async () => {
   for (const annotation of [undefined, lastScrub, scrubProgress]) {
-    const { annotations, slices, pass } = world({ ageMs: 0 });
-    delete annotations[replicatedSince];
-    if (annotation) annotations[annotation] = JSON.stringify(ofEarlierRelease);
-    await pass(200_000);
-    assert.equal(slices, [0, 1, 2]);
+    for (const coverage of [undefined, 'marked', 'completed']) {
+      const { annotations, slices, pass } = world({ ageMs: 0 });
+      delete annotations[replicatedSince];
+      if (annotation) annotations[annotation] = JSON.stringify({ ...ofEarlierRelease, coverage });
+      await pass(200_000);
+      assert.equal(slices, [0, 1, 2]);
+    }
   }
   assert.throws(() => differingFromWriter(ofEarlierRelease));
-});
-
-test("a legacy process's scrub proves nothing until the agents have checked the unmarked regions", async () => {
-  const { node, volume, slices, events, pass } = world({ ageMs: 0 });
-  node.isLegacy = true;
-  await pass(200_000);
-  const partial = scrubOf(volume, lastScrub)!;
-  assert.is(partial.coverage, 'marked');
-  assert.throws(() => differingFromWriter(partial));
-
-  node.unmarkedBytes = 16 << 20;
-  await pass(200_000);
-  assert.equal([slices, events, differingFromWriter(scrubOf(volume, lastScrub)!)], [[0, 1, 2], ['ReplicasDiffer'], ['b']]);
-});
-
-test('a volume is scrubbed again when the legacy process is gone', async () => {
-  const { node, volume, slices, pass } = world({ ageMs: 0 });
-  Object.assign(node, { isLegacy: true, unmarkedBytes: 0 });
-  await pass(200_000);
-  assert.equal(differingFromWriter(scrubOf(volume, lastScrub)!), []);
-
-  node.isLegacy = false;
-  await pass(200_000);
-  assert.equal(slices, [0, 1, 2, 0, 1, 2]);
 });
 
 test('a node without replicated volumes sets no timer until it gets one', async () => {

@@ -144,7 +144,7 @@ export class SizedVolume {
   record = initialReplicaRecord('a', 2);
   writer!: Writer;
   leaseUntilMs = 0;
-  /** On new connections, followers answer like those of release 1.0.0. */
+  /** On new connections, followers name no revision. */
   hasOldFollowers = false;
   readonly #world: World;
   readonly #followers: Record<string, Follower>;
@@ -234,8 +234,7 @@ export class SizedVolume {
 
     const send = async (message: ToReplica) => {
       await link.carry('data' in message ? message.data.length : 0);
-      const isUnknown = isOld && ['ping', 'extents', 'dirty', 'keep', 'baseline'].includes(message.type);
-      if (!isUnknown) deliver(toFollower, message);
+      deliver(toFollower, message);
     };
     return { received: toWriter, send, close: () => toWriter.end() };
   }

@@ -38,6 +38,8 @@ async function start(dir: string, copies: ReplicaRecord, state?: ReplicaState): 
     keep: () => false,
     rest: () => true,
     served: () => [],
+    unsaved: () => [],
+    abandon() {},
     look: () => state,
     forget: () => (state = undefined),
     adopt: ({ term, line }) => (state = { term, line, common: 1 }),
@@ -105,7 +107,7 @@ test('a file in the mount point is kept as an orphan when another node writes, u
   const [mountsDir, directory] = [join(dir, 'places'), join(dir, 'replicas')];
   const record: ReplicaRecord = { wanted: 2, step: 5, term: 2, current: ['b'], behind: { a: { since: at } }, line: 1 };
   const filesAfter = async (writer: string | undefined, served: object[]) => {
-    const call = async (name: string) => ({ served, rest: true })[name];
+    const call = async (name: string) => ({ served, unsaved: [], rest: true })[name];
     const process = { mountsDir, dir: directory, hasReplicas: true, call };
     const options = {
       nodeName: 'a',

@@ -34,8 +34,6 @@ class Pair {
   record = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'place', node: 'b', at: 'then' })!;
   isConnected = true;
   connections = 0;
-  /** False: the follower behaves like one of an earlier release. */
-  grantsLeases = true;
   /** False: changes of the record get no answer. */
   hasQuorum = true;
   /** Runs while a change is on its way to the record. */
@@ -105,7 +103,7 @@ class Pair {
         const [ours, theirs] = channelPair<ToReplica, FromReplica>(clock, this.#random, () => true, [end, end]);
         const send = theirs.send.bind(theirs);
         theirs.send = (message) => {
-          send(message.type === 'welcome' ? { ...message, grantsLeases: this.grantsLeases } : message);
+          send(message);
           if (--this.repliesLeft === 0) theirs.close();
         };
         void this.#followers[other as 'a' | 'b'].follow(theirs);
@@ -427,12 +425,10 @@ test('a disk from an image has diverged from the newer replica, however often it
   assert.equal([covers(a.state, b.state), covers(b.state, a.state)], [false, false]);
 });
 
-test('an idle writer keeps its lease, but gets none from a follower of an earlier release', async () => {
-  for (const grantsLeases of [true, false]) {
-    const pair = Object.assign(new Pair(), { grantsLeases });
-    await pair.begin('a', 60_000);
-    assert.equal([pair.record.current, pair.hasLease], [['a', 'b'], grantsLeases]);
-  }
+test('an idle writer keeps its lease', async () => {
+  const pair = new Pair();
+  await pair.begin('a', 60_000);
+  assert.equal([pair.record.current, pair.hasLease], [['a', 'b'], true]);
 });
 
 test('a follower takes over only after its grant has expired, also when its process has restarted', async () => {
