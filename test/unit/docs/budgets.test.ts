@@ -10,7 +10,7 @@ const referenceWordsMax = 85_000;
 const knownIssuesMax = 30;
 
 /** Lists for look-up, which nobody reads through. */
-const lists = ['releases', 'known-issues', 'tested-platforms'].map((name) => `docs/user/${name}.md`);
+const lists = ['known-issues', 'tested-platforms'].map((name) => `docs/user/${name}.md`);
 
 /** Counts as `wc -w` does. */
 const wordsOf = (file: string) => readFileSync(file, 'utf8').trim().split(/\s+/).length;

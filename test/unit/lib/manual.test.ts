@@ -27,9 +27,10 @@ test('a package has each page that a message names, beside its bundles', () => {
   }
 });
 
-test('a package has the index and the reference, but no pictures or pages for contributors', () => {
+test('a package has the index, the reference and the changelog, but no pictures or pages for contributors', () => {
   assert.equal(globSync('*', { cwd: join(tree, 'docs') }).sort(), ['README.md', 'reference', 'user']);
   assert.ok(existsSync(join(tree, 'docs/reference/behavior/upgrades.md')));
+  assert.ok(existsSync(join(tree, 'CHANGELOG.md')));
   assert.not.ok(existsSync(join(tree, 'docs/user/pictures')));
 });
 
