@@ -46,14 +46,7 @@ export class ResumableServices {
   /** Rejects like `Transport.openStream`: only a stream that is open survives an outage. */
   async open(to: PeerId, service: string, signal: AbortSignal, { isHeld = false } = {}): Promise<Duplex> {
     const { transport, clock, random } = this.#options;
-    let first: Duplex;
-    try {
-      first = await transport.openStream(to, carrierService(service), signal);
-    } catch (error) {
-      // Releases up to 1.2.0 have only the plain service.
-      if (errorCode(error) === 'NoSuchService') return await transport.openStream(to, service, signal);
-      throw error;
-    }
+    const first = await transport.openStream(to, carrierService(service), signal);
 
     const id = randomUuid(random);
     const attach = (carrier: Duplex, verb: 'open' | 'resume') => {
@@ -73,7 +66,7 @@ export class ResumableServices {
     return stream;
   }
 
-  /** Serves the service both ways: resumable, and plain. */
+  /** Also serves plain streams, for requests that must not wait in an outage. */
   handle(service: string, handler: ResumableHandler): void {
     const { transport, logger } = this.#options;
     transport.handleStream(service, handler);

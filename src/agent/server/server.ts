@@ -246,11 +246,10 @@ export class StreamsServer {
       const toPod = query.get('to') === 'pod';
       if (toPod && !podIP) throw failure(503, 'ServiceUnavailable', 'the pod has no IP address yet');
       const hosts = toPod && podIP ? [podIP] : loopbacks;
-      const usesEofFrames = request.headers[explicitEofHeader] === explicitEofValue;
       const open = () => {
-        accept(socket, usesEofFrames ? `${explicitEofHeader}: ${explicitEofValue}\r\n` : '');
+        accept(socket, `${explicitEofHeader}: ${explicitEofValue}\r\n`);
         if (head.length > 0) socket.unshift(head);
-        return usesEofFrames ? withExplicitEof(socket) : socket;
+        return withExplicitEof(socket);
       };
       await servePortForward(worker, { port, hosts, socket, open });
     } else throw failure(404, 'NotFound', `unknown agent endpoint: ${request.method} ${url.pathname}`);

@@ -191,8 +191,9 @@ class Relaying {
   async #pass(exchange: Exchange, response: ServerResponse, headers: OutgoingHttpHeaders): Promise<void> {
     await this.#attempts(exchange, async (attempt) => {
       const { method, url = '/' } = exchange.request;
-      const shared = method === 'GET' ? await this.#reads.get(url, headers, exchange.signal) : undefined;
-      await copied(shared ?? (await this.#ask(exchange, headers, { fresh: attempt > 1 })), response, exchange);
+      const answer =
+        method === 'GET' ? this.#reads.get(url, headers, exchange.signal) : this.#ask(exchange, headers, { fresh: attempt > 1 });
+      await copied(await answer, response, exchange);
     });
   }
 
@@ -270,7 +271,7 @@ function asStatus(error: unknown): StatusError {
 
 /** Repeated headers stay separate. */
 function headersFor(request: IncomingMessage, user: User): Record<string, string | string[]> {
-  // Nodes of releases before 0.2.0 need the user in a header. Later ones know it from the connection.
+  // The other node knows a worker's user from the connection. It needs the header once it counts this node as control plane.
   return { ...endToEnd(request), host: request.headers.host ?? 'kontiki', [memberUserHeader]: encodeMemberUser(user) };
 }
 

@@ -1,6 +1,6 @@
 /**
  * All reads and watches of a node share one HTTP/2 connection to its upstream node; separate ones would each cost that node two
- * file descriptors and extra packets. Nodes of releases before 0.2.0 do not support this.
+ * file descriptors and extra packets.
  */
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import http2, { type ClientHttp2Session } from 'node:http2';
@@ -10,9 +10,7 @@ import type { Clock } from '../../lib/time/clock.ts';
 /** Limits on unread bytes per response and in total, so that one stalled client blocks no others. */
 const answerBytesMax = 1024 * 1024;
 const allBytesMax = 256 * answerBytesMax;
-/** Delay before probing a node for HTTP/2 again. It may have been upgraded by then. */
-const refusedMs = 60_000;
-/** Timeout for connecting, and then for the first sign of HTTP/2 support. */
+/** Timeout for connecting, and then for the other node's first frame. */
 const openMs = 20_000;
 
 /** The parts of a response common to HTTP/1.1 and HTTP/2. */
@@ -21,22 +19,16 @@ export type ResponseStream = Readable & Pick<IncomingMessage, 'statusCode' | 'he
 export class SharedConnection {
   readonly #connect: (signal: AbortSignal) => Promise<Duplex>;
   readonly #clock: Clock;
-  #session: Promise<ClientHttp2Session | undefined> | undefined;
-  /** Consecutive connections that closed without data. The first may have been to a failed node. */
-  #refusals = 0;
-  #refusedUntilMs = Number.NEGATIVE_INFINITY;
+  #session: Promise<ClientHttp2Session> | undefined;
 
   constructor(connect: (signal: AbortSignal) => Promise<Duplex>, clock: Clock) {
     this.#connect = connect;
     this.#clock = clock;
   }
 
-  /** Resolves with undefined, having sent nothing, when the other node does not support HTTP/2. */
-  async get(path: string, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<ResponseStream | undefined> {
-    if (this.#clock.monotonicMs() < this.#refusedUntilMs) return undefined;
+  async get(path: string, headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<ResponseStream> {
     const session = await this.#open();
     signal.throwIfAborted();
-    if (!session) return undefined;
     const stream = session.request({ ...headers, ':method': 'GET', ':path': path }, { endStream: true, signal });
     return new Promise((resolve, reject) => {
       stream.once('response', (headers, _flags, rawHeaders: string[]) => {
@@ -50,10 +42,10 @@ export class SharedConnection {
   }
 
   close(): void {
-    void this.#session?.then((session) => session?.destroy()).catch(() => undefined);
+    void this.#session?.then((session) => session.destroy()).catch(() => undefined);
   }
 
-  #open(): Promise<ClientHttp2Session | undefined> {
+  #open(): Promise<ClientHttp2Session> {
     if (this.#session) return this.#session;
     const session = this.#begin(() => {
       // A newer session may have replaced it.
@@ -63,7 +55,7 @@ export class SharedConnection {
     return session;
   }
 
-  async #begin(forget: () => void): Promise<ClientHttp2Session | undefined> {
+  async #begin(forget: () => void): Promise<ClientHttp2Session> {
     try {
       const socket = await this.#connect(AbortSignal.timeout(openMs));
       const session = http2.connect('http://kontiki', {
@@ -74,20 +66,15 @@ export class SharedConnection {
       session.once('goaway', forget);
       session.once('close', forget);
       const late = this.#clock.setTimer(openMs, () => session.destroy());
-      const supportsHttp2 = await new Promise<boolean>((resolve) => {
+      const hasAnswered = await new Promise<boolean>((resolve) => {
         session.once('remoteSettings', () => resolve(true));
         session.once('close', () => resolve(false));
         session.on('error', () => resolve(false));
       });
       late.cancel();
-      if (supportsHttp2) {
-        this.#refusals = 0;
-        session.setLocalWindowSize(allBytesMax);
-        return session;
-      }
-      if (++this.#refusals === 1) throw new Error('the connection was lost');
-      this.#refusedUntilMs = this.#clock.monotonicMs() + refusedMs;
-      return undefined;
+      if (!hasAnswered) throw new Error('the connection was lost');
+      session.setLocalWindowSize(allBytesMax);
+      return session;
     } catch (error) {
       forget();
       throw error;

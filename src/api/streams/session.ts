@@ -69,9 +69,8 @@ export async function runSession(
     gone() {
       gone = true;
       if (!options.stdin || options.tty || agent.destroyed) return void agent.destroy();
-      // The agent closes when it has read the input. Agents of releases up to 0.2.0 know only the first frame, and close when the command
-      // ends.
-      write(agent, [encodeFrame(channels.close, Buffer.of(channels.stdin)), clientGoneFrame]);
+      // The agent closes when it has read the input.
+      write(agent, [clientGoneFrame]);
       lastWait ??= clock.setTimer(closeTimeoutMs, () => agent.destroy());
     },
   });

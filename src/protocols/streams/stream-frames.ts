@@ -3,7 +3,7 @@
  * channel (1 byte), the payload's length (4 bytes, big-endian, at most frameBytesMax), and the payload.
  */
 export const streamUpgrade = 'kontiki-stream';
-/** The user who opens the stream, URL-encoded. Releases before 1.3.0 neither send nor read it. */
+/** The user who opens the stream, URL-encoded. */
 export const streamUserHeader = 'kontiki-user';
 export const frameBytesMax = 64 * 1024;
 

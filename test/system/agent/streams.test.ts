@@ -10,6 +10,7 @@ import { endOrphans } from '../../../src/agent/runtime/exec.ts';
 import { readLog } from '../../../src/agent/server/log-file.ts';
 import { parentOf } from '../../../src/host/linux/processes/process-identity.ts';
 import type { Status } from '../../../src/machinery/values/status.ts';
+import { withExplicitEof } from '../../../src/protocols/streams/explicit-eof.ts';
 import { test } from '../../support/uvu.ts';
 import { getText, openStream, Session, upgrade } from './support/agent-client.ts';
 import { AgentLab, image, until } from './support/agent-lab.ts';
@@ -354,8 +355,8 @@ test('a forwarded port reaches 127.0.0.1 of the pod', async () => {
   const readinessProbe = { exec: { command: listens }, periodSeconds: 1 };
   await lab.createPod('server', { containers: [{ name: 'main', image, command, readinessProbe }] });
   await lab.running('server');
-  const { socket: stream, head } = await upgrade(socket(), '/portforward/default/server?port=8080');
-  let text = head.toString();
+  const stream = withExplicitEof((await upgrade(socket(), '/portforward/default/server?port=8080')).socket);
+  let text = '';
   stream.on('data', (chunk: Buffer) => {
     text += chunk.toString();
   });

@@ -17,6 +17,7 @@ import {
   Watch,
 } from '@kubernetes/client-node';
 import * as assert from 'uvu/assert';
+import { withExplicitEof } from '../../../src/protocols/streams/explicit-eof.ts';
 import { channels } from '../../../src/protocols/streams/stream-frames.ts';
 import { until } from '../../support/until.ts';
 import { suite } from '../../support/uvu.ts';
@@ -202,8 +203,9 @@ test("exec, logs and port-forward reach the pod's node", async ({ core, cluster,
   assert.match(String(text), /^log of \/logs?\//);
 
   world.onSession = async ({ socket }) => {
-    const [chunk] = await once(socket, 'data');
-    socket.end(`echo ${chunk}`);
+    const server = withExplicitEof(socket).on('error', () => {});
+    const [chunk] = await once(server, 'data');
+    server.end(`echo ${chunk}`);
   };
   const forward = new PortForward(cluster.config);
   const server = createServer((socket) => void forward.portForward(namespace, 'web', [80], socket, null, socket));

@@ -3,6 +3,7 @@ import http from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import type { AgentConnector } from '../../../src/api/streams/agent-link.ts';
 import { serviceUnavailable } from '../../../src/machinery/values/status.ts';
+import { explicitEofHeader, explicitEofValue, withExplicitEof } from '../../../src/protocols/streams/explicit-eof.ts';
 import { streamUpgrade } from '../../../src/protocols/streams/stream-frames.ts';
 
 export interface FakeAgents {
@@ -32,10 +33,12 @@ export async function fakeAgents(): Promise<FakeAgents> {
     const port = what === 'portforward' ? ports.get(key) : undefined;
     if (port === undefined) return void socket.end('HTTP/1.1 404 Not Found\r\nConnection: close\r\n\r\n');
     const backend = connect({ port, host: '127.0.0.1' });
+    const framing = `${explicitEofHeader}: ${explicitEofValue}`;
+    socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${streamUpgrade}\r\n${framing}\r\n\r\n`);
+    const client = withExplicitEof(socket);
     backend.on('error', () => socket.destroy());
-    socket.on('error', () => backend.destroy());
-    socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${streamUpgrade}\r\n\r\n`);
-    socket.pipe(backend).pipe(socket);
+    client.on('error', () => backend.destroy());
+    client.pipe(backend).pipe(client);
     socket.on('close', () => backend.destroy());
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

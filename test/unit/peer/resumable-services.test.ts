@@ -214,16 +214,6 @@ test('a stream that is not held ends with its connection', async () => {
   assert.equal(ends.map(codeOf), ['StreamReset', 'StreamReset']);
 });
 
-test('nodes of earlier releases get and open plain streams', async () => {
-  const network = new Network();
-  network.services.delete(`${service}/resumable`);
-  const [near, far] = await network.open();
-  const atFar = collect(far);
-  near.write('plain');
-  await network.clock.advance(latencyMs);
-  assert.equal([String(atFar()), network.accepted[0]?.id], ['plain', '']);
-});
-
 test('a worker keeps a held client connection when it changes its control-plane node, until that is released', async () => {
   const network = new Network();
   let linked = ['far'];

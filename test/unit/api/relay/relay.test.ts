@@ -2,11 +2,11 @@
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import http from 'node:http';
+import http2 from 'node:http2';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { text } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { createRelay } from '../../../../src/api/index.ts';
 import type { Relay } from '../../../../src/api/types.ts';
@@ -48,8 +48,7 @@ test.before.each(async (context) => {
   const it = await listeningApi();
   const dir = await mkdtemp(join(tmpdir(), 'ktk-relay-'));
   const entry = `${dir}/entry`;
-  // The first listener acts for a node of an earlier release, whose relay names the user. Requests on the second are always the
-  // agent's.
+  // The first listener takes the user that the relay names. Requests on the second are always the agent's.
   const listeners = [true, false].map((namesUsers) =>
     createServer({ allowHalfOpen: true }, (socket) => it.api.takeMember(socket, { user: node, namesUsers })),
   );
@@ -174,17 +173,6 @@ test('reads and watches share a connection, which breaks for all of them, and wr
   );
   (await watch()).destroy();
   assert.is(connections(), made + 1);
-});
-
-test('watches to a node of an earlier release use HTTP/1.1', async (context) => {
-  const { adminSocket, dir, lead } = context;
-  const earlier = http.createServer((request, response) => response.end(`${request.httpVersion} ${request.url}`));
-  await once(earlier.listen(`${dir}/earlier`), 'listening');
-  lead(`${dir}/earlier`);
-  const asking = http.get({ socketPath: adminSocket, path: `${path}?watch=true`, agent: false });
-  const [answer] = (await once(asking, 'response')) as [http.IncomingMessage];
-  assert.is(await text(answer), `1.1 ${path}?watch=true`);
-  earlier.close();
 });
 
 test('the agent acts as its node, whatever identity is claimed', async (context) => {
@@ -425,11 +413,11 @@ test('a relay that closes ends watches, and finishes a write that has come alrea
 
 test('an answer that breaks off is not taken for a whole one', async (context) => {
   const { dir, lead } = context;
-  const { socket, server } = await dying(dir, (connection) => {
-    connection.write('HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ntransfer-encoding: chunked\r\n\r\n5\r\n{"a":\r\n');
-    setImmediate(() => connection.destroy());
+  const server = http2.createServer(({ stream }, response) => {
+    response.write('{"a":', () => stream.session?.ping(() => stream.session?.destroy()));
   });
-  lead(socket);
+  await once(server.listen(`${dir}/dying`), 'listening');
+  lead(`${dir}/dying`);
   const { code, whole } = await ask(context, path);
   assert.is(code, 200);
   assert.is(whole, false);

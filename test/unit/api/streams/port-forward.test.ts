@@ -23,8 +23,9 @@ test.after.each(async ({ world }) => world.close());
 function echo(world: World, seen: string[]): void {
   world.onSession = async ({ socket, url }) => {
     seen.push(url);
-    const [chunk] = await once(socket, 'data');
-    socket.end(`echo ${chunk}`);
+    const server = withExplicitEof(socket).on('error', () => {});
+    const [chunk] = await once(server, 'data');
+    server.end(`echo ${chunk}`);
   };
 }
 
@@ -122,7 +123,6 @@ test('an invalid port number is reported on the error stream', async ({ world })
 test('a server that resets its connection ends only this one: kubectl gives up all when it hears of an error', async ({
   world,
 }) => {
-  world.reportsEnds = true;
   world.onSession = ({ socket }) => {
     const server = withExplicitEof(socket);
     server.on('error', () => {});
@@ -137,7 +137,6 @@ test('a server that resets its connection ends only this one: kubectl gives up a
 });
 
 test('what a client sends after the pod has ended still arrives, and then its end', async ({ world }) => {
-  world.reportsEnds = true;
   const late = new Promise<string>((resolve) => {
     world.onSession = async ({ socket }) => {
       const server = withExplicitEof(socket);
@@ -196,11 +195,12 @@ test('the connection is not closed before a client that pauses has all the port 
   const piece = Buffer.alloc(16_000, 'x');
   const pieces = 7;
   world.onSession = async ({ socket }) => {
+    const server = withExplicitEof(socket).on('error', () => {});
     for (let sent = 0; sent < pieces; sent++) {
-      socket.write(piece);
+      server.write(piece);
       await settle();
     }
-    socket.end();
+    server.end();
   };
   const { socket, accepted } = unbufferedWebSocket('v4.channel.k8s.io');
   const [connection] = await Promise.all([accepted, once(socket, 'open')]);

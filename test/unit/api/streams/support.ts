@@ -97,8 +97,6 @@ export interface World {
   port: number;
   /** What the agent does with an upgrade; set by each test. */
   onSession: (session: AgentSession) => void | Promise<void>;
-  /** False for earlier releases, which forward raw bytes. */
-  reportsEnds: boolean;
   /** The agent's response to plain requests. */
   answer: (url: string) => string;
   /** If set, the agent refuses plain requests and upgrades with this Status. */
@@ -129,7 +127,7 @@ export async function startWorld(of: Pod = pod): Promise<World> {
       const head = `HTTP/1.1 ${world.refuse.code} No\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n`;
       return void socket.end(head + body);
     }
-    const eofHeaderLine = world.reportsEnds ? `${explicitEofHeader}: ${explicitEofValue}\r\n` : '';
+    const eofHeaderLine = request.url?.startsWith('/portforward') ? `${explicitEofHeader}: ${explicitEofValue}\r\n` : '';
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kontiki-stream\r\n${eofHeaderLine}\r\n`);
     void world.onSession(new AgentSession(request.url ?? '', socket));
   });
@@ -159,7 +157,6 @@ export async function startWorld(of: Pod = pod): Promise<World> {
     url: `127.0.0.1:${port}`,
     port,
     onSession: () => {},
-    reportsEnds: false,
     answer: (url) => `log of ${url}\n`,
     refuse: undefined,
     agents,

@@ -195,7 +195,7 @@ test('the input of a client that closes at once reaches the agent whole, before 
   client.socket.close(1000);
   let [bytes, frame] = [0, await session.next()];
   for (; frame.channel === channels.stdin; frame = await session.next()) bytes += frame.payload.length;
-  assert.equal([bytes, frame.payload[0], (await session.next()).payload[0]], [size, channels.stdin, channels.stdout]);
+  assert.equal([bytes, frame.channel, frame.payload[0]], [size, channels.close, channels.stdout]);
   session.socket.destroy();
 });
 
