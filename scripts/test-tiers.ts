@@ -25,7 +25,7 @@ export const slowTests = [
   'test/unit/backup/points/points.test.ts',
   'test/unit/backup/volumes/failing-target.test.ts',
   'test/unit/backup/volumes/series.test.ts',
-  'test/unit/compose-engine/compatibility.test.ts',
+  'test/unit/compose-engine/roles.test.ts',
   'test/unit/compose-engine/versions.test.ts',
   'test/unit/restore-engine/plan.test.ts',
   'test/unit/restore-engine/round-trip.test.ts',

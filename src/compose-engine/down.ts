@@ -3,7 +3,6 @@
 import type { Converted } from '../compose/convert.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
 import { counted } from '../machinery/values/words.ts';
-import { forgetNetwork, recordNetwork } from './earlier/earlier-projects.ts';
 import { type DownRequest, ofServices, removedByDown } from './planning/removal-plan.ts';
 import { mayWriteSecrets } from './project/allowance.ts';
 import type { Deployed } from './project/containers.ts';
@@ -20,16 +19,13 @@ export async function down(
   { project, files: offline, services }: Deployed,
   { convert, isNamed, volumes }: DownOptions,
 ) {
-  const deployed = await ofAllProjects(api);
-  const files = offline && convert(deployed);
+  const files = offline && convert(await ofAllProjects(api));
   const all = await madeBefore(api, project);
   const made = services.length > 0 ? ofServices(all, services) : all;
   const removed = removedByDown(made, { files, isNamed, volumes });
   const others = removed.filter((one) => !isVolume(one));
   if (services.length === 0) others.push(...(await oneOffPods(api, project)));
 
-  if (volumes && removed.length === all.length) await forgetNetwork(api, project);
-  else await recordNetwork(api, project, deployed);
   // The records have passwords. A release in progress stops when its record is gone.
   if (all.every((one) => isVolume(one) || removed.includes(one))) await forgetReleases(api, project);
   await api.reporter.during(`removing ${project}`, removeAll(api, others));

@@ -1,7 +1,7 @@
 /** `kontiki compose stop`, `start` and `restart`. They act on what is deployed, and apply no change of the files. */
 
 import * as r from '../machinery/resources/resources.ts';
-import { refuseEarlier } from './earlier/data-in-containers.ts';
+import { refuseUninspected } from './planning/data-in-containers.ts';
 import { awaitPodsGone, containersIn, type Deployed, podsOf } from './project/containers.ts';
 import { labelled, type Made, removeAll, serviceOf, servicesIn, workloadKinds } from './project/project-objects.ts';
 import { dependenciesOf, inStartOrder, withRestartedDependents } from './project/start-order.ts';
@@ -47,7 +47,7 @@ async function workloadsOf(api: Session, { project, services, files }: Deployed)
 
 async function stopAll(api: Session, project: string, workloads: readonly Made[], limitMs: number): Promise<void> {
   const running = workloads.filter(({ object }) => !hasFinished(object));
-  refuseEarlier(running);
+  refuseUninspected(running);
   for (const workload of running) await stopWorkload(api, workload);
 
   const services = running.map(({ object }) => serviceOf(object)!);

@@ -21,18 +21,12 @@ export interface ConvertOptions extends ProjectOptions {
   volumeSize: string;
   /** Takes a selected service's container name. If omitted, images have no `VOLUME` and an unknown `HEALTHCHECK`. */
   imageFactsOf?: ((name: string) => ImageFacts) | undefined;
-  /** Converts despite undeployable settings, so that `down` can remove what an earlier release created from them. */
+  /** Converts despite undeployable settings, so that `down` works with any file. */
   isLenient?: boolean;
-  /** Only notes a mistyped key, for callers that know whether it is new, or deploy nothing. */
-  allowsMistypedKeys?: boolean;
   /** The objects of all projects in the namespace. If omitted, all names are plain and the project is not isolated. */
   deployed?: readonly KubeObject[];
-  /** Also isolates a project of a release before 1.0.0. */
-  isolate?: boolean | undefined;
-  /** Writes pod templates as releases up to 1.0 did: with the values of variables, and sizes in bytes. */
-  hasLegacyForm?: boolean;
-  /** Gives a service a virtual IP only with `deploy.endpoint_mode: vip`. */
-  isVipOptIn?: boolean;
+  /** Writes the values of variables into the pod templates, for users who may not create Secrets. */
+  hasPlainValues?: boolean;
   /** References by digest, by container name. */
   pinnedImages?: ReadonlyMap<string, string>;
 }
@@ -99,7 +93,7 @@ export function convert(options: ConvertOptions, sources: Sources): Converted {
   const notes = [...notesByKey.values()].sort(
     (a, b) => a.location.file.localeCompare(b.location.file) || a.location.line - b.location.line,
   );
-  const error = notes.find(({ isError, meantKey }) => isError && !(meantKey && options.allowsMistypedKeys));
+  const error = notes.find(({ isError }) => isError);
   if (error && !options.isLenient) throw new ComposeError(error.location, `${error.of}: ${error.text}`);
   const unselected = [...project.services.keys()].filter((service) => !project.selected.has(service));
   return {
@@ -117,13 +111,13 @@ export function convert(options: ConvertOptions, sources: Sources): Converted {
 }
 
 function scopesOf(project: Project, options: ConvertOptions, sources: Sources, report: ReportNote): Scope[] {
-  const { volumeSize, imageFactsOf, deployed, pinnedImages, hasLegacyForm = false, isVipOptIn = false } = options;
-  const naming = new Naming(project.name, deployed ?? [], options.isolate);
-  const isIsolated = deployed !== undefined && !naming.hasOpenNetwork;
+  const { volumeSize, imageFactsOf, deployed, pinnedImages, hasPlainValues = false } = options;
+  const naming = new Naming(project.name, deployed ?? []);
+  const isIsolated = deployed !== undefined;
 
   const scopes = new Map<string, Scope>();
   const scopeOf = (service: string) => scopes.get(service);
-  const shared = { project, hasLegacyForm, isVipOptIn, sources, volumeSize, naming, isIsolated, scopeOf, report };
+  const shared = { project, hasPlainValues, sources, volumeSize, naming, isIsolated, scopeOf, report };
   const services = new Map<string, string>();
   for (const [service, { fields, location }] of project.services) {
     const name = hostName(service);

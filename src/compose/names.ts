@@ -9,11 +9,9 @@ export const anonymousLabel = 'kontiki.io/compose-anonymous';
 export const oneOffLabel = 'kontiki.io/compose-run';
 /** The prefix plus a Docker network name labels the pods in that network. */
 export const networkLabelPrefix = 'network.compose.kontiki.io/';
-/** The directory from which `up` deployed an object. Releases up to 0.2.0 did not write it. */
+/** The directory from which `up` deployed an object. */
 export const directoryAnnotation = 'kontiki.io/compose-directory';
-/** On workloads: the mistyped keys with which they were deployed, one a line. */
-export const mistypedKeysAnnotation = 'kontiki.io/compose-mistyped-keys';
-/** `isolated` on the objects of a project that has a network of its own. Releases before 1.0.0 did not write it. */
+/** `isolated` on the objects of a project that has a network of its own. */
 export const networkAnnotation = 'kontiki.io/compose-network';
 
 export const isTraefikLabel = (key: string): boolean => /^traefik\./i.test(key);

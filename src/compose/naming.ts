@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import type { Deployment, KubeObject, Service } from '../machinery/kinds/types.ts';
 import { dnsAliasesAnnotation, dnsScopePrefix } from '../machinery/pods/compose-options.ts';
-import { anonymousLabel, hostName, networkAnnotation, projectLabel, serviceLabel } from './names.ts';
+import { anonymousLabel, hostName, projectLabel, serviceLabel } from './names.ts';
 
 /** `Service` stands for all DNS names, and for the workloads and policies that are named after them. */
 export type NamedKind = 'Service' | 'PersistentVolumeClaim' | 'ConfigMap' | 'Secret' | 'Middleware';
@@ -18,32 +18,20 @@ const prefixLengthMax = 20;
 export class Naming {
   /** The DNS label below which the project's names come first. */
   readonly dnsScope: string;
-  /** The project is deployed without a network of its own, as releases before 1.0.0 did it. Others may rely on reaching it. */
-  readonly hasOpenNetwork: boolean;
-  readonly hasEarlierObjects: boolean;
-  /** Of the ConfigMap that keeps `hasOpenNetwork` after `down`. */
-  readonly recordName: string;
   readonly #prefix: string;
   readonly #own: ReadonlySet<string>;
   readonly #taken: ReadonlySet<string>;
   readonly #objects: readonly KubeObject[];
 
-  /** `deployed`: the objects of all projects in the namespace. `isolate` closes an open network. */
-  constructor(project: string, deployed: readonly KubeObject[], isolate = false) {
+  /** `deployed`: the objects of all projects in the namespace. */
+  constructor(project: string, deployed: readonly KubeObject[]) {
     const isOwn = ({ metadata }: KubeObject) => metadata.labels?.[projectLabel] === project;
     const own = deployed.filter(isOwn);
     this.#own = new Set(own.flatMap(namesHeldBy));
     this.#taken = new Set(deployed.filter((object) => !isOwn(object)).flatMap(namesHeldBy));
     this.#objects = own;
     this.#prefix = prefixOf(project);
-    this.recordName = `compose-network-${this.#prefix}`;
     this.dnsScope = `${dnsScopePrefix}${this.#prefix}`;
-
-    // A StatefulSet's controller creates anonymous volumes without the annotation.
-    const written = own.filter(({ metadata }) => !metadata.deletionTimestamp && !metadata.labels?.[anonymousLabel]);
-    const isIsolated = ({ metadata }: KubeObject) => metadata.annotations?.[networkAnnotation] === 'isolated';
-    this.hasEarlierObjects = !written.every(isIsolated);
-    this.hasOpenNetwork = !isolate && this.hasEarlierObjects && !written.some(isIsolated);
   }
 
   nameOf(kind: NamedKind, plain: string): string {

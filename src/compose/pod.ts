@@ -16,7 +16,7 @@ import { nameOptions, nodeSelectorOf, placementAndNetworkOf } from './sections/p
 import { publishedPorts } from './sections/ports.ts';
 import { resourcesOf } from './sections/resources.ts';
 import { isGlobal, replicasOf, restartsMaxOf } from './sections/restart.ts';
-import { isEarlier, type Scope, selectorOf } from './sections/scope.ts';
+import { type Scope, selectorOf } from './sections/scope.ts';
 import { secretValuesOf } from './sections/secret-values.ts';
 import { containerSecurity, identityOptions, podSecurity } from './sections/security.ts';
 import { nameServicesOf, publishedServicesOf } from './sections/services.ts';
@@ -57,7 +57,7 @@ export function podObjects(members: readonly Scope[], aliases: ReadonlyMap<strin
   };
   const template = withDependencies(members, {
     metadata: {
-      labels: { ...selectorOf(host), ...(!isEarlier(host) && networkLabels(host)) },
+      labels: { ...selectorOf(host), ...networkLabels(host) },
       ...(Object.keys(annotations).length > 0 && { annotations }),
     },
     spec: {
@@ -146,7 +146,6 @@ function partOf(scope: Scope, mounted: ReturnType<typeof mountsOf>, shape: Shape
   };
   const set = Object.entries(options).filter(([, value]) => (Array.isArray(value) ? value.length > 0 : value !== undefined));
   const volumes = [...mounted.volumes, ...(anonymous?.volumes ?? [])];
-  if (isEarlier(scope)) return { container, secret, anonymous, volumes, annotations: {} };
   if (devices.length > 0) volumes.push(devicesVolume);
   return { container, secret, anonymous, volumes, annotations, options: set.length > 0 ? Object.fromEntries(set) : undefined };
 }

@@ -47,8 +47,6 @@ export interface Note {
   neededSecret?: string;
   /** Prevents deployment of the project. */
   isError?: boolean;
-  /** Of a mistyped key: the one that it stands for. A running project may keep such an error. */
-  meantKey?: string;
 }
 
 export type ReportNote = (note: Note) => void;

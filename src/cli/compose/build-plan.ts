@@ -13,8 +13,6 @@ export interface BuildFiles {
   dockerfile?: string | undefined;
   text?: string | undefined;
   ignoreFile?: string | undefined;
-  /** A file that Buildah would prefer to one of these. */
-  overridden?: string | undefined;
   /** Ignore files that have no effect with Buildah. */
   unapplied?: string[];
 }
@@ -32,8 +30,6 @@ export interface BuildStep {
 export interface Planning {
   backend: Backend;
   images: readonly ServiceImage[];
-  /** The services that release 1.0 or earlier has deployed. */
-  legacy?: readonly string[];
   filesOf(build: Build): BuildFiles;
   warn(text: string): void;
 }
@@ -53,7 +49,7 @@ export function planBuilds(planning: Planning, services: readonly string[]): Bui
     const build = planning.images.find((one) => one.service === service)?.build;
     if (!build)
       throw refusal(path.at(-1)!, `build.additional_contexts names ${service}, which is no active service with a build`);
-    const files = filesFor(planning, service, build);
+    const files = planning.filesOf(build);
     const problem = build.problem ?? unsupported(planning.backend, build, files);
     if (problem) throw refusal(service, problem);
 
@@ -65,15 +61,6 @@ export function planBuilds(planning: Planning, services: readonly string[]): Bui
   }
 
   return services.map((service) => stepOf(service, []));
-}
-
-/** A running service must not get another Dockerfile, or other files in its image, by an upgrade of Kontiki. */
-function filesFor({ backend, legacy, filesOf, warn }: Planning, service: string, build: Build): BuildFiles {
-  const files = filesOf(build);
-  if (backend !== 'buildah' || !files.overridden || !legacy?.includes(service)) return files;
-
-  warn(`${service}: still builds with ${files.overridden}, which Docker ignores; after compose down, Docker's files are used`);
-  return {};
 }
 
 /** Docker would find the image of a service in `depends_on` by its name. Here it has another one. */
@@ -108,14 +95,12 @@ function unsupported(backend: Backend, { options, serviceContexts }: Build, { te
 }
 
 function argumentsOf(
-  { backend, legacy, warn }: Planning,
+  { backend, warn }: Planning,
   service: string,
   build: Build,
   { dockerfile, text, ignoreFile, unapplied = [] }: BuildFiles,
 ): Pick<BuildStep, 'options' | 'dockerfileText'> {
-  // New labels would change the digest of an unchanged build, and so replace its pods.
-  const isAddedLabel = (option: string) => /^--label=com\.docker\.compose\.(project|service)=/.test(option);
-  const options = build.options.filter((option) => !legacy?.includes(service) || !isAddedLabel(option));
+  const options = [...build.options];
   const add = (option: string, values: readonly string[]) => options.push(...values.map((value) => `--${option}=${value}`));
 
   // Buildah takes only a repository, without a tag. The specification says to ignore unsupported caches.

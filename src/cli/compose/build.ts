@@ -5,13 +5,7 @@ import type { Converted } from '../../compose/convert.ts';
 import { objectName } from '../../compose/names.ts';
 import type { ServiceImage } from '../../compose/sections/image.ts';
 import { inspectImages, specOfService } from '../../compose-engine/project/image-inspection.ts';
-import {
-  dockerBuildAnnotation,
-  labelled,
-  servicesIn,
-  templateOf,
-  workloadKinds,
-} from '../../compose-engine/project/project-objects.ts';
+import { labelled, templateOf, workloadKinds } from '../../compose-engine/project/project-objects.ts';
 import { parseReference, platformOf } from '../../images/index.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { namespaceOfImage } from '../../machinery/pods/imported-images.ts';
@@ -150,13 +144,7 @@ async function buildServices(
 ): Promise<Map<string, ImageSource[]>> {
   const { engine, backend } = await findEngine(chosen);
   const ofNodes = await clusterPlatforms(api, api.namespace);
-  const legacy = (await labelled(api, project, workloadKinds))
-    .filter(({ object }) => !object.metadata.annotations?.[dockerBuildAnnotation])
-    .flatMap(({ object }) => servicesIn(object));
-  const steps = planBuilds(
-    { backend, legacy, images: [...images, ...contextImages], filesOf: buildFilesOf, warn: say },
-    services,
-  );
+  const steps = planBuilds({ backend, images: [...images, ...contextImages], filesOf: buildFilesOf, warn: say }, services);
 
   // The user's own tag keeps its architecture, and another checkout that builds at the same time has other tags.
   const checkout = createHash('sha256').update(directory).digest('hex').slice(0, 8);

@@ -60,10 +60,7 @@ export function buildFilesOf(build: Build): BuildFiles {
   const unapplied = directories.map((directory) => join(directory, '.dockerignore'));
   if (ignoreFile) unapplied.push(join(context, '.containerignore'));
 
-  const isNamed = build.dockerfile !== undefined || inlineDockerfile !== undefined;
-  const rivals = [...(isNamed ? [] : ['Containerfile']), ...(ignoreFile ? ['.containerignore'] : [])];
-  const overridden = rivals.map((name) => join(context, name)).find(isFile);
-  return { dockerfile, text, ignoreFile, overridden, unapplied: unapplied.filter(isFile) };
+  return { dockerfile, text, ignoreFile, unapplied: unapplied.filter(isFile) };
 }
 
 const isFile = (path: string) => statSync(path, { throwIfNoEntry: false })?.isFile() === true;

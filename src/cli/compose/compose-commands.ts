@@ -31,7 +31,7 @@ import { up } from './up.ts';
 
 const withProject = (command: Command, fileFlags = '-f, --file <file>') =>
   command
-    .option(fileFlags, 'Compose file; can be repeated; default: compose.yaml. Files may also be given as arguments', collected)
+    .option(fileFlags, 'Compose file; can be repeated; default: compose.yaml', collected)
     .option('-p, --project-name <name>', 'project name; default: the name in the file, else the name of its directory')
     .option('--profile <name>', 'also start the services of this profile; can be repeated', collected)
     .option('--env-file <file>', 'read variables from this file instead of .env; can be repeated', collected);
@@ -100,9 +100,7 @@ export function addComposeCommands(program: Command): void {
     .action(action(config));
   withSize(
     command('convert', "convert a Compose file to Kubernetes manifests. Differences from Docker's behavior go to standard error"),
-  )
-    .option('--new-defaults', 'give services virtual IPs, and keep the values of variables in Secrets, as up does')
-    .action(action(print));
+  ).action(action(print));
 
   withTimeout(
     withImages(inCluster(withSize(command('up', 'deploy a Compose project, or some of its services; roll back if one fails')))),
@@ -113,7 +111,7 @@ export function addComposeCommands(program: Command): void {
     .option('--force-conflicts', 'overwrite fields that others have changed')
     .option('--remove-orphans', 'remove services that are no longer in the file')
     .option('--force-recreate', 'replace the pods even if nothing has changed')
-    .option('--isolate', 'give a project of an earlier release its own network, and serve its Traefik labels')
+    .option('--isolate', 'give a project that runs without its own network one, and serve its Traefik labels')
     .action(action(up));
   inCluster(withSize(command('down', 'remove a Compose project, or some of its services, except volumes')))
     .option(
@@ -149,7 +147,7 @@ const onDeployed = (perform: typeof stop) => (request: Request, options: Timed) 
 };
 
 function pullCommand(request: Request, options: Timed): Promise<void> {
-  const [limitMs, found] = [timeoutMsOf(options), converted(request, { allowsMistypedKeys: true })];
+  const [limitMs, found] = [timeoutMsOf(options), converted(request)];
   return withSession(options, async (api) => pullImages(api, found, await importedImages(api, found), limitMs));
 }
 
@@ -189,14 +187,8 @@ function addProcessCommands(compose: Command): void {
 const offlineNote =
   "convert does not inspect images, so an image's VOLUME gets no volume and its HEALTHCHECK no probe: write them into the file, or use kontiki compose up, which also isolates the project's network";
 
-/** The manifests may be applied over those of release 1.0. Other templates would replace its pods, and be refused for its Jobs. */
-function print(request: Request, { newDefaults }: { newDefaults?: boolean }): void {
-  const latest = converted(request);
-  const found = newDefaults ? latest : converted(request, { hasLegacyForm: true, isVipOptIn: true });
+function print(request: Request): void {
+  const found = converted(request);
   stdout.write(manifestsText(found));
   stderr.write(`${notesText(found)}${offlineNote}\n`);
-
-  const secretCount = ({ objects }: Converted) => objects.filter(({ kind }) => kind === 'Secret').length;
-  if (secretCount(latest) > secretCount(found))
-    stderr.write('the role view can read the values of variables; to keep them in Secrets: --new-defaults\n');
 }

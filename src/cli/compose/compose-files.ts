@@ -55,12 +55,10 @@ export function timeoutMsOf({ timeout }: { timeout: string }): number {
   return limitMs;
 }
 
-/** Releases up to 0.2.0 took files as operands, and Compose takes services. Without `--file`, whatever looks like a file is one. */
-export function requestOf(operands: readonly string[], options: FileOptions): Request {
+export function requestOf(services: string[], options: FileOptions): Request {
   // An unset variable in a script must not select a project.
   if (options.projectName === '') throw new CliError('Usage', '--project-name is empty');
-  const isFile = (word: string) => !options.file && (/\/|\.(ya?ml|json)$/.test(word) || sourcesHere.find(word)?.kind === 'file');
-  return { ...options, file: options.file ?? operands.filter(isFile), services: operands.filter((word) => !isFile(word)) };
+  return { ...options, file: options.file ?? [], services };
 }
 
 export function converted(request: Request, convertOptions: Partial<ConvertOptions> = {}): Converted {

@@ -2,7 +2,7 @@
 import { errorMessage } from '../../lib/errors.ts';
 import { importPaths } from '../../machinery/pods/imported-images.ts';
 import type { Api } from '../client/api-access.ts';
-import { askImages, statusOf } from '../images/images-api.ts';
+import { askImages } from '../images/images-api.ts';
 import { stderr } from '../terminal/streams.ts';
 
 /** Reports that this command has finished with `images`, and prunes. A failure is only a warning: the next release prunes again. */
@@ -11,8 +11,7 @@ export async function pruneBuiltImages(api: Api, project: string, images: readon
   try {
     await askImages({ api, namespace: api.namespace }, importPaths.pruneBuilds, {}, { project, released });
   } catch (error) {
-    // A project that only pulls needs no permission for images. A server of a release before 1.1.0 has marked no builds.
-    const isEarlierServer = error instanceof Error && statusOf(error.cause) !== undefined;
-    if (released.length > 0 && !isEarlierServer) stderr.write(`old images were not removed: ${errorMessage(error)}\n`);
+    // A project that only pulls needs no permission for images.
+    if (released.length > 0) stderr.write(`old images were not removed: ${errorMessage(error)}\n`);
   }
 }

@@ -43,7 +43,7 @@ export async function run(request: Request, command: string[], options: RunOptio
   timeoutMsOf(options);
 
   const service = hostName(request.services[0]!);
-  const offline = converted(request, { allowsMistypedKeys: true });
+  const offline = converted(request);
   // The services that share its pod. The first one owns the network.
   const members = offline.objects.map(servicesIn).find((names) => names.includes(service))!;
   if (members[0] !== service)

@@ -35,7 +35,7 @@ interface Purpose {
 
 export async function up(request: Request, options: AccessOptions & DeployOptions & { detach?: boolean }): Promise<void> {
   timeoutMsOf(options);
-  const offline = converted(request, { allowsMistypedKeys: true });
+  const offline = converted(request);
   const health = !options.detach || options.wait === true;
   const purpose = {
     description: ['up', ...request.services].join(' '),

@@ -1,17 +1,15 @@
 /** Converts a project with what the cluster knows. Changes no object of the project. */
 import type { Converted, ConvertOptions } from '../../compose/convert.ts';
-import { hostName } from '../../compose/names.ts';
+import { hostName, networkAnnotation, projectLabel } from '../../compose/names.ts';
 import { type Note, noteText } from '../../compose/sources.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
-import { refuseEarlierNodes } from '../earlier/earlier-projects.ts';
 import { ifAllowed } from '../project/allowance.ts';
 import { containersIn, podsOf } from '../project/containers.ts';
 import { movedImages } from '../project/image-inspection.ts';
 import { keyOf, ofAllProjects, resourceOf, serviceOf, servicesIn, templateOf, usedContent } from '../project/project-objects.ts';
 import { type Api, failed, type Session } from '../session.ts';
-import { withMistypedKeys } from './mistyped-keys.ts';
 import { withVersions } from './versions.ts';
 import { planVolumes, type VolumePlan } from './volume-plan.ts';
 
@@ -40,10 +38,13 @@ export async function planDeployment(
   limitMs: number,
 ): Promise<Plan> {
   const deployed = await ofAllProjects(api);
-  const convert: PlanOptions['convert'] = (more) =>
-    options.convert({ deployed, pinnedImages, isolate: options.isolate, allowsMistypedKeys: true, ...more });
-  const inContainer = convert({ imageFactsOf: () => 'in-container', hasLegacyForm: true });
-  const plan = await api.reporter.during('pulling images', planVolumes(api, convert(), inContainer, limitMs));
+  const convert: PlanOptions['convert'] = (more) => options.convert({ deployed, pinnedImages, ...more });
+  const offline = convert();
+  if (!options.isolate) refuseOpenNetwork(offline.project, deployed);
+
+  const named = options.services.length > 0 ? options.services.map(hostName) : offline.objects.flatMap(servicesIn);
+  const forced = options.forceRecreate ? named : [];
+  const plan = await api.reporter.during('pulling images', planVolumes(api, offline, forced, limitMs));
   const imageFactsOf = (name: string) => {
     const facts = plan.imageFacts.get(name);
     if (facts) return facts;
@@ -51,30 +52,21 @@ export async function planDeployment(
   };
 
   const latest = convert({ imageFactsOf });
-  refuseEarlierNodes(latest, plan.inspections);
-
-  const named = options.services.length > 0 ? options.services.map(hostName) : latest.objects.flatMap(servicesIn);
-  const forced = options.forceRecreate ? named : [];
   const pods = await podsOf(api, latest.project);
-  const exposed = convert({ imageFactsOf, hasLegacyForm: true });
-  const {
-    found: versioned,
-    warnings,
-    unchanged,
-  } = await withVersions(api, latest, {
+  const exposed = convert({ imageFactsOf, hasPlainValues: true });
+  const { found, warnings, unchanged } = await withVersions(api, latest, {
     exposed,
     deployed,
-    isEarlier: (workload) => plan.imageFacts.get(serviceOf(workload)!) === 'in-container',
     isOutdated: (workload) =>
       servicesIn(workload).some((name) => forced.includes(name)) ||
       Object.keys(movedImages(templateOf(workload)!.spec!, pods, plan.inspections)).length > 0,
     pinsOf: (present) => currentPins(present, plan),
+    shellOf: (name) => imageFactsOf(name).healthcheck?.shell,
     hasExited: (workload) => {
       const containers = pods.filter((pod) => serviceOf(pod) === serviceOf(workload)).flatMap(containersIn);
       return containers.length > 0 && containers.every(({ exitCode }) => exitCode !== undefined);
     },
   });
-  const found = withMistypedKeys(versioned, deployed);
   for (const note of latest.notes) if (await isOpen(api, note)) api.reporter.warn(noteText(note));
   for (const warning of [...plan.warnings, ...warnings]) api.reporter.warn(warning);
 
@@ -87,6 +79,17 @@ export async function planDeployment(
       found.objects.unshift(plain);
   }
   return { ...plan, found, forced, unchanged, shared };
+}
+
+/** Isolation may cut off its clients, and the routes of its labels may bypass the access rules of an Ingress. */
+function refuseOpenNetwork(project: string, deployed: readonly KubeObject[]): void {
+  const own = deployed.filter(({ metadata }) => metadata.labels?.[projectLabel] === project && !metadata.deletionTimestamp);
+  if (!own.some(templateOf) || own.some(({ metadata }) => metadata.annotations?.[networkAnnotation] === 'isolated')) return;
+
+  const effect = 'other pods could then reach only its published ports, and its Traefik labels would be served';
+  throw failed(
+    `nothing was changed: ${project} runs without its own network; ${effect}. To accept that: kontiki compose up --isolate`,
+  );
 }
 
 function currentPins(present: KubeObject, { inspections }: VolumePlan): Record<string, string> {

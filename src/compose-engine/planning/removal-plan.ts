@@ -7,11 +7,11 @@ import type { Converted } from '../../compose/convert.ts';
 import { anonymousLabel, directoryAnnotation } from '../../compose/names.ts';
 import { isVersioned } from '../../compose/pod-content.ts';
 import { isOfMiddleware } from '../../compose/traefik/middlewares.ts';
-import type { Job } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { containersIn } from '../project/containers.ts';
 import { isVolume, keyOf, type Made, serviceOf, servicesIn, templateOf } from '../project/project-objects.ts';
+import { hasFinished } from '../project/workload-state.ts';
 import { EngineError, failed } from '../session.ts';
 
 type Files = Pick<Converted, 'objects' | 'directory' | 'inactiveServices'>;
@@ -49,23 +49,16 @@ export function leftOver(files: Files, before: readonly Made[]): { stale: Made[]
 
 /**
  * `up` starts containers that have exited, as Docker does. It does so by removing their pod or, if no other pod is left, their workload: an old
- * version's controller would run the old command once more. A Job that a release up to 0.2.0 has completed stays so.
+ * version's controller would run the old command once more.
  */
-export function startedAgain(
-  files: Pick<Files, 'objects'>,
-  before: readonly Made[],
-  pods: readonly Pod[],
-  isEarlier: (name: string) => boolean,
-): Made[] {
+export function startedAgain(files: Pick<Files, 'objects'>, before: readonly Made[], pods: readonly Pod[]): Made[] {
   const wanted = new Set(files.objects.filter(templateOf).map(keyOf));
   return before.flatMap((made): Made[] => {
-    const { kind, metadata, status } = made.object as Job;
+    const { kind, metadata } = made.object;
     if (!wanted.has(keyOf(made.object))) return [];
     const service = serviceOf(made.object) ?? metadata.name;
-    if (kind === 'Job') {
-      const has = (type: string) => status?.conditions?.some((one) => one.type === type && one.status === 'True');
-      return has('Failed') || (has('Complete') && !isEarlier(service)) ? [made] : [];
-    }
+    if (hasFinished(made.object)) return [made];
+    if (kind === 'Job') return [];
     const own = pods.filter((pod) => serviceOf(pod) === service && pod.status?.phase !== 'Failed');
     const exited = own.filter((pod) => containersIn(pod).some(({ exitCode }) => exitCode !== undefined));
     if (exited.length > 0 && exited.length === own.length) return [made];

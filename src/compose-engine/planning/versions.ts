@@ -9,24 +9,23 @@ import type { KubeObject, PodTemplateSpec, Secret } from '../../machinery/kinds/
 import { restartsWith, restartWithAnnotation, versionAnnotation } from '../../machinery/pods/start-after.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { isReason } from '../../machinery/values/status.ts';
-import { hidesPlainVariable } from '../earlier/exposed-values.ts';
 import { freeQuota, isForbidden } from '../project/allowance.ts';
 import { counterpart, dryRun, keyOf, serviceOf, templateOf, withImages } from '../project/project-objects.ts';
 import { dependenciesOf, inStartOrder } from '../project/start-order.ts';
 import { hasFinished, isStopped } from '../project/workload-state.ts';
 import type { Api } from '../session.ts';
+import { hidesPlainVariable, type ShellOf, withDeployedSpelling } from './plain-values.ts';
 
 export interface VersionFacts {
-  /** The conversion with `hasLegacyForm`. */
+  /** The conversion with `hasPlainValues`. */
   exposed: Converted;
   /** The objects of all projects in the namespace. */
   deployed: readonly KubeObject[];
-  /** Its containers may hold data, so its template must stay. */
-  isEarlier(workload: KubeObject): boolean;
   /** It gets new pods even if the files are unchanged. */
   isOutdated(workload: KubeObject): boolean;
   /** By container: the image that a rollback has pinned, if the file's tag still names it. */
   pinsOf?(present: KubeObject): Record<string, string>;
+  shellOf?: ShellOf;
   /** All its containers have exited. */
   hasExited(workload: KubeObject): boolean;
 }
@@ -54,23 +53,17 @@ export async function withVersions(api: Api, found: Converted, facts: VersionFac
     const next = immutable(versionOf(workload, found), deployed, id);
 
     let kept: Version | undefined;
-    if (facts.isEarlier(workload)) kept = exposed;
-    else {
-      // A new pod would lack the files in the container, so an unchanged service also keeps the form of release 1.0.
-      if (present && !facts.isOutdated(workload)) {
-        const pinned = (one: Version) => ({ ...one, workload: withImages(one.workload, facts.pinsOf?.(present) ?? {}) });
-        kept = await findDeployed(
-          api,
-          [withId(next, idOf(present)), exposed, withId(exposed, idOf(present))].map(pinned),
-          present,
-          deployed,
-        );
-      }
-      if (present && !kept) recreated.add(workload.metadata.name);
-
-      const isIdle = present && (isStopped(present) || hasFinished(present) || facts.hasExited(present));
-      if (isIdle || restartsWith(workload).some((name) => recreated.has(name))) kept = undefined;
+    if (present && !facts.isOutdated(workload)) {
+      // A new pod would lack the files in the container, so an unchanged service also keeps its plain values.
+      const plain = { ...exposed, workload: withDeployedSpelling(exposed.workload, present, facts.shellOf) };
+      const pinned = (one: Version) => ({ ...one, workload: withImages(one.workload, facts.pinsOf?.(present) ?? {}) });
+      const candidates = [withId(next, idOf(present)), plain, withId(plain, idOf(present))];
+      kept = await findDeployed(api, candidates.map(pinned), present, deployed);
     }
+    if (present && !kept) recreated.add(workload.metadata.name);
+
+    const isIdle = present && (isStopped(present) || hasFinished(present) || facts.hasExited(present));
+    if (isIdle || restartsWith(workload).some((name) => recreated.has(name))) kept = undefined;
     const isRefused = !kept && !(await reserve(next.content));
     if (kept && present) unchanged.push(keyOf(workload));
     versions.push(kept ?? withId(isRefused ? exposed : next, id));
@@ -152,7 +145,7 @@ async function findDeployed(api: Api, candidates: Version[], present: KubeObject
 }
 
 /** Whether applying `objects` leaves the workload's pods alone. */
-export async function isUnchanged(
+async function isUnchanged(
   api: Api,
   present: KubeObject,
   { objects }: Pick<Converted, 'objects'>,

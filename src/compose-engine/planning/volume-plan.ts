@@ -2,35 +2,27 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Converted } from '../../compose/convert.ts';
-import { anonymousLabel } from '../../compose/names.ts';
 import type { ImageFacts } from '../../compose/sections/scope.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { anonymousVolumesAnnotation } from '../../machinery/pods/anonymous-volumes.ts';
 import { composeOptionsOf } from '../../machinery/pods/compose-options.ts';
 import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
-import {
-  anonymousPaths,
-  type Decision,
-  decideForEarlier,
-  keepsDataInContainer,
-  unreadText,
-} from '../earlier/data-in-containers.ts';
 import { containersIn, podsOf } from '../project/containers.ts';
 import { type Inspection, inspectImages, nodesRunning, removeExpiredInspections } from '../project/image-inspection.ts';
 import { labelled, serviceOf, templateOf } from '../project/project-objects.ts';
 import { failed, type Session } from '../session.ts';
-import { isUnchanged } from './versions.ts';
+import { anonymousPaths, isUninspected, replacementRefusal, unreadText } from './data-in-containers.ts';
 
 export interface ServiceFacts {
   /** The workload that the files give without knowledge of the image, with only this service's container. */
   wanted: KubeObject;
   inspection: Inspection;
   present?: KubeObject | undefined;
-  /** A PVC for its anonymous volumes exists. */
-  hasClaim?: boolean;
-  /** Only if a release up to 0.2.0 has deployed it, which kept anonymous volumes in the container's writable layer. */
-  earlier?: { isUnchanged: boolean; isRunning: boolean } | undefined;
+  /** Only if `up` has deployed `present` without inspecting its image, or has not deployed it. */
+  uninspected?: { isForced: boolean; isRunning: boolean } | undefined;
 }
+
+type Decision = { volumes: ImageFacts; warning?: string } | { refusal: string };
 
 export interface VolumePlan {
   imageFacts: Map<string, ImageFacts>;
@@ -41,22 +33,18 @@ export interface VolumePlan {
 const containerOf = (workload: KubeObject) => templateOf(workload)?.spec?.containers[0];
 const imageOf = (workload: KubeObject) => containerOf(workload)?.image;
 
-export function decide(facts: ServiceFacts): Decision {
-  const { wanted, inspection, present, earlier } = facts;
-  const forEarlier = present && earlier && decideForEarlier({ wanted, inspection, present, ...earlier });
-  if (forEarlier) return forEarlier;
+export function decide({ wanted, inspection, present, uninspected }: ServiceFacts): Decision {
+  const refusal = present && uninspected && replacementRefusal({ wanted, inspection, present, ...uninspected });
+  if (refusal) return { refusal };
   if ('paths' in inspection) return { volumes: { ...inspection, isComplete: true } };
   const unread = unreadText(wanted, inspection.failure);
-  // Such a node would leave the PVC unused, and a later `up` would take the container for replaceable.
-  if (inspection.isEarlierNode && !facts.hasClaim && (!present || earlier))
-    return { volumes: 'in-container', warning: `${unread}; data in anonymous volumes is LOST when the container exits` };
   // A misspelt image must not stop a service that runs.
   if (present && imageOf(present) !== imageOf(wanted)) return { refusal: unread };
   const paths = present && anonymousPaths(present);
   const healthcheck = present && !containerOf(wanted)?.readinessProbe && healthcheckIn(present);
   const known = { paths: paths ?? [], ...(healthcheck && { healthcheck }) };
   const warning = `${unread}; the service gets a PVC in case the image has a VOLUME`;
-  if (present && !earlier && !paths && mountsMatch(present, wanted))
+  if (present && !uninspected && !paths && mountsMatch(present, wanted))
     return { volumes: { ...known, isComplete: true }, warning: `${unread}; the service still has no PVC` };
   return { volumes: { ...known, isComplete: false }, warning };
 }
@@ -86,19 +74,19 @@ function viewsOf(workload: KubeObject): [string, KubeObject][] {
     const annotations = { ...(holder && { [anonymousVolumesAnnotation]: holder }) };
     return [
       container.name,
-      { ...workload, spec: { template: { metadata: { annotations }, spec: { ...spec, containers: [container] } } } },
+      { ...workload, spec: { template: { metadata: { ...metadata, annotations }, spec: { ...spec, containers: [container] } } } },
     ];
   });
 }
 
 /**
- * `offline` is the conversion without knowledge of images, `inContainer` the one of releases up to 0.2.0. EngineError when a service must not be
- * changed. Changes nothing of the project.
+ * `offline` is the conversion without knowledge of images, `forced` the services of `--force-recreate`. EngineError when a service
+ * must not be changed. Changes nothing of the project.
  */
 export async function planVolumes(
   api: Session,
   offline: Converted,
-  inContainer: Converted,
+  forced: readonly string[],
   limitMs: number,
 ): Promise<VolumePlan> {
   await removeExpiredInspections(api);
@@ -119,12 +107,8 @@ export async function planVolumes(
     const isRunning = pods.some(
       (pod) => serviceOf(pod) === workload?.metadata.name && containersIn(pod).some(({ status }) => status?.state?.running),
     );
-    const earlier =
-      workload && keepsDataInContainer(workload)
-        ? { isUnchanged: await isUnchanged(api, workload, inContainer, deployed), isRunning }
-        : undefined;
-    const hasClaim = deployed.some((object) => object.metadata.labels?.[anonymousLabel] && serviceOf(object) === name);
-    const decision = decide({ wanted, inspection: inspections[index]!, present, hasClaim, earlier });
+    const uninspected = workload && isUninspected(workload) ? { isForced: forced.includes(name), isRunning } : undefined;
+    const decision = decide({ wanted, inspection: inspections[index]!, present, uninspected });
     plan.inspections.set(name, inspections[index]!);
     if ('refusal' in decision) refusals.push(`${name}: ${decision.refusal}`);
     else {

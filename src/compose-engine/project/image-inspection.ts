@@ -21,7 +21,7 @@ import type { Api, Session } from '../session.ts';
 import { containersIn } from './containers.ts';
 import { servicesIn, templateOf } from './project-objects.ts';
 
-export type Inspection = (ImageReport | { failure: string; isEarlierNode?: true }) & { node?: string | undefined };
+export type Inspection = (ImageReport | { failure: string }) & { node?: string | undefined };
 
 /** A short --timeout must not make images count as unreadable. */
 export const inspectionMsMin = 60_000;
@@ -82,7 +82,7 @@ function inspectionPod({ containers: [container], nodeSelector, nodeName, affini
           name: 'image',
           image,
           ...(imagePullPolicy && { imagePullPolicy }),
-          // A node of a release up to 0.2.0 ignores the annotation. It must not run the image's program.
+          // A node that ignores the annotation, such as a kubelet's, must not run the image's program.
           command: ['/nonexistent/kontiki-inspect-image'],
           resources: { limits, requests },
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
@@ -118,13 +118,9 @@ async function inspect({ client, namespace, clock }: Session, wanted: NewObject<
 /** Undefined: not known yet. Pure. */
 export function resultOf({ spec, status }: Pod, ageMs: number): Inspection | undefined {
   const { waiting, running, terminated } = status?.containerStatuses?.[0]?.state ?? {};
-  if (waiting?.reason === imageInspectedReason) {
-    const report = JSON.parse(waiting.message ?? '') as ImageReport | string[];
-    return Array.isArray(report) ? { paths: report } : report;
-  }
+  if (waiting?.reason === imageInspectedReason) return JSON.parse(waiting.message ?? '') as ImageReport;
   if (status?.phase === 'Failed' && status.message) return { failure: status.message };
-  if (running || terminated)
-    return { failure: `node ${spec?.nodeName} runs an earlier release, which cannot report it`, isEarlierNode: true };
+  if (running || terminated) return { failure: `node ${spec?.nodeName} does not inspect images` };
   if (waiting?.reason && waiting.reason !== 'ContainerCreating') return { failure: waiting.message ?? waiting.reason };
   const unschedulable = status?.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False');
   // An affinity excludes the nodes that are done, so no node is a normal result.

@@ -15,13 +15,10 @@ import { referencesOf } from '../../machinery/pods/pod-references.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { compareQuantities } from '../../machinery/values/quantity.ts';
 import { ifFound, isReason } from '../../machinery/values/status.ts';
-import { fieldManager } from '../../machinery/workloads/compose-release.ts';
+import { dockerBuildAnnotation, fieldManager } from '../../machinery/workloads/compose-release.ts';
 import { type Api, failed, type Session } from '../session.ts';
 
 export { fieldManager };
-
-/** On workloads that were created after release 1.0. Podman and Buildah build the others from their own files. */
-export const dockerBuildAnnotation = 'kontiki.io/compose-docker-build';
 
 export const workloadKinds: r.Resource[] = [r.deployments, r.statefulSets, r.daemonSets, r.jobs];
 /** Workloads come first, so that their dependencies are not removed before them. */
@@ -136,8 +133,6 @@ export interface ApplyOptions {
   stale: readonly Made[];
   /** Whether to overwrite fields that others have changed. */
   force: boolean;
-  /** Whether a workload keeps the form of a release up to 0.2.0. The next `up` knows that by the missing directory annotation. */
-  isEarlier(name: string): boolean;
 }
 
 export interface Checked {
@@ -150,7 +145,7 @@ export interface Checked {
 }
 
 /** Writes nothing. EngineError if the cluster would refuse one of the objects. */
-export async function checkAll(api: Session, converted: Converted, { stale, force, isEarlier }: ApplyOptions): Promise<Checked> {
+export async function checkAll(api: Session, converted: Converted, { stale, force }: ApplyOptions): Promise<Checked> {
   const { project, directory } = converted;
   await checkRoutePermission(api, converted.objects);
   const present = await Promise.all(converted.objects.map((object) => findSettled(api, object)));
@@ -171,7 +166,7 @@ export async function checkAll(api: Session, converted: Converted, { stale, forc
       warnOfKeptSize(api, plain, before, converted.objects);
       continue;
     }
-    const object = templateOf(plain) && isEarlier(serviceOf(plain)!) ? plain : withOrigin(plain, before, directory);
+    const object = withOrigin(plain, before, directory);
     changed.push(object);
     try {
       await dryRun(api, object, force);
@@ -216,8 +211,7 @@ const isAccepted = (api: Api, object: KubeObject, force = false) =>
 function withOrigin(object: KubeObject, before: KubeObject | undefined, directory: string): KubeObject {
   const first = object.kind === 'PersistentVolumeClaim' ? before?.metadata.annotations?.[directoryAnnotation] : undefined;
   const annotations: Record<string, string> = { ...object.metadata.annotations, [directoryAnnotation]: first ?? directory };
-  if (templateOf(object) && (!before || before.metadata.annotations?.[dockerBuildAnnotation]))
-    annotations[dockerBuildAnnotation] = 'true';
+  if (templateOf(object)) annotations[dockerBuildAnnotation] = 'true';
   return { ...object, metadata: { ...object.metadata, annotations } };
 }
 
@@ -226,7 +220,7 @@ export const renamed = (object: KubeObject): KubeObject => ({
   metadata: { ...object.metadata, name: `${object.metadata.name.slice(0, 50)}-next` },
 });
 
-/** In clusters that a release before 1.0.0 has created, `edit` and `admin` lack this permission. */
+/** `edit` and `admin` lack this permission in some clusters. */
 async function checkRoutePermission({ client, namespace }: Api, objects: readonly KubeObject[]): Promise<void> {
   const needed = objects.map(resourceOf).find(({ group }) => group === 'traefik.io');
   try {

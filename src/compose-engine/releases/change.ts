@@ -4,8 +4,6 @@ import type { Converted } from '../../compose/convert.ts';
 import { isVersioned } from '../../compose/pod-content.ts';
 import { routeKinds } from '../../compose/traefik/routes.ts';
 import type { Deployment, KubeObject, Pod } from '../../machinery/kinds/types.ts';
-import { refuseEarlier } from '../earlier/data-in-containers.ts';
-import { ungatedServices } from '../earlier/earlier-projects.ts';
 import { planCutover } from '../planning/cutover.ts';
 import type { Plan } from '../planning/plan.ts';
 import { leftOver, otherDirectory, startedAgain } from '../planning/removal-plan.ts';
@@ -64,7 +62,6 @@ export async function changeOf(
   const wanted = new Set(found.objects.filter(templateOf).map(keyOf));
   const workloads = before.filter(({ object }) => wanted.has(keyOf(object)));
   const outdated = outdatedWorkloads(plan, workloads, podsBefore);
-  const isEarlier = (name: string) => plan.imageFacts.get(name) === 'in-container';
   const { stale, orphans } = leftOver(
     found,
     before.filter(({ object }) => !plan.shared.has(keyOf(object))),
@@ -73,12 +70,12 @@ export async function changeOf(
 
   // A Job's pods cannot be replaced in place.
   const jobs = [...outdated.keys()].filter(({ object }) => object.kind === 'Job');
-  const removedFirst = [...stale, ...startedAgain(found, before, podsBefore, isEarlier), ...jobs];
+  const removedFirst = [...stale, ...startedAgain(found, before, podsBefore), ...jobs];
   const force = options.forceConflicts === true;
   const checked = await checkAll(
     api,
     { ...found, objects: await writable(api, found.objects, before) },
-    { stale: removedFirst, force, isEarlier },
+    { stale: removedFirst, force },
   );
   const retired = stale.filter(({ object }) => templateOf(object) && object.kind !== 'Job');
   const files = stale.filter(({ object }) => ['Secret', 'ConfigMap'].includes(object.kind));
@@ -104,7 +101,6 @@ export async function changeOf(
     accepted: lastGood && (lastGood.snapshot?.failing ?? {}),
     hasFailedSince: records.some(({ state, number }) => state === 'failed' && number > (lastGood?.number ?? 0)),
     left: leftByFailures(records),
-    ungated: waiting.health ? [] : ungatedServices(present),
   });
 
   async function perform(attempt: Attempt): Promise<void> {
@@ -230,14 +226,13 @@ function refuseLostRoutes(stale: readonly Made[], { inspections }: Plan): void {
 }
 
 /** The workloads that need new pods although the files may be unchanged, with the digests of their new images. */
-function outdatedWorkloads({ found, forced, inspections, imageFacts }: Plan, workloads: readonly Made[], pods: readonly Pod[]) {
+function outdatedWorkloads({ found, forced, inspections }: Plan, workloads: readonly Made[], pods: readonly Pod[]) {
   const outdated = new Map<Made, Record<string, string | undefined>>();
   for (const workload of workloads) {
     const wanted = found.objects.find((object) => keyOf(object) === keyOf(workload.object))!;
     const moved = movedImages(templateOf(wanted)!.spec!, pods, inspections);
     if (Object.keys(moved).length > 0 || servicesIn(wanted).some((name) => forced.includes(name))) outdated.set(workload, moved);
   }
-  refuseEarlier([...outdated.keys()].filter(({ object }) => imageFacts.get(serviceOf(object)!) === 'in-container'));
   return outdated;
 }
 

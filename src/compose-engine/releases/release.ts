@@ -8,7 +8,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { KubeObject, Pod } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { isSince, runningPodsOf } from '../../machinery/workloads/compose-release.ts';
-import { removeExposedRevisions } from '../earlier/exposed-values.ts';
+import { removeExposedRevisions } from '../planning/plain-values.ts';
 import { freeQuota, ifAllowed, mayWriteSecrets } from '../project/allowance.ts';
 import { podsOf } from '../project/containers.ts';
 import { isRefusal } from '../project/outage.ts';
@@ -170,7 +170,7 @@ async function recover(turn: Turn): Promise<void> {
   await lock.move('fail', { description: `${description}: interrupted`, left });
 }
 
-/** The first good release is what an earlier Kontiki has deployed, or what has become ready after its command gave up. */
+/** The first good release is what was deployed without a record, or what has become ready after its command gave up. */
 async function adopt({ api, project, lock }: Turn): Promise<boolean> {
   if ((await recordsOf(api, project)).some(isGood)) return false;
 

@@ -99,7 +99,7 @@ async function put(api: Session, wanted: KubeObject): Promise<void> {
 }
 
 function updated(present: KubeObject, object: KubeObject): KubeObject {
-  // A Service of an earlier Kontiki would send requests to the broken pods that are still there.
+  // A Service that was recorded without that annotation would send requests to the broken pods that are still there.
   const keys = [...stateAnnotations, preferReadyAnnotation];
   const kept = Object.entries(present.metadata.annotations ?? {}).filter(([key]) => keys.includes(key));
   const annotations = { ...object.metadata.annotations, ...Object.fromEntries(kept) };

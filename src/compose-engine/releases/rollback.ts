@@ -86,7 +86,7 @@ async function refuseMissingImages(
   const results = await inspectImages(api, specs, Math.max(limitMs, inspectionMsMin));
   const lines = results.flatMap((result, index) => {
     const { name, image } = specs[index]!.containers[0]!;
-    return 'failure' in result && !result.isEarlierNode ? `${name}: cannot get the image ${image}: ${result.failure}` : [];
+    return 'failure' in result ? `${name}: cannot get the image ${image}: ${result.failure}` : [];
   });
   if (lines.length > 0) throw failed(`nothing was changed:\n${lines.join('\n')}`);
 }

@@ -1,6 +1,5 @@
 /** A project's objects at one time, and how to return to them. Pure. */
 
-import { mistypedKeysAnnotation } from '../../compose/names.ts';
 import { isVersioned } from '../../compose/pod-content.ts';
 import type { Job } from '../../machinery/kinds/kind-types.ts';
 import type { Deployment, KubeObject, Pod } from '../../machinery/kinds/types.ts';
@@ -60,7 +59,6 @@ export const stateAnnotations = [
   'kontiki.io/configuration-seen',
   firstReadyAnnotation,
   healthGateAnnotation,
-  mistypedKeysAnnotation,
 ];
 const transientAnnotations = [fallbackAnnotation, authorAnnotation, ...stateAnnotations];
 

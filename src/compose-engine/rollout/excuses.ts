@@ -1,7 +1,6 @@
 /** A release is judged only by what it has made worse. Pure. */
 
 import type { KubeObject } from '../../machinery/kinds/types.ts';
-import { runsOnVolume } from '../../machinery/workloads/compose-release.ts';
 import { containersIn, type ServiceContainer } from '../project/containers.ts';
 import { type Live, serviceOf, templateOf } from '../project/project-objects.ts';
 import { dependenciesOf } from '../project/start-order.ts';
@@ -44,20 +43,13 @@ interface Past {
   hasFailedSince: boolean;
   /** See `leftByFailures`. */
   left: readonly string[] | undefined;
-  /** The services whose health may take longer than the timeout, if they have a volume. */
-  ungated: readonly string[];
 }
 
 /** How `up` judges the services. `touched`: the workloads that get new pods. */
-export function judgingOf(before: Live, touched: readonly KubeObject[], { accepted, hasFailedSince, left, ungated }: Past) {
+export function judgingOf(before: Live, touched: readonly KubeObject[], { accepted, hasFailedSince, left }: Past) {
   const names = touched.map((workload) => serviceOf(workload)!);
   const failing = failingServices(before);
-  const slow = names.filter(
-    (name) => ungated.includes(name) && before.pods.some((pod) => serviceOf(pod) === name && runsOnVolume(pod)),
-  );
-  const excuses = new Map(
-    Object.entries({ ...Object.fromEntries(slow.map((name) => [name, 'unhealthy' as const])), ...excusesOf(before, names) }),
-  );
+  const excuses = new Map(Object.entries(excusesOf(before, names)));
 
   // Its dependents cannot start without it.
   const needed = touched.flatMap(dependenciesOf).filter(({ state }) => state !== 'started');
@@ -74,7 +66,7 @@ export function judgingOf(before: Live, touched: readonly KubeObject[], { accept
   const hasExited = (name: string) =>
     before.pods.some((pod) => serviceOf(pod) === name && containersIn(pod).some(({ exitCode }) => exitCode));
   const isOpen = (name: string) => (accepted ? !accepted[name] : failing[name] === 'down' && !hasExited(name));
-  if (isRetry) for (const name of [...excuses.keys()].filter(isOpen)) if (!slow.includes(name)) excuses.delete(name);
+  if (isRetry) for (const name of [...excuses.keys()].filter(isOpen)) excuses.delete(name);
 
-  return { excuses: Object.fromEntries(excuses), awaited: [...(left ?? []), ...slow], isFirst: !accepted && Boolean(isRetry) };
+  return { excuses: Object.fromEntries(excuses), awaited: left ?? [], isFirst: !accepted && Boolean(isRetry) };
 }

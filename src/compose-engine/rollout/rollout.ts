@@ -4,7 +4,6 @@ import { delay } from '../../lib/time/clock.ts';
 import type { KubeObject, Pod, ReplicaSet, Service } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { runsOnVolume } from '../../machinery/workloads/compose-release.ts';
-import { adoptionWarnings } from '../earlier/earlier-projects.ts';
 import { ifAllowed } from '../project/allowance.ts';
 import { containersIn, podsOf } from '../project/containers.ts';
 import { despiteOutage } from '../project/outage.ts';
@@ -16,7 +15,7 @@ import { failedChecks, HealthWatch } from './health-watch.ts';
 import { failuresOf, isReady, isStarting, isStuck, onlyCrashesRemain, type Progress, progressOf } from './readiness.ts';
 import { warnOfRefusedVolumes } from './refused-volumes.ts';
 import { downServices, healthyServices, isDue, isRenewed, isReplacing, Uptimes } from './stages.ts';
-import { gatedServices, unreachableServices, withholdingHints } from './withholding.ts';
+import { unreachableServices, withholdingHints } from './withholding.ts';
 
 type Wanted = Pick<Converted, 'project' | 'objects' | 'awaitedServices'> & Partial<Pick<Converted, 'healthTimings'>>;
 
@@ -69,14 +68,13 @@ export async function awaitRollout(api: Session, wanted: Wanted, applied: Applie
   );
 
   await report(api, state);
-  const { unwritten, written, pods, services } = state;
+  const { unwritten, written, pods } = state;
   if (unwritten.length > 0)
     throw new EngineError('NotReady', `the dependencies of ${unwritten.map(serviceOf).join(', ')} are not met`);
 
   const isStalled = (one: KubeObject) => waiting.excuses?.[serviceOf(one)!] && !healthyServices(pods).includes(serviceOf(one)!);
   for (const one of written.filter(({ kind }) => kind === 'Deployment').filter(isStalled))
     await stopOldVersions(api, wanted.project, one);
-  if (applied.staged) for (const warning of adoptionWarnings(services)) api.reporter.warn(warning);
 }
 
 /** As Docker's `up --wait`: throws EngineError 'NotReady' unless all services become healthy, with no excuses. */
@@ -195,11 +193,9 @@ async function waitReady(
     if ((areReady && (isSettled || !mustStayUp)) || now >= end + (areReady ? settlingMsMax : 0)) return state;
     if (!isFirst && onlyCrashesRemain(judged, newPods.filter(mayFail))) return state;
 
-    // Without the gate, a slow service has until the timeout. So has one that may be converting its data.
+    // A service that may be converting its data has until the timeout.
     const failsEarly = (name: string) =>
-      gatedServices(services).includes(name) &&
-      wereHealthy.includes(name) &&
-      !own.some((pod) => serviceOf(pod) === name && runsOnVolume(pod));
+      wereHealthy.includes(name) && !own.some((pod) => serviceOf(pod) === name && runsOnVolume(pod));
     const stuck = [
       ...downServices(judged, pods, unhealthy.filter(notAmong(podsBefore))).filter(failsEarly),
       ...own

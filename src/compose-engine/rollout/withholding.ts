@@ -1,12 +1,10 @@
 import type { Pod, Service } from '../../machinery/kinds/types.ts';
-import { hasHealthGate, needsCallerLabel, withholdsNewVersions } from '../../machinery/network/compose-services.ts';
+import { needsCallerLabel, withholdsNewVersions } from '../../machinery/network/compose-services.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import { containersIn } from '../project/containers.ts';
 import { serviceNames, serviceOf } from '../project/project-objects.ts';
 
 const podsOfService = (pods: readonly Pod[], name: string) => pods.filter((pod) => serviceOf(pod) === name);
-
-export const gatedServices = (services: readonly Service[]): string[] => serviceNames(services.filter(hasHealthGate));
 
 /** The services that would refuse a dependent's connections now. Not those that crash, since they may need that dependent. */
 export function unreachableServices(services: readonly Service[], pods: readonly Pod[]): string[] {
@@ -18,10 +16,9 @@ export function unreachableServices(services: readonly Service[], pods: readonly
 /** For a failed rollout: the services whose checks have failed while nothing could call them. */
 export function withholdingHints(services: readonly Service[], pods: readonly Pod[]): string[] {
   const withheld = serviceNames(services.filter(withholdsNewVersions));
-  const gated = gatedServices(services);
   const unhealthy = pods.flatMap(containersIn).filter(({ pod, service, status }) => {
     const isChecked = pod.spec?.containers.some(({ name, readinessProbe }) => name === service && readinessProbe);
-    const isWithheld = withheld.includes(service) || (gated.includes(service) && podsOfService(pods, service).some(isReady));
+    const isWithheld = withheld.includes(service) || podsOfService(pods, service).some(isReady);
     return isChecked && isWithheld && status?.state?.running && !status.restartCount && !status.ready;
   });
 

@@ -34,7 +34,6 @@ interface Others {
 
 /** The mounts of a service's anonymous volumes; undefined if none needs storage. `others`: its other mounts. */
 export function anonymousMountsOf(scope: Scope, unnamed: readonly Unnamed[], others: Others): VolumeMount[] | undefined {
-  if (scope.imageFacts === 'in-container') return undefined;
   const { paths, isComplete } = scope.imageFacts;
   const name = holderName(scope);
   const mounts: VolumeMount[] = [];

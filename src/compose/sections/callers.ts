@@ -1,14 +1,9 @@
 /** Whether a service must be reachable to become healthy (docs/adr/0098-compose-virtual-ips.md). */
-import {
-  hasPassedTrial,
-  needsCallerLabel,
-  trialSecondsAnnotation,
-  withholdUpdatesAnnotation,
-} from '../../machinery/network/compose-services.ts';
+import { needsCallerLabel, withholdUpdatesAnnotation } from '../../machinery/network/compose-services.ts';
 import { isFalse, isTrue, pairsOf } from '../value.ts';
 import { isHealthyBeforeOthers } from './dependencies.ts';
 import { isSingle } from './restart.ts';
-import { objectNameOf, reportKey, type Scope } from './scope.ts';
+import { reportKey, type Scope } from './scope.ts';
 
 /** Undefined if the file does not say. */
 export function needsCaller(scope: Scope): boolean | undefined {
@@ -30,10 +25,5 @@ export function declaredNeedOf(scope: Scope): Record<string, string> {
 export function withholdingOf(scope: Scope): Record<string, string> {
   const declared = needsCaller(scope);
   const isProven = declared === undefined ? isSingle(scope) && isHealthyBeforeOthers(scope) : !declared;
-  if (isProven) return { [withholdUpdatesAnnotation]: 'true' };
-
-  const deployed = declared === undefined ? scope.naming.deployedService(objectNameOf(scope)) : undefined;
-  return deployed && hasPassedTrial(deployed)
-    ? { [trialSecondsAnnotation]: deployed.metadata.annotations![trialSecondsAnnotation]! }
-    : {};
+  return isProven ? { [withholdUpdatesAnnotation]: 'true' } : {};
 }

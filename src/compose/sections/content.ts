@@ -66,7 +66,7 @@ function hasVariables(scope: Scope, declared: Value): boolean {
   const [content, file] = ['content', 'file'].map((key) => fieldsOf(declared).get(key));
   if (content) return isSecret(scope, content);
   if (file) return isSecretFile(scope, hostPathOf(scope, file, stringOf(file)));
-  return !scope.hasLegacyForm;
+  return !scope.hasPlainValues;
 }
 
 /** A string is parsed as octal; a YAML number is used as is. */

@@ -30,13 +30,13 @@ export function environmentOf(scope: Scope, secrets: SecretValues): NonNullable<
   return environmentValuesOf(scope).map(({ name, value }) => {
     const own = written.get(name);
     const isWritten = own && isText(own) && own.text !== undefined && !own.hasVariable;
-    return isWritten || scope.hasLegacyForm ? { name, value: literal(value) } : secrets.variable(name, value);
+    return isWritten || scope.hasPlainValues ? { name, value: literal(value) } : secrets.variable(name, value);
   });
 }
 
 /** Whether a copy of this file belongs in a Secret, because it has variables. */
 export function isSecretFile(scope: Scope, path: string): boolean {
-  if (scope.hasLegacyForm) return false;
+  if (scope.hasPlainValues) return false;
   const listed = scopesBeside(scope)
     .flatMap(({ fields }) => itemsOf(fields.get('env_file')))
     .map((item) => envFilePathOf(scope, item));

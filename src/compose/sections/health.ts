@@ -17,8 +17,7 @@ const periodSecondsMax = 5;
 
 export const uninspected = "kontiki compose up reads the image's HEALTHCHECK, but it is not known here; set healthcheck.test";
 
-const ofImage = ({ imageFacts }: Scope): Healthcheck | undefined =>
-  imageFacts === 'in-container' ? undefined : imageFacts.healthcheck;
+const ofImage = ({ imageFacts }: Scope): Healthcheck | undefined => imageFacts.healthcheck;
 
 function ownTest({ fields }: Scope): string[] {
   if (isTrue(at(fields, 'healthcheck', 'disable'))) return ['NONE'];
@@ -47,7 +46,7 @@ export function healthOf(scope: Scope, secrets: SecretValues): Pick<Container, '
   if (own.length > 0 && !['CMD', 'CMD-SHELL', 'NONE'].includes(own[0]!))
     reportField(scope, 'healthcheck', 'is ignored: the test must start with CMD, CMD-SHELL or NONE');
   if (healthSource(scope) === 'unknown') reportField(scope, 'healthcheck', `is ignored: ${uninspected}`);
-  const command = commandOf(healthTestOf(scope), scope.hasLegacyForm ? undefined : image?.shell);
+  const command = commandOf(healthTestOf(scope), image?.shell);
   if (!command) return {};
 
   const hasSecret = itemsOf(of.get('test')).some((item) => isSecret(scope, item));
@@ -88,15 +87,8 @@ export function healthTimingOf(scope: Scope): HealthTiming | undefined {
 
   const image = ofImage(scope);
   const inheritedMs = image?.test.length ? image.startPeriodMs : 0;
-  try {
-    const startPeriod = secondsOf(at(scope.fields, 'healthcheck', 'start_period')) ?? (inheritedMs && inheritedMs / 1000);
-    return startPeriod === undefined ? undefined : { ...scheduleOf(scope), startPeriod };
-  } catch (error) {
-    // Releases up to 1.0 accepted any start period.
-    if (!(error instanceof ComposeError)) throw error;
-    reportField(scope, 'healthcheck.start_period', 'is ignored: expected a duration such as 1m30s');
-    return undefined;
-  }
+  const startPeriod = secondsOf(at(scope.fields, 'healthcheck', 'start_period')) ?? (inheritedMs && inheritedMs / 1000);
+  return startPeriod === undefined ? undefined : { ...scheduleOf(scope), startPeriod };
 }
 
 function commandOf([kind, ...words]: readonly string[], shell = ['/bin/sh', '-c']): string[] | undefined {

@@ -34,7 +34,7 @@ export function policyOf(scope: Scope, published: readonly Published[]): Network
   const isInternal = own.every((network) => isTrue(fieldsOf(project.networks.get(network)).get('internal')));
   if (near.length === pods.length && !isInternal && !scope.isIsolated) return undefined;
   const neighbours = [
-    // Pods started by a release up to 0.2.0 have no network labels.
+    // Also the project's pods that lack their network labels.
     {
       podSelector: {
         matchLabels: { [projectLabel]: project.name },

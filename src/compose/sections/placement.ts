@@ -6,7 +6,7 @@ import { isDns1123Label, isDns1123Subdomain } from '../../machinery/values/names
 import { hostEntries } from '../reading/merging.ts';
 import { itemsOf, stringOf, wordOf } from '../value.ts';
 import { secondsOf } from './health.ts';
-import { at, isEarlier, isOnHost, reportField, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
+import { at, isOnHost, reportField, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 import type { Shape } from './workload.ts';
 
 const constraint = /^node\.(?:hostname|labels\.(\S+?))\s*==\s*(\S+)$/;
@@ -63,7 +63,7 @@ function hostnameOf(scope: Scope, { kind }: Shape): Pick<PodSpec, 'hostname' | '
   if (isOnHost(scope)) reportField(scope, 'hostname', "is ignored: on the host network, a pod has the node's name");
   else if (!isHostName(hostname)) reportField(scope, 'hostname', 'is ignored: not a valid host name');
   const isLabel = isDns1123Label(hostname).length === 0;
-  if (isOnHost(scope) || isEarlier(scope)) return isLabel ? { hostname } : {};
+  if (isOnHost(scope)) return isLabel ? { hostname } : {};
   // A StatefulSet's controller overwrites `hostname`.
   if (isLabel && kind !== 'StatefulSet') return { hostname };
   return isPlainHostname(hostname) ? { hostnameOverride: hostname } : {};

@@ -8,12 +8,8 @@ import { at, reportField, reportUnknownKeys, type Scope } from './scope.ts';
 export function resourcesOf(scope: Scope): Pick<Container, 'resources'> {
   const { fields } = scope;
   const below = (...path: string[]) => at(fields, 'deploy', 'resources', ...path);
-  const limits = amounts(
-    scope,
-    below('limits', 'cpus') ?? fields.get('cpus'),
-    below('limits', 'memory') ?? fields.get('mem_limit'),
-  );
-  const wanted = amounts(scope, below('reservations', 'cpus'), below('reservations', 'memory') ?? fields.get('mem_reservation'));
+  const limits = amounts(below('limits', 'cpus') ?? fields.get('cpus'), below('limits', 'memory') ?? fields.get('mem_limit'));
+  const wanted = amounts(below('reservations', 'cpus'), below('reservations', 'memory') ?? fields.get('mem_reservation'));
   reportUnknownKeys(scope, below(), 'deploy.resources', ['limits', 'reservations']);
   reportUnknownKeys(scope, below('limits'), 'deploy.resources.limits', ['cpus', 'memory']);
   reportUnknownKeys(scope, below('reservations'), 'deploy.resources.reservations', ['cpus', 'memory', 'devices']);
@@ -26,10 +22,10 @@ export function resourcesOf(scope: Scope): Pick<Container, 'resources'> {
 
 export const deviceFix = 'is ignored: add the device to agent.devices on the node, and request it in resources.limits';
 
-function amounts(scope: Scope, cpus: Value | undefined, memory: Value | undefined): Record<string, string> {
+function amounts(cpus: Value | undefined, memory: Value | undefined): Record<string, string> {
   const [cores, bytes] = [numberOf(cpus), bytesOf(memory)];
   return {
     ...(cores && { cpu: `${Math.max(1, Math.round(cores * 1000))}m` }),
-    ...(bytes && { memory: scope.hasLegacyForm ? String(bytes) : formatBytes(bytes) }),
+    ...(bytes && { memory: formatBytes(bytes) }),
   };
 }

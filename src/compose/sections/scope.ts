@@ -10,11 +10,14 @@ import { unknownKeyNote } from './unknown-key.ts';
 
 /**
  * What is known of a service's image. `paths` are its `VOLUME`s; unless `isComplete`, the service gets a PVC in any case, and the agent mounts
- * what it finds. `in-container`: the pod is as releases up to 0.2.0 converted it, without anonymous volumes, so that it is not replaced.
+ * what it finds.
  */
-export type ImageFacts =
-  | { paths: readonly string[]; isComplete: boolean; healthcheck?: Healthcheck | undefined; ports?: number[] | undefined }
-  | 'in-container';
+export interface ImageFacts {
+  paths: readonly string[];
+  isComplete: boolean;
+  healthcheck?: Healthcheck | undefined;
+  ports?: number[] | undefined;
+}
 
 export interface Scope {
   /** The service's name in the file. */
@@ -32,8 +35,7 @@ export interface Scope {
   imageFacts: ImageFacts;
   /** The reference by digest that replaces the file's image. */
   pinnedImage: string | undefined;
-  hasLegacyForm: boolean;
-  isVipOptIn: boolean;
+  hasPlainValues: boolean;
   naming: Naming;
   /** Whether pods outside its networks are kept out even if all services share a network. */
   isIsolated: boolean;
@@ -42,7 +44,6 @@ export interface Scope {
   report: ReportNote;
 }
 
-export const isEarlier = ({ imageFacts }: Scope): boolean => imageFacts === 'in-container';
 export const isOnHost = ({ fields }: Scope): boolean => wordOf(fields.get('network_mode')) === 'host';
 export const selectorOf = ({ project, pod }: Scope) => ({ [projectLabel]: project.name, [serviceLabel]: pod });
 export const objectNameOf = ({ naming, name }: Scope): string => naming.nameOf('Service', name);

@@ -6,7 +6,7 @@ import { objectNameOf, type Scope } from './scope.ts';
 type EnvVar = NonNullable<Container['env']>[number];
 
 export const isSecret = (scope: Scope, value: Value): boolean =>
-  !scope.hasLegacyForm && isText(value) && value.hasVariable === true;
+  !scope.hasPlainValues && isText(value) && value.hasVariable === true;
 
 export const secretValuesOf = (scope: Scope): SecretValues => new SecretValues(`${objectNameOf(scope)}.env`);
 

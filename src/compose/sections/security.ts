@@ -4,7 +4,7 @@ import type { Container, PodSpec } from '../../machinery/kinds/types.ts';
 import type { ComposeOptions } from '../../machinery/pods/compose-options.ts';
 import { isTrue, itemsOf, pairsOf, stringOf, wordOf } from '../value.ts';
 import { pairValue } from './environment.ts';
-import { isEarlier, isOnHost, refuse, reportField, reportKey, type Scope } from './scope.ts';
+import { isOnHost, refuse, reportField, reportKey, type Scope } from './scope.ts';
 
 export function containerSecurity(scope: Scope): Pick<Container, 'securityContext'> {
   const { fields } = scope;
@@ -73,7 +73,7 @@ export function podSecurity(members: readonly Scope[]): Partial<PodSpec> {
     return isForAll(key, ({ fields }) => wordOf(fields.get(key)) === 'host');
   });
   // The pause process is then PID 1: it reaps orphans, and the application receives signals normally.
-  const hasInit = isForAll('init', ({ fields }) => isTrue(fields.get('init'))) && !hostPID && !isEarlier(host);
+  const hasInit = isForAll('init', ({ fields }) => isTrue(fields.get('init'))) && !hostPID;
   const sysctls = new Map<string, string>();
   for (const scope of members) {
     for (const [name, value] of pairsOf(scope.fields.get('sysctls'))) {

@@ -20,7 +20,7 @@ import { at, objectNameOf, reportField, type Scope, selectorOf } from './scope.t
 
 const nameLengthMax = 63;
 const preferReady = { [preferReadyAnnotation]: 'true' };
-/** Releases before 1.1.0 ignore the annotations. There a name resolves to the containers as soon as they run. */
+/** Where the annotations mean nothing, as on Kubernetes, a name resolves to the containers as soon as they run. */
 const headless = { clusterIP: 'None', publishNotReadyAddresses: true };
 
 export function nameServicesOf(scope: Scope, ports: readonly Published[], aliases: Aliases): Service[] {
@@ -58,10 +58,10 @@ export function publishedServicesOf(scope: Scope, ports: readonly Published[], s
     ...declaredNeedOf(scope),
     ...((sharesPod || health !== 'file') && preferReady),
   };
-  const forEarlierReleases = (sharesPod || health === 'image') && { publishNotReadyAddresses: true };
+  const unready = (sharesPod || health === 'image') && { publishNotReadyAddresses: true };
 
   return Object.entries(publishing(ports)).map(([suffix, spec]) =>
-    selecting(scope, { name: `${objectNameOf(scope)}-${suffix}`, annotations }, { ...spec, ...forEarlierReleases }),
+    selecting(scope, { name: `${objectNameOf(scope)}-${suffix}`, annotations }, { ...spec, ...unready }),
   );
 }
 
@@ -70,20 +70,11 @@ function selecting(scope: Scope, metadata: Service['metadata'], spec: Service['s
 }
 
 function hasVirtualIp(scope: Scope): boolean {
-  const { fields, naming, location, service } = scope;
-  const mode = wordOf(at(fields, 'deploy', 'endpoint_mode'));
+  const mode = wordOf(at(scope.fields, 'deploy', 'endpoint_mode'));
   if (mode === 'vip' || mode === 'dnsrr') return mode === 'vip';
   if (mode !== undefined) reportField(scope, 'deploy.endpoint_mode', 'is ignored: expected vip or dnsrr');
 
-  if (scope.isVipOptIn || (isJob(scope) && isAwaited(scope))) return false;
-  const deployed = naming.deployedService(objectNameOf(scope));
-  if (!deployed || deployed.metadata.annotations?.[virtualIpAnnotation]) return true;
-
-  // Its clients may count its replicas by DNS, or compare a peer's address with its name.
-  const text =
-    'its IP address changes with each update; set deploy.endpoint_mode to vip for a stable one, or to dnsrr to keep this';
-  scope.report({ location, of: `services.${service}`, text });
-  return false;
+  return !(isJob(scope) && isAwaited(scope));
 }
 
 function virtualIpService(of: string): Service {

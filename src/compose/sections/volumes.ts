@@ -10,7 +10,7 @@ import type { Unnamed } from './anonymous-volumes.ts';
 import { contentsOf, copy, type Mounted } from './content.ts';
 import { hostPathOf, isSecretFile } from './environment.ts';
 import { memoryVolume, namedVolume } from './named-volumes.ts';
-import { at, isEarlier, objectNameOf, pinHint, refuse, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
+import { at, objectNameOf, pinHint, refuse, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 export interface Volumes {
   mounts: VolumeMount[];
@@ -49,10 +49,8 @@ export function volumesOf(scope: Scope): Volumes {
     else if (type === 'bind') addBind(found, scope, item, wanted, index + 1);
     else if (type !== 'volume')
       refuse(scope, item, 'volumes', `the type ${type} is not supported: use volume, bind, tmpfs or image`);
-    else if (source === undefined) {
-      found.unnamed.push({ item, target, readOnly, noCopy });
-      if (isEarlier(scope) && isTrue(fields.get('read_only'))) add(found, { name: volumeName, emptyDir: {} }, mount);
-    } else {
+    else if (source === undefined) found.unnamed.push({ item, target, readOnly, noCopy });
+    else {
       found.keepsData ||= !readOnly;
       const { volume, claim } = namedVolume(scope, item, source);
       if (claim) found.objects.push(claim);
@@ -97,17 +95,16 @@ function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, numb
   const copyName = objectName(scope.name, 'file', String(number));
   const storedName = objectNameOf(scope) === scope.name ? copyName : `${objectNameOf(scope)}-file-${number}`;
   const file = { name: storedName, volumeName: copyName, mountPath: target, bytes: text, mode, uid: 0, gid: 0 };
-  if (text?.length && (readOnly || isEarlier(scope))) {
+  if (text?.length && readOnly) {
     // The owner matters only if others have fewer permissions.
     const owner = ((mode >> 6) | (mode >> 3)) & ~mode & 0o5 ? { uid, gid } : {};
-    if (isEarlier(scope)) addCopy(found, copy({ ...file, kind: 'configs', mode: mode & 0o100 ? 0o555 : 0o444 }));
-    else addCopy(found, copy({ ...file, ...owner, kind: mode & 0o004 && !isSecretFile(scope, path) ? 'configs' : 'secrets' }));
+    addCopy(found, copy({ ...file, ...owner, kind: mode & 0o004 && !isSecretFile(scope, path) ? 'configs' : 'secrets' }));
     reportKey(scope, item, 'volumes', `${path} is copied into the cluster; run up again after you change it`);
     return;
   }
   const name = objectName(scope.name, 'volume', String(number));
   const isOfDocker = path.endsWith('/docker.sock');
-  const isProvided = text !== undefined && !readOnly && !isEarlier(scope);
+  const isProvided = text !== undefined && !readOnly;
   if (isProvided) {
     const { volume, object } = copy({ ...file, kind: 'secrets', mode: 0o400 });
     found.volumes.push(volume);
@@ -119,9 +116,7 @@ function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, numb
     ? 'Kontiki does not use Docker: clients of the Docker socket will not see these containers'
     : `mounts ${path} from the node that runs the pod (hostPath); ${pinHint}${provided}`;
   reportKey(scope, item, 'volumes', note);
-  const types = isEarlier(scope)
-    ? { folder: 'DirectoryOrCreate' }
-    : { folder: mustExist ? 'Directory' : 'DirectoryOrCreate', file: 'File' };
+  const types = { folder: mustExist ? 'Directory' : 'DirectoryOrCreate', file: 'File' };
   const type = kind === 'other' || isOfDocker ? undefined : types[kind];
   found.keepsData ||= !readOnly;
   const mount = { mountPath: target, ...(readOnly && { readOnly }), ...propagationOf(scope, item, wanted) };
@@ -129,7 +124,7 @@ function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, numb
 }
 
 function propagationOf(scope: Scope, item: Value, { propagation = 'rprivate' }: Wanted): Pick<VolumeMount, 'mountPropagation'> {
-  if (propagation.endsWith('private') || isEarlier(scope)) return {};
+  if (propagation.endsWith('private')) return {};
   if (!propagation.endsWith('shared')) return { mountPropagation: 'HostToContainer' };
   if (isTrue(scope.fields.get('privileged'))) return { mountPropagation: 'Bidirectional' };
   const text = `${propagation} works as rslave: the container's mounts reach the node only with privileged: true`;

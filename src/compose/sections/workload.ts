@@ -6,7 +6,7 @@ import { contentKeysOf } from '../pod-content.ts';
 import { pairsOf, wordOf } from '../value.ts';
 import { needsCaller } from './callers.ts';
 import { isGlobal, isJob, replicasOf, restartsMaxOf } from './restart.ts';
-import { at, isEarlier, isOnHost, objectNameOf, reportField, reportUnknownKeys, type Scope, selectorOf } from './scope.ts';
+import { at, isOnHost, objectNameOf, reportField, reportUnknownKeys, type Scope, selectorOf } from './scope.ts';
 
 export interface Shape {
   kind: 'Deployment' | 'StatefulSet' | 'DaemonSet' | 'Job';
@@ -45,8 +45,7 @@ export function workloadOf(scope: Scope, { kind, replicas }: Shape, template: Po
   const metadata: KubeObject['metadata'] = { name };
   const withSpec = (spec: object) => ({ apiVersion: kind === 'Job' ? 'batch/v1' : 'apps/v1', kind, metadata, spec });
   if (kind === 'Job') {
-    const wasNever = wordOf(fields.get('restart')) === 'no' && !fields.has('depends_on');
-    const backoffLimit = isEarlier(scope) ? (wasNever ? 0 : undefined) : restartsMaxOf(scope);
+    const backoffLimit = restartsMaxOf(scope);
     const spec = { ...template.spec!, restartPolicy: backoffLimit === 0 ? 'Never' : 'OnFailure' };
     return withSpec({ ...(backoffLimit !== undefined && { backoffLimit }), template: { ...template, spec } });
   }
@@ -58,7 +57,7 @@ export function workloadOf(scope: Scope, { kind, replicas }: Shape, template: Po
   // Beside the old version, the new one gets no calls.
   const order = needsCaller(scope) ? 'stop-first' : wordOf(at(fields, 'deploy', 'update_config', 'order'));
   if (kind === 'DaemonSet') {
-    const canOverlap = !keepsData && !isOnHost(scope) && !fields.has('devices') && !isEarlier(scope);
+    const canOverlap = !keepsData && !isOnHost(scope) && !fields.has('devices');
     const updateStrategy = { type: 'RollingUpdate', rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } };
     return withSpec({ ...(order === 'start-first' && canOverlap && { updateStrategy, minReadySeconds }), ...common });
   }
@@ -66,9 +65,8 @@ export function workloadOf(scope: Scope, { kind, replicas }: Shape, template: Po
     const claims = claimTemplate && { volumeClaimTemplates: [claimTemplate] };
     return withSpec({ replicas, serviceName: name, podManagementPolicy: 'Parallel', ...common, ...claims });
   }
-  const holdsNodeResources = !isEarlier(scope) && order !== 'start-first' && (isOnHost(scope) || fields.has('devices'));
+  const holdsNodeResources = order !== 'start-first' && (isOnHost(scope) || fields.has('devices'));
   // Otherwise the old pod would still be writing, or have the port or device, when the new one starts.
   const strategy = keepsData || holdsNodeResources || order === 'stop-first' ? { type: 'Recreate' } : undefined;
-  const isWatched = !strategy && !isEarlier(scope);
-  return withSpec({ replicas, ...(strategy && { strategy }), ...(isWatched && { minReadySeconds }), ...common });
+  return withSpec({ replicas, ...(strategy ? { strategy } : { minReadySeconds }), ...common });
 }

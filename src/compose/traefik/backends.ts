@@ -24,7 +24,7 @@ function portOf(scope: Scope, settings: Settings | undefined): number | undefine
   const ports = [
     ...exposed.filter((text) => !text.endsWith('/udp')).map((text) => Number.parseInt(text, 10)),
     ...publishedPorts(scope).flatMap(({ protocol, target }) => (protocol === 'TCP' ? target : [])),
-    ...(scope.imageFacts === 'in-container' ? [] : (scope.imageFacts.ports ?? [])),
+    ...(scope.imageFacts.ports ?? []),
   ];
   return ports.sort((a, b) => a - b).find(isPort);
 }

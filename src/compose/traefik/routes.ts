@@ -29,12 +29,6 @@ const report = (scope: Scope, { key, value }: Label, text?: string) => reportKey
 export function routingOf(scope: Scope): Owned[] {
   const { routers, services, middlewares } = traefikLabelsOf(scope);
   const hasLabels = routers.size + services.size + middlewares.size > 0;
-  if (scope.naming.hasOpenNetwork) {
-    // Its owner may have written an Ingress with access rules, which these routes would bypass.
-    if (hasLabels)
-      reportField(scope, 'labels', 'Traefik labels are ignored in a project of an earlier release; to use them: up --isolate');
-    return [];
-  }
   reportUnsupported(scope);
 
   const service = routedServiceOf(scope);

@@ -25,7 +25,7 @@ export function versionOf({ metadata: { labels, annotations, ownerReferences } }
   if (!owner || !labels?.[composeProjectLabel] || !annotations?.[startAfter]) return undefined;
   // Each run of a Job waits.
   if (owner.kind === 'Job') return owner.uid;
-  // Templates from `convert` and from release 1.0 have no annotation.
+  // Templates that `up` has not versioned, such as those of `convert`, have no annotation.
   return annotations[versionAnnotation] ?? labels['pod-template-hash'] ?? labels['controller-revision-hash'];
 }
 

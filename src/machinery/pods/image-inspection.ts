@@ -3,7 +3,7 @@ import { isObject } from '../../lib/collections/json.ts';
 
 /** The agent pulls the image of a pod with this annotation, and reports in the container's status. */
 export const inspectImageAnnotation = 'kontiki.io/inspect-image';
-/** Asks for an ImageReport. Without it, and from nodes of releases up to 0.2.0, the report is only the array of `VOLUME`s. */
+/** Without it, a node of 1.3.0 reports only the array of `VOLUME`s. */
 export const fullReportAnnotation = 'kontiki.io/inspect-image-report';
 /** The waiting reason whose message is the report, as JSON. */
 export const imageInspectedReason = 'ImageInspected';
@@ -14,7 +14,7 @@ export interface ImageReport {
   healthcheck?: Healthcheck | undefined;
   /** The TCP ports of its `EXPOSE`. */
   ports?: number[] | undefined;
-  /** What a container's `imageID` may be: the image's digests, then its ID. Nodes of releases before 1.0.0 omit it. */
+  /** What a container's `imageID` may be: the image's digests, then its ID. */
   ids?: string[];
 }
 
@@ -27,7 +27,7 @@ export interface Healthcheck {
   intervalMs?: number;
   timeoutMs?: number;
   retries?: number;
-  /** Nodes up to release 1.0 do not report it. */
+  /** Omitted if unknown. */
   startPeriodMs?: number;
 }
 

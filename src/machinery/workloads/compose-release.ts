@@ -19,6 +19,8 @@ export const holderAnnotation = 'kontiki.io/compose-release-holder';
 export const fallbackAnnotation = 'kontiki.io/compose-fallback';
 /** An `Actor` as JSON: who has written a record, a fallback or a standby. Only admission sets it. */
 export const authorAnnotation = 'kontiki.io/compose-author';
+/** On each workload. Without it, 1.3.0 has Podman and Buildah prefer their own files to Docker's. */
+export const dockerBuildAnnotation = 'kontiki.io/compose-docker-build';
 /** On a stopped workload, with the replicas that it had. Also a node label that no node has, which stops a DaemonSet. */
 export const stoppedKey = 'kontiki.io/compose-stopped';
 
@@ -43,7 +45,7 @@ export const transitions = {
   resume: { from: ['pending', 'interrupted'], to: 'pending' },
 } as const satisfies Record<string, { from: ReleaseState[]; to: ReleaseState }>;
 
-/** Undefined if an API server of 1.1.0 or earlier has stored the object. */
+/** Undefined if the object was stored without an author. */
 export function authorOf(object: KubeObject): Actor | undefined {
   const author = jsonIn(object, authorAnnotation) as Partial<Actor> | undefined;
   return typeof author?.name === 'string' && Array.isArray(author.groups) ? (author as Actor) : undefined;

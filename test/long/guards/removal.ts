@@ -193,11 +193,15 @@ export const removalGuards: GuardedFile[] = [
     [['logs are deleted before they expire', 'const { pod } of due', 'const { pod } of all']],
   ),
   guarded(
-    'compose-engine/earlier/data-in-containers.ts',
+    'compose-engine/planning/data-in-containers.ts',
     ['unit/compose-engine/volume-plan'],
     [
-      ['a container with data outside its volumes is replaced', 'if (unkept.length === 0)', 'if (true)'],
-      ['a container whose image is unreadable is replaced', ': { refusal: unread };', ': undefined;'],
+      ['a container with data outside its volumes is replaced', 'if (unkept.length > 0)', 'if (false)'],
+      [
+        'a container whose image is unreadable is replaced',
+        'return unreadText(wanted, inspection.failure);',
+        'return undefined;',
+      ],
     ],
   ),
   guarded(

@@ -89,23 +89,6 @@ test('two projects have their own db, volume and network, also after the first h
   assert.ok(items.every(({ metadata }) => metadata.deletionTimestamp));
 });
 
-test('a project of an earlier release stays open across down, until it is isolated', async () => {
-  const { ok } = project('earlier', { old: { scale: 0 } });
-  const apply = ['apply', '-n', namespace, '--server-side', '--field-manager=kontiki-compose', '-f', '-'];
-  assert.is((await lab.kubectl(apply, { input: await ok('convert') })).code, 0);
-  const hasPolicyAfterDownAndUp = async () => {
-    await ok('down');
-    await ok('up');
-    const { items } = await lab.ask((client) => client.list(r.networkPolicies, { namespace }));
-    return items.some(({ metadata }) => metadata.name === 'old');
-  };
-
-  assert.is(await hasPolicyAfterDownAndUp(), false);
-  await ok('up', '--isolate');
-  assert.is(await hasPolicyAfterDownAndUp(), true);
-  await ok('down', '-v');
-});
-
 test('run and exec pass on input, variables, a terminal and the exit code', async () => {
   const { file, run, ok, pods } = project('tools', { cache: {}, task: { depends_on: ['cache'] } });
   const script = ['sh', '-c', 'until wget -qO- cache:8000 2>&-; do sleep 1; done; cat; echo "$A" $(pwd); exit 7'];

@@ -158,23 +158,20 @@ test('an image that cannot be read gets a volume, and does not replace one that 
   await ok('down', '--volumes');
 });
 
-test('a container of an earlier release, which has the data in its own layer, is not replaced', async () => {
+test('a container from convert, which has the data in its own layer, is not replaced', async () => {
   const { file, write, run, ok, shell, running, claims } = await project('earlier');
   write({ db: { image: 'db:1' }, web: { image: 'plain:1' } });
-  const earlier = convert({ files: [file], volumeSize: '16Mi', imageFactsOf: () => 'in-container' }, sourcesHere);
+  const earlier = convert({ files: [file], volumeSize: '16Mi' }, sourcesHere);
   const apply = ['apply', '-n', 'earlier', '--server-side', '--field-manager=kontiki-compose', '-f', '-'];
   assert.is((await lab.kubectl(apply, { input: manifestsText(earlier) })).code, 0);
   await shell('db', 'echo kept > /var/db/mine');
   await lab.prints(/ImageVolumeNotKept/, ['get', 'events', '-n', 'earlier']);
   const { uid } = (await running('web')).metadata;
-  await ok('up');
-  await ok('up');
-  write({ db: { image: 'db:1', environment: { A: '1' } }, web: { image: 'plain:1' } });
-  assert.is((await run('up')).code, 1);
+  assert.is((await run('up', '--isolate', '--force-recreate')).code, 1);
   assert.is(await shell('db', 'cat /var/db/mine'), 'kept');
-  assert.is((await running('web')).metadata.uid, uid);
   await lab.ok(['delete', '-n', 'earlier', 'deployment/db']);
-  await ok('up');
+  await ok('up', '--isolate');
+  assert.is((await running('web')).metadata.uid, uid);
   assert.equal(await claims(), ['anonymous-db-0']);
   await ok('down', '--volumes');
 });

@@ -59,7 +59,7 @@ test('a rollback that a hung webhook prevents is left to the cluster', async () 
 test('the check of a project waits for a hung webhook only once', async () => {
   const { api, hang, timeouts } = await cluster();
   hang();
-  const failure = await checkAll(api, shop, { stale: [], force: false, isEarlier: () => false }).catch((error) => error);
+  const failure = await checkAll(api, shop, { stale: [], force: false }).catch((error) => error);
   assert.is(failure.code, 'CommandFailed');
   assert.is(timeouts(), 1);
 });

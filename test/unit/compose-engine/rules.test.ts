@@ -1,7 +1,8 @@
 /** The rules of releases, case by case. killed-releases.test.ts checks them for commands that die. */
 import * as assert from 'uvu/assert';
+import { apply } from '../../../src/compose-engine/project/project-objects.ts';
 import { recordsOf, secretOf } from '../../../src/compose-engine/releases/records.ts';
-import type { Deployment } from '../../../src/machinery/kinds/types.ts';
+import type { Deployment, Pod } from '../../../src/machinery/kinds/types.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import {
   authorAnnotation,
@@ -11,6 +12,7 @@ import {
   templateDigest,
 } from '../../../src/machinery/workloads/compose-release.ts';
 import { test } from '../../support/uvu.ts';
+import { converted } from '../compose/project-of.ts';
 import { conversionMs, healthcheck, here, onStage, type Stage } from './stage.ts';
 
 const volumes = ['data:/data'];
@@ -337,6 +339,23 @@ test('a record has the author who has last changed its content, by whichever fie
 
     assert.is.not(await authorAfter({ metadata: { annotations: { [authorAnnotation]: null } } }), 'ann');
     assert.is(await authorAfter({ stringData: { release: 'other' } }), 'ann');
+  }));
+
+test('a project without its own network is changed only with --isolate, which replaces no pod', () =>
+  onStage(async (stage) => {
+    const file = JSON.stringify({ name: 'shop', services: { web: { image: 'one', restart: 'always' } } });
+    for (const object of converted(file).objects) await apply(stage.admin, object, {});
+    await stage.until(() => stage.images.web === 'one');
+    const [{ metadata }] = stage.pods() as [Pod];
+    const policies = async () => (await stage.world.client.list(r.networkPolicies, here)).items.length;
+
+    assert.equal([await stage.up({ web: { image: 'one' } }), await policies()], ['CommandFailed', 0]);
+    assert.equal([await stage.up({ web: { image: 'one' } }, { isolate: true }), await policies()], ['done', 1]);
+    assert.is(await stage.up({ web: { image: 'one' } }), 'done');
+    assert.equal(
+      stage.pods().map((pod) => pod.metadata.uid),
+      [metadata.uid],
+    );
   }));
 
 test.run();

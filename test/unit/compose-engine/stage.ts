@@ -40,6 +40,8 @@ interface UpOptions {
   wait?: boolean;
   rollback?: boolean;
   removeOrphans?: boolean;
+  isolate?: boolean;
+  forceRecreate?: boolean;
   /** Top-level keys of the file. */
   more?: object;
   given?: Given;
@@ -78,17 +80,27 @@ export class Stage {
   /** As the command does it. */
   begin(
     services: Services,
-    { as = this.ann, seconds = 30, detach, wait = false, rollback, removeOrphans = false, more, given }: UpOptions = {},
+    {
+      as = this.ann,
+      seconds = 30,
+      detach,
+      wait = false,
+      rollback,
+      removeOrphans = false,
+      more,
+      given,
+      ...planning
+    }: UpOptions = {},
   ) {
     const all = Object.entries(services).map(([name, service]) => [name, { restart: 'always', ...service }]);
     const file = JSON.stringify({ name: 'shop', services: Object.fromEntries(all), volumes: { data: {} }, ...more });
     const convert = (options?: object) => converted(file, { ...options, ...given });
-    const { objects: planned, awaitedServices: awaited } = convert({ allowsMistypedKeys: true });
+    const { objects: planned, awaitedServices: awaited } = convert();
     const limitMs = seconds * 1_000;
 
     const options = { api: as, project: 'shop', limitMs, signal: new AbortController().signal, awaited, planned, rollback };
     return release(options, async (records) => {
-      const plan = await planDeployment(as, { convert, services: [] }, new Map(), 60_000);
+      const plan = await planDeployment(as, { ...planning, convert, services: [] }, new Map(), 60_000);
       const waiting = { health: !detach, mustStayUp: true, limitMs };
       return { ...(await changeOf(as, plan, { removeOrphans, wait }, waiting, records)), description: 'up' };
     });

@@ -19,14 +19,14 @@ function project({ client, clock, pods }: WholeCluster, file: string) {
       .filter((pod) => serviceOf(pod) === service && pod.status?.phase === 'Running')
       .map(({ metadata }) => metadata.name);
 
-  async function up(environment: Record<string, string>, { asRelease1 = false, isForced = false } = {}) {
-    const exposed = converted(file, { environment, hasLegacyForm: true });
-    const facts = { exposed, deployed: await ofAllProjects(api), isEarlier: () => false, hasExited: () => false };
+  async function up(environment: Record<string, string>, { isPlain = false, isForced = false } = {}) {
+    const exposed = converted(file, { environment, hasPlainValues: true });
+    const facts = { exposed, deployed: await ofAllProjects(api), hasExited: () => false };
     const { found, warnings } = await withVersions(api, converted(file, { environment }), {
       ...facts,
       isOutdated: () => isForced,
     });
-    for (const object of (asRelease1 ? exposed : found).objects) await apply(api, object, { force: true });
+    for (const object of (isPlain ? exposed : found).objects) await apply(api, object, { force: true });
     // Two rollouts in a row, each with minReadySeconds.
     await clock.advance(15_000);
     return warnings;
@@ -38,8 +38,8 @@ const migrated = `services:
   web: {image: a, environment: [V], depends_on: {migrate: {condition: service_completed_successfully}}}
   migrate: {image: $IMAGE}`;
 
-for (const asRelease1 of [false, true]) {
-  test(`only a new version waits for the migration${asRelease1 ? ', also in a project of release 1.0' : ''}`, () =>
+for (const isPlain of [false, true]) {
+  test(`only a new version waits for the migration${isPlain ? ', also with plain values' : ''}`, () =>
     withWholeCluster(async (world) => {
       const { client, clock, changeLeader } = world;
       const { up, running } = project(world, migrated);
@@ -54,7 +54,7 @@ for (const asRelease1 of [false, true]) {
         );
       };
 
-      await up({ V: '1', IMAGE: 'a' }, { asRelease1 });
+      await up({ V: '1', IMAGE: 'a' }, { isPlain });
       const first = running('web');
       const { template } = (await client.get(r.deployments, 'web', { namespace })).spec!;
       await removeJob();
@@ -99,11 +99,11 @@ test('a changed value gets a new Secret, and restarts only the dependents with r
     assert.equal(items.map(({ data }) => atob(data!.PW!)).sort(), ['one', 'two']);
   }));
 
-test('an unchanged service of release 1.0 keeps its pods, with a warning, until it is recreated', () =>
+test('an unchanged service with plain values keeps its pods, with a warning, until it is recreated', () =>
   withWholeCluster(async (world) => {
     const file = 'services: {web: {image: a, mem_limit: 64m, environment: [PW], secrets: [a]}}\nsecrets: {a: {environment: PW}}';
     const { up, running } = project(world, file);
-    await up({ PW: 'made-up' }, { asRelease1: true });
+    await up({ PW: 'made-up' }, { isPlain: true });
     const first = running('web');
     assert.is((await up({ PW: 'made-up' })).length, 1);
     assert.equal(running('web'), first);

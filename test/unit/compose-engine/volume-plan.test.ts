@@ -1,10 +1,11 @@
-/** What `kontiki compose up` does when an image cannot be read, and with containers that an earlier release has started. */
+/** What `kontiki compose up` does when an image cannot be read, and with containers that were started without a look at their image. */
 
 import * as assert from 'uvu/assert';
 import type { ImageFacts } from '../../../src/compose/sections/scope.ts';
 import { decide, type ServiceFacts } from '../../../src/compose-engine/planning/volume-plan.ts';
 import { resultOf } from '../../../src/compose-engine/project/image-inspection.ts';
-import type { Pod } from '../../../src/machinery/kinds/types.ts';
+import { templateOf } from '../../../src/compose-engine/project/project-objects.ts';
+import type { KubeObject, Pod } from '../../../src/machinery/kinds/types.ts';
 import { test } from '../../support/uvu.ts';
 import { converted } from '../compose/project-of.ts';
 
@@ -34,53 +35,50 @@ test('an unreadable image keeps the probe of its HEALTHCHECK, and its pods', () 
   assert.equal(workload('image: a', facts as ImageFacts), present);
 });
 
-test('on a node of an earlier release a new service runs as it did then, unless it already has a PVC', () => {
-  const facts: ServiceFacts = { wanted: workload('image: a'), inspection: { ...failure, isEarlierNode: true } };
-  assert.equal(outcome(facts), ['in-container', 'warned']);
-  assert.equal(outcome({ ...facts, hasClaim: true }), [{ paths: [], isComplete: false }, 'warned']);
-});
+/** As releases up to 0.2.0 deployed it. */
+function obsolete(fields: string): KubeObject {
+  const present = workload(fields);
+  templateOf(present)!.metadata = {};
+  return present;
+}
+const uninspected = (isRunning: boolean, isForced: boolean) => ({ uninspected: { isRunning, isForced } });
 
-test('a running container of an earlier release is not replaced while it may have data outside volumes', () => {
-  for (const [fields, inspection] of [
-    ['image: a', { paths: ['/db'] }],
-    ['image: a', failure],
-    ['image: a, volumes: [/db]', { paths: [] }],
-    ['image: a, volumes: [/db], read_only: true', { paths: [] }],
-    ['image: a, volumes: ["data:/db", /db/part]', { paths: [] }],
-  ] as [string, ServiceFacts['inspection']][]) {
-    const facts = { wanted: workload(fields), present: workload(fields, 'in-container'), inspection };
-    assert.equal(outcome({ ...facts, earlier: { isUnchanged: true, isRunning: true } }), ['in-container', 'warned'], fields);
-    assert.is(outcome({ ...facts, earlier: { isUnchanged: false, isRunning: true } }), 'refused', fields);
-    assert.type(outcome({ ...facts, earlier: { isUnchanged: false, isRunning: false } })[0], 'object', fields);
+test('a running container is not replaced while it may have data outside volumes, not even by force', () => {
+  for (const [fields, before, inspection] of [
+    ['image: a', 'image: a', { paths: ['/db'] }],
+    ['image: a', 'image: a', failure],
+    ['image: a, volumes: [/db]', 'image: a', { paths: [] }],
+    ['image: a, volumes: [/db]', 'image: a, tmpfs: /db', { paths: [] }],
+    ['image: a, volumes: ["data:/db", /db/part]', 'image: a, volumes: ["data:/db"]', { paths: [] }],
+  ] as [string, string, ServiceFacts['inspection']][]) {
+    const facts = { wanted: workload(fields), present: obsolete(before), inspection };
+    assert.is(outcome({ ...facts, ...uninspected(true, true) }), 'refused', fields);
+    assert.type(outcome({ ...facts, ...uninspected(false, false) })[0], 'object', fields);
   }
 });
 
-test('a service of an earlier release whose data is in named volumes changes as ever, and its Jobs do not run again', () => {
-  const of = (fields: string, isUnchanged: boolean, isRunning: boolean) =>
-    outcome({
-      wanted: workload(fields),
-      present: workload(fields, 'in-container'),
-      inspection: { paths: ['/db'] },
-      earlier: { isUnchanged, isRunning },
-    });
-  assert.equal(of('image: a, volumes: ["data:/db"]', false, true), [{ paths: ['/db'], isComplete: true }, 'silent']);
-  assert.equal(of('image: a, restart: "no"', true, false), ['in-container', 'silent']);
+test('a template that no file gives is replaced only by force, if its container runs or its Job would run again', () => {
+  const inspection = { paths: ['/db'] };
+  const accepted = [{ ...inspection, isComplete: true }, 'silent'];
+  for (const [fields, isRunning] of [
+    ['image: a, volumes: ["data:/db"]', true],
+    ['image: a, restart: "no"', false],
+  ] as const) {
+    const facts = { wanted: workload(fields), present: obsolete(fields), inspection };
+    assert.is(outcome({ ...facts, ...uninspected(isRunning, false) }), 'refused');
+    assert.equal(outcome({ ...facts, ...uninspected(isRunning, true) }), accepted);
+    assert.equal(outcome({ ...facts, present: facts.wanted, ...uninspected(isRunning, false) }), accepted);
+  }
 });
 
-test('an unchanged container of an earlier release is never replaced', () => {
-  const facts = { wanted: workload('image: a'), present: workload('image: a', 'in-container'), inspection: { paths: [] } };
-  assert.equal(outcome({ ...facts, earlier: { isUnchanged: true, isRunning: true } }), ['in-container', 'warned']);
-});
-
-test('a corrected reading of the file does not move the data of an earlier release out of sight', () => {
-  const present = workload('image: a, volumes: ["/srv/data:/db"]', 'in-container');
+test('another reading of the file does not move data out of sight', () => {
+  const present = obsolete('image: a, volumes: ["/srv/data:/db"]');
   const facts = { wanted: workload('image: a, volumes: ["/srv/shop/data:/db"]'), present, inspection: { paths: [] } };
-  for (const isRunning of [true, false]) assert.is(outcome({ ...facts, earlier: { isUnchanged: false, isRunning } }), 'refused');
+  for (const isRunning of [true, false]) assert.is(outcome({ ...facts, ...uninspected(isRunning, true) }), 'refused');
 });
 
 test('only the report of a node counts as an answer', () => {
   const of = (state: object) => resultOf({ status: { containerStatuses: [{ state }] } } as Pod, 0);
-  assert.equal(of({ waiting: { reason: 'ImageInspected', message: '["/db"]' } }), { paths: ['/db'] });
   const report = { paths: [], healthcheck: { test: ['CMD', 'a'] } };
   assert.equal(of({ waiting: { reason: 'ImageInspected', message: JSON.stringify(report) } }), report);
   assert.is(of({ waiting: { reason: 'ContainerCreating' } }), undefined);

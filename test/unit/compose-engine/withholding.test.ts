@@ -1,14 +1,12 @@
 /** What a rollout makes of withheld services. */
 
 import * as assert from 'uvu/assert';
-import { adoptionWarnings } from '../../../src/compose-engine/earlier/earlier-projects.ts';
 import { unreachableServices, withholdingHints } from '../../../src/compose-engine/rollout/withholding.ts';
 import type { Pod, Service } from '../../../src/machinery/kinds/types.ts';
 import {
   firstReadyAnnotation,
   healthGateAnnotation,
-  needsCallerLabel,
-  trialSecondsAnnotation,
+  withholdUpdatesAnnotation,
 } from '../../../src/machinery/network/compose-services.ts';
 import { test } from '../../support/uvu.ts';
 import { converted, objectOf, podOf } from '../compose/project-of.ts';
@@ -18,9 +16,8 @@ const shop = converted(JSON.stringify({ services: { web: checked, db: checked } 
 
 type Annotations = Record<string, string>;
 const gate = { [healthGateAnnotation]: 'true' };
-const trial = { [trialSecondsAnnotation]: '30' };
-const passed = { ...trial, [firstReadyAnnotation]: 'true' };
-const outlasted = { ...trial, [firstReadyAnnotation]: 'after-trial' };
+const first = { ...gate, [withholdUpdatesAnnotation]: 'true' };
+const update = { ...first, [firstReadyAnnotation]: 'true' };
 
 function service(annotations: Annotations, name = 'web'): Service {
   const object = objectOf<Service>(shop, `Service/${name}`);
@@ -39,27 +36,20 @@ function pod({ name = 'web', ready = false, restartCount = 0 } = {}): Pod {
 }
 
 test('dependents wait for a withheld service, unless it crashes', () => {
-  const withheld = [service({ ...gate, ...passed })];
+  const withheld = [service(update)];
   assert.equal(unreachableServices(withheld, [pod()]), ['web']);
   assert.equal(unreachableServices(withheld, [pod({ ready: true })]), []);
   assert.equal(unreachableServices(withheld, [pod({ restartCount: 1 })]), []);
-  assert.equal(unreachableServices([service(trial)], [pod()]), []);
+  assert.equal(unreachableServices([service(first)], [pod()]), []);
 });
 
 test('a failure gets a hint only for a service that nothing could call', () => {
   const hints = (annotations: Annotations, ...pods: Pod[]) => withholdingHints([service(annotations)], pods).length;
-  assert.is(hints({ ...gate, ...passed }, pod(), pod()), 1);
+  assert.is(hints(update, pod(), pod()), 1);
   assert.is(hints(gate, pod(), pod({ ready: true })), 1);
-  assert.is(hints({ ...gate, ...passed }, pod({ ready: true })), 0);
-  assert.is(hints({ ...gate, ...outlasted }, pod()), 0);
-  assert.is(hints({ ...gate, ...passed }, pod({ restartCount: 1 })), 0);
-  assert.is(hints(passed, pod(), pod({ ready: true })), 0);
-});
-
-test('a cluster without the gate gets one warning, unless the file has decided', () => {
-  const warnings = (annotations: Annotations) => adoptionWarnings([service(annotations), service(annotations)]).length;
-  assert.equal([warnings({ ...gate, ...passed }), warnings(passed), warnings(trial)], [0, 1, 0]);
-  for (const value of ['true', 'false']) assert.is(warnings({ ...passed, [needsCallerLabel]: value }), 0);
+  assert.is(hints(update, pod({ ready: true })), 0);
+  assert.is(hints(first, pod()), 0);
+  assert.is(hints(update, pod({ restartCount: 1 })), 0);
 });
 
 test.run();

@@ -18,7 +18,7 @@ services:
 volumes: {data: }
 secrets: {password: {file: conf}}`;
 const files = { conf: 'text' };
-const deploy = (name: string, deployed: KubeObject[], isolate = false) => converted(file, { name, deployed, isolate, files });
+const deploy = (name: string, deployed: KubeObject[]) => converted(file, { name, deployed, files });
 const claimsOf = ({ objects }: Converted) => objects.filter(({ kind }) => kind === 'PersistentVolumeClaim');
 
 const bank = deploy('bank', []);
@@ -32,16 +32,6 @@ test('two projects share no object, and each keeps its names', () => {
   assert.equal(deploy('bank', [...bank.objects, ...wiki.objects]).objects, bank.objects);
   assert.equal(deploy('wiki', wiki.objects).objects, wiki.objects);
   assert.equal(claimsOf(deploy('wiki', claimsOf(wiki))), claimsOf(wiki));
-});
-
-test('a project of an earlier release gets neither policies nor routes until it is isolated', () => {
-  const earlier = converted(file, { name: 'bank', files });
-  const added = ({ objects }: Converted) => objects.filter(({ kind }) => ['NetworkPolicy', 'IngressRoute'].includes(kind)).length;
-  const again = deploy('bank', earlier.objects);
-  assert.is(added(again), 0);
-  assert.equal(podOf(again, 'StatefulSet/my-db'), podOf(earlier, 'StatefulSet/my-db'));
-  assert.is(added(deploy('bank', claimsOf(again))), 0);
-  assert.is(added(deploy('bank', deploy('bank', again.objects, true).objects)), 2);
 });
 
 test("a name resolves to the project's own service, even while that has no pod", () => {

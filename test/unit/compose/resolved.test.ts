@@ -14,7 +14,7 @@ services:
     ports: ["22:22", 80]
     secrets: [{source: token, mode: 0440}]
 secrets: {token: {environment: TOKEN}}`;
-const found = converted(file, { hasLegacyForm: true, files: { '.env': "A='x$y'\nTOKEN=hidden" } });
+const found = converted(file, { hasPlainValues: true, files: { '.env': "A='x$y'\nTOKEN=hidden" } });
 
 test('the printed file gives the same objects without the variable files', () => {
   assert.equal(converted(yamlText(found.resolved), { environment: { TOKEN: 'hidden' } }).objects, found.objects);

@@ -3,12 +3,7 @@
 import type { Image } from '../../../images/index.ts';
 import type { Pod } from '../../../machinery/kinds/types.ts';
 import type { ComposeOptions } from '../../../machinery/pods/compose-options.ts';
-import {
-  fullReportAnnotation,
-  type ImageReport,
-  imageInspectedReason,
-  inspectImageAnnotation,
-} from '../../../machinery/pods/image-inspection.ts';
+import { type ImageReport, imageInspectedReason, inspectImageAnnotation } from '../../../machinery/pods/image-inspection.ts';
 import type { PodRecord } from '../../pod-facts/record.ts';
 import { ContainerWaiting } from './container-waiting.ts';
 
@@ -40,7 +35,7 @@ export function answerInspection(pod: Pod, { id, digests, config }: Image, nowMs
   if (pod.metadata.annotations?.[inspectImageAnnotation] !== 'true') return;
   const { volumes, healthcheck, ports } = config;
   const report: ImageReport = { paths: volumes ?? [], healthcheck, ports, ids: [...digests, id] };
-  const text = JSON.stringify(pod.metadata.annotations[fullReportAnnotation] === 'true' ? report : report.paths);
+  const text = JSON.stringify(report);
   const [reason, message] = volumes ? [imageInspectedReason, text] : ['ImageInspectError', unreadable];
   throw new ContainerWaiting(reason, message, nowMs + inspectAgainMs);
 }

@@ -75,16 +75,4 @@ test("a health check runs in the image's SHELL", () => {
   assert.equal(podOf(found, 'Deployment/app').spec!.containers[0]!.readinessProbe!.exec!.command, ['bash', '-c', 'check']);
 });
 
-test("Buildah builds a service of release 1.0 with that release's arguments", () => {
-  const filesOf = () => ({
-    dockerfile: '/shop/Dockerfile',
-    ignoreFile: '/shop/.dockerignore',
-    overridden: '/shop/Containerfile',
-  });
-  const optionsFor = (legacy: string[]) =>
-    planBuilds({ backend: 'buildah', images: project('').images, legacy, filesOf, warn() {} }, ['app'])[0]!.options;
-  assert.equal(optionsFor(['app']), ['--format=docker', '--layers']);
-  assert.ok(optionsFor([]).includes('--file=/shop/Dockerfile'));
-});
-
 test.run();

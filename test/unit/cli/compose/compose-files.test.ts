@@ -1,18 +1,8 @@
-/** Which files and services a command line selects. */
+/** Which files a command line selects. */
 
 import * as assert from 'uvu/assert';
-import { requestOf } from '../../../../src/cli/compose/compose-files.ts';
 import { projectFiles } from '../../../../src/compose/reading/project.ts';
 import { test } from '../../../support/uvu.ts';
-
-test('operands are files as in earlier releases, or services as in Docker', () => {
-  const of = (operands: string[], file?: string[]) => {
-    const request = requestOf(operands, file ? { file } : {});
-    return [request.file, request.services];
-  };
-  assert.equal(of(['a.yaml', 'dir/b', 'web']), [['a.yaml', 'dir/b'], ['web']]);
-  assert.equal(of(['web.json'], ['a.yaml']), [['a.yaml'], ['web.json']]);
-});
 
 test('without -f, COMPOSE_FILE counts before the usual names, also in .env', () => {
   const of = (files: Record<string, string>, environment = {}) => {

@@ -6,7 +6,7 @@ import { ownNamesAnnotation } from '../../../../src/machinery/network/compose-se
 import { Zone } from '../../../../src/network/dns/zone.ts';
 import { staleFlows, udpTargets } from '../../../../src/network/pod/services/stale-flows.ts';
 import { test } from '../../../support/uvu.ts';
-import { converted, namesOf, notesOf, objectOf } from '../project-of.ts';
+import { converted, namesOf, objectOf } from '../project-of.ts';
 
 const project = (more = '') => `services: {my_db: {image: db, container_name: sql, ${more}}}`;
 
@@ -42,13 +42,11 @@ test('each project of a namespace finds its own virtual IP and replicas', () => 
   assert.equal([resolve('my_db.compose---wiki'), resolve('tasks.my_db.compose---wiki')], ['10.43.0.2', '10.42.0.2']);
 });
 
-test('a service that runs without a virtual IP gets one on request, and keeps its pods', () => {
+test('a service that runs without a virtual IP gets one, and keeps its pods', () => {
   const before = converted(project('deploy: {endpoint_mode: dnsrr}'), { deployed: [] });
-  const kept = converted(project(), { deployed: before.objects });
-  assert.is(resolverOf([kept])('sql'), '10.42.0.1');
-  assert.equal(notesOf(kept), ['1 services.my_db']);
+  assert.is(resolverOf([before])('sql'), '10.42.0.1');
 
-  const adopted = converted(project('deploy: {endpoint_mode: vip}'), { deployed: before.objects });
+  const adopted = converted(project(), { deployed: before.objects });
   assert.is(resolverOf([adopted])('sql'), '10.43.0.1');
   assert.equal(objectOf(adopted, 'Deployment/my-db'), objectOf(before, 'Deployment/my-db'));
 });

@@ -1,10 +1,32 @@
-/** Releases up to 1.0.0 wrote the values of variables into pod templates, which the role `view` can read. */
+/** A user who may not create Secrets deploys the values of variables in the pod templates, which the role `view` can read. */
+import { isDeepStrictEqual } from 'node:util';
 import { literal } from '../../compose/sections/environment.ts';
 import type { KubeObject, ReplicaSet, Secret } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
+import { compareQuantities } from '../../machinery/values/quantity.ts';
 import { ifAllowed } from '../project/allowance.ts';
 import { type Live, labelled, removeAll, templateOf } from '../project/project-objects.ts';
 import type { Api } from '../session.ts';
+
+/** The `SHELL` of a container's image, if it has one. */
+export type ShellOf = (container: string) => readonly string[] | undefined;
+
+/** With plain values, 1.3.0 gives memory in bytes, and runs health checks with /bin/sh. Neither is a reason to replace a pod. */
+export function withDeployedSpelling(wanted: KubeObject, present: KubeObject, shellOf?: ShellOf): KubeObject {
+  const workload = structuredClone(wanted);
+  for (const { name, resources, readinessProbe } of templateOf(workload)!.spec!.containers) {
+    const before = templateOf(present)!.spec!.containers.find((one) => one.name === name);
+    for (const key of ['limits', 'requests'] as const) {
+      const [amounts, memory] = [resources?.[key], before?.resources?.[key]?.memory];
+      if (amounts?.memory && memory && compareQuantities(amounts.memory, memory) === 0) amounts.memory = memory;
+    }
+
+    const [check, command = [], shell] = [readinessProbe?.exec, before?.readinessProbe?.exec?.command, shellOf?.(name)];
+    if (shell && command[0] === '/bin/sh' && isDeepStrictEqual(check?.command, [...shell, ...command.slice(2)]))
+      check!.command = command;
+  }
+  return workload;
+}
 
 /** Whether a readable value moves to one of these Secrets. Another value, such as the file's default, has revealed nothing. */
 export function hidesPlainVariable(present: KubeObject, next: KubeObject, content: readonly KubeObject[]): boolean {

@@ -1,10 +1,10 @@
-/** Roles, quotas and projects that worked with release 1.0, with the real API and controllers. */
+/** Users whose role or quota allows no Secrets, with the real API and controllers. */
 
 import { setTimeout as passed } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
 import type { Api } from '../../../src/cli/client/api-access.ts';
 import { withVersions } from '../../../src/compose-engine/planning/versions.ts';
-import { apply, keyOf, ofAllProjects } from '../../../src/compose-engine/project/project-objects.ts';
+import { apply, isVip, keyOf, ofAllProjects } from '../../../src/compose-engine/project/project-objects.ts';
 import { changeOf } from '../../../src/compose-engine/releases/change.ts';
 import { recordsOf } from '../../../src/compose-engine/releases/records.ts';
 import { release } from '../../../src/compose-engine/releases/release.ts';
@@ -15,7 +15,7 @@ import { type WholeCluster, withWholeCluster } from '../controllers/whole-cluste
 import { sessionOf } from './stage.ts';
 
 const here = { namespace: 'default' };
-const asRelease1 = { hasLegacyForm: true, isVipOptIn: true };
+const plain = { hasPlainValues: true };
 
 /** Without replicas, a release need not wait for containers. */
 function shop(version: number, given: Given = {}) {
@@ -28,7 +28,7 @@ function shop(version: number, given: Given = {}) {
 async function up(world: WholeCluster, version: number, client = world.client): Promise<string[]> {
   const api = sessionOf(client, world.clock);
   const waiting = { health: true, limitMs: 60_000, signal: new AbortController().signal };
-  const facts = { exposed: shop(version, asRelease1), isEarlier: () => false, isOutdated: () => false, hasExited: () => false };
+  const facts = { exposed: shop(version, plain), isOutdated: () => false, hasExited: () => false };
   let warnings: string[] = [];
 
   await world.clock.advance(5_000);
@@ -69,7 +69,13 @@ async function exactQuota(world: WholeCluster): Promise<void> {
   await limit(world, { secrets: '0', configmaps: await oneMore(r.configMaps), services: await oneMore(r.services) });
 
   for (const version of [1, 2]) assert.is((await up(world, version)).length, 1);
-  assert.equal((await ofAllProjects(asAdministrator(world))).map(keyOf).sort(), shop(2, asRelease1).objects.map(keyOf).sort());
+  assert.equal(
+    (await ofAllProjects(asAdministrator(world))).map(keyOf).sort(),
+    shop(2, plain)
+      .objects.filter((one) => !isVip(one))
+      .map(keyOf)
+      .sort(),
+  );
 }
 
 async function smallQuota(world: WholeCluster): Promise<void> {
@@ -80,7 +86,7 @@ async function smallQuota(world: WholeCluster): Promise<void> {
 
 async function plainRevisions(world: WholeCluster): Promise<void> {
   const revisions = async () => JSON.stringify(await world.client.list(r.replicaSets, here));
-  for (const object of shop(1, asRelease1).objects) await apply(asAdministrator(world), object, {});
+  for (const object of shop(1, plain).objects) await apply(asAdministrator(world), object, {});
   await up(world, 1);
   assert.match(await revisions(), 'made-up');
 
@@ -101,15 +107,27 @@ test('a label with a variable stays an annotation if it has a prefix, or if the 
     return [annotations!['prometheus.io/port'], annotations!.port];
   };
   assert.equal(shown({}), ['90', undefined]);
-  assert.equal(shown({ deployed: of(asRelease1).objects }), ['90', '90']);
+  assert.equal(shown({ deployed: of(plain).objects }), ['90', '90']);
 });
 
-test("the image's SHELL does not change the template of release 1.0", () => {
-  const withShell = (shell: string[]) => {
-    const imageFactsOf = () => ({ paths: [], isComplete: true, healthcheck: { test: ['CMD-SHELL', 'check'], shell } });
-    return shop(1, { ...asRelease1, imageFactsOf }).objects;
-  };
-  assert.equal(withShell(['bash', '-c']), withShell(['/bin/sh', '-c']));
-});
+test('the plain form of 1.3.0, with memory in bytes and a check in /bin/sh, counts as unchanged', () =>
+  withWholeCluster(async (world) => {
+    const api = asAdministrator(world);
+    const shell = ['bash', '-c'];
+    const of = (test: string, given: Given) =>
+      converted(`services: {web: {image: a, mem_limit: 64m, environment: [PW], healthcheck: {test: ${test}}}}`, {
+        environment: { PW: 'made-up' },
+        imageFactsOf: () => ({ paths: [], isComplete: true, healthcheck: { test: [], shell } }),
+        ...given,
+      });
+    const written = JSON.stringify(of('[CMD, /bin/sh, -c, check]', plain).objects).replace('64Mi', '67108864');
+    for (const object of JSON.parse(written)) await apply(api, object, {});
+
+    const facts = { deployed: await ofAllProjects(api), shellOf: () => shell, isOutdated: () => false, hasExited: () => false };
+    const unchanged = async (test: string) =>
+      (await withVersions(api, of(test, {}), { ...facts, exposed: of(test, plain) })).unchanged;
+    assert.equal(await unchanged('check'), ['Deployment/web']);
+    assert.equal(await unchanged('[CMD, check]'), []);
+  }));
 
 test.run();
