@@ -128,10 +128,8 @@ Internal annotations on workloads:
   compose-version: [Pod, identifies a version of a Compose service that has dependencies]
   compose-stopped: [workload, "stopped by `kontiki compose stop`; the replicas that it had"]
   dns-scope: [Pod, "its Compose project's names take precedence in DNS"]
-  trial-seconds:
-    [Service, "with `prefer-ready`: no longer set. If the service became healthy in that trial, its updates are withheld"]
-  first-ready: [Service, "with `prefer-ready`: a pod has been ready; `after-trial` if only once it was reachable"]
-  health-gate: [Service, "with `prefer-ready`: the cluster has the default `compose-health-gate`"]
+  first-ready: [Service, "with `prefer-ready`: a pod has been ready"]
+  health-gate: [Service, "with `prefer-ready`: unhealthy versions are withheld, also by 1.3.0"]
   withhold-updates: [Service, "with `prefer-ready`: a new version is no endpoint until it is ready"]
   prefer-ready: [Service, "its unready pods get [traffic](../reference/behavior/compose.md#names-and-traffic) as a last resort"]
   virtual-ip: [Service, the Service whose cluster IP its names resolve to]

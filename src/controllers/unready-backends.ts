@@ -1,7 +1,7 @@
 /** Chooses the endpoints of a Service with `kontiki.io/prefer-ready` (docs/adr/0098-compose-virtual-ips.md). */
 
 import type { KubeObject, Pod, ReplicaSet, Service } from '../machinery/kinds/types.ts';
-import { hasBeenReady, hasHealthGate, withholdsNewVersions } from '../machinery/network/compose-services.ts';
+import { hasBeenReady, withholdsNewVersions } from '../machinery/network/compose-services.ts';
 import { isConditionTrue, isReady } from '../machinery/objects/conditions.ts';
 import * as r from '../machinery/resources/resources.ts';
 import type { ControllerContext } from './context.ts';
@@ -15,12 +15,6 @@ export type VersionStateOf = (pod: Pod) => VersionState;
 
 /** The pods whose endpoints count as ready. Pure. */
 export function publishedPods(service: Service, pods: readonly Pod[], versionStateOf: VersionStateOf): Pod[] {
-  const preferred = preferredPods(service, pods, versionStateOf);
-  if (hasHealthGate(service) || !service.spec?.publishNotReadyAddresses) return preferred;
-  return [...new Set([...preferred, ...pods.filter((pod) => mayStayUnready(pod) && !isLeaving(pod))])];
-}
-
-function preferredPods(service: Service, pods: readonly Pod[], versionStateOf: VersionStateOf): Pod[] {
   const ready = pods.filter((pod) => isReady(pod) && !pod.metadata.deletionTimestamp);
   const isProven = (pod: Pod) => runsAsIntended(pod) || versionStateOf(pod) === 'proven';
 

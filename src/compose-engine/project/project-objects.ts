@@ -103,14 +103,15 @@ async function selected({ client, namespace }: Api, labelSelector: string, resou
   return (await Promise.all(found)).flat();
 }
 
+export const isWrittenByUp = ({ metadata }: KubeObject): boolean =>
+  metadata.managedFields?.some((entry) => (entry as { manager?: string }).manager === fieldManager) === true;
+
 /** Only objects written by `kontiki compose up`, and the PVCs that its StatefulSets added for further replicas. */
 export async function madeBefore(api: Api, project: string): Promise<Made[]> {
-  const isWritten = ({ metadata }: KubeObject) =>
-    metadata.managedFields?.some((entry) => (entry as { manager?: string }).manager === fieldManager) === true;
   const holderOf = ({ metadata }: KubeObject) => metadata.labels?.[anonymousLabel];
   const all = await labelled(api, project);
-  const holders = new Set(all.flatMap(({ object }) => (isWritten(object) && holderOf(object)) || []));
-  return all.filter(({ object }) => isWritten(object) || holders.has(holderOf(object) ?? ''));
+  const holders = new Set(all.flatMap(({ object }) => (isWrittenByUp(object) && holderOf(object)) || []));
+  return all.filter(({ object }) => isWrittenByUp(object) || holders.has(holderOf(object) ?? ''));
 }
 
 export function apply({ client, namespace }: Api, object: KubeObject, options: WriteOptions): Promise<KubeObject> {

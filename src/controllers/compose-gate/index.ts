@@ -8,7 +8,6 @@ import {
   hasBeenReady,
   healthGateAnnotation,
   prefersReady,
-  trialSecondsAnnotation,
 } from '../../machinery/network/compose-services.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import * as r from '../../machinery/resources/resources.ts';
@@ -47,9 +46,7 @@ export function composeGateController(context: ControllerContext): Controller {
     const own = candidates.filter((pod) => composeServicesOf(pod, [service]).length > 0);
     if (!own.some((pod) => isReady(pod) || runsAsIntended(pod))) return;
 
-    // A client of 1.1.0 asks for a trial, and none was held.
-    const value = service.metadata.annotations?.[trialSecondsAnnotation] ? 'after-trial' : 'true';
-    await annotate(service, { [firstReadyAnnotation]: value }, signal);
+    await annotate(service, { [firstReadyAnnotation]: 'true' }, signal);
   }
 
   async function annotate(service: Service, annotations: object, signal: AbortSignal): Promise<void> {

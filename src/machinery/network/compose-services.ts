@@ -13,11 +13,9 @@ export const ownNamesAnnotation = 'kontiki.io/own-names';
 export const preferReadyAnnotation = 'kontiki.io/prefer-ready';
 /** A new version gets no traffic until it is ready, even if the old one has stopped. */
 export const withholdUpdatesAnnotation = 'kontiki.io/withhold-updates';
-/** Release 1.1.0 withheld a first version for this long. With `first-ready: true` it became healthy so, and updates are withheld. */
-export const trialSecondsAnnotation = 'kontiki.io/trial-seconds';
-/** `true` once a pod has been ready. `after-trial` says the same, but that no trial was passed. */
+/** Set once a pod has been ready. */
 export const firstReadyAnnotation = 'kontiki.io/first-ready';
-/** A controller sets it to `true` in a cluster that has the default `compose-health-gate`. */
+/** A controller sets it to `true`. Without it, 1.3.0 gives traffic to unhealthy versions. */
 export const healthGateAnnotation = 'kontiki.io/health-gate';
 /** In a Compose file: whether the service must be reachable to become healthy. Also on its Services. */
 export const needsCallerLabel = 'kontiki.io/needs-caller';
@@ -27,21 +25,11 @@ export const uptimeMsMin = 5_000;
 
 export const prefersReady = ({ metadata }: Service): boolean => metadata.annotations?.[preferReadyAnnotation] === 'true';
 
-/** Without the gate, a pod is withheld only where that cannot fail a file that release 1.0 has deployed. */
-export const hasHealthGate = ({ metadata: { annotations } }: Service): boolean =>
-  annotations?.[healthGateAnnotation] === 'true' || annotations?.[needsCallerLabel] === 'false';
-
-export const hasBeenReady = ({ metadata }: Service): boolean =>
-  ['true', 'after-trial'].includes(metadata.annotations?.[firstReadyAnnotation] ?? '');
-
-export const hasPassedTrial = ({ metadata: { annotations } }: Service): boolean =>
-  Number(annotations?.[trialSecondsAnnotation]) > 0 && annotations?.[firstReadyAnnotation] === 'true';
+export const hasBeenReady = ({ metadata }: Service): boolean => metadata.annotations?.[firstReadyAnnotation] !== undefined;
 
 /** Whether a version that has never been ready is unreachable by name, even if no other version runs. */
-export function withholdsNewVersions(service: Service): boolean {
-  const isProven = service.metadata.annotations?.[withholdUpdatesAnnotation] === 'true' || hasPassedTrial(service);
-  return isProven && hasHealthGate(service) && hasBeenReady(service);
-}
+export const withholdsNewVersions = (service: Service): boolean =>
+  service.metadata.annotations?.[withholdUpdatesAnnotation] === 'true' && hasBeenReady(service);
 
 /** Those of a namespace's Services that select the pod and prefer ready pods. */
 export function composeServicesOf({ metadata: { labels } }: Pod, services: readonly Service[]): Service[] {

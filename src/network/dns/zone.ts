@@ -7,7 +7,7 @@ import { isIP, isIPv6 } from 'node:net';
 import type { Answer } from 'dns-packet';
 import { type Address, familyOf, parseAddress } from '../../lib/net/addresses.ts';
 import type { EndpointSlice, Service } from '../../machinery/kinds/types.ts';
-import { hasHealthGate, podAliasesAnnotation, virtualIpAnnotation } from '../../machinery/network/compose-services.ts';
+import { podAliasesAnnotation, virtualIpAnnotation } from '../../machinery/network/compose-services.ts';
 import { once } from '../../machinery/network-checks/values.ts';
 import { dnsAliasesAnnotation, isDnsScope } from '../../machinery/pods/compose-options.ts';
 import { addressesOf, type Range } from '../pod/addresses/ranges.ts';
@@ -29,8 +29,8 @@ interface Entry {
   aliases: Set<string>;
   /** Those of `aliases` that never resolve to the virtual IP. */
   podAliases: string[];
-  /** The Service whose cluster IP stands for the pods of this headless one, and the pod IPs that are listed beside it. */
-  virtualIp: { namespace: string; name: string; beside: string[] } | undefined;
+  /** The Service whose cluster IP stands for the pods of this headless one. */
+  virtualIp: { namespace: string; name: string } | undefined;
   /** Keyed by hostname. For Services with a cluster IP, only pods that have a hostname, such as a StatefulSet's. */
   endpoints: Map<string, { ip: string; ports: Port[] }[]>;
 }
@@ -167,7 +167,7 @@ export class Zone {
 
   #virtualIpsOf({ virtualIp }: Entry): string[] | undefined {
     if (!virtualIp || !this.#hasVirtualIps) return undefined;
-    return this.#services.get(virtualIp.namespace)?.get(virtualIp.name)?.clusterIps.concat(virtualIp.beside);
+    return this.#services.get(virtualIp.namespace)?.get(virtualIp.name)?.clusterIps;
   }
 
   /**
@@ -336,15 +336,6 @@ function addressesBehind(name: string): Range<Address> | undefined {
   return addressesOf(`${groups.join(':')}/${digits.length * 4}`, 'IPv6');
 }
 
-/** A virtual IP skips unhealthy pods while another is healthy. Without the health gate, callers must still find them. */
-function skippedIps(service: Service, slices: readonly EndpointSlice[]): string[] {
-  if (hasHealthGate(service)) return [];
-
-  const endpoints = slices.filter(({ addressType }) => addressType !== 'FQDN').flatMap((slice) => slice.endpoints ?? []);
-  if (!endpoints.some(({ conditions }) => conditions?.serving)) return [];
-  return endpoints.flatMap(({ addresses, conditions }) => (conditions?.ready && conditions.serving === false ? addresses : []));
-}
-
 /** Aliases beyond this limit are ignored. */
 const aliasesMax = 256;
 
@@ -355,7 +346,7 @@ function entryOf(service: Service, slices: readonly EndpointSlice[]): Entry {
   const podAliases = namesIn(podAliasesAnnotation);
   const aliases = new Set([...namesIn(dnsAliasesAnnotation), ...podAliases]);
   const holder = annotations[virtualIpAnnotation];
-  const virtualIp = holder ? { namespace, name: holder, beside: skippedIps(service, slices) } : undefined;
+  const virtualIp = holder ? { namespace, name: holder } : undefined;
 
   const entry: Entry = { clusterIps: [], ports: [], aliases, podAliases, virtualIp, endpoints: new Map() };
   if (spec?.type === 'ExternalName')

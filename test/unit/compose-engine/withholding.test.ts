@@ -3,11 +3,7 @@
 import * as assert from 'uvu/assert';
 import { unreachableServices, withholdingHints } from '../../../src/compose-engine/rollout/withholding.ts';
 import type { Pod, Service } from '../../../src/machinery/kinds/types.ts';
-import {
-  firstReadyAnnotation,
-  healthGateAnnotation,
-  withholdUpdatesAnnotation,
-} from '../../../src/machinery/network/compose-services.ts';
+import { firstReadyAnnotation, withholdUpdatesAnnotation } from '../../../src/machinery/network/compose-services.ts';
 import { test } from '../../support/uvu.ts';
 import { converted, objectOf, podOf } from '../compose/project-of.ts';
 
@@ -15,8 +11,7 @@ const checked = { image: 'a', healthcheck: { test: 'check', interval: '1s', time
 const shop = converted(JSON.stringify({ services: { web: checked, db: checked } }));
 
 type Annotations = Record<string, string>;
-const gate = { [healthGateAnnotation]: 'true' };
-const first = { ...gate, [withholdUpdatesAnnotation]: 'true' };
+const first = { [withholdUpdatesAnnotation]: 'true' };
 const update = { ...first, [firstReadyAnnotation]: 'true' };
 
 function service(annotations: Annotations, name = 'web'): Service {
@@ -46,7 +41,7 @@ test('dependents wait for a withheld service, unless it crashes', () => {
 test('a failure gets a hint only for a service that nothing could call', () => {
   const hints = (annotations: Annotations, ...pods: Pod[]) => withholdingHints([service(annotations)], pods).length;
   assert.is(hints(update, pod(), pod()), 1);
-  assert.is(hints(gate, pod(), pod({ ready: true })), 1);
+  assert.is(hints({}, pod(), pod({ ready: true })), 1);
   assert.is(hints(update, pod({ ready: true })), 0);
   assert.is(hints(first, pod()), 0);
   assert.is(hints(update, pod({ restartCount: 1 })), 0);

@@ -3,7 +3,6 @@
 import * as assert from 'uvu/assert';
 import { resourceOf, templateOf } from '../../../src/compose-engine/project/project-objects.ts';
 import type { Service } from '../../../src/machinery/kinds/types.ts';
-import { trialSecondsAnnotation } from '../../../src/machinery/network/compose-services.ts';
 import { serviceNameLabel } from '../../../src/machinery/network/slice-labels.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { Zone } from '../../../src/network/dns/zone.ts';
@@ -137,17 +136,6 @@ test('a new workload of a service that has been ready is withheld too', () =>
     await cluster.client.create(resourceOf(next), next, { namespace });
     await started(cluster, 'broken');
     assert.equal(served(cluster), ['', '']);
-  }));
-
-test('a service that has passed the trial of 1.1.0 stays withheld, also after the next up', () =>
-  withProject('good', checked, async (cluster) => {
-    const metadata = { annotations: { [trialSecondsAnnotation]: '30' } };
-    const deployed = [await cluster.client.patch(r.services, 'web', 'merge', { metadata }, { namespace })];
-    await update(cluster, 'broken');
-    assert.equal(served(cluster), ['', '']);
-
-    const next = converted(`services: {web: {image: next, ${checked}}}`, { deployed });
-    assert.is(objectOf(next, 'Service/web').metadata.annotations?.[trialSecondsAnnotation], '30');
   }));
 
 /** The images that a client reaches if it resolves the name now. */
