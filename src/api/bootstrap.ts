@@ -1,7 +1,6 @@
 /** Creates the default objects of every cluster: system namespaces, roles and the `kubernetes` Service. */
 import { createHash } from 'node:crypto';
 import { attempts } from '../lib/async/attempts.ts';
-import { isObject } from '../lib/collections/json.ts';
 import type { Client } from '../machinery/client/client.ts';
 import { helmGroup } from '../machinery/helm/helm-charts.ts';
 import type { Service } from '../machinery/kinds/types.ts';
@@ -91,7 +90,6 @@ export async function bootstrapCluster(
     provideServices(),
     attempt(provideStorageClasses(client, signal)),
     attempt(provideIngressClass(client, signal)),
-    attempt(repairDefinitions(client, signal)),
     ...provided.map(([group, definitions]) => attempt(provideKinds(client, group, definitions, signal))),
   ]);
   end();
@@ -156,22 +154,6 @@ async function provideIngressClass(client: Client, signal: AbortSignal): Promise
   const annotations = { [isDefaultAnnotation]: String(!items.some(isDefaultIngressClass)) };
   const ingressClass = { metadata: { name, annotations }, spec: { controller: ingressController } };
   await unless('AlreadyExists', client.create(ingressClasses, ingressClass, { signal }));
-}
-
-/** Releases up to 0.2.0 stored `subresources.status` as "" when a CRD came in Protobuf. Go clients cannot decode that, also after a rollback. */
-async function repairDefinitions(client: Client, signal: AbortSignal): Promise<void> {
-  const { items } = await client.list(customResourceDefinitions, { outlineOnly: true, signal });
-  for (const { metadata, spec } of items) {
-    const patch = spec.versions.flatMap(({ subresources }, index) => {
-      const path = `/spec/versions/${index}/subresources/status`;
-      const replacement = [
-        { op: 'test', path, value: subresources?.status },
-        { op: 'replace', path, value: {} },
-      ];
-      return subresources?.status === undefined || isObject(subresources.status) ? [] : replacement;
-    });
-    if (patch.length > 0) await client.patch(customResourceDefinitions, metadata.name, 'json', patch, { signal });
-  }
 }
 
 /**

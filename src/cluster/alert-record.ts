@@ -5,16 +5,16 @@ import { alertRecordCodec } from '../rpc/codecs.ts';
 import type { AlertRecord } from '../rpc/messages/alerts.ts';
 import type { ClusterStore, StoreReader } from '../store/types.ts';
 
-const record = new TypedRecord<AlertRecord>('/kontiki/alerts', jsonWithKeys(alertRecordCodec));
+export const alertRecord = new TypedRecord<AlertRecord>('/kontiki/alerts', jsonWithKeys(alertRecordCodec));
 
-/** Releases up to 1.1.0 resolve only the alerts of areas that they check. So those of these areas are stored under one of theirs. */
-const newAreas = ['routes', 'failing-requests'];
-const releasedPrefix = 'workloads/';
+/** The IDs of these areas are stored with a prefix. Receivers know an alert by a hash of that form. */
+const prefixedAreas = ['routes', 'failing-requests'];
+const storedPrefix = 'workloads/';
 
-export const storedId = (id: string): string => (newAreas.includes(areaOf(id)) ? releasedPrefix + id : id);
+export const storedId = (id: string): string => (prefixedAreas.includes(areaOf(id)) ? storedPrefix + id : id);
 
 function problemId(stored: string): string {
-  const id = stored.slice(releasedPrefix.length);
+  const id = stored.slice(storedPrefix.length);
   return storedId(id) === stored ? id : stored;
 }
 
@@ -24,16 +24,16 @@ function withIds(given: AlertRecord, idOf: (id: string) => string): AlertRecord 
 }
 
 export const alertsIn = (store: StoreReader): AlertRecord =>
-  withIds(record.get(store) ?? { alerts: [], receivers: [], by: '' }, problemId);
+  withIds(alertRecord.get(store) ?? { alerts: [], receivers: [], by: '' }, problemId);
 
 /** Of two nodes, the alert may name the wrong one. So it counts for all. */
 export const hasWrongClock = (store: StoreReader): boolean =>
-  record.get(store)?.alerts.some(({ name, endedMs }) => name === 'ClockWrong' && endedMs === undefined) ?? false;
+  alertRecord.get(store)?.alerts.some(({ name, endedMs }) => name === 'ClockWrong' && endedMs === undefined) ?? false;
 
 /** False if another node has changed the record meanwhile, and so is the leader now. */
 export async function writeAlerts(store: ClusterStore, alerts: AlertRecord, signal: AbortSignal): Promise<boolean> {
-  const { value, unchanged } = record.read(store);
+  const { value, unchanged } = alertRecord.read(store);
   const stored = withIds(alerts, storedId);
   if (JSON.stringify(value) === JSON.stringify(stored)) return true;
-  return (await store.write({ conditions: [unchanged], operations: [record.put(stored)] }, signal)).ok;
+  return (await store.write({ conditions: [unchanged], operations: [alertRecord.put(stored)] }, signal)).ok;
 }

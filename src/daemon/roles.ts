@@ -21,6 +21,7 @@ import {
   workerPeerPart,
 } from '../cluster/membership/index.ts';
 import type { Joining } from '../cluster/membership/node.ts';
+import { migrationPart } from '../cluster/migration/index.ts';
 import { issuerPart, keyRotationPart, pkiCallsPart, workerKeysPart } from '../cluster/pki/index.ts';
 import type { UserAdministration } from '../cluster/pki/users/users.ts';
 import { loopReportPart, type ProblemFinder, problemsPart, workerLoopReportPart } from '../cluster/problems/index.ts';
@@ -109,6 +110,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(issuerPart)
   .add(servePart)
   .add(vipPart)
+  .add(migrationPart)
   .add(votersPart)
   .add(problemsPart)
   .add(keyRotationPart)

@@ -66,7 +66,7 @@ test('Protobuf bodies keep empty messages and zeros, for all groups', async () =
   }
 });
 
-test('a CRD that Go could not decode is refused; one that is stored is served readable, and repaired by the next leader', async () => {
+test('a CRD that Go could not decode is refused; one that is stored is served readable', async () => {
   for (const wrong of [
     { subresources: { status: '' } },
     { schema: { openAPIV3Schema: { type: 'object', additionalProperties: 'yes' } } },
@@ -85,8 +85,6 @@ test('a CRD that Go could not decode is refused; one that is stored is served re
   definition.spec.versions[0].subresources.status = '';
   await store(key, definition);
   assert.equal((await get(`${crds}/wheels.example.com`)).spec.versions[0].subresources, { status: {} });
-  await it.api.bootstrap(AbortSignal.timeout(240_000));
-  assert.equal(stored(key).spec.versions[0].subresources, { status: {} });
 });
 
 test('a client that accepts only Protobuf gets objects, lists, errors, discovery and watches in it', async () => {

@@ -4,8 +4,8 @@ import * as assert from 'uvu/assert';
 import { readProblems } from '../../../../src/cli/client/problems.ts';
 import { alertsText } from '../../../../src/cli/monitoring/alerts-command.ts';
 import { statusText } from '../../../../src/cli/nodes/status-text.ts';
-import { storedId } from '../../../../src/cluster/alert-record.ts';
 import { explained } from '../../../../src/cluster/alerts/explained.ts';
+import { currentAlerts } from '../../../../src/cluster/migration/old-forms.ts';
 import { detectors } from '../../../../src/cluster/problems/detector-list.ts';
 import { examineProblems } from '../../../../src/doctor/cluster-problems.ts';
 import { attempted } from '../../../../src/doctor/finding.ts';
@@ -16,10 +16,10 @@ import { test } from '../../../support/uvu.ts';
 import { backups, cases, cronJob, deployment, expiredSecret, failedRun, ingressRoute, rolledBack, service } from './cases.ts';
 import { ago, nowMs, problemCluster } from './cluster.ts';
 
-/** The areas of 1.0.0's alerts, and those that 1.1.0 has added. */
+/** The areas that 1.3.0 checks. */
 const releasedAreas = [
   ...'access backups certificates clocks copies disks machines manifests network pod-network quorum slow-disks'.split(' '),
-  ...'volume-io workloads clones defaults helm-charts manifests-pruning mounts settings'.split(' '),
+  ...'volume-io workloads clones defaults helm-charts manifests-pruning mounts settings routes failing-requests'.split(' '),
 ];
 
 test('every detector has a case', () => {
@@ -37,7 +37,7 @@ for (const { detector: name, problem, objects = [], state, counters, inShop = fa
     assert.ok(found, JSON.stringify(problems));
     assert.is(areaOf(found.id), detector.area);
     assert.not(noAlert && found.severity === 'critical', 'every critical problem fires an alert');
-    assert.ok(noAlert || releasedAreas.includes(areaOf(storedId(found.id))), 'a release can resolve its alert after a rollback');
+    assert.ok(noAlert || releasedAreas.includes(detector.area), 'the previous release can resolve its alert after a rollback');
     assert.match(statusText({ nodeName: 'a', problems }), found.cause);
     assert.match(alertsText(cluster.record, nowMs, problems), found.cause);
     assert.is(examineProblems(problems).find(({ message }) => message === found.cause)?.state, 'warning');
@@ -132,7 +132,10 @@ test("only administrators get an alert's diagnosis, also if an earlier release h
   const causes = [{ why: 'ledger is in other-team', fix: 'connect to ledger.other-team' }];
   const alert = await explained(cluster.record.alerts[0]!, async () => ({ causes }));
 
-  for (const recorded of [alert, { ...alert, object: undefined, undiagnosed: undefined }]) {
+  cluster.record.alerts = [{ ...alert, object: undefined, undiagnosed: undefined }];
+  assert.equal(await cluster.alerts('owner'), [], 'before the migration');
+
+  for (const recorded of [alert, ...currentAlerts(cluster.record)!.alerts]) {
     cluster.record.alerts = [recorded];
     const ofOwner = await cluster.alerts('owner');
     assert.is(ofOwner.length, 1);
