@@ -25,7 +25,7 @@ import { createPeer } from '../src/peer/peer.ts';
 import type { Member } from '../src/peer/peer-protocol.ts';
 import { SoleLeader, SolePeriod } from '../src/peer/sole-leader.ts';
 import type { RelayedService } from '../src/peer/voter-relay.ts';
-import type { MemberRecord } from '../src/records/cluster-records.ts';
+import { type MemberRecord, memberFlags } from '../src/records/cluster-records.ts';
 import { gatewayClasses, gateways } from '../src/routing/gateway/resources.ts';
 import { ingressRoutes } from '../src/routing/traefik/types.ts';
 import { createTransport, generateIdentity } from '../src/transport/index.ts';
@@ -133,13 +133,14 @@ export class FleetNode {
         apiPort: 6443,
         incarnation: 1,
       },
-      ...{ ownKeysOnly: true, followsKeys: true, knowsWitness: true },
+      ...memberFlags,
+      followsKeys: true,
     };
     const ask = (to: string, request: Uint8Array) =>
       transport.ask(to, request, AbortSignal.any([signal, AbortSignal.timeout(10_000)]));
     let members: Member[] = [];
     await this.#retry(async () => {
-      members = await joinCluster({ random: systemRandom, address: join, token, self, ask });
+      members = await joinCluster({ random: systemRandom, address: join, token, self, ask, isTooOldAt: async () => false });
     });
 
     const peer = createPeer(
@@ -147,7 +148,6 @@ export class FleetNode {
       {
         ...{ nodeName: this.name, incarnation: 1, transport, logger, onChanged: nothing, onFatal: nothing },
         node: {
-          agentExpectedUntilMs: clock.wallMs() + 5_000,
           // No file has this name, so a worker's peer has none to remove.
           aloneFile: '',
           awayFile: '',

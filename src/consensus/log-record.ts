@@ -2,7 +2,7 @@
  * The on-disk format of a log batch. A record fills whole sectors, so no two records share one. The header is in the first sector
  * and has its own checksum. It gives the record's length even if the content is damaged, and how many of its sectors matched the
  * file's previous content at encoding time. If more match now, some were never written. In a recycled file a zero sector follows
- * each record, because releases up to 0.1.0 recognize no other end marker.
+ * each record, as the end marker.
  */
 import { crc32 } from 'node:zlib';
 import { FormerContent, sectorBytes } from './former-content.ts';

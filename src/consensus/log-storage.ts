@@ -66,7 +66,7 @@ export class FileLogStorage implements LogStorage {
   /** Whether a record in the last segment notes that the next segment exists, so that its loss is detected. */
   #hasRecordedNext = false;
   #spare: Segment | undefined;
-  /** The old number of the spare segment's file, if it is recycled. Releases up to 0.1.0 treat a non-zero spare as corrupt. */
+  /** The old number of the spare segment's file, if it is recycled. */
   #spareUsed: number | undefined;
   /** The numbers of the other files kept for recycling. */
   #used: number[] = [];

@@ -20,7 +20,7 @@ export interface Segment {
 }
 
 const suffix = '.log';
-/** The suffix of files kept for recycling. Releases up to 0.1.0 ignore them. */
+/** The suffix of files kept for recycling. */
 const usedSuffix = '.used';
 /** The name of a file that is being filled. A crash may leave it behind; the next one overwrites it. */
 const temporaryName = 'new';

@@ -33,8 +33,8 @@ export async function storePart(node: Node<'openStore'>) {
 }
 
 export function replicaPart(node: Node<'local' | 'health' | 'thread'>) {
-  const { config, identity, paths, local, health, thread, host, clock, logger } = node;
-  const common = commonPeerOptions(config, identity, paths, plannedRestartOf(local, config.nodeName, clock)?.untilMs);
+  const { config, identity, paths, local, health, thread, host, logger } = node;
+  const common = commonPeerOptions(config, identity, paths);
   const state = new StateReplica({
     local,
     peer: { ...common, raftDir: paths.raft, forgotten: identity.forgotten, durable: local.durable() },

@@ -39,13 +39,12 @@ export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Tas
   return { clusterSettings: () => settings };
 
   async function serve(): Promise<void> {
-    // The record comes first: it states that this node needs no cluster key.
     await untilAnswered("updating this node's member record", () => relay.putRecord(self, signal));
     settings = (await untilAnswered('reading the cluster settings', () => relay.facts(signal))).settings;
     node.certificate.start();
     const names = servedNames(config, settings, node.host.network);
     listener = await node.listenTcp(config.api, (client, address) => void proxy.accept(client, address, names));
-    // Nodes of releases up to 0.2.0 do not know this call.
+    // Otherwise the leader does it later.
     await relay.serves(config.nodeName, signal).catch((error: unknown) => {
       logger.debug({ error }, 'failed to add this node to the endpoints of the kubernetes Service');
     });

@@ -1,6 +1,6 @@
 /**
  * This node's cluster keys, one per line: the active key first, then former ones, and the next one during a rotation. So one copy
- * of the file also decrypts old backups. Releases before 0.2.0 read only the first line.
+ * of the file also decrypts old backups.
  */
 
 import type { Files } from '../host/host.ts';

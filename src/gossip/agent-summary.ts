@@ -28,8 +28,6 @@ const unknown: Summary = {
 export interface AgentSummaryOptions {
   /** Returns undefined when the agent does not respond. Unset if there is no agent, as on a witness. */
   ask?: ((signal: AbortSignal) => Promise<Summary | undefined>) | undefined;
-  /** When the agent should have started after an announced restart (wall time). */
-  expectedUntilMs?: number | undefined;
   clock: Clock;
   onError: (error: unknown) => void;
 }
@@ -38,14 +36,13 @@ export class AgentSummary {
   readonly #options: AgentSummaryOptions;
   readonly #asking: RepeatingTask | undefined;
   #last = unknown;
-  #isReady: boolean;
+  #isReady = false;
 
   constructor(options: AgentSummaryOptions) {
     const { ask, clock, onError } = options;
     this.#options = options;
-    this.#isReady = this.#isExpected();
     // Separate from the heartbeats, so that an agent that hangs does not delay them.
-    const intervalMs = () => (this.#isReady && this.#last !== unknown ? readyIntervalMs : intervalWhileDownMs);
+    const intervalMs = () => (this.#isReady ? readyIntervalMs : intervalWhileDownMs);
     this.#asking =
       ask && new RepeatingTask({ health: undefined, clock, intervalMs, run: (signal) => this.#poll(ask(signal)), onError });
   }
@@ -54,7 +51,7 @@ export class AgentSummary {
     return this.#last;
   }
 
-  /** The agent responds, or will within a moment. */
+  /** Whether the agent responds. */
   get isReady(): boolean {
     return this.#isReady;
   }
@@ -79,15 +76,6 @@ export class AgentSummary {
 
   #update(summary: Summary | undefined): void {
     if (summary) this.#last = summary;
-    this.#isReady = summary !== undefined || this.#isExpected();
-  }
-
-  /**
-   * After an announced restart, the agent starts later than the heartbeats. A leader of release 0.1.0 would replace its pods
-   * after ten seconds of that; later ones allow for it (health-table.ts).
-   */
-  #isExpected(): boolean {
-    const { clock, expectedUntilMs = 0 } = this.#options;
-    return this.#last === unknown && clock.wallMs() < expectedUntilMs;
+    this.#isReady = summary !== undefined;
   }
 }

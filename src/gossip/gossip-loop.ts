@@ -6,15 +6,16 @@ import type { Clock, Timer } from '../lib/time/clock.ts';
 import type { NodeHealthView } from '../machinery/nodes/node-health.ts';
 import { isWitness } from '../records/cluster-records.ts';
 import { isWorker, linksAmong, meshMax } from '../records/links.ts';
+import { isTooOld, OldPeers } from '../transport/oldest-release.ts';
 import type { Transport } from '../transport/types.ts';
 import { AgentSummary, type Summary } from './agent-summary.ts';
-import { FailureDetector, usualDeadAfterMs, type VerdictChange } from './failure-detector.ts';
+import { FailureDetector, type VerdictChange } from './failure-detector.ts';
 import { frameTypes } from './frame-types.ts';
 import { healthViews } from './health-views.ts';
 import { decodeHeartbeat, encodeHeartbeat } from './heartbeat.ts';
 import { HeartbeatRouter, heartbeatMs } from './heartbeat-router.ts';
 import { IndirectLiveness } from './indirect-liveness.ts';
-import { earlierWaitMs, fencedAfterMs, isLeaseEnding } from './lease.ts';
+import { fencedAfterMs, isLeaseEnding } from './lease.ts';
 import { LinkPaths } from './link-paths.ts';
 import { type Counted, endOf, SlowLinks } from './slow-links.ts';
 import { judgeState, type StateJudgement } from './state-hashes.ts';
@@ -50,7 +51,7 @@ const linkingMs = 500;
 const silentLinkMs = 5_000;
 
 export interface GossipLoopOptions {
-  options: { id: string; nodeName: string; incarnation: number; agentExpectedUntilMs?: number | undefined };
+  options: { id: string; nodeName: string; incarnation: number };
   transport: Transport;
   clock: Clock;
   logger: Logger;
@@ -87,6 +88,7 @@ export class GossipLoop {
   readonly #publish: RepeatingTask;
   readonly #tick: RepeatingTask;
   readonly #agent: AgentSummary;
+  readonly #old: OldPeers;
   readonly #links = new SlowLinks();
   readonly #paths: LinkPaths;
   readonly #measure: RepeatingTask;
@@ -105,6 +107,7 @@ export class GossipLoop {
   constructor(context: GossipLoopOptions) {
     const { clock, logger, options } = context;
     this.#context = context;
+    this.#old = new OldPeers(logger);
     this.#detector = new FailureDetector({
       self: options.id,
       heartbeatIntervalMs: heartbeatMs,
@@ -133,7 +136,7 @@ export class GossipLoop {
       onError,
     });
     const { askAgent: ask } = context;
-    this.#agent = new AgentSummary({ ask, expectedUntilMs: options.agentExpectedUntilMs, clock, onError });
+    this.#agent = new AgentSummary({ ask, clock, onError });
     this.#tick = new RepeatingTask({
       health: undefined,
       clock,
@@ -206,18 +209,9 @@ export class GossipLoop {
     return this.#detector.verdict(peer) === 'dead';
   }
 
-  /** The shortest time for which one of these voters would wait, as a new leader, for leases that its predecessor may have granted. */
-  shortestWaitMs(voters: readonly string[]): number {
-    const nowMs = this.#context.clock.monotonicMs();
-    const waits = voters.map((peer) => {
-      const entry = this.#detector.table.get(peer);
-      if (!entry?.heartbeat.fencedAfterMs) return earlierWaitMs;
-      // Since its last heartbeat it may have restarted with a release before 0.2.0, which declares no node dead at first, and then waits
-      // for `earlierWaitMs`.
-      const startedMs = usualDeadAfterMs + earlierWaitMs - (nowMs - entry.heardMs);
-      return Math.max(earlierWaitMs, Math.min(entry.heartbeat.fencedAfterMs, startedMs));
-    });
-    return Math.min(fencedAfterMs, ...waits);
+  /** Whether that witness has shown a release that is too old. Its heartbeats are dropped. The transport refuses other nodes. */
+  isTooOld(peer: string): boolean {
+    return this.#old.has(peer);
   }
 
   /** The other members whose heartbeats this peer has received. */
@@ -228,7 +222,7 @@ export class GossipLoop {
   /** The nodes whose heartbeats report that they vote. */
   voters(): ObservedVoter[] {
     return this.#detector.members().flatMap(({ heartbeat, verdict }) => {
-      const { peer, quorum, leaseMs = 0 } = heartbeat;
+      const { peer, quorum, leaseMs } = heartbeat;
       return quorum?.votes ? [{ peer, verdict, leaseMs, isLeaderless: quorum.leader === undefined }] : [];
     });
   }
@@ -254,8 +248,7 @@ export class GossipLoop {
    */
   formerLeaderAtMs(peer: string, term: number): number | undefined {
     const { heartbeat, heardMs = 0 } = this.#detector.table.get(peer) ?? {};
-    const { term: theirs, formerLeaderMs } = heartbeat?.quorum ?? {};
-    return theirs === term && formerLeaderMs !== undefined ? heardMs - formerLeaderMs : undefined;
+    return heartbeat?.quorum?.term === term ? heardMs - heartbeat.quorum.formerLeaderMs : undefined;
   }
 
   loggedBy(peer: string): number | undefined {
@@ -343,6 +336,11 @@ export class GossipLoop {
       const heartbeat = decodeHeartbeat(data);
       // A compromised worker must not impersonate another node, or claim leadership.
       if (heartbeat.peer !== from || (by !== from && !holdsLog(by))) return false;
+      if (heartbeat.version !== undefined && isTooOld(heartbeat.version)) {
+        this.#old.add(from, heartbeat.nodeName, clock.monotonicMs());
+        return false;
+      }
+      this.#old.delete(from);
       if (!holdsLog(from)) delete heartbeat.quorum;
       const { taken, changes } = this.#detector.receive(heartbeat, clock.monotonicMs());
       if (taken) onAddresses(heartbeat.peer, heartbeat.addresses);
@@ -410,7 +408,7 @@ export class GossipLoop {
    */
   #reconnectSilent(nowMs: number): void {
     const { transport, logger } = this.#context;
-    const silent = new Set(transport.connected().filter((peer) => this.isDead(peer)));
+    const silent = new Set(transport.connected().filter((peer) => this.isDead(peer) && !this.#old.has(peer)));
     for (const peer of this.#silentSinceMs.keys()) if (!silent.has(peer)) this.#silentSinceMs.delete(peer);
     for (const peer of silent) {
       const sinceMs = this.#silentSinceMs.get(peer);

@@ -18,6 +18,8 @@ export interface HealthSources {
   wallMs: number;
 }
 
+const reportedIn = ({ incarnation, leaseMs, diskLow, syncMs }: Heartbeat) => ({ incarnation, leaseMs, diskLow, syncMs });
+
 export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, wallMs }: HealthSources): NodeHealthView[] {
   const others = members.filter(({ id }) => id !== self);
   const viewsByPeer = new Map(detector.members().map((member) => [member.heartbeat.peer, member]));
@@ -63,10 +65,7 @@ export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, w
         verdict: detector.verdict(id),
         agentReady: member?.heartbeat.agentReady,
         lastHeartbeatMs: Math.round(wallMs - silenceMs),
-        ...(member ? { incarnation: member.heartbeat.incarnation } : {}),
-        ...(member?.heartbeat.leaseMs === undefined ? {} : { leaseMs: member.heartbeat.leaseMs }),
-        ...(member?.heartbeat.diskLow === undefined ? {} : { diskLow: member.heartbeat.diskLow }),
-        ...(member?.heartbeat.syncMs === undefined ? {} : { syncMs: member.heartbeat.syncMs }),
+        ...(member && reportedIn(member.heartbeat)),
         ...(member?.heartbeat.version === undefined ? {} : { version: member.heartbeat.version }),
         ...named(member?.heartbeat.badLinks),
         ...namedPaths(member?.heartbeat.paths),

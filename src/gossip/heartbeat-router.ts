@@ -1,6 +1,6 @@
 /**
  * How heartbeats travel. They go directly over each link, at half the cost of gossipsub. Gossipsub is the fallback while a live member
- * has no link to this one, or runs a release that needs it.
+ * has no link to this one.
  *
  * In a large cluster, control-plane nodes respond to each heartbeat of a worker with their own. Lease grants share that packet.
  */
@@ -59,7 +59,6 @@ export class HeartbeatRouter {
     transport.allowLongSilence((peer) => this.#isSlowWith(peer));
     transport.subscribe(topic, (from, heartbeat, by) => {
       const isMissed = onHeartbeat(from, heartbeat, by);
-      // A worker uses gossipsub until it learns that this peer accepts heartbeats over links.
       this.#answerSoon(from);
       return isMissed;
     });
@@ -99,7 +98,7 @@ export class HeartbeatRouter {
   }
 
   /** `encode` takes the fields that differ for responses to workers. These have no state to compare, so they get no hashes. */
-  send(encode: (other: Pick<Heartbeat, 'answeredEveryMs' | 'stateHashes'>) => Uint8Array): void {
+  send(encode: (other: Partial<Pick<Heartbeat, 'answeredEveryMs' | 'stateHashes'>>) => Uint8Array): void {
     const { transport } = this.#options;
     const heartbeat = encode({});
     const ofAnswers = { answeredEveryMs: this.#answeredEveryMs, stateHashes: [] };
@@ -147,14 +146,10 @@ export class HeartbeatRouter {
   }
 
   #reachesAll(): boolean {
-    const { transport, last, isDead } = this.#options;
+    const { transport, isDead } = this.#options;
     const connected = new Set(transport.connected());
-    return this.#linked.every((peer) => {
-      const heartbeat = last(peer);
-      // A worker without a link hears other control-plane nodes. One of a release before 0.2.0 does not accept responses.
-      if (this.#answered.has(peer)) return !connected.has(peer) || !heartbeat || heartbeat.overLinks;
-      return connected.has(peer) ? heartbeat?.overLinks : isDead(peer);
-    });
+    // A worker without a link hears other control-plane nodes.
+    return this.#linked.every((peer) => connected.has(peer) || this.#answered.has(peer) || isDead(peer));
   }
 }
 

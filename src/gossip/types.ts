@@ -57,21 +57,20 @@ export interface Heartbeat {
   agentReady: boolean;
   /** Milliseconds since this peer last heard each other peer. Other peers use it as evidence. */
   heardMs: Record<string, number>;
-  /** The sender's latest state hashes, for comparison; at most 8. Peers of early builds of 0.1.0 send none. */
-  stateHashes?: readonly HeartbeatStateHash[];
+  /** The sender's latest state hashes, for comparison; at most 8. */
+  stateHashes: readonly HeartbeatStateHash[];
   /** The remaining duration of the sender's fencing lease at send time. */
-  leaseMs?: number;
-  /** How long the sender, as a new leader, waits for leases that its predecessor may have granted. Releases before 0.2.0 omit it. */
-  fencedAfterMs?: number;
+  leaseMs: number;
   /** The median time of the latest writes to the sender's log. */
-  syncMs?: number;
-  diskLow?: boolean;
+  syncMs: number;
+  diskLow: boolean;
   /** A clone of the sender was refused recently. */
   clone?: CloneSighting;
-  /** Whether the sender has a link to every member that it considers not dead. Early builds of 0.1.0 omit it. */
-  reachesAll?: boolean;
-  /** The sender accepts heartbeats over its links, not only by gossipsub. Releases before 0.2.0 omit it. */
-  overLinks?: boolean;
+  /** Whether the sender has a link to every member that it considers not dead. */
+  reachesAll: boolean;
+  /** Only sent. Without these two, 1.3.0 shortens its grants, and sends its heartbeats by gossipsub. */
+  fencedAfterMs?: number;
+  overLinks?: true;
   /**
    * Set in a response: in a large cluster, control-plane nodes respond to workers' heartbeats, which come at this interval.
    * Missing earlier heartbeats were then sent only to others.
@@ -81,7 +80,7 @@ export interface Heartbeat {
   quorum?: QuorumReport;
   /** The sender's bad connections, by peer. */
   badLinks?: Record<string, BadLink>;
-  /** The sender's indirect links, by peer: the relays on each, or none if the link is down. Releases up to 0.2.0 omit it. */
+  /** The sender's indirect links, by peer: the relays on each, or none if the link is down. */
   paths?: Record<string, string[]>;
   /** A witness's version. Other nodes report theirs in the Node. */
   version?: string;
@@ -94,10 +93,10 @@ export interface QuorumReport {
   term: number;
   /** The leader in this term, which may be the sender itself. */
   leader?: string;
-  /** The last committed index on the sender's disk. Early builds of 0.1.0 omit it. */
-  logged?: number;
-  /** The time since the sender last heard from a leader of an earlier term, or was one. Releases before 0.2.0 omit it. */
-  formerLeaderMs?: number;
+  /** The last committed index on the sender's disk. */
+  logged: number;
+  /** The time since the sender last heard from a leader of an earlier term, or was one. */
+  formerLeaderMs: number;
 }
 
 export type Verdict = 'alive' | 'suspect' | 'dead';

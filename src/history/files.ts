@@ -1,6 +1,5 @@
 /** The kinds of history files, and their names: `FORMAT-FROM-TO-FROM_MS-TO_MS`. Pure. */
 
-/** Releases up to 1.0.0 know only `state` and `changes`, and ignore the other files. */
 const kinds = {
   /** A checkpoint with all values. Only read: releases before 1.1.0 wrote it. */
   state: 'state',

@@ -111,14 +111,14 @@ export class PulledLayers {
     const { found, isVouched, peerClient } = this.#options;
     if (this.#missing.size === 0) return undefined;
 
-    const waitMs = this.#isLastResort() ? queueTimeoutMs.first : peerTimeoutMs;
+    const waitMs = this.#isWitness() ? queueTimeoutMs.first : peerTimeoutMs;
     const scope = { offered: found.by ? [found.by] : [], onlyPublic: !isVouched };
     // Other pulls may wait for these layers, so the end of this one must not fail the query.
     this.#peers ??= peerClient?.layers([...this.#missing.keys()], scope, waitMs, new AbortController().signal);
     return this.#peers;
   }
 
-  #isLastResort(): boolean {
+  #isWitness(): boolean {
     return this.#options.found.away !== undefined || !this.#options.found.known;
   }
 
@@ -134,8 +134,8 @@ export class PulledLayers {
     const { layers, puller } = this.#options;
     const file = layers.temporaryPath();
     const release = () => rm(file, { force: true });
-    const isLastResort = this.#isLastResort();
-    const waiting = { isLastResort, queueTimeoutMs: isLastResort ? queueTimeoutMs.last : queueTimeoutMs.first };
+    const isWitness = this.#isWitness();
+    const waiting = { isWitness, queueTimeoutMs: isWitness ? queueTimeoutMs.last : queueTimeoutMs.first };
     const onProgress = ({ receivedBytes }: Progress) =>
       this.#count(diffId, 'machines', receivedBytes, (this.#missing.get(diffId)?.arrivedBytes ?? 0) + receivedBytes);
 

@@ -1,6 +1,6 @@
 /**
  * Waits until every live node has programmed its Service rules up to a revision. A deleted pod keeps serving until then. Each node
- * gets a request frame, and responds when its agent has synced. Nodes of early builds of 0.1.0 do not respond.
+ * gets a request frame, and responds when its agent has synced.
  */
 import { request } from 'node:http';
 import { frameTypes } from '../gossip/frame-types.ts';

@@ -61,10 +61,11 @@ export class LearnedAddresses {
  */
 export function transportMembers(members: readonly Member[]): TransportMember[] {
   const isLarge = members.length > meshMax;
-  return members.map(({ id, addresses, log }) => ({
+  return members.map(({ id, addresses, nodeName, log }) => ({
     id,
     addresses,
-    isLastResort: isWitness({ log }),
+    nodeName,
+    isWitness: isWitness({ log }),
     findsOwnRelay: isLarge && isWorker({ log }),
   }));
 }

@@ -22,7 +22,7 @@ export function serveLease(
   const respond = (connection: Duplex, request: string) => {
     if (request.startsWith('GET /lease ')) {
       connection.write(response('200 OK', JSON.stringify({ remainingMs: Math.floor(lease.remainingMs()) })));
-      // A lease guard of a release up to 0.2.0 outlives an upgrade, and reads until the end.
+      // An old lease guard reads until the end, and runs until the agent has replaced it.
       if (request.includes('HTTP/1.0')) connection.end();
       return;
     }

@@ -33,7 +33,7 @@ export interface PeerSystem extends Pick<GossipLoopOptions, 'askAgent' | 'counts
 }
 
 export async function runNodePeer(host: Host, options: PeerThreadData, system: PeerSystem): Promise<{ peer: Peer; port: Port }> {
-  const { raftDir, nodeName, incarnation, forgotten, aloneFile, awayFile, agentExpectedUntilMs } = options;
+  const { raftDir, nodeName, incarnation, forgotten, aloneFile, awayFile } = options;
   const { transport, askAgent, counts, logger } = system;
   const state = { stateHashes: [] as readonly StateHash[], diskLow: false };
   const metrics = new RaftMetrics();
@@ -64,7 +64,6 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
     transport,
     raft: raftDir === undefined ? undefined : { ...raft, openLog: openLog(raftDir) },
     node: {
-      agentExpectedUntilMs,
       aloneFile,
       awayFile,
       sole,
@@ -114,6 +113,7 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
       contact: async () => quorumContact(gossip, transport.connected(), raftDir ? consensus().status() : undefined),
       ask: ({ address, request, peer }) => transport.ask(address, request, timeoutSignal(host.clock, askTimeoutMs), peer),
       askMember: ({ peer, request }) => transport.askMember(peer, request, timeoutSignal(host.clock, askMemberTimeoutMs)),
+      isTooOldAt: (address) => transport.isTooOldAt(address, timeoutSignal(host.clock, askMemberTimeoutMs)),
       loggedBy: async (member) => gossip.loggedBy(member),
       refusedBy: async () => transport.refusedBy(),
       neighbors: peer.neighbors,

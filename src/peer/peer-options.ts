@@ -2,8 +2,8 @@ import type { NodeConfig, NodePaths } from '../config/config.ts';
 import type { Identity } from '../data-dir/identity.ts';
 import { replicationSocketIn } from '../storage/index.ts';
 
-/** The peer thread's options that control-plane nodes and workers share. `restartUntilMs`: the end of this node's announced restart. */
-export function commonPeerOptions(config: NodeConfig, identity: Identity, paths: NodePaths, restartUntilMs: number | undefined) {
+/** The peer thread's options that control-plane nodes and workers share. */
+export function commonPeerOptions(config: NodeConfig, identity: Identity, paths: NodePaths) {
   return {
     id: identity.id,
     privateKey: identity.privateKey,
@@ -14,7 +14,6 @@ export function commonPeerOptions(config: NodeConfig, identity: Identity, paths:
     externalIp: config.nodeExternalIp,
     peerPort: config.peer.port,
     agentSocket: paths.agentSocket,
-    agentExpectedUntilMs: restartUntilMs,
     streamsSocket: paths.streamsSocket,
     leaseSocket: paths.leaseSocket,
     imagesSocket: paths.imagesSocket,

@@ -31,8 +31,6 @@ export interface PeerThreadOptions {
   /** The end of a log that was dropped earlier: see Forgotten. */
   forgotten?: DiscardedLog | undefined;
   agentSocket: string;
-  /** The wall time until which the agent may still be starting after an announced restart. */
-  agentExpectedUntilMs?: number | undefined;
   streamsSocket: string;
   leaseSocket: string;
   /** The socket on which this node's agent serves its images. */
@@ -95,6 +93,7 @@ export interface PeerCalls {
   /** See AskPeer. */
   ask(argument: { address: string; request: Uint8Array; peer?: string | undefined }): Promise<Answer>;
   askMember(argument: { peer: string; request: Uint8Array }): Promise<Uint8Array>;
+  isTooOldAt(address: string): Promise<boolean>;
   /** A member's last persisted log index, from its latest heartbeat. */
   loggedBy(peer: string): Promise<number | undefined>;
   /** Members that do not accept this peer as a member. */

@@ -68,7 +68,6 @@ export interface RaftOptions {
 export interface NodeOptions
   extends Pick<GossipLoopOptions, 'askAgent' | 'counts' | 'onHealth' | 'onStateJudged'>,
     DowntimeFiles {
-  agentExpectedUntilMs?: number | undefined;
   sole: SoleLeader;
   state(): Pick<OwnState, 'stateHashes' | 'diskLow'>;
 }
@@ -91,6 +90,7 @@ export function createPeer(host: Host, options: PeerOptions) {
 
   const send = (to: string, frame: Uint8Array) => transport.send(to, 'gossip', frame);
   const isMember = (peer: string) => members.some((member) => member.id === peer);
+  const takesPart = (peer: string) => (!node || holders.takesPart(peer)) && !gossip.isTooOld(peer);
   const isDiskFaster = (ms: number) => measured?.isFaster(ms) === true;
   const diskMedianMs = () => measured?.medianMs() ?? 0;
   const holders = new StateHolders({
@@ -117,7 +117,7 @@ export function createPeer(host: Host, options: PeerOptions) {
   }
 
   const gossip: GossipLoop = new GossipLoop({
-    options: { id, nodeName, incarnation, agentExpectedUntilMs: node?.agentExpectedUntilMs },
+    options: { id, nodeName, incarnation },
     transport,
     clock,
     logger: logger.child({ part: 'gossip' }),
@@ -163,12 +163,6 @@ export function createPeer(host: Host, options: PeerOptions) {
     },
     send,
     isDead: (peer) => gossip.isDead(peer),
-    othersWaitMs: () => {
-      // Learners are about to vote. A witness declares no node fenced before it transfers leadership.
-      const { voters, votersOutgoing, learners } = started().status().membership;
-      const others = [...voters, ...votersOutgoing, ...learners].filter((peer) => peer !== id && !holders.isWitness(peer));
-      return gossip.shortestWaitMs(others);
-    },
     formerLeaderAtMs: (peer, term) =>
       peer === id ? clock.monotonicMs() - started().formerLeaderMs() : gossip.formerLeaderAtMs(peer, term),
     isAlone: () => consensus !== undefined && isAlone(consensus.status().membership, id),
@@ -261,8 +255,7 @@ export function createPeer(host: Host, options: PeerOptions) {
           return transport.send(to, 'consensus', frame);
         },
         // Raft resends what was dropped because the sender was not known yet.
-        onFrame: (handler) =>
-          transport.onFrame('consensus', (from, frame) => (!node || holders.takesPart(from)) && handler(from, frame)),
+        onFrame: (handler) => transport.onFrame('consensus', (from, frame) => takesPart(from) && handler(from, frame)),
         onDisconnect: (handler) => transport.onConnection((peer, connected) => connected || handler(peer)),
       },
       stateMachine,

@@ -2,11 +2,9 @@
  * Which members hold the state. Only they may take part in Raft, copy the state and reach other nodes' agents; a witness may do the first.
  * This node's list may be stale, so before it refuses a member it asks those that it knows to hold the state.
  */
-import { decodeJson } from '../lib/text/bytes.ts';
 import type { Clock } from '../lib/time/clock.ts';
 import { holdsState, isWitness } from '../records/cluster-records.ts';
-import type { AnswerTo } from '../rpc/questions.ts';
-import { encodeQuestion } from '../rpc/questions.ts';
+import { decodeAnswer, encodeQuestion } from '../rpc/questions.ts';
 import type { Member } from './peer-protocol.ts';
 
 /** How long a response is cached. */
@@ -79,8 +77,4 @@ export class StateHolders {
 
 export const holdsQuestion = (peer: string): Uint8Array => encodeQuestion({ type: 'holds', peer });
 
-/** A node of a release before 0.2.0 does not support this request. It trusts every member, so its cluster does until all are upgraded. */
-export function holdsAnswer(bytes: Uint8Array): boolean {
-  const answer = decodeJson<Partial<AnswerTo<'holds'>>>(bytes);
-  return answer.type !== 'holds' || answer.holds === true;
-}
+export const holdsAnswer = (bytes: Uint8Array): boolean => decodeAnswer('holds', bytes)?.holds === true;

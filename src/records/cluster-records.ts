@@ -52,20 +52,15 @@ export interface MemberRecord {
   wanted?: Wanted;
   /** Missing after a recovery until the daemon starts: the node then holds the log. */
   log?: LogRole;
-  /**
-   * As a worker, the node has none of the cluster's keys. Missing for a release that needs them. Never cleared, or a compromised
-   * node could do that.
-   */
-  ownKeysOnly?: true;
-  /** It supports key rotation (src/cluster/pki). Releases before 0.2.0 omit this. */
+  /** Set once its daemon has started as a member, and so takes part in key rotation (src/cluster/pki). */
   followsKeys?: true;
-  /** Releases before 0.2.0 omit this. */
   program?: ProgramFacts;
-  /** It supports witnesses. Releases before 0.2.0 omit this, and would treat one as an ordinary node. */
-  knowsWitness?: true;
-  /** The memory that its daemon may use, as of its last start. Witnesses and releases before 1.1.0 omit this. */
+  /** The memory that its daemon may use, as of its last start. Missing for a witness. */
   memoryBytes?: number;
 }
+
+/** Part of each member record and join request. Without them, 1.3.0 gives a worker the cluster's keys, and refuses joins. */
+export const memberFlags = { ownKeysOnly: true, knowsWitness: true } as const;
 
 /** A CA that was rotated out. The cluster no longer has its private key. */
 export interface FormerCa {
@@ -99,8 +94,7 @@ export interface TokenRecord {
   secretHash: string;
   /** Wall time in milliseconds. */
   expiresMs: number;
-  /** Missing in tokens of early builds of 0.1.0. */
-  ttlMs?: number;
+  ttlMs: number;
   /** How many more nodes it admits. Missing: unlimited. */
   nodesLeft?: number;
   /** A node that joins with it stays a worker until an administrator changes that. */

@@ -25,13 +25,12 @@ export function setProgram(store: ClusterStore, id: string, program: ProgramFact
  * and must not add itself again. The store must be up to date.
  */
 export function putOwnFacts(store: ClusterStore, self: MemberRecord, signal?: AbortSignal): Promise<boolean> {
-  // Other stored fields are dropped on purpose: after a rollback, this node no longer has the capabilities that they claim.
+  // Other stored fields are dropped on purpose: they describe the daemon that ran before.
   // A recovery writes the record without `log`.
-  const merge = ({ wanted, log, nodeName, ownKeysOnly }: MemberRecord): MemberRecord => ({
+  const merge = ({ wanted, log, nodeName }: MemberRecord): MemberRecord => ({
     ...self,
     nodeName,
     ...(wanted && { wanted }),
-    ...(ownKeysOnly && { ownKeysOnly }),
     log: log ?? 'held',
   });
   return memberRecords.at(self.id).update(store, merge, signal);

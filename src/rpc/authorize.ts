@@ -9,7 +9,7 @@ export type Caller = 'root' | 'admin' | CallingNode;
 
 export function roleOf(node: CallingNode): 'peer' | 'worker' | 'witness' {
   if (isWitness(node)) return 'witness';
-  return node.ownKeysOnly === true && !holdsState(node) ? 'worker' : 'peer';
+  return holdsState(node) ? 'peer' : 'worker';
 }
 
 export interface AuthorizedCall {

@@ -3,6 +3,7 @@
  * its removal; the transport authenticates the sender. The join handshake (src/cluster/membership/join) uses the same channel.
  */
 import type { ConsensusStatus } from '../consensus/types.ts';
+import { version } from '../lib/version.ts';
 import type { MemberRecord } from '../records/cluster-records.ts';
 import type { MemberUpdate } from './messages/membership.ts';
 
@@ -15,7 +16,7 @@ export interface SignedMembers {
 
 interface Questions {
   /** The first request of the join handshake. */
-  hello: { answer: { knowsWitness?: true } };
+  hello: { answer: { version?: string } };
   /** The public key of the cluster's CA. */
   ca: { answer: { publicKey: string } };
   /** The sender and the members that it needs to rejoin, confirmed by a quorum. Only to members. */
@@ -49,6 +50,9 @@ export interface AnswersQuestions {
   /** `id` is the node that was asked: this one, or a worker that forwarded the request. */
   answerFor(id: string, from: string, bytes: Uint8Array): Promise<Uint8Array>;
 }
+
+/** A witness of 1.3.0 joins only with `knowsWitness`. That release sends no `version`. */
+export const helloAnswer = { type: 'hello', version, knowsWitness: true } as const;
 
 export const encodeQuestion = (question: Question): Uint8Array => Buffer.from(JSON.stringify(question));
 

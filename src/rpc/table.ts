@@ -1,6 +1,6 @@
 /**
  * Every call that a daemon serves: its name on the wire, its request and response, and who may make it. Names and fields are
- * shared with earlier releases. The types bind only this release's code: a handler still validates what another node sends.
+ * shared with the previous release. The types bind only this release's code: a handler still validates what another node sends.
  */
 
 import type { BackupSettings } from '../backup/targets/index.ts';
@@ -29,7 +29,6 @@ import type {
 import type { PruneReport, PruneResult } from './messages/gitops.ts';
 import type { HistoryReach } from './messages/history.ts';
 import type {
-  ClusterFacts,
   ForwardedQuestion,
   JoinOffer,
   MemberView,
@@ -44,7 +43,7 @@ import type { DaemonStatus, UnusableAddress, VipStatus } from './messages/status
 import type { StartedUpgrade, UpgradeSpec, UploadChunk } from './messages/upgrade.ts';
 
 /** The node that makes a call, as the transport has authenticated it. */
-export type CallingNode = Pick<MemberRecord, 'id' | 'nodeName' | 'log' | 'ownKeysOnly'>;
+export type CallingNode = Pick<MemberRecord, 'id' | 'nodeName' | 'log'>;
 
 /** A function returns the request that the handler gets, or false to refuse it. */
 export type Rule<Request> = boolean | ((request: Request, caller: CallingNode) => Request | false);
@@ -55,9 +54,9 @@ export interface Access<Request> {
   root: boolean;
   /** A user whose role allows posting to /kontiki/control of the API (cluster-admin). */
   admin: boolean;
-  /** Another control-plane node, or a worker of a release without `ownKeysOnly`. Both have the cluster's keys anyway. */
+  /** Another control-plane node. It has the cluster's keys anyway. */
   peer: Rule<Request>;
-  /** Any other worker. A compromised one must not be able to escalate through these calls. */
+  /** A worker. A compromised one must not be able to escalate through these calls. */
   worker: Rule<Request>;
   /** A witness. It forwards the calls of its own root, except `GET /status`. */
   witness: Rule<Request>;
@@ -114,16 +113,13 @@ export const calls = {
   'POST /tokens/revoke': call<{ id: string }, Empty>(admins),
 
   // What nodes without the state need
-  /** It has the CA's private key. Only workers of releases before 0.2.0 call it. */
-  'GET /cluster': call<undefined, ClusterFacts>(controlPlane),
   'GET /cluster/facts': call<undefined, WorkerFacts>(nodesOnly),
   'POST /cluster/certificate': call<CertificateQuestion, SignedCertificate>(nodesOnly),
-  /** One MemberUpdate per line, with the members that `worker` has links to. */
-  'GET /cluster/members': call<{ worker?: string } | undefined, ByteStream>({
-    ...allNodes,
-    // A demoted node keeps reading this stream as a worker.
-    peer: (request, { id, ownKeysOnly }) => (ownKeysOnly ? { worker: id } : request),
-    worker: (_request, { id }) => ({ worker: id }),
+  /** One MemberUpdate per line, with the members that `worker` has links to. A demoted node keeps reading it as a worker. */
+  'GET /cluster/members': call<{ worker: string } | undefined, ByteStream>({
+    ...nodesOnly,
+    peer: asWorker,
+    worker: asWorker,
   }),
   'POST /cluster/record': call<{ record: MemberRecord }, { known: boolean }>({
     ...controlPlane,
@@ -133,7 +129,8 @@ export const calls = {
     ...controlPlane,
     worker: (request, { id }) => request.id === id && isOwnStep(request.from, request.to) && request,
   }),
-  'POST /cluster/away': call<{ nodeName: string; incarnation?: number; away: boolean }, { left?: number }>({
+  /** 1.3.0 needs `away`. */
+  'POST /cluster/away': call<{ nodeName: string; incarnation: number; away: true }, { left?: number }>({
     ...controlPlane,
     worker: aboutItself,
   }),
@@ -213,6 +210,10 @@ export const calls = {
   'GET /manifests/prune': call<undefined, PruneReport>(admins),
   'POST /manifests/prune': call<{ id: string }, PruneResult>(admins),
 };
+
+function asWorker(_request: unknown, { id }: CallingNode): { worker: string } {
+  return { worker: id };
+}
 
 function aboutItself<Request extends { nodeName: string }>(request: Request, { nodeName }: CallingNode): Request | false {
   return request.nodeName === nodeName && request;

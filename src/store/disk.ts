@@ -63,7 +63,6 @@ export interface LoadedState {
 interface DiskState extends AppliedState {
   format: number;
   hash?: string;
-  /** Releases up to 0.2.0 ignore it, and omit it at their next write. So it is never stale. */
   lastChanges?: LastChanges;
   generation: number;
   firstRequest: number;

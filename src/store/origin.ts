@@ -13,7 +13,7 @@ export function originCondition({ atMs, user, program }: Origin): Condition {
   return { key: `${prefix}${atMs}/${maker}/${user.slice(0, userLengthMax)}`.toWellFormed(), modRevision: 0 };
 }
 
-/** `key` is that of a transaction's last condition. Undefined when that is not an origin, as in early builds of 0.1.0. */
+/** `key` is that of a transaction's last condition. Undefined when that is not an origin, as in log entries of early builds of 0.1.0. */
 export function originOf(key: string): Origin | undefined {
   const atMs = originTimeOf(key);
   if (atMs === undefined) return undefined;

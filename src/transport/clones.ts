@@ -43,7 +43,6 @@ export interface CloneGuardOptions {
 
 const encode = (value: object) => Buffer.from(JSON.stringify(value));
 const signedText = (fingerprint: string, ip: string) => encode([cloneProtocol, fingerprint, ip]);
-const isOfEarlierRelease = (error: unknown) => error instanceof Error && error.name === 'UnsupportedProtocolError';
 
 export class CloneGuard {
   readonly #options: CloneGuardOptions;
@@ -118,8 +117,7 @@ export class CloneGuard {
       if (objection.length === 0) throw replaced;
       return objection;
     } catch (error) {
-      // The first release has a certificate for each connection.
-      if (!isOfEarlierRelease(error)) abortConnection(connection, replaced);
+      abortConnection(connection, replaced);
       throw error;
     }
   }

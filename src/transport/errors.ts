@@ -17,6 +17,8 @@ export type TransportErrorCode =
   | 'AskFailed'
   /** The other side failed to authenticate. */
   | 'BadCertificate'
+  /** The other side runs a release that cannot share a cluster with this one. */
+  | 'TooOld'
   | 'Closed';
 
 export class TransportError extends KontikiError<TransportErrorCode> {

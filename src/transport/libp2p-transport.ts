@@ -29,6 +29,7 @@ import { frameProtocol, Link, purposes } from './link.ts';
 import type { Handshake } from './native-tls.ts';
 import { Paths } from './paths.ts';
 import { relaysOf } from './relayed-connection.ts';
+import { ReleaseCheck } from './release-check.ts';
 import { Services, serviceProtocol, serviceStreamsMax } from './services.ts';
 import type {
   Answer,
@@ -86,6 +87,7 @@ class Libp2pTransport implements Transport {
   readonly #handshakes = new HandshakeQueue(systemClock);
   readonly #guests: Guests;
   readonly #services: Services;
+  readonly #releases: ReleaseCheck;
   readonly #paths: Paths;
   readonly #announced: readonly string[];
   readonly #servicesForGuests = new Set<string>();
@@ -128,6 +130,7 @@ class Libp2pTransport implements Transport {
         this.#connections.isMembers(connection) ||
         (this.#connections.isGuests(connection) && this.#servicesForGuests.has(service)),
     );
+    this.#releases = new ReleaseCheck(this.#services, clock, logger);
     const [, , ip = '', , port] = listen[0]?.split('/') ?? [];
     this.#endpoint = { ip: canonical(ip), port: Number(port) };
     this.#discovery = new Discovery({
@@ -189,7 +192,8 @@ class Libp2pTransport implements Transport {
         onRefused: (reason) => void clones.refused(reason),
       },
       listen,
-      isMember: (connection) => this.#connections.isMembers(connection),
+      isMember: (connection) =>
+        this.#connections.isMembers(connection) && !this.#releases.refuses(connection.remotePeer.toString()),
       admit: (peer) => !this.#closed && this.#connections.admits(peer),
       admitHandshake: async (address) => this.#isOfMesh(address) || this.#handshakes.admit(),
     });
@@ -361,6 +365,11 @@ class Libp2pTransport implements Transport {
     return await askOver(connection, request, AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]), this.#logger);
   }
 
+  isTooOldAt(address: string, signal: AbortSignal): Promise<boolean> {
+    const dial = () => this.#started.dial(multiaddr(address), { signal, force: true });
+    return this.#releases.isTooOldAt(() => this.#connections.dialToAsk(address, dial), signal);
+  }
+
   onAsk(handler: AskHandler): void {
     this.#answerer.handle(handler);
   }
@@ -427,6 +436,7 @@ class Libp2pTransport implements Transport {
       allowsLongSilence: () => this.#allowsLongSilence(peer),
       existing: () => this.#connections.preferred(peer),
       dial: (signal) => this.#dial(peer, signal),
+      admits: (connection) => this.#admits(peer, connection),
       abortAll: (reason) => this.#connections.abortMember(peer, reason),
       onChange: (connected) => {
         // A removed member's link ends a moment later, when it may already have a new one.
@@ -455,7 +465,13 @@ class Libp2pTransport implements Transport {
     this.#connected.delete(id);
     this.#connections.abortMember(id, reason);
     this.#clones?.forget(id);
+    this.#releases.forget(id);
     this.dismiss(id);
+  }
+
+  async #admits(peer: PeerId, connection: Connection): Promise<boolean> {
+    const member = this.#members.get(peer);
+    return member !== undefined && (await this.#releases.admits(connection, member));
   }
 
   async #acceptFrames(purpose: Purpose, stream: Stream, connection: Connection): Promise<void> {
@@ -465,6 +481,8 @@ class Libp2pTransport implements Transport {
       return await refuseFrames(stream);
     }
     const from = connection.remotePeer.toString();
+    if (!(await this.#admits(from, connection))) return;
+
     const sign = readFrames(
       stream,
       () => this.#clock.monotonicMs(),

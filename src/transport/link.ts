@@ -48,6 +48,8 @@ export interface LinkOptions {
   /** An open connection to this member. */
   existing: () => Connection | undefined;
   dial: (signal: AbortSignal) => Promise<Connection>;
+  /** Whether the member's release may use this connection. */
+  admits: (connection: Connection) => Promise<boolean>;
   /** Aborts every connection to this member. */
   abortAll: (reason: Error) => void;
   /** Called when the link becomes able to send, or unable. */
@@ -238,6 +240,9 @@ export class Link {
 
   async #open(connection: Connection, signal: AbortSignal): Promise<Writers> {
     const bounded = AbortSignal.any([signal, AbortSignal.timeout(setupTimeoutMs)]);
+    const isAdmitted = await abortable(this.#options.admits(connection), bounded);
+    if (!isAdmitted) throw new TransportError('TooOld', 'the release of the peer is too old');
+
     const writers = new Map<Purpose, FrameWriter>();
     try {
       await Promise.all(

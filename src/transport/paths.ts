@@ -119,9 +119,9 @@ export class Paths {
   #candidates(): PeerId[] {
     const { connected, members, linkTo, random } = this.#options;
     const ranked = [...connected].flatMap((peer) => {
-      const { isLastResort, findsOwnRelay } = members.get(peer) ?? {};
+      const { isWitness, findsOwnRelay } = members.get(peer) ?? {};
       // A member that finds its own relay has few links, and rarely one to the target.
-      return linkTo(peer)?.direct ? { peer, rank: random.float() + (findsOwnRelay ? 2 : isLastResort ? 1 : 0) } : [];
+      return linkTo(peer)?.direct ? { peer, rank: random.float() + (findsOwnRelay ? 2 : isWitness ? 1 : 0) } : [];
     });
     ranked.sort((a, b) => a.rank - b.rank);
     return ranked.slice(0, candidatesMax).map(({ peer }) => peer);

@@ -10,8 +10,10 @@ export interface PeerAddress {
 }
 
 export interface TransportMember extends PeerAddress {
-  /** It is asked to relay only when no other member can. */
-  isLastResort?: boolean;
+  /** For the log. */
+  nodeName?: string;
+  /** It is asked to relay only when no other member can, and gossip checks its release. */
+  isWitness?: boolean;
   /** A worker of a large cluster. This peer leaves the search for a relay to it, and paces the handshakes with it. */
   findsOwnRelay?: boolean;
 }
@@ -85,6 +87,8 @@ export interface Transport {
   ask(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<Answer>;
   /** Sends a request over the link to a member. Rejects with 'NotConnected' without one. */
   askMember(to: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+  /** Whether the node at this address shows a release that is too old. It shows that only to members. */
+  isTooOldAt(address: string, signal: AbortSignal): Promise<boolean>;
   /** Serves both kinds of requests, with at most 64 KiB each way and within 10 s. */
   onAsk(handler: AskHandler): void;
 

@@ -16,9 +16,9 @@ for (let number = 1; number <= Number(count); number++) {
   const transport = await createTransport({ privateKey, listen: [`/ip4/${apiAddress}/tcp/0`], logger: silentLogger });
   const self: MemberRecord = {
     ...{ id, nodeName: `absent-${number}`, addresses: transport.addresses(), apiAddress, apiPort: 6443, incarnation: 1 },
-    ...{ ownKeysOnly: true, followsKeys: true, knowsWitness: true },
+    followsKeys: true,
   };
   const ask = (to: string, request: Uint8Array) => transport.ask(to, request, AbortSignal.timeout(10_000));
-  await joinCluster({ random: systemRandom, address, token, self, ask });
+  await joinCluster({ random: systemRandom, address, token, self, ask, isTooOldAt: async () => false });
   await transport.close();
 }

@@ -76,7 +76,7 @@ export async function beginGuardCase(host: Host, dir: string, given: GuardCase) 
   if (downtimeMs !== undefined) {
     const agoMs = fullDowntimeMs - downtimeMs;
     const then = { ...clock, wallMs: () => clock.wallMs() - agoMs - clockStepMs, monotonicMs: () => startMs - agoMs };
-    await announceStop(paths.awayFile, { clock: then, bootClock: then, files }, async () => undefined);
+    await announceStop(paths.awayFile, { bootClock: then, files }, async () => undefined);
   }
   if (isBack) downtimeEnder(host, paths, silentLogger)(leaseMs ?? 0);
   if (aloneMs !== undefined) {

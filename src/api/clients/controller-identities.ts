@@ -58,7 +58,7 @@ export interface ControllerIdentity {
   fieldManager: string;
 }
 
-/** Includes the system user's groups, which policies written for releases up to 0.2.0 may exempt. */
+/** Includes the system user's groups, which stored policies may exempt. */
 function identity(name: string, groups: readonly string[], fieldManager: string): ControllerIdentity {
   const inAdmission = { name, groups: [...new Set([...groups, authenticatedGroup, ...systemUser.groups])] };
   return { user: { ...systemUser, inAdmission }, fieldManager };

@@ -13,7 +13,7 @@ import {
   retainedTextPath,
 } from '../../machinery/pods/retained-logs.ts';
 import { namespaces, nodes } from '../../machinery/resources/resources.ts';
-import { badRequest, isReason } from '../../machinery/values/status.ts';
+import { badRequest } from '../../machinery/values/status.ts';
 import { requireAccess } from '../requests/authorization.ts';
 import type { OwnPath } from '../requests/types.ts';
 import type { User } from '../requests/user.ts';
@@ -81,9 +81,9 @@ export class RetainedLogQueries {
     try {
       const request = { nodeName: node.metadata.name, path, timeoutMs: listTimeoutMs };
       return (await askAgent(this.#sources.upstreams, request)) as RetainedPod[];
-    } catch (error) {
-      // Agents of releases before 1.0.0 keep no logs.
-      return isReason(error, 'NotFound') ? [] : undefined;
+    } catch {
+      // The response names the node as missing.
+      return undefined;
     }
   }
 }

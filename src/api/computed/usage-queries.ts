@@ -60,7 +60,7 @@ export function usageQueries({ authorizer, upstreams, client, clock }: UsageSour
         const found = await askAgent(upstreams, { nodeName, path: `/usage?${asked}`, timeoutMs: requestTimeoutMs });
         answer.items.push(...(found as UsageColumns[]));
       } catch {
-        // The node's condition gives the reason. Agents of early builds of 0.1.0 record no usage.
+        // The node's condition gives the reason.
         answer.missing.push(nodeName);
       }
     };

@@ -5,7 +5,6 @@ import { poll } from '../../lib/async/poll.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kinds/kind-types.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
-import { isReason } from '../../machinery/values/status.ts';
 import { seriesHistoryOf } from '../../machinery/volumes/backup-series.ts';
 import { backedUpMs } from '../../machinery/volumes/backups.ts';
 import type { DeletedVolumes, TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
@@ -55,8 +54,8 @@ export const trashReader =
   (nodeName) =>
     askAgent(upstreams, { nodeName, path: agentTrashPath, timeoutMs: answerMs }).then(
       (answer) => answer as TrashedVolume[],
-      // Agents of releases up to 0.2.0 have no trash.
-      (error: unknown) => (isReason(error, 'NotFound') ? [] : undefined),
+      // The caller reports the node as unreachable.
+      () => undefined,
     );
 
 /** The trash of all nodes, as far as `mayRead` allows. */

@@ -23,8 +23,8 @@ export type View =
 export type Asked = Pick<Exchange, 'query' | 'header'>;
 
 /**
- * Kontiki's own clients get objects as stored, because agents of releases up to 0.2.0 hash parts of them. All others get what kube-apiserver would
- * write. kubectl before 1.34 needs a special form of ControllerRevisions.
+ * Kontiki's own clients get objects as stored. All others get what kube-apiserver would write. kubectl before 1.34 needs a special
+ * form of ControllerRevisions.
  */
 export type Reader = 'own' | 'external' | 'oldKubectl';
 
@@ -124,10 +124,7 @@ export function acceptsOnlyProtobuf(asked: Pick<Asked, 'header'>): boolean {
   return encodings.length > 0 && encodings.every((encoding) => encoding === 'protobuf');
 }
 
-/**
- * Agents request pods with `network`. Releases before 0.2.0 would treat any object in that view as a pod, so other kinds use view
- * names that they ignore.
- */
+/** Agents request pods with `network`, Nodes with `neighbours`, and other kinds with `routes`. */
 const networkViews = new Set<string | null>(['network', 'neighbours', 'routes', 'names']);
 
 /** Authorization of this view must use the same query. */

@@ -54,7 +54,6 @@ export class BlobNodes {
         const query = { nodeName, path: `${agentBlobsPath}/inventory`, body, timeoutMs: inventoryMs };
         return [[nodeName, (await askAgent(this.#upstreams, query)) as BlobInventory]];
       } catch (error) {
-        // This includes agents of releases before 1.0.0.
         this.#logger.debug({ nodeName, error: errorMessage(error) }, 'failed to list the image blobs of a node');
         return [];
       }
@@ -85,7 +84,7 @@ export class BlobNodes {
       try {
         return (await askAgent(this.#upstreams, { nodeName, path: '/images/pruned', body, timeoutMs: inventoryMs })) as string[];
       } catch (error) {
-        // This includes agents of releases before 1.1.0. A slow removal continues on the node.
+        // A slow removal continues on the node.
         this.#logger.debug({ nodeName, error: errorMessage(error) }, 'failed to remove pruned images from a node');
         return references;
       }

@@ -41,7 +41,7 @@ export const emptyCatalog: Catalog = { versions: [], blobs: [], removed: [] };
 
 export const blobsOf = ({ images }: Version): BlobDescriptor[] => images.flatMap(({ config, layers }) => [config, ...layers]);
 
-/** When a person imports the same image through a release before 1.1.0, that keeps the mark, and changes only the time. */
+/** Releases before 1.1.0 kept the mark when a person imported the same image, and changed only the time. */
 export const buildOf = ({ build, importedAtMs }: Version): Version['build'] => (build?.atMs === importedAtMs ? build : undefined);
 
 export const totalBytes = (blobs: readonly BlobDescriptor[]): number => blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);

@@ -50,7 +50,7 @@ export async function beginImport(context: NamespaceContext, body: unknown): Pro
     const reserved = wanted.map((blob) => reservation(cleaned, blob, inventories, nowMs));
     const next = withBlobs(cleaned, reserved, quotaBytes);
     if (reserved.every(({ receivers }) => receivers.length > 0)) return next;
-    throw serviceUnavailable('no node can store the image: each is not ready, is low on disk space, or runs an earlier release');
+    throw serviceUnavailable('no node can store the image: each is not ready or is low on disk space');
   });
 
   return wanted.flatMap(({ digest }) => {

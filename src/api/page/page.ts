@@ -44,7 +44,7 @@ export class Dashboard {
     if (this.#provider.isThere && (name === 'openid' || name === 'openid/callback')) return this.#provider.serve(exchange);
     const nodes = sourcesOf(originsOfNodes(this.#store.local));
     if (await this.#files.serve(exchange, name === 'terminal' ? 'terminal.html' : name, nodes)) return;
-    // All other paths are dashboard views, including `ingresses.networking.k8s.io`. Files of earlier builds are gone.
+    // All other paths are dashboard views, including `ingresses.networking.k8s.io`. A missing file is not one.
     const isFile = /^[^/]+\.(css|js|svg)$/.test(name) && !exchange.header('accept').includes('text/html');
     if (isFile || !(await this.#files.serve(exchange, 'index.html', nodes))) throw unknownResource();
   }

@@ -125,7 +125,7 @@ export class QuorumNotifier extends Reconciler {
 
     let alert = this.#alert;
     for (const answer of await Promise.allSettled(survivors.map((other) => other.alert(signal)))) {
-      // It may run a release before 1.0.0. A duplicate is better than silence.
+      // A duplicate is better than silence.
       if (answer.status === 'rejected') logger.debug({ error: answer.reason }, "failed to read another node's quorum alert");
       else if (answer.value) alert = withDeliveriesOf(alert, answer.value);
     }

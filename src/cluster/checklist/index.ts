@@ -102,7 +102,7 @@ function networkOf({ config: { nodeIp, nodeExternalIp }, host: { network } }: Ne
 
 async function askHost(api: Api, { name, verdict }: MemberView) {
   const asked = verdict === 'dead' ? undefined : api.askAgent({ nodeName: name, path: '/firewall', timeoutMs: agentTimeoutMs });
-  // The item names the nodes that did not answer. Those of releases before 1.2.0 never do.
+  // The item names the nodes that did not answer.
   const answer = (await asked?.catch(() => undefined)) as { deniesByDefault?: boolean } | undefined;
   return { name, hasFirewall: answer?.deniesByDefault };
 }

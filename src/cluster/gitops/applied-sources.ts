@@ -27,7 +27,7 @@ export interface InventoryObject extends ObjectName {
   resource: Resource;
   /** The UID of the object that the manifest was applied to. */
   uid?: string;
-  /** Whether a source created the object with that UID. Unknown after a crash, or in an inventory of release 0.2.0. */
+  /** Whether a source created the object with that UID. Missing if unknown, as after a crash. */
   isCreated?: boolean;
   /** The store revision at which the object entered an inventory. */
   addedAt?: number;
@@ -71,10 +71,7 @@ export interface AppliedSource {
   /** Whether all of it is applied. */
   isDone: boolean;
   objects: InventoryObject[];
-  /**
-   * The objects that wait to be pruned. They are not in `objects`, where a leader of release 0.2.0 would delete them without
-   * confirmation.
-   */
+  /** The objects that wait to be pruned. */
   dropped: DroppedObject[];
   provenance?: Provenance;
   /** The errors, each with its location. */
@@ -98,7 +95,7 @@ export function appliedSources(store: StoreReader): Inventory[] {
   return store.list(inventories.prefix).records.map((record) => ({ source: decode(record), revision: record.modRevision }));
 }
 
-/** Release 0.2.0 has no `dropped`: it marks such objects as `leaving`. */
+/** Release 0.2.0 stored no `dropped`, and marked such objects as `leaving`. Pruning must not depend on a migration, so this reads both. */
 type StoredSource = Omit<AppliedSource, 'objects' | 'dropped'> & {
   objects: (InventoryObject & { leaving?: true })[];
   dropped?: DroppedObject[];

@@ -36,7 +36,7 @@ export function pruneHandlers(store: ClusterStore, clock: Clock): Handlers<'GET 
       const isWithdrawn = (await confirmationRecord.write(store, undefined, signal, modRevision)) !== undefined;
       throw refused(
         isWithdrawn
-          ? 'nothing was pruned: the leader is busy or runs an older release. Run the command again'
+          ? 'nothing was pruned: the leader is busy. Run the command again'
           : 'pruning is still in progress: kontiki status shows what is left',
       );
     },

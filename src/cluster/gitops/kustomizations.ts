@@ -76,7 +76,6 @@ export function joinKustomizations(dirScan: DirectoryScan, kustomizations: Reado
   }
 }
 
-/** A leader of a release up to 0.2.0 refuses this form, and keeps the objects. */
 export const bundled = (files: ReadonlyMap<string, Buffer>): Buffer =>
   Buffer.from(JSON.stringify({ inputs: [...files].map(([path, content]) => [path, content.toString('base64')]) }));
 

@@ -22,10 +22,7 @@ export interface SavedFile {
   /** Its parent directories, which distinguish a removed file from an unmounted disk. */
   folders: readonly string[];
   pause?: Pause;
-  /**
-   * The file now belongs to a kustomization or chart, and is not a source. The record stays, paused, since a leader of a release
-   * up to 0.2.0 would prune at once.
-   */
+  /** The file now belongs to a kustomization or chart, and is not a source. Its record stays, paused. */
   isAbsorbed?: true;
   /** Compressed, in base64. */
   content: string;

@@ -269,7 +269,7 @@ export class HistoryReconciler {
       } catch (error) {
         signal.throwIfAborted();
         this.#options.logger.debug({ peer, error }, 'failed to fetch history from a node; retrying');
-        // An early build of 0.1.0 has no history, so it is not asked again.
+        // A node whose history directory is unusable refuses, and is not asked again.
         if (errorCode(error) !== 'MemberRefused') continue;
       }
       this.#toAsk = this.#toAsk?.filter((other) => other !== peer);

@@ -20,7 +20,7 @@ const timeoutMs = 10_000;
 /** A slower response serves the next caller. */
 const waitMs = 500;
 
-/** A node that does not respond keeps its last report. One of a release before 1.1.0 has none. */
+/** A node that does not respond keeps its last report. */
 export function reachCollector({ nodeName, own, peers, ask, clock, logger }: ReachSources): () => Promise<NodeReach[]> {
   const reports = new Map<string, HistoryReach | undefined>();
   let askedMs = Number.NEGATIVE_INFINITY;

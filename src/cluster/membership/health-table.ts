@@ -103,4 +103,4 @@ function withoutExpected(view: NodeHealthView, restart: PlannedRestart | undefin
 }
 
 const isBack = ({ incarnation }: NodeHealthView, restart: PlannedRestart) =>
-  restart.incarnation !== undefined && incarnation !== undefined && incarnation > restart.incarnation;
+  incarnation !== undefined && incarnation > restart.incarnation;

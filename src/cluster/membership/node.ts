@@ -175,7 +175,7 @@ export class OwnMembership {
 
   /** Returns the members to connect to. */
   async #becomeMember(self: MemberRecord, join: Joining | undefined): Promise<Member[]> {
-    const { config, identity, paths, host } = this.#options;
+    const { config, identity, paths, state, host } = this.#options;
     const known = readSavedMembers(host.files, paths.members);
     if (identity.member && known) return known;
     let members: Member[] = [{ id: self.id, addresses: self.addresses, nodeName: self.nodeName }];
@@ -190,7 +190,9 @@ export class OwnMembership {
       }
       const networks = host.network.subnets();
       const routes = foreignRoutes(config, host.network);
-      members = await this.#joiner.join({ address, token, self, networks, routes, ask: this.ask, random: host.random });
+      const isTooOldAt = (at: string) => state.peer.call('isTooOldAt', at);
+      const { random } = host;
+      members = await this.#joiner.join({ address, token, self, networks, routes, ask: this.ask, isTooOldAt, random });
     } else if (!identity.member) {
       identity.founder = true;
     }

@@ -3,7 +3,7 @@
 import type { Api } from '../../api/types.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
-import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
+import { type MemberRecord, memberFlags, type ProgramFacts } from '../../records/cluster-records.ts';
 import type { PartContext } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
 import type { StateReplica } from '../state/state-replica.ts';
@@ -55,10 +55,9 @@ export async function ownRecord(
     apiPort: config.api.port,
     incarnation: identity.incarnation,
     log,
-    ownKeysOnly: true,
+    ...memberFlags,
     followsKeys: true,
     program: node.programFacts(),
-    knowsWitness: true,
     memoryBytes: node.memoryBytes(),
   };
 }

@@ -6,7 +6,7 @@
 
 import { decodeJson } from '../../lib/text/bytes.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import { type DowntimeHost, downtimeClocks } from '../../peer/downtime.ts';
+import { type DowntimeHost, uptimeFileOf } from '../../peer/downtime.ts';
 import { RecordSet } from '../../records/record.ts';
 import type { ClusterStore, StoreReader, StoreRecord } from '../../store/types.ts';
 
@@ -16,8 +16,8 @@ export const restartGraceMs = 30_000;
 export interface PlannedRestart {
   /** The wall time until which the node's silence is expected. */
   untilMs: number;
-  /** The incarnation that has stopped (see Identity). Undefined for a worker of an early build of 0.1.0, which deletes the record itself. */
-  incarnation?: number | undefined;
+  /** The incarnation that has stopped (see Identity). */
+  incarnation: number;
   /** Not stored. Only wall clocks say that the restart is over, so the node may count as dead, but not yet as fenced. */
   seemsOver?: true;
 }
@@ -55,7 +55,7 @@ export function plannedRestartOf(
 
 export async function announceRestart(
   store: ClusterStore,
-  { nodeName, incarnation }: { nodeName: string; incarnation?: number | undefined },
+  { nodeName, incarnation }: { nodeName: string; incarnation: number },
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
@@ -67,14 +67,8 @@ export async function announceRestart(
  * twice may keep running (src/host/linux/perl/lease-guard.pl). Returns the announcement's result.
  */
 export async function announceStop<T>(awayFile: string, host: DowntimeHost, announce: () => Promise<T>): Promise<T> {
-  const ends = downtimeClocks(host, awayFile).map(({ file, nowMs }) => ({ file, untilMs: nowMs() + restartGraceMs }));
+  const untilMs = Math.floor(host.bootClock.monotonicMs()) + restartGraceMs;
   const answer = await announce();
-  for (const { file, untilMs } of ends) host.files.write(file, String(untilMs));
+  host.files.write(uptimeFileOf(awayFile), String(untilMs));
   return answer;
-}
-
-/** Called by workers of early builds of 0.1.0 when they are back. */
-export async function clearPlannedRestart(store: ClusterStore, nodeName: string, signal: AbortSignal): Promise<void> {
-  const record = plannedRestartRecords.at(nodeName);
-  if (record.get(store)) await record.write(store, undefined, signal);
 }

@@ -42,7 +42,7 @@ export async function workerPeerPart(
   const unused = () => Promise.reject(new NodeError('NoVoter', 'a worker node does not participate in Raft'));
   const peer = new PeerThread(
     {
-      ...commonPeerOptions(config, identity, paths, Number(host.files.read(paths.awayFile) ?? 0)),
+      ...commonPeerOptions(config, identity, paths),
       raftDir: undefined,
       durable: { index: 0, term: 0 },
     },

@@ -44,7 +44,7 @@ export class KeyAdministration {
   async replaceAll(signal: AbortSignal): Promise<boolean> {
     const { store, clock } = this.#options;
     await store.barrier(signal);
-    this.#requireRotationSupport();
+    this.#requireAllStarted();
     const { value: current, unchanged } = rotationRecord.read(store);
     // Otherwise the leader would start over, with nothing gained.
     if (!current || current.step === 'tokens') {
@@ -61,7 +61,7 @@ export class KeyAdministration {
   async removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<StolenNodeReport> {
     const { store, administration, clock } = this.#options;
     await store.barrier(signal);
-    this.#requireRotationSupport(name);
+    this.#requireAllStarted(name);
     const member = memberNamed(store, name);
     if (!member && sinceMs === undefined) {
       const names = membersIn(store).map(({ nodeName }) => nodeName);
@@ -78,16 +78,15 @@ export class KeyAdministration {
     return { message, isReplaced: await this.#replaced(signal), ...known };
   }
 
-  /** A node of a release before 0.2.0 would keep certificates of the old CA, and reject those of the new one. */
-  #requireRotationSupport(except?: string): void {
+  /** A node that has never started cannot follow the rotation. */
+  #requireAllStarted(except?: string): void {
     const behind = membersIn(this.#options.store).filter((one) => !one.followsKeys && !isWitness(one) && one.nodeName !== except);
     if (behind.length === 0) return;
     const names = behind.map(({ nodeName }) => nodeName).join(', ');
-    const what = `cannot rotate keys while ${names} run${behind.length === 1 ? 's' : ''} an older release, or never started`;
-    const meanwhile =
-      except === undefined ? '' : `. To remove the node immediately: kontiki member remove ${except}; then upgrade and`;
+    const what = `cannot rotate keys while ${names} ${behind.length === 1 ? 'has' : 'have'} never started`;
+    const meanwhile = except === undefined ? '' : `. To remove the node immediately: kontiki member remove ${except}; then`;
     const again = except === undefined ? '' : ` run: kontiki member remove ${except} --stolen --since TIME`;
-    throw new NodeError('MemberRefused', `${what}: upgrade or start them first, see kontiki upgrade status${meanwhile}${again}`);
+    throw new NodeError('MemberRefused', `${what}: start or remove them first${meanwhile}${again}`);
   }
 
   /** Whether the leader has rotated the keys within the command's timeout. */

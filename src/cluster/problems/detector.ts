@@ -9,7 +9,7 @@ import type { Facts } from './facts.ts';
 export interface StateDetector {
   /** Completes "… could not be checked". */
   name: string;
-  /** The first part of its problems' IDs. Prefer a released one: after a rollback, 1.0 never resolves alerts of other areas. */
+  /** The first part of its problems' IDs. After a rollback, alerts of an area that the previous release lacks never resolve. */
   area: string;
   /** The resources of its problems' objects. */
   resources: readonly Resource[];
@@ -19,7 +19,7 @@ export interface StateDetector {
 /** May ask agents. Runs on request with the caller's permissions, and each minute on the leader if there is a receiver. */
 export interface SearchDetector {
   name: string;
-  /** See `StateDetector`, and `storedId` in ../alert-record.ts. */
+  /** See `StateDetector`. */
   area: string;
   search(scope: SearchScope, sources: Sources): Promise<Problem[]>;
 }

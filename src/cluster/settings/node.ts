@@ -29,7 +29,7 @@ export class SettingsWatcher {
   readonly #stop: () => void;
   #now: ClusterPart;
   /** The object's settings, including backup settings that this node's file overrides. */
-  #object: Omit<SettingsUpdate, 'loadBalancer'> = { held: [] };
+  #object: Omit<SettingsUpdate, 'loadBalancer' | 'builtIns' | 'ingress'> = { held: [] };
   #held: readonly ClusterSection[] = [];
   #overridden: readonly string[] = [];
   #ignored: readonly string[] = [];

@@ -34,13 +34,11 @@ export function workerSettingsPart(
   const writeBackupTarget = backupTargetWriter(node);
   let latest: SettingsUpdate | undefined;
   node.updates(({ settings }) => {
-    if (!settings) return;
     latest = settings;
     const { now, held } = workerReport(config, settings);
     agent.balanceAt((now.loadBalancer ?? config.loadBalancer).addresses);
     agent.trustProxies((now.ingress ?? config.ingress).trustedProxies);
-    // A control-plane node of a release before 1.0.0 does not know the setting.
-    if (settings.builtIns) node.disableBuiltIns(disabledBuiltIns(now.builtIns));
+    node.disableBuiltIns(disabledBuiltIns(now.builtIns));
     const note = held.includes('backup') ? { backup: now.backup, backupOfFiles: settings.backupOfFiles } : undefined;
     writeBackupTarget(note);
   });

@@ -91,10 +91,10 @@ export const appliedSections = (held: readonly ClusterSection[], file: ClusterPa
 
 export function workerReport(
   file: ClusterPart,
-  update: SettingsUpdate = { held: [], loadBalancer: file.loadBalancer },
+  update: SettingsUpdate = { held: [], loadBalancer: file.loadBalancer, builtIns: file.builtIns, ingress: file.ingress },
 ): SettingsReport {
   const held = appliedSections(update.held, file, update.backupOfFiles);
-  const { loadBalancer, backup, builtIns = file.builtIns, ingress = file.ingress } = update;
+  const { loadBalancer, backup, builtIns, ingress } = update;
   const api = onlyInFile(file, 'api') as NodeConfig['api'];
   const received: Partial<ClusterPart> = { api, loadBalancer, builtIns, ingress, ...(backup && { backup }) };
   const known = clusterSections.flatMap((name) => {

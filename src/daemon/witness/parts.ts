@@ -25,7 +25,7 @@ import { createPeer, type Peer, type RaftOptions } from '../../peer/peer.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { quorumContact } from '../../peer/quorum-contact.ts';
 import { readAck } from '../../peer/voter-relay.ts';
-import { type AskPeer, decodeAnswer, encodeQuestion, readQuestion } from '../../rpc/questions.ts';
+import { type AskPeer, decodeAnswer, encodeQuestion, helloAnswer, readQuestion } from '../../rpc/questions.ts';
 import type { RpcClient } from '../../rpc/table.ts';
 import type { Transport } from '../../transport/types.ts';
 import type { Scope } from '../role.ts';
@@ -202,7 +202,7 @@ export function questionsPart({ identity, transport, peer, remote, memberList, h
   transport.onAsk(async (from, request) => {
     switch (readQuestion(request)?.type) {
       case 'hello':
-        return encode({ type: 'hello', knowsWitness: true });
+        return encode(helloAnswer);
       case 'logged':
         return encode({ type: 'logged', index: peer.gossip.loggedBy(from) });
       case 'progress': {

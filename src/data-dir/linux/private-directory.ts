@@ -1,6 +1,5 @@
 /**
- * Restricts a data directory to its owner. It holds keys, pods' Secrets, and unauthenticated sockets. Releases before 0.2.0 did so
- * only when they created it themselves.
+ * Restricts a data directory to its owner. It holds keys, pods' Secrets, and unauthenticated sockets.
  */
 
 import { chmodSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';

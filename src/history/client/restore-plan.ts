@@ -30,14 +30,14 @@ export interface Restoration extends HistoryMoment {
   steps: RestoreStep[];
   /** Additional notes, one sentence each. */
   notes: string[];
-  /** Conflicts with objects created since. Releases before 0.2.0 omit this. */
+  /** Conflicts with objects created since. */
   clashes?: Clash[];
   /** The PVCs that do not get their former data back; the notes say why. */
   withoutData?: string[];
-  /** The last backup of each of them that has one. Releases before 1.2.0 omit this. */
+  /** The last backup of each of them that has one. */
   backups?: ClaimBackup[];
-  /** Deleted objects that are not recreated. Releases before 1.0.0 omit this. */
+  /** Deleted objects that are not recreated. */
   skipped?: Skipped[];
-  /** Changes with the steps' effect. Releases that cannot execute them omit this. */
+  /** Changes with the steps' effect. */
   plan?: string;
 }

@@ -32,8 +32,6 @@ export interface InformerCacheOptions<T extends KubeObject> extends Selection {
   readonly logger: Logger;
   /** The resource's CRD may be deleted. That is no fault, and may last forever. */
   readonly isOptional?: boolean;
-  /** A control plane of a release before 1.2.0 forbids the request. That is no fault either. */
-  readonly mayBeForbidden?: boolean;
 }
 
 export interface Change<T> {
@@ -125,7 +123,7 @@ export class InformerCache<T extends KubeObject> {
         if (!lost) this.#version = undefined;
         // The watch may end before it has sent the deletions. The server answers 404 only after a barrier.
         if (this.#lacksCrd(error)) for (const object of this.all()) this.#remove(object);
-        const isExpected = (error instanceof StatusError && error.code === 410) || this.#isUnavailable(error);
+        const isExpected = (error instanceof StatusError && error.code === 410) || this.#lacksCrd(error);
         // A watch that resumes gives no sign of its success.
         if (isExpected) this.#health.succeeded();
         else if (!lost) this.#health.failed(error);
@@ -308,14 +306,10 @@ export class InformerCache<T extends KubeObject> {
     return this.#options.isOptional === true && isReason(failure, 'NotFound');
   }
 
-  #isUnavailable(failure: unknown): boolean {
-    return this.#lacksCrd(failure) || (this.#options.mayBeForbidden === true && isReason(failure, 'Forbidden'));
-  }
-
   /** Jittered exponential backoff, so that many caches do not reconnect at once. */
   async #pause(failure: unknown, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#options;
-    const bound = backoffMs(this.#failures, retryMsMin, this.#isUnavailable(failure) ? missingRetryMsMax : retryMsMax);
+    const bound = backoffMs(this.#failures, retryMsMin, this.#lacksCrd(failure) ? missingRetryMsMax : retryMsMax);
     this.#failures = Math.min(this.#failures + 1, 10);
     try {
       await delay(clock, retryDelayMs(bound, failure, random), signal);

@@ -101,7 +101,7 @@ export class WatchBundles<T extends KubeObject> {
     while (loose.length > 0) void this.#watchTogether(loose.splice(0, watchedObjectsMax));
   }
 
-  /** Never rejects. A server of a release before 0.2.0 rejects the request, and all watches then keep their old ones. */
+  /** Never rejects. If the server refuses the request, the watches keep their old ones. */
   async #watchTogether(candidates: readonly Member[]): Promise<void> {
     const { clock, random, logger, resource } = this.#options;
     const request = newRequest();

@@ -14,14 +14,14 @@ export type Signal = (typeof signals)[number];
 /** An absolute amount (bytes, inodes, PIDs), a fraction of the capacity from 0 to 1, or the default for a signal of the disk. */
 export type Amount = { units: number } | { share: number } | { defaultOf: SpaceSignal };
 
-/** The defaults of the kubelet, and of Kontiki up to 1.2.0. */
+/** The defaults of the kubelet. */
 export const kubeletShares = { 'nodefs.available': 0.1, 'imagefs.available': 0.15 };
 export type SpaceSignal = keyof typeof kubeletShares;
 
 const defaultShare = 0.05;
 /** The minimum leaves time to evict a fast writer before the cluster state runs out of space. */
 const [defaultBytesMin, defaultBytesMax] = [2 ** 30, 10 * 2 ** 30];
-/** A very small disk cannot spare the minimum. With this share, volumes stop where 1.1.0 began to evict. */
+/** A very small disk cannot spare the minimum. */
 const defaultShareMax = 1 / 8;
 
 /** The default threshold of a disk. It never exceeds the kubelet's. */

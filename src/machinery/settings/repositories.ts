@@ -18,7 +18,6 @@ export interface RepositoryConfig {
   path: string;
   /** The Secret, as NAMESPACE/NAME. */
   secret?: string;
-  /** The mode has no default in the schema: a default would be copied into ClusterSettings, where releases up to 0.2.0 refuse the key. */
   prune?: PruneMode;
 }
 

@@ -147,12 +147,7 @@ export class IngressServer {
       // Loaded lazily, to save memory on nodes without Ingresses.
       (await import('./default-certificate.ts')).defaultCertificate(join(dataDir, 'ingress-default.pem'), clock);
     this.#haproxy = new Haproxy({ ...options, defaultCertificate, currentServers: () => this.#currentServers() });
-    this.#definitions = new Informer({
-      ...options,
-      resource: customResourceDefinitions,
-      networkOnly: true,
-      mayBeForbidden: true,
-    });
+    this.#definitions = new Informer({ ...options, resource: customResourceDefinitions, networkOnly: true });
     const custom = { ...options, definitions: this.#definitions, onChange: this.#onChange };
     this.#gateways = new GatewayObjects(custom);
     this.#traefik = new TraefikObjects(custom);

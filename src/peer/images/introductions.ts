@@ -2,8 +2,7 @@
  * Introduces the workers of a large cluster to each other. They have no links (src/records/links.ts), but one may have an image
  * that another needs. The requester asks a control-plane node, which has links to all. That node has the others admit the
  * requester as a transport guest, and sends it their addresses. Their traffic then passes through no other node.
- * Nodes are looked up by name, when their Nodes list the image, or else by the image. The requester waits only briefly. Nodes of
- * releases before 0.2.0 ignore these frames.
+ * Nodes are looked up by name, when their Nodes list the image, or else by the image. The requester waits only briefly.
  */
 
 import type { Random } from '../../lib/random.ts';

@@ -26,7 +26,7 @@ export interface Waiting {
 /** The record in the replicated state. */
 export interface AlertRecord {
   alerts: Alert[];
-  /** Pending alerts, so that a new leader need not start over. Releases before 0.2.0 do not write it. */
+  /** Pending alerts, so that a new leader need not start over. */
   waiting?: Waiting[];
   /** The leader's receivers, without their secrets, and their delivery errors. */
   receivers: { name: string; problem?: string }[];

@@ -148,7 +148,7 @@ export interface BackupState {
   makers: BackupNode[];
   turn?: BackupLeaseRecord;
   last?: LastBackup;
-  /** The series of the volumes that have a backup. Releases up to 1.1.0 omit this. */
+  /** The series of the volumes that have a backup. Missing if there are none. */
   volumeIds?: string[];
   /** Missing until the operator has chosen. */
   key?: BackupKey;

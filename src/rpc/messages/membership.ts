@@ -2,7 +2,7 @@
 
 import type { QuorumLoss } from '../../machinery/diagnosis/quorum-loss.ts';
 import type { PodPath } from '../../machinery/network/pod-paths.ts';
-import type { CaRecord, MemberRecord, SettingsRecord, Wanted } from '../../records/cluster-records.ts';
+import type { MemberRecord, SettingsRecord, Wanted } from '../../records/cluster-records.ts';
 import type { SettingsUpdate } from './settings.ts';
 import type { UpgradeSpec } from './upgrade.ts';
 
@@ -47,10 +47,7 @@ export interface MemberPath {
 }
 
 export interface MemberPaths {
-  /**
-   * Missing while the member sends no heartbeats, or runs a release up to 0.2.0. In a large cluster, only the paths to control-plane
-   * nodes.
-   */
+  /** Missing while the member sends no heartbeats. In a large cluster, only the paths to control-plane nodes. */
   paths?: MemberPath[];
   /** Why the node cannot send pod traffic to other sites, with the fix. */
   podNetworkProblem?: string;
@@ -59,17 +56,14 @@ export interface MemberPaths {
 export interface MemberView extends MemberPaths {
   name: string;
   id: string;
-  /**
-   * 'client': a worker, which holds no log; earlier releases use this word too. 'joining': will hold the log, but is not a Raft
-   * member yet.
-   */
+  /** 'client': a worker, which holds no log. 'joining': will hold the log, but is not a Raft member yet. */
   role: 'leader' | 'voter' | 'learner' | 'client' | 'joining';
   /** It only votes: no pods, no state, no API. */
   witness?: true;
   verdict: 'alive' | 'suspect' | 'dead';
   wanted: Wanted;
   addresses: string[];
-  /** Missing in responses of early builds of 0.1.0. */
+  /** Missing in a list that was read from `members.json`. */
   apiPort?: number;
   /** Entries behind the leader; null when no leader has responded. */
   lag: number | null;
@@ -89,23 +83,17 @@ export interface TokenView {
   nodesLeft?: number;
 }
 
-export interface ClusterFacts {
-  settings: SettingsRecord;
-  authority: CaRecord;
-}
-
 /** The current members. `index` is a committed log entry that is at least as new as this list. */
 export interface MemberUpdate {
   /** Omitted by releases before 1.1.0. */
   adoptedDefaults?: string[];
   index: number;
   members: Pick<MemberRecord, 'id' | 'addresses' | 'nodeName' | 'log'>[];
-  /** Changes when this node needs a new certificate: see caMark. Releases before 0.2.0 omit this and the next field. */
+  /** Changes when this node needs a new certificate: see caMark. */
   authority?: string;
   /** The id of the key that signs service account tokens, for the agent. */
   tokenKey?: string;
-  /** Omitted by releases without ClusterSettings. */
-  settings?: SettingsUpdate;
+  settings: SettingsUpdate;
   /** Missing if there has been no upgrade. */
   upgrade?: UpgradeSpec;
 }

@@ -19,10 +19,8 @@ export interface SettingsUpdate {
   /** The sections that the cluster sets. */
   held: readonly ClusterSection[];
   loadBalancer: { addresses: string[] };
-  /** Omitted by releases before 1.0.0. */
-  builtIns?: NodeConfig['builtIns'];
-  /** Omitted by releases up to 1.2.0. */
-  ingress?: NodeConfig['ingress'];
+  builtIns: NodeConfig['builtIns'];
+  ingress: NodeConfig['ingress'];
   /** Missing if it contains a secret: the worker then requests it when it has volumes to back up. */
   backup?: NodeConfig['backup'];
   /** See fileDecidesBackup in src/cluster/settings/plan.ts. */

@@ -21,7 +21,6 @@ export const fencingGuards: GuardedFile[] = [
         'if (isDead(to)) return this.#sendGrant(to, number);',
       ],
       ['an early grant has the full length', '- (this.#leaseClock.monotonicMs() - this.#confirmed.atMs)', ''],
-      ['a grant outlasts the wait of an earlier release', 'this.#options.othersWaitMs()', 'fencedAfterMs'],
     ],
   ),
   guarded(

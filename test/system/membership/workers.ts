@@ -170,7 +170,6 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     const facts = await relay.facts(signal);
     assert.not.match(JSON.stringify(facts), /PRIVATE KEY/);
     for (const [method, path, body] of [
-      ['GET', '/cluster'],
       ['POST', '/tokens', { ttlMs: 60_000 }],
       ['POST', '/kubeconfig'],
       ['POST', '/members/promote', { name: `peer-${worker}` }],

@@ -190,7 +190,8 @@ test('the CA certificate is renewed after five years, without breaking existing 
   const self = { id: 'two', nodeName: 'two', addresses: ['/ip4/10.0.0.2/tcp/7420'], apiAddress: '10.0.0.2', apiPort: 6443 };
   const ask = async (_: string, request: Uint8Array) => ({ from: 'one', answer: await service.answer('one', 'two', request) });
   assert.is(
-    (await joinCluster({ random: systemRandom, address: '10.0.0.1:7420', token, self, ask })).length,
+    (await joinCluster({ random: systemRandom, address: '10.0.0.1:7420', token, self, ask, isTooOldAt: async () => false }))
+      .length,
     2,
     'a token of before is good',
   );

@@ -19,6 +19,11 @@ export function heartbeat(peer: string, sequence: number, change: Partial<Heartb
     usage: { cpuMilli: 50, memoryBytes: 5e7, load1: 0.25 },
     agentReady: true,
     heardMs: {},
+    stateHashes: [],
+    leaseMs: 0,
+    syncMs: 0,
+    diskLow: false,
+    reachesAll: false,
     ...change,
   };
 }

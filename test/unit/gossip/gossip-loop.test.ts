@@ -1,9 +1,9 @@
 /** What a peer does about nodes that gossip declares dead. */
 
+import { unpack } from 'msgpackr';
 import * as assert from 'uvu/assert';
 import { GossipLoop } from '../../../src/gossip/gossip-loop.ts';
 import { decodeHeartbeat, encodeHeartbeat, type Heartbeat } from '../../../src/gossip/index.ts';
-import { earlierWaitMs, fencedAfterMs } from '../../../src/gossip/lease.ts';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import type { PeerThreadOptions } from '../../../src/peer/peer-protocol.ts';
 import type { GossipHandler, Transport } from '../../../src/transport/types.ts';
@@ -59,21 +59,6 @@ function loop(connected: string[], more: Partial<PeerThreadOptions> = {}, agentR
     hear(peer, encodeHeartbeat(heartbeat(peer, sequence, change)), 'b');
   return { clock, gossip, again, pass, heard, greetings, fences, fenced, reports };
 }
-
-test('after an announced restart the agent counts as ready until it had its time to start', async () => {
-  const reported: boolean[] = [];
-  const { gossip, pass } = loop([], { agentExpectedUntilMs: new ManualClock().wallMs() + 20_000 }, reported);
-  await pass(19_000);
-  assert.equal([...new Set(reported)], [true]);
-  await pass(3_000);
-  assert.is(reported.at(-1), false);
-  await gossip.stop();
-
-  const without = loop([], {}, reported);
-  await without.pass(1_000);
-  assert.is(reported.at(-1), false);
-  await without.gossip.stop();
-});
 
 test('a node that gossip declares dead despite a live link is reconnected now and then', async () => {
   const { gossip, again, pass } = loop(['b']);
@@ -143,19 +128,24 @@ test('a node that greets over its new link is alive, before gossip has reached i
   await Promise.all([gossip.stop(), other.gossip.stop()]);
 });
 
-test('the wait that a voter advertises counts while its heartbeats arrive; for others the minimum counts', async () => {
-  const { gossip, heard, pass } = loop(['b', 'c']);
-  assert.is(gossip.shortestWaitMs([]), fencedAfterMs);
-  heard('b', 1, { fencedAfterMs });
-  assert.is(gossip.shortestWaitMs(['b']), fencedAfterMs);
-  assert.is(gossip.shortestWaitMs(['b', 'c']), earlierWaitMs, 'nobody has heard c');
-  heard('c', 1, {});
-  assert.is(gossip.shortestWaitMs(['b', 'c']), earlierWaitMs, 'c has an earlier release');
-  // An earlier release declares no node dead for 2.5 s, and then waits for 4 s.
-  await pass(1_500);
-  assert.is(gossip.shortestWaitMs(['b']), 5_000, 'b may have started anew with an earlier release, right after it was heard');
-  await pass(2_000);
-  assert.is(gossip.shortestWaitMs(['b']), earlierWaitMs, 'or later');
+test('a witness that is too old counts as dead until it shows a later release', async () => {
+  const { gossip, heard, pass, again } = loop(['b']);
+  for (let sequence = 1; sequence < 60; sequence++) {
+    heard('b', sequence, { version: '1.2.0' });
+    await pass(500);
+  }
+  assert.equal([gossip.isTooOld('b'), gossip.isDead('b'), again], [true, true, []]);
+
+  heard('b', 1, { version: '1.3.0', incarnation: 2 });
+  assert.equal([gossip.isTooOld('b'), gossip.isDead('b')], [false, false]);
+  await gossip.stop();
+});
+
+test('heartbeats have the fields that 1.3.0 needs', async () => {
+  const { gossip, greetings } = loop(['b']);
+  gossip.greet('b');
+  const { fencedAfterMs, overLinks } = unpack(greetings[0]!.subarray(2));
+  assert.equal([fencedAfterMs, overLinks], [6_000, true]);
   await gossip.stop();
 });
 
@@ -175,13 +165,11 @@ test('the fencing of a dead node is reported at once, not with the next heartbea
 
 test('a voter’s report on earlier leaders counts in its own term, from when it was received', async () => {
   const { clock, gossip, heard, pass } = loop(['b']);
-  heard('b', 1, { quorum: { votes: true, term: 5, formerLeaderMs: 300 } });
+  heard('b', 1, { quorum: { votes: true, term: 5, logged: 0, formerLeaderMs: 300 } });
   const atMs = clock.monotonicMs() - 300;
   await pass(100);
   assert.is(gossip.formerLeaderAtMs('b', 5), atMs);
   assert.is(gossip.formerLeaderAtMs('b', 6), undefined, 'it may still hear the leader of term 5');
-  heard('b', 2, { quorum: { votes: true, term: 6 } });
-  assert.is(gossip.formerLeaderAtMs('b', 6), undefined, 'it has an earlier release');
   await gossip.stop();
 });
 

@@ -9,10 +9,10 @@ import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
 import { heartbeat } from './cluster.ts';
 
-test('heartbeats go over links, unless a living member has none or a release that takes them by gossipsub only', () => {
+test('heartbeats go over links, unless a living member has none', () => {
   const connected = ['b'];
   const dead = new Set<string>();
-  const last = new Map<string, Heartbeat>([['b', heartbeat('b', 1, { overLinks: true })]]);
+  const last = new Map<string, Heartbeat>();
   const sent: string[] = [];
   const received: string[] = [];
   const router = new HeartbeatRouter({
@@ -42,12 +42,6 @@ test('heartbeats go over links, unless a living member has none or a release tha
   assert.equal(sent, []);
   assert.equal(received.splice(0), ['a 7,8 a']);
   connected.push('c');
-  beat();
-  assert.equal(sent.splice(0), ['gossipsub'], 'c is back, and has not said what it takes');
-  last.set('c', heartbeat('c', 1, {}));
-  beat();
-  assert.equal(sent.splice(0), ['gossipsub'], 'c has an earlier release');
-  last.set('c', heartbeat('c', 2, { overLinks: true }));
   beat();
   assert.is(received.length, 1);
   router.receive('b', Uint8Array.of(1, 7, 8));
@@ -91,7 +85,6 @@ test('in a large cluster workers are answered by members that hold the log, and 
     return router;
   };
   const holder = routerOf('a');
-  last.set('b', heartbeat('b', 1, { overLinks: true }));
   const beat = () =>
     holder.send(({ answeredEveryMs, stateHashes }) => Uint8Array.of(answeredEveryMs && stateHashes?.length === 0 ? 2 : 1));
   beat();
@@ -106,7 +99,7 @@ test('in a large cluster workers are answered by members that hold the log, and 
   sent = [];
   byGossipsub('w5', Uint8Array.of(0), 'b');
   await clock.advance(100);
-  assert.equal(sent, ['with it to w5', 'w5: 2'], 'one that does not know yet that it is heard over the link');
+  assert.equal(sent, ['with it to w5', 'w5: 2'], 'one that lacks a link to another node');
   assert.equal([holder.everyMs(), holder.intervalOf('b'), holder.intervalOf('w3')], [500, 500, 1_000]);
 
   const worker = routerOf('w3');
@@ -118,11 +111,6 @@ test('in a large cluster workers are answered by members that hold the log, and 
   assert.equal(['w3', 'b'].map(timeout), [true, false], 'a worker that is late keeps its connection');
   worker.start();
   assert.equal(['a', 'w4'].map(timeout), [true, false], 'and so does a busy leader');
-
-  sent = [];
-  last.set('w4', heartbeat('w4', 1, {}));
-  beat();
-  assert.equal(sent, ['gossipsub'], 'w4 has an earlier release, which takes no answers');
   worker.stop();
   holder.stop();
 });

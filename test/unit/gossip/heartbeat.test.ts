@@ -14,10 +14,9 @@ test('a heartbeat survives encoding', () => {
   const more = heartbeat('a', 8, {
     stateHashes: [{ index: 1000, hash: '0f'.repeat(16) }],
     leaseMs: 3_500,
-    fencedAfterMs: 5_200,
     syncMs: 2,
     reachesAll: true,
-    quorum: { votes: true, term: 4, leader: 'b', formerLeaderMs: 250 },
+    quorum: { votes: true, term: 4, leader: 'b', logged: 9, formerLeaderMs: 250 },
     badLinks: { b: { failure: 'loss', amount: 0.05 } },
   });
   assert.equal(plain(decodeHeartbeat(encodeHeartbeat(more))), plain(more));

@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert';
-import { earlierWaitMs, FencingLease, fencedAfterMs, leaseMs } from '../../../src/gossip/lease.ts';
+import { FencingLease, fencedAfterMs, leaseMs } from '../../../src/gossip/lease.ts';
 import { abortable } from '../../../src/lib/async/deferred.ts';
 import { RepeatingTask } from '../../../src/lib/async/repeating-task.ts';
 import { alignedClock } from '../../../src/lib/time/aligned-clock.ts';
@@ -18,7 +18,6 @@ function pair() {
     dead: false,
     confirming: [] as (() => void)[],
     slow: false,
-    othersWaitMs: fencedAfterMs,
     isKnown: true,
     isAnswered: false,
     /** When voters last heard from the leader of an earlier term. */
@@ -47,7 +46,6 @@ function pair() {
         return world.network;
       },
       isDead: (peer) => peer === 'b' && world.dead,
-      othersWaitMs: () => world.othersWaitMs,
       heartbeatMs: () => 500,
       isAnswered: () => world.isAnswered,
       formerLeaderAtMs: (peer, term) => (term === world.term ? world.formerLeaderAtMs[peer] : undefined),
@@ -89,7 +87,7 @@ test('on the clock of a daemon, each heartbeat takes one request along and none 
       id: 'b',
       consensus: { status: () => ({ role: 'follower', term: 1, leader: 'a' }), confirmLeadership: async () => undefined },
       send: () => ++counts.requests > 0,
-      ...{ isDead: () => false, isAlone: () => isAlone, othersWaitMs: () => fencedAfterMs, heartbeatMs: () => heartbeatMs },
+      ...{ isDead: () => false, isAlone: () => isAlone, heartbeatMs: () => heartbeatMs },
       ...{ clock, onError: assert.unreachable as never },
     });
     const run = () => {
@@ -229,31 +227,12 @@ test('a node that is unreachable for three seconds, and found again within two m
   await end();
 });
 
-test('no grant lasts longer than every other voter would wait for it as the next leader', async () => {
-  const { clock, world, a, b, end } = pair();
-  world.othersWaitMs = earlierWaitMs;
-  await clock.advance(10_000);
-  for (const fencingLease of [a, b]) assert.is(fencingLease.remainingMs(), 3_800);
-  world.othersWaitMs = fencedAfterMs;
-  await clock.advance(500);
-  for (const fencingLease of [a, b]) assert.is(fencingLease.remainingMs(), leaseMs);
-  await end();
-});
-
-test('nodes of earlier releases accept the grant that they know, and theirs is understood', async () => {
-  const { world, clock, a, b, end } = pair();
-  const sent: Uint8Array[] = [];
+test('a grant without a duration, as a leader of 1.3.0 sends it, lasts 3.8 s', async () => {
+  const { clock, b, end } = pair();
   const receive = b.receive.bind(b);
-  b.receive = (from, frame) => {
-    sent.push(frame);
-    // Their grants have five bytes.
-    if (frame.byteLength === 5) receive(from, frame);
-  };
+  b.receive = (from, frame) => receive(from, frame.subarray(0, 5));
   await clock.advance(10_000);
-  assert.is(b.remainingMs(), earlierWaitMs - 200);
-  assert.ok(sent.some(({ byteLength }) => byteLength > 5));
-  assert.ok(a.remainingMs() > b.remainingMs());
-  world.network = false;
+  assert.is(b.remainingMs(), 3_800);
   await end();
 });
 

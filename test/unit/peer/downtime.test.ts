@@ -8,16 +8,15 @@ import { test } from '../../support/uvu.ts';
 /** A daemon whose predecessor has announced a downtime of `leftMs`. */
 function restarted(leftMs: number) {
   const clock = new ManualClock();
-  const disk = new Map([['away', `${clock.wallMs() + leftMs}`]]);
+  const disk = new Map([['away.uptime', `${clock.monotonicMs() + leftMs}`]]);
   const files = {
     read: (path: string) => disk.get(path),
     exists: (path: string) => disk.has(path),
     replace: (path: string, content: string) => void disk.set(path, content),
     remove: (path: string) => void disk.delete(path),
   } as Files;
-  const onLease = downtimeEnder({ clock, bootClock: clock, files }, { awayFile: 'away', aloneFile: 'alone' }, silentLogger);
-  const uptimeLeft = () => Number(disk.get('away.uptime')) - clock.monotonicMs();
-  return { disk, files, onLease, uptimeLeft, left: () => Number(disk.get('away')) - clock.wallMs() };
+  const onLease = downtimeEnder({ bootClock: clock, files }, { awayFile: 'away', aloneFile: 'alone' }, silentLogger);
+  return { disk, files, onLease, left: () => Number(disk.get('away.uptime')) - clock.monotonicMs() };
 }
 
 test('the first lease shortens the downtime, and nothing prolongs it', () => {
@@ -44,7 +43,7 @@ test("the only voter's downtime ends when it gets a second voter", () => {
 
 test("the daemon's own announcement stays", () => {
   const { disk, onLease, left } = restarted(30_000);
-  disk.set('away', `${Number(disk.get('away')) + 1}`);
+  disk.set('away.uptime', `${Number(disk.get('away.uptime')) + 1}`);
   onLease(4_000);
   assert.is(left(), 30_001);
 });
@@ -56,14 +55,6 @@ test('on a full disk the file is removed', () => {
   };
   onLease(4_000);
   assert.equal([...disk.keys()], []);
-});
-
-test("an earlier release's downtime goes on by uptime, unless the clock has stepped back", () => {
-  const { onLease, uptimeLeft } = restarted(25_000);
-  assert.is(uptimeLeft(), 25_000);
-  onLease(4_000);
-  assert.is(uptimeLeft(), 12_000);
-  assert.not(restarted(3_600_000).disk.has('away.uptime'));
 });
 
 test.run();

@@ -29,7 +29,7 @@ test.after(() => {
 
 const fetched = (path: string) => new Promise<IncomingMessage>((resolve) => get({ socketPath, path }, resolve));
 
-test('a client of node:http, as in agents of earlier releases, gets the lease again and again', async () => {
+test('a client of node:http gets the lease again and again', async () => {
   for (let count = 0; count < 3; count++) assert.equal(await json(await fetched('/lease')), { remainingMs: 4_321 });
   assert.is((await fetched('/leases')).resume().statusCode, 404);
 });
@@ -55,7 +55,7 @@ test('a client that gives up cancels the barrier', async () => {
   await canceled.promise;
 });
 
-test('an HTTP/1.0 response ends its connection, which the lease guards of 1061250c and e16c4e04 wait for', async () => {
+test('an HTTP/1.0 response ends its connection, which old lease guards wait for', async () => {
   const connection = await linuxSockets.dial(socketPath);
   connection.write('GET /lease HTTP/1.0\r\n\r\n');
   assert.match(await text(connection), '{"remainingMs":4321}');

@@ -89,6 +89,7 @@ export class MemoryNetwork {
       handleStream: (service, handler) => void own.services.set(service, handler),
       ask: async (address, request) => ({ from: address, answer: await askMember(address, request) }),
       askMember,
+      isTooOldAt: async () => false,
       onAsk(handler) {
         own.onAsk = handler;
       },

@@ -47,7 +47,7 @@ test('a relay does not hide a direct link that has failed, unless the member has
   assert.not.ok(lost('office'));
 });
 
-test('member list names each path that is not plain, and claims nothing of dead members or earlier releases', () => {
+test('member list names each path that is not plain, and claims nothing of dead members or silent ones', () => {
   const records = [member('a'), member('b'), member('old'), member('w', 'witness')];
   const views: Record<string, Partial<NodeHealthView>> = {
     a: {

@@ -42,9 +42,9 @@ test('a node that joined the control plane after the list was made is admitted, 
   assert.is(asked.length, 4);
 });
 
-test('nodes of the first release do not support the query, and trust every member', () => {
+test('only a clear answer counts', () => {
   const answer = (value: object) => holdsAnswer(Buffer.from(JSON.stringify(value)));
-  assert.ok(answer({ type: 'refused', message: 'malformed request' }));
+  assert.not(answer({ type: 'refused', message: 'malformed request' }));
   assert.ok(answer({ type: 'holds', holds: true }));
   assert.not(answer({ type: 'holds', holds: false }));
   assert.equal(JSON.parse(Buffer.from(holdsQuestion('x')).toString()), { type: 'holds', peer: 'x' });

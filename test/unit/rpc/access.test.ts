@@ -19,81 +19,79 @@ import { test } from '../../support/uvu.ts';
 import { storeOfOne } from '../cluster/state/single-node-store.ts';
 
 /**
- * Columns: root on a control-plane node; root on a worker; an administrator through the API; a control-plane peer; a restricted worker; an
- * unrestricted worker (of an earlier release); a witness. `own`: only about itself. `-`: not served.
+ * Columns: root on a control-plane node; root on a worker; an administrator through the API; a control-plane peer; a worker;
+ * a witness. `own`: only about itself. `-`: not served.
  */
 const matrix = `
-GET /access                     yes  refuse  yes  yes  -    yes  -
-GET /problems                   yes  relay   yes  yes  yes  yes  yes
-GET /alerts                     yes  relay   yes  yes  yes  yes  yes
-GET /authority                  yes  local   -    yes  -    yes  -
-GET /backup-settings            yes  local   -    yes  -    yes  -
-GET /checklist                  yes  relay   yes  yes  yes  yes  yes
-GET /cluster                    yes  -       -    yes  -    yes  -
-GET /cluster/backups            yes  -       -    yes  yes  yes  yes
-GET /cluster/facts              -    -       -    yes  yes  yes  -
-GET /cluster/members            yes  -       -    own  own  yes  yes
-GET /defaults                   yes  refuse  yes  yes  -    yes  -
-GET /manifests/prune            yes  refuse  yes  yes  -    yes  -
-GET /cluster/quorum-alert       yes  -       -    yes  -    yes  -
-GET /members                    yes  relay   yes  yes  yes  yes  yes
-GET /cluster/vip                yes  -       -    yes  -    yes  -
-GET /past/reach                 yes  -       -    yes  -    yes  -
-GET /past/files                 yes  -       -    yes  -    yes  -
-GET /rotation                   yes  refuse  yes  yes  -    yes  -
-GET /settings                   yes  local   -    yes  -    yes  -
-GET /status                     yes  local   yes  yes  -    yes  -
-GET /tokens                     yes  refuse  yes  yes  -    yes  -
-GET /upgrade                    yes  relay   yes  yes  yes  yes  yes
-POST /access/add                yes  refuse  yes  yes  -    yes  -
-POST /access/renew              yes  refuse  yes  yes  -    yes  -
-POST /access/revoke             yes  refuse  yes  yes  -    yes  -
-POST /addresses/check           yes  refuse  yes  yes  -    yes  -
-POST /alerts/test               yes  refuse  yes  yes  -    yes  -
-POST /backup                    yes  local   -    yes  -    yes  -
-POST /backup/resume             yes  refuse  yes  yes  -    yes  -
-POST /backup/target             yes  refuse  yes  yes  -    yes  -
-POST /cluster/ask               yes  -       -    yes  own  yes  own
-POST /cluster/away              yes  -       -    yes  own  yes  -
-POST /cluster/backup-settings   yes  -       -    yes  own  yes  -
-POST /cluster/backups           yes  -       -    yes  own  yes  -
-POST /cluster/certificate       -    -       -    yes  yes  yes  -
-POST /cluster/failing-loops     yes  -       -    yes  own  yes  -
-POST /cluster/log               yes  -       -    yes  own  yes  -
-POST /cluster/program           yes  -       -    yes  -    yes  own
-POST /cluster/record            yes  -       -    yes  own  yes  -
-POST /cluster/serves            yes  -       -    yes  own  yes  -
-POST /defaults/adopt            yes  refuse  yes  yes  -    yes  -
-POST /kubeconfig                yes  refuse  yes  yes  -    yes  -
-POST /manifests/prune           yes  refuse  yes  yes  -    yes  -
-POST /members/add               yes  refuse  yes  yes  -    yes  -
-POST /members/auto              yes  refuse  yes  yes  -    yes  -
-POST /members/demote            yes  refuse  yes  yes  -    yes  -
-POST /members/promote           yes  refuse  yes  yes  -    yes  -
-POST /members/remove            yes  refuse  yes  yes  -    yes  -
-POST /past/file                 yes  -       -    yes  -    yes  -
-POST /restore/nodes             yes  refuse  -    yes  -    yes  -
-POST /rotation                  yes  refuse  yes  yes  -    yes  -
-POST /sealing-keys              yes  refuse  yes  yes  -    yes  -
-POST /service-account-keys      yes  refuse  yes  yes  -    yes  -
-POST /snapshot                  yes  refuse  yes  yes  own  yes  -
-POST /tokens                    yes  refuse  yes  yes  -    yes  -
-POST /tokens/revoke             yes  refuse  yes  yes  -    yes  -
-POST /upgrade                   yes  refuse  yes  yes  -    yes  -
-POST /upgrade/change            yes  refuse  yes  yes  -    yes  -
-POST /upgrade/file              yes  -       -    yes  yes  yes  yes
-POST /upgrade/part              yes  refuse  yes  yes  -    yes  -
-POST /usage                     yes  refuse  -    yes  -    yes  -
-POST /what-if                   yes  refuse  -    yes  -    yes  -
-POST /why                       yes  refuse  -    yes  -    yes  -
-GET /unknown                    -    -       -    -    -    -    -
+GET /access                     yes  refuse  yes  yes  -    -
+GET /problems                   yes  relay   yes  yes  yes  yes
+GET /alerts                     yes  relay   yes  yes  yes  yes
+GET /authority                  yes  local   -    yes  -    -
+GET /backup-settings            yes  local   -    yes  -    -
+GET /checklist                  yes  relay   yes  yes  yes  yes
+GET /cluster/backups            yes  -       -    yes  yes  yes
+GET /cluster/facts              -    -       -    yes  yes  -
+GET /cluster/members            -    -       -    own  own  -
+GET /defaults                   yes  refuse  yes  yes  -    -
+GET /manifests/prune            yes  refuse  yes  yes  -    -
+GET /cluster/quorum-alert       yes  -       -    yes  -    -
+GET /members                    yes  relay   yes  yes  yes  yes
+GET /cluster/vip                yes  -       -    yes  -    -
+GET /past/reach                 yes  -       -    yes  -    -
+GET /past/files                 yes  -       -    yes  -    -
+GET /rotation                   yes  refuse  yes  yes  -    -
+GET /settings                   yes  local   -    yes  -    -
+GET /status                     yes  local   yes  yes  -    -
+GET /tokens                     yes  refuse  yes  yes  -    -
+GET /upgrade                    yes  relay   yes  yes  yes  yes
+POST /access/add                yes  refuse  yes  yes  -    -
+POST /access/renew              yes  refuse  yes  yes  -    -
+POST /access/revoke             yes  refuse  yes  yes  -    -
+POST /addresses/check           yes  refuse  yes  yes  -    -
+POST /alerts/test               yes  refuse  yes  yes  -    -
+POST /backup                    yes  local   -    yes  -    -
+POST /backup/resume             yes  refuse  yes  yes  -    -
+POST /backup/target             yes  refuse  yes  yes  -    -
+POST /cluster/ask               yes  -       -    yes  own  own
+POST /cluster/away              yes  -       -    yes  own  -
+POST /cluster/backup-settings   yes  -       -    yes  own  -
+POST /cluster/backups           yes  -       -    yes  own  -
+POST /cluster/certificate       -    -       -    yes  yes  -
+POST /cluster/failing-loops     yes  -       -    yes  own  -
+POST /cluster/log               yes  -       -    yes  own  -
+POST /cluster/program           yes  -       -    yes  -    own
+POST /cluster/record            yes  -       -    yes  own  -
+POST /cluster/serves            yes  -       -    yes  own  -
+POST /defaults/adopt            yes  refuse  yes  yes  -    -
+POST /kubeconfig                yes  refuse  yes  yes  -    -
+POST /manifests/prune           yes  refuse  yes  yes  -    -
+POST /members/add               yes  refuse  yes  yes  -    -
+POST /members/auto              yes  refuse  yes  yes  -    -
+POST /members/demote            yes  refuse  yes  yes  -    -
+POST /members/promote           yes  refuse  yes  yes  -    -
+POST /members/remove            yes  refuse  yes  yes  -    -
+POST /past/file                 yes  -       -    yes  -    -
+POST /restore/nodes             yes  refuse  -    yes  -    -
+POST /rotation                  yes  refuse  yes  yes  -    -
+POST /sealing-keys              yes  refuse  yes  yes  -    -
+POST /service-account-keys      yes  refuse  yes  yes  -    -
+POST /snapshot                  yes  refuse  yes  yes  own  -
+POST /tokens                    yes  refuse  yes  yes  -    -
+POST /tokens/revoke             yes  refuse  yes  yes  -    -
+POST /upgrade                   yes  refuse  yes  yes  -    -
+POST /upgrade/change            yes  refuse  yes  yes  -    -
+POST /upgrade/file              yes  -       -    yes  yes  yes
+POST /upgrade/part              yes  refuse  yes  yes  -    -
+POST /usage                     yes  refuse  -    yes  -    -
+POST /what-if                   yes  refuse  -    yes  -    -
+POST /why                       yes  refuse  -    yes  -    -
+GET /unknown                    -    -       -    -    -    -
 `;
 
 const members: Record<string, Partial<MemberRecord>> = {
-  peer: { log: 'held', ownKeysOnly: true },
-  restricted: { log: 'none', ownKeysOnly: true },
-  unrestricted: { log: 'none' },
-  witness: { log: 'witness', ownKeysOnly: true },
+  peer: { log: 'held' },
+  worker: { log: 'none' },
+  witness: { log: 'witness' },
 };
 
 /** A request that every call reads as being about this node. Its ID is its name. */

@@ -136,16 +136,6 @@ test('a peer ignores an objection that was made against another instance, and gi
   assert.equal(refusals, []);
 });
 
-test('a member of an earlier release keeps its connection when it presents another certificate', async () => {
-  const identity = await generateIdentity();
-  const earlier = await bareNode(await generateIdentity());
-  const connection = await (await bareNode(identity)).dial(earlier.getMultiaddrs());
-  const guard = await guardOf(identity, { connectionsOf: () => [connection] });
-
-  assert.is(await guard.check({ peer: 'earlier', fingerprint: 'new', ip: undefined, port: undefined }), undefined);
-  assert.is(connection.status, 'open');
-});
-
 async function guardOf({ privateKey }: Identity, more: Partial<ConstructorParameters<typeof CloneGuard>[0]>) {
   const { key } = readIdentity(privateKey);
   const { cert } = await identityCertificate(key);

@@ -31,6 +31,7 @@ test('a link takes the connection that the other side opens while its own dial w
       dialed.resolve();
       return new Promise(() => undefined);
     },
+    admits: async () => true,
     abortAll: () => undefined,
     onChange: () => undefined,
   });
@@ -51,6 +52,7 @@ async function dialsOf(member: { lost: number; allowsLongSilence: boolean }): Pr
     allowsLongSilence: () => member.allowsLongSilence,
     existing: () => undefined,
     dial: () => Promise.reject(new Error(`dial ${++dials} is refused`)),
+    admits: async () => true,
     abortAll: () => undefined,
     onChange: () => undefined,
   });

@@ -15,7 +15,7 @@ export interface CertificateRecord {
   node?: string;
   /** The signing CA (`caId`), if known. */
   authority?: string;
-  /** When it was recorded: before it was handed out, or at first use if a release before 0.2.0 issued it. */
+  /** When it was recorded: before it was handed out, or at first use if its purpose is 'seen'. */
   knownMs: number;
   untilMs: number;
   /** Last use, with a resolution of one hour. */
@@ -83,7 +83,7 @@ export const isTrusted = ({ purpose, knownMs }: CertificateRecord, lostMs: numbe
 export const isRecordExpired = ({ knownMs, untilMs }: CertificateRecord, nowMs: number) =>
   nowMs > untilMs + Math.min(retentionMsMax, Math.max(day, untilMs - knownMs));
 
-/** Total lifetime. For a certificate from a release before 0.2.0 only the expiry is known. */
+/** Total lifetime. For one that was recorded at its first use, only the expiry is known. */
 export const lifeMs = ({ purpose, knownMs, untilMs }: CertificateRecord) => (purpose === 'seen' ? lifeMsMax : untilMs - knownMs);
 
 /** Estimates from its validity period when an unrecorded certificate was issued. */

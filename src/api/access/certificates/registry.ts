@@ -197,7 +197,7 @@ export class CertificateRegistry {
     return this.#revokeWhere(({ id }) => ids.includes(id), signal);
   }
 
-  /** Revokes all of a user's certificates, including unrecorded ones from releases before 0.2.0. Returns how many were known. */
+  /** Revokes all of a user's certificates, including unrecorded ones. Returns how many were known. */
   async revokeName(name: string, signal?: AbortSignal): Promise<number> {
     // A clock that is behind must neither undo an earlier revocation nor miss the certificates that were issued since.
     const earliestMs = Math.max(this.#clock.wallMs(), this.#marks.get(name)?.record.beforeMs ?? 0);

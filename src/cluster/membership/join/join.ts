@@ -16,6 +16,7 @@ import type { Member } from '../../../peer/peer-protocol.ts';
 import {
   isWitness,
   type MemberRecord,
+  memberFlags,
   memberRecords,
   nodeNameRecords,
   settingsRecord,
@@ -25,22 +26,22 @@ import { createToken, formatToken, hashOf, hashOfCa, joinProof, parseToken, same
 import { knownAmong } from '../../../records/links.ts';
 import { caOf } from '../../../records/pki.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
-import type { AskPeer } from '../../../rpc/questions.ts';
+import { type AnswerTo, type AskPeer, helloAnswer } from '../../../rpc/questions.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
+import { isTooOld, tooOldText, upgradeFix } from '../../../transport/oldest-release.ts';
 import { rangeProblems, routeProblems } from '../cidrs.ts';
 import { controlPlaneSize } from '../control-plane-size.ts';
 import { membersOf } from '../member-list.ts';
 import { multiaddrOf } from '../multiaddr.ts';
 import { isExpired } from './tokens.ts';
 
-/** What a joining node reports about itself. Early builds of 0.1.0 omit its networks and routes. */
-type Newcomer = Omit<MemberRecord, 'id'> & { networks?: readonly Network[]; routes?: readonly Route[] };
+/** What a joining node reports about itself. */
+type Newcomer = Omit<MemberRecord, 'id'> & { version?: string; networks?: readonly Network[]; routes?: readonly Route[] };
 
 type JoinRequest = { type: 'hello' } | { type: 'join'; tokenId: string; nonce: string; member: Newcomer; proof: string };
 
 type JoinAnswer =
-  /** Releases before 0.2.0 do not announce witness support. */
-  | { type: 'hello'; knowsWitness?: true }
+  | AnswerTo<'hello'>
   | { type: 'admitted'; members: Member[]; caHash: string; proof: string }
   | { type: 'refused'; message: string };
 
@@ -56,6 +57,8 @@ export interface JoinOptions {
   networks?: readonly Network[];
   routes?: readonly Route[];
   ask: AskPeer;
+  /** See Transport. */
+  isTooOldAt: (address: string) => Promise<boolean>;
   random: Random;
 }
 
@@ -63,8 +66,6 @@ const wrongToken = 'the join token is invalid; create a new one on a member with
 const usedToken =
   'the join token has no uses left; create a new one for each node: kontiki member add, ' +
   'or one for N nodes: kontiki token create --nodes N';
-
-const tooOldForWitness = `a witness requires release ${version} on all nodes: upgrade them first`;
 
 const apiPortUsual = 6443;
 const networksMax = 100;
@@ -77,18 +78,18 @@ export async function joinCluster({
   networks = [],
   routes = [],
   ask,
+  isTooOldAt,
   random,
 }: JoinOptions): Promise<Member[]> {
   const token = parseToken(text);
   const multiaddr = multiaddrOf(address);
   try {
     const { from, answer: greeting } = await ask(multiaddr, encode({ type: 'hello' }));
-    const { knowsWitness } = decodeJson<{ knowsWitness?: true }>(greeting);
-    if (isWitness(self) && !knowsWitness) throw new NodeError('JoinRefused', `${address}: ${tooOldForWitness}`);
     const nonce = randomBytes(random, 16).toString('hex');
     const secretHash = hashOf(token.secret);
     const { id: _id, ...record } = self;
-    const member: Newcomer = { ...record, networks: networks.slice(0, networksMax), routes: routes.slice(0, networksMax) };
+    const reach = { networks: networks.slice(0, networksMax), routes: routes.slice(0, networksMax) };
+    const member: Newcomer = { ...record, ...memberFlags, version, ...reach };
     const proof = joinProof('newcomer', secretHash, self.id, from, nonce, JSON.stringify(member));
     const reply = await ask(multiaddr, encode({ type: 'join', tokenId: token.id, nonce, member, proof }));
     if (reply.from !== from) throw new NodeError('JoinRefused', `the identity of ${address} changed during the join`);
@@ -99,6 +100,13 @@ export async function joinCluster({
     const expected = joinProof('member', secretHash, self.id, from, nonce, content);
     if (!sameProof(expected, answer.proof) || answer.caHash.slice(0, 32) !== token.caHash) {
       throw new NodeError('JoinRefused', `${address} is not a member of the cluster that issued this token`);
+    }
+
+    // A member that names no version shows its release only now that it knows this node. A witness never does.
+    const contact = answer.members.find(({ id, log }) => id === from && !isWitness({ log }));
+    if (contact && decodeJson<AnswerTo<'hello'>>(greeting).version === undefined && (await isTooOldAt(multiaddr))) {
+      const undo = `Then join again, or run on a member: kontiki member remove ${self.nodeName}`;
+      throw new NodeError('JoinRefused', `${tooOldText(contact.nodeName)}: ${upgradeFix}. ${undo}`);
     }
     return answer.members;
   } catch (error) {
@@ -141,7 +149,7 @@ export class JoinService {
     } catch {
       return encode(refused('malformed request'));
     }
-    if (request.type === 'hello') return encode({ type: 'hello', knowsWitness: true });
+    if (request.type === 'hello') return encode(helloAnswer);
     if (request.type !== 'join' || !isMember(request.member)) return encode(refused('malformed request'));
     return encode(await this.#admit(ownId, from, request));
   }
@@ -158,19 +166,15 @@ export class JoinService {
       const why = token.expiresMs < nowMs ? 'has expired' : "was created on a node whose clock was ahead of this member's";
       return refused(`the join token ${why}; create a new one on a member with: kontiki token create`);
     }
-    const { nodeName, addresses, apiAddress, apiPort, incarnation, ownKeysOnly } = request.member;
+    const { nodeName, addresses, apiAddress, apiPort, incarnation, log } = request.member;
+    if (seemsTooOld(request.member)) return refused(`${tooOldText('this host')}: install ${version} on it, then join again`);
     const misplaced = misplacement(store, from, request.member) ?? wrongFamily(store, request.member);
     if (misplaced) return refused(misplaced);
-    if (!ownKeysOnly && membersIn(store).every((member) => member.ownKeysOnly)) {
-      return refused(`this host runs an older release than the cluster: install release ${version} first`);
-    }
-    const unfit = witnessProblem(membersIn(store), from, request.member);
+    const unfit = isWitness({ log }) && secondWitness(membersIn(store), from);
     if (unfit) return refused(unfit);
-    const { knowsWitness, log } = request.member;
     const kept = {
       ...(token.forWorkers && !isWitness({ log }) && { wanted: 'client' as const }),
-      ...(ownKeysOnly && { ownKeysOnly }),
-      ...(knowsWitness && { knowsWitness }),
+      ...memberFlags,
       ...(isWitness({ log }) && { log }),
     };
     const member = { id: from, nodeName, addresses, apiAddress, apiPort, incarnation, ...kept };
@@ -246,24 +250,21 @@ function wrongFamily(store: StoreReader, { apiAddress, log }: Newcomer): string 
   return familyProblem(settings, apiAddress);
 }
 
-/** Why a cluster with these members cannot admit the node `id`: it, or they, do not support witnesses. Pure. */
-export function witnessProblem(
-  members: readonly MemberRecord[],
-  id: string,
-  { log, knowsWitness }: Pick<MemberRecord, 'log' | 'knowsWitness'>,
-): string | undefined {
-  const others = members.filter((member) => member.id !== id);
-  const present = others.find(isWitness);
-  if (!isWitness({ log })) {
-    const isOld = present !== undefined && !knowsWitness;
-    return isOld ? `this host runs an older release without witness support: install release ${version} first` : undefined;
-  }
-  if (present) {
-    const fix = `if it is lost, run on a member: kontiki member remove ${present.nodeName}`;
-    return `the cluster already has a witness, ${present.nodeName}, and needs only one; ${fix}`;
-  }
-  const old = others.filter((member) => !member.knowsWitness).map(({ nodeName }) => nodeName);
-  return old.length > 0 ? `${old.join(', ')}: ${tooOldForWitness}` : undefined;
+/**
+ * 1.3.0 names its version only in the build of a single binary, and reports its memory unless it is a witness. An older node that
+ * passes here gets no link.
+ */
+function seemsTooOld({ version: named, program, memoryBytes, log }: Newcomer): boolean {
+  const release = named ?? program?.build;
+  return release === undefined ? memoryBytes === undefined && !isWitness({ log }) : isTooOld(release);
+}
+
+function secondWitness(members: readonly MemberRecord[], id: string): string | undefined {
+  const present = members.find((member) => member.id !== id && isWitness(member));
+  if (!present) return undefined;
+
+  const fix = `if it is lost, run on a member: kontiki member remove ${present.nodeName}`;
+  return `the cluster already has a witness, ${present.nodeName}, and needs only one; ${fix}`;
 }
 
 /** Whether a new node should hold the log from the start, rather than be promoted later. */
@@ -289,8 +290,8 @@ export function isMember(value: unknown): value is Newcomer {
     Number.isInteger(member.apiPort) &&
     (member.incarnation === undefined || Number.isInteger(member.incarnation)) &&
     (member.log === undefined || typeof member.log === 'string') &&
-    (member.ownKeysOnly === undefined || member.ownKeysOnly === true) &&
-    (member.knowsWitness === undefined || member.knowsWitness === true) &&
+    (member.version === undefined || typeof member.version === 'string') &&
+    (member.program?.build === undefined || typeof member.program.build === 'string') &&
     (member.networks === undefined || (Array.isArray(member.networks) && member.networks.length <= networksMax)) &&
     (member.networks ?? []).every(isNetwork) &&
     (member.routes === undefined || (Array.isArray(member.routes) && member.routes.length <= networksMax)) &&

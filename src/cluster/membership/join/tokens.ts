@@ -13,7 +13,7 @@ const expiredKeptMs = 3_600_000;
 const deletedAtOnceMax = 128;
 
 /** Also true for a token issued in the future: a wrong clock made it, and it would last too long. */
-export function isExpired({ expiresMs, ttlMs = Number.POSITIVE_INFINITY }: TokenRecord, nowMs: number): boolean {
+export function isExpired({ expiresMs, ttlMs }: TokenRecord, nowMs: number): boolean {
   return expiresMs < nowMs || isInFuture(expiresMs - ttlMs, nowMs);
 }
 

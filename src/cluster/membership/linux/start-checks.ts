@@ -60,7 +60,7 @@ function portProblems({ nodeIp, peer, api }: NodeConfig): string[] {
   return clashes ? [`api.port and peer.port are both ${api.port}: change one of them`] : [];
 }
 
-/** Whether this node is already a member under this address. It must then still start: early builds of 0.1.0 allowed these addresses. */
+/** Whether this node is already a member under this address. It must then still start with its stored data. */
 function isKnownAs({ dataDir, nodeIp }: NodeConfig, identity: Identity | undefined): boolean {
   if (!identity?.member) return false;
   const members = readSavedMembers(linuxFiles, pathsOf(dataDir).members) ?? [];

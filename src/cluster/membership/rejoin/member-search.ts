@@ -71,7 +71,6 @@ export function memberSearch(options: MemberSearchOptions): Reconciler {
     const { from, answer } = await abortable(ask(address, encodeQuestion({ type: 'ca' }), id), signal);
     if (from !== id) return;
 
-    // Releases before 1.0.0 return no key.
     const caPublicKey = decodeAnswer('ca', answer)?.publicKey;
     if (caPublicKey !== undefined && caPublicKey !== identity.caPublicKey) {
       saveIdentity(host.files, paths, { ...identity, caPublicKey });

@@ -2,7 +2,14 @@
 
 import { errorMessage } from '../../../lib/errors.ts';
 import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
-import { holdsState, isWitness, type MemberRecord, memberRecords, nodeNameRecords } from '../../../records/cluster-records.ts';
+import {
+  holdsState,
+  isWitness,
+  type MemberRecord,
+  memberFlags,
+  memberRecords,
+  nodeNameRecords,
+} from '../../../records/cluster-records.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 
 /** The caller has its own timeout, and retries. */
@@ -26,14 +33,14 @@ export async function replaceMember(
       if (fresh.get(store)) return 'replaced';
       if (!record || record.wanted === 'gone') return 'unknown';
       const name = nodeNameRecords.at(record.nodeName);
-      const { wanted, nodeName, ownKeysOnly, knowsWitness } = record;
+      const { wanted, nodeName } = record;
       // The old identity must leave Raft before its record can go. Until then, only the new identity has the name.
       const gone: MemberRecord = { ...record, nodeName: `${nodeName} (replaced)`, wanted: 'gone' };
       const { addresses, apiAddress, apiPort, incarnation } = next;
       // A worker or witness keeps its role: claiming a lost log must not grant access to the state.
       const log = isWitness(record) ? 'witness' : holdsState(record) ? 'held' : 'none';
       const inherited = { addresses, apiAddress, apiPort, log } as const;
-      const member = { id: next.id, nodeName, ...inherited, wanted, ownKeysOnly, knowsWitness, incarnation };
+      const member = { id: next.id, nodeName, ...inherited, wanted, ...memberFlags, incarnation };
       const conditions = [unchanged, name.read(store).unchanged, fresh.absent()];
       const operations = [old.put(gone), fresh.put(member), name.put(next.id)];
       if ((await store.write({ conditions, operations }, signal)).ok) return 'replaced';

@@ -68,7 +68,7 @@ export class ClusterRelay implements RpcClient {
 
   /** See planned-restart.ts; `incarnation` is that of the stopping daemon. Resolves with the revision of leaveService. */
   async announceAway(nodeName: string, incarnation: number, signal: AbortSignal): Promise<number | undefined> {
-    const body = { nodeName, incarnation, away: true };
+    const body = { nodeName, incarnation, away: true } as const;
     return (await this.call('POST /cluster/away', body, signal)).left;
   }
 

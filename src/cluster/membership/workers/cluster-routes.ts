@@ -10,7 +10,7 @@ import { decodeJson, unpooledBytes } from '../../../lib/text/bytes.ts';
 import { type Clock, delayUnlessAborted } from '../../../lib/time/clock.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
-import { type CaRecord, caKey, isWitness, memberPrefix, settingsKey } from '../../../records/cluster-records.ts';
+import { type CaRecord, caKey, memberPrefix, settingsRecord } from '../../../records/cluster-records.ts';
 import { knownAmong, servingApi } from '../../../records/links.ts';
 import { putOwnFacts, setLogRole, setProgram } from '../../../records/member-record.ts';
 import { signNodeCertificate } from '../../../records/node-certificate.ts';
@@ -29,7 +29,7 @@ import { adoptedRecord } from '../../defaults/record.ts';
 import { orderIn, upgradeRecord } from '../../upgrade/record.ts';
 import { leaveService, returnToService } from '../api-service.ts';
 import { membersOf } from '../member-list.ts';
-import { announceRestart, clearPlannedRestart } from '../planned-restart.ts';
+import { announceRestart } from '../planned-restart.ts';
 
 /** Changes within this time are reported together. */
 const batchIntervalMs = 250;
@@ -50,14 +50,12 @@ export interface ClusterRoutesOptions {
 export function clusterRoutes({ store, applied, asks, ca, settings, client, host, clock }: ClusterRoutesOptions) {
   const members = latestMembers(store);
   const common = latestCommonUpdate(store);
-  const read = <T>(key: string): T => {
-    const found = store.get(key);
-    if (!found) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
-    return decodeJson(found.value);
-  };
   return {
-    'GET /cluster': async () => ({ settings: read(settingsKey), authority: read(caKey) }),
-    'GET /cluster/facts': async () => ({ settings: read(settingsKey), ca: acceptedCas(ca) }),
+    'GET /cluster/facts': async () => {
+      const settings = settingsRecord.get(store);
+      if (!settings) throw new NodeError('NotAMember', 'this node has not joined the cluster yet');
+      return { settings, ca: acceptedCas(ca) };
+    },
     'POST /cluster/certificate': async (request, _signal, caller) => {
       if (!caller) throw new NodeError('MemberRefused', 'only a node may request a node certificate');
       const cert = await signNodeCertificate(ca, request, caller, membersIn(store), host);
@@ -81,11 +79,7 @@ export function clusterRoutes({ store, applied, asks, ca, settings, client, host
       await store.barrier(signal);
       return { done: await setLogRole(store, id, [from], to, signal) };
     },
-    'POST /cluster/away': async ({ nodeName, incarnation, away }, signal) => {
-      if (!away) {
-        await clearPlannedRestart(store, nodeName, signal);
-        return {};
-      }
+    'POST /cluster/away': async ({ nodeName, incarnation }, signal) => {
       await announceRestart(store, { nodeName, incarnation }, clock, signal);
       const member = memberNamed(store, nodeName);
       // The restart is announced even if this fails.
@@ -104,14 +98,12 @@ export function clusterRoutes({ store, applied, asks, ca, settings, client, host
 }
 
 /** Returns the members that a worker must know. Caches the list: after a change, a thousand workers request it at once. */
-function latestMembers(store: ClusterStore): (worker: string | undefined) => Member[] {
+function latestMembers(store: ClusterStore): (worker: string) => Member[] {
   let knownTo: ((worker: string) => Member[]) | undefined;
   watchRecords(store.local, [memberPrefix], () => {
     knownTo = undefined;
   });
   return (worker) => {
-    // Workers of releases before 0.2.0 do not identify themselves, and connect to each other in any cluster.
-    if (worker === undefined) return membersOf(store).filter((member) => !isWitness(member));
     knownTo ??= knownAmong(membersOf(store));
     return knownTo(worker);
   };

@@ -10,7 +10,6 @@ const criticalPercent = 99;
 
 export const stateBudgetDetector: Detector = {
   name: 'state size',
-  // After a rollback, a release before 1.1.0 resolves only the alerts of areas that it knows.
   area: 'disks',
   resources: [],
   detect({ node: { local, stateUsage } }): Problem[] {

@@ -12,6 +12,7 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import { peerAddress } from '../../../lib/net/addresses.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { timeoutSignal } from '../../../lib/time/clock.ts';
+import { askMemberTimeoutMs } from '../../../peer/peer.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
 import type { AskPeer } from '../../../rpc/questions.ts';
@@ -56,9 +57,6 @@ export async function becomeMember(entering: Entering): Promise<Member[]> {
       apiPort: config.api.port,
       incarnation: identity.incarnation,
       log: 'witness',
-      ownKeysOnly: true,
-      followsKeys: true,
-      knowsWitness: true,
     };
     if (reason !== undefined) {
       const strangers = async () => transport.takeStrangers();
@@ -76,7 +74,9 @@ export async function becomeMember(entering: Entering): Promise<Member[]> {
     const joiner = new Joiner(host.clock);
     const refusal = Buffer.from(JSON.stringify({ type: 'refused', message: `${config.nodeName} is not a cluster member yet` }));
     transport.onAsk(async (from, request) => joiner.answer(from, request) ?? refusal);
-    const all = await joiner.join({ address, token, self, networks: host.network.subnets(), ask, random: host.random });
+    const isTooOldAt = (at: string) => transport.isTooOldAt(at, timeoutSignal(host.clock, askMemberTimeoutMs));
+    const networks = host.network.subnets();
+    const all = await joiner.join({ address, token, self, networks, ask, isTooOldAt, random: host.random });
     const holders = all.filter(({ log }) => log !== 'none');
     host.files.write(paths.members, JSON.stringify(holders));
     saveIdentity(host.files, paths, Object.assign(identity, { member: true, witness: true }));

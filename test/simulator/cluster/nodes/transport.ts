@@ -76,6 +76,7 @@ export class SimTransport implements t.Transport {
   readonly connectedGuests = () => [];
   readonly callGuest = () => undefined;
   readonly cloneSighting = () => undefined;
+  readonly isTooOldAt = async () => false;
 
   takeStrangers(): t.Stranger[] {
     const strangers = [...this.#strangers.values()].filter(({ id }) => !this.#members.has(id));

@@ -234,7 +234,7 @@ test('an object whose pod is gone does not keep the others apart', async ({ admi
   await agent.until(() => agent.requests().join(' ') === 'a,b');
 });
 
-test('watches stay as they are with a server of an earlier release', async ({ admin, node, stop }) => {
+test('watches stay as they are with a server that refuses bundles', async ({ admin, node, stop }) => {
   await runPod(admin, 'web', ['a', 'b']);
   const agent = agentOf(node, stop.signal, { isEarlierRelease: true });
   await agent.hold(['a', 'b']);

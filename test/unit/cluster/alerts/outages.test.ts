@@ -214,7 +214,7 @@ test('without a receiver, the leader asks no agent; with one, once a minute', as
   assert.equal([silent.agent.questions, heard.agent.questions], [0, 10]);
 });
 
-test('the alert of a route is stored in an area that 1.0.0 resolves', async () => {
+test('the alert of a route is stored with a prefix', async () => {
   await using web = await site();
   const [alert] = await web.after(4.5, service(labels, 81));
   const stored: AlertRecord = JSON.parse(Buffer.from(web.cluster.store.get('/kontiki/alerts')!.value).toString());

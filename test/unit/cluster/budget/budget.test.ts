@@ -7,7 +7,7 @@ import { MemoryCluster } from '../../api/memory-cluster.ts';
 
 const gibibyte = 2 ** 30;
 
-test('the default budget ignores workers, witnesses and nodes of earlier releases', () => {
+test('the default budget ignores workers, witnesses and nodes of unknown memory', () => {
   const ignored = [
     { nodeName: 'worker', log: 'none', memoryBytes: gibibyte },
     { nodeName: 'witness', log: 'witness', memoryBytes: gibibyte },

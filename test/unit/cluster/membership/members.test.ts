@@ -46,7 +46,7 @@ test('tokens are listed, revoked, and cleaned up well after they have expired', 
   const now = 10 * hour;
   const expiries = { fresh: now + 1, late: now - 1, old: now - hour - 1 };
   for (const [id, expiresMs] of Object.entries(expiries)) {
-    await put(tokenKey(id), encodeRecord({ id, secretHash: 'ab', expiresMs }));
+    await put(tokenKey(id), encodeRecord({ id, secretHash: 'ab', expiresMs, ttlMs: expiresMs }));
   }
   assert.equal(
     listTokens(store, now).map(({ id, expired }) => [id, expired]),
@@ -56,7 +56,8 @@ test('tokens are listed, revoked, and cleaned up well after they have expired', 
       ['old', true],
     ],
   );
-  for (let n = 0; n < 130; n++) await put(tokenKey(`t${n}`), encodeRecord({ id: `t${n}`, secretHash: 'ab', expiresMs: 0 }));
+  for (let n = 0; n < 130; n++)
+    await put(tokenKey(`t${n}`), encodeRecord({ id: `t${n}`, secretHash: 'ab', expiresMs: 0, ttlMs: 0 }));
   const early = (id: string, startMs: number): TokenRecord => ({ id, secretHash: 'ab', expiresMs: startMs + hour, ttlMs: hour });
   await put(tokenKey('early'), encodeRecord(early('early', now + hour / 2)));
   await put(tokenKey('absurd'), encodeRecord(early('absurd', now + 9 * hour)));

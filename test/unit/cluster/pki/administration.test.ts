@@ -75,8 +75,11 @@ const refusal = (attempt: Promise<unknown>) =>
 
 test('while a node cannot take part, nothing is rotated or removed; the stolen node need not take part', async () => {
   const { store, orders, removed } = await cluster({ followsKeys: true }, {}, {});
-  assert.match(await refusal(orders.replaceAll(signal)), /while m1, m2 run an older release/);
-  assert.match(await refusal(orders.removeStolen('m1', undefined, signal)), /while m2 runs an older .*kontiki member remove m1;/);
+  assert.match(await refusal(orders.replaceAll(signal)), /while m1, m2 have never started/);
+  assert.match(
+    await refusal(orders.removeStolen('m1', undefined, signal)),
+    /while m2 has never started.*kontiki member remove m1;/,
+  );
   assert.equal([removed, store.get(rotationRecord.key)], [[], undefined]);
   const { orders: others } = await cluster({ followsKeys: true }, {});
   assert.match((await others.removeStolen('m1', undefined, signal)).message, 'm1 is gone');

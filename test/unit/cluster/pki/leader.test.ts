@@ -131,7 +131,7 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
   await put(encryption.store, caKey, encodeRecord(await createCa(hostWith(clock), 'ca')));
   await put(encryption.store, signingKeysKey, withNewSigningKey());
   await put(encryption.store, secretKey, Buffer.from('password'));
-  await put(encryption.store, tokenKey('t'), encodeRecord({ id: 't', secretHash: '', expiresMs: 0 }));
+  await put(encryption.store, tokenKey('t'), encodeRecord({ id: 't', secretHash: '', expiresMs: 0, ttlMs: 0 }));
   /** How many disks have the key without which the state is lost. */
   const disksWithKey = () => {
     const { clusterKey } = decodeKeys(store.get(encryptionKeysKey)!.value);

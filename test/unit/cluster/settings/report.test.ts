@@ -43,7 +43,13 @@ test('without the daemon the file is shown, and its secrets are not', () => {
 });
 
 test('a worker knows the addresses of services, and of the rest only that the cluster decides', () => {
-  const report = workerReport(file, { held: ['alerts', 'loadBalancer'], loadBalancer: { addresses: ['192.0.2.1'] } });
+  const { builtIns, ingress } = file;
+  const report = workerReport(file, {
+    builtIns,
+    ingress,
+    held: ['alerts', 'loadBalancer'],
+    loadBalancer: { addresses: ['192.0.2.1'] },
+  });
   assert.equal([report.now.alerts, report.now.loadBalancer, report.unheeded], [undefined, { addresses: ['192.0.2.1'] }, []]);
   const shown = withCluster(ofFile, report).filter(({ key }) => key.startsWith('alerts'));
   assert.equal(shown, [{ key: 'alerts', value: undefined, from: 'clustersettings/cluster' }]);

@@ -51,14 +51,13 @@ test('the member feed identifies its caller, so a demoted node receives only its
   const { signal } = new AbortController();
   const asker = async (record: Partial<MemberRecord>) =>
     (await callsOf(record))('GET /cluster/members')?.handle(undefined, signal);
-  assert.equal(await asker({ log: 'none', ownKeysOnly: true }), { worker: 'b' });
-  assert.equal(await asker({ log: 'dismissed', ownKeysOnly: true }), { worker: 'b' });
-  assert.equal(await asker({ log: 'none' }), {}, 'a worker of an earlier release has links to all');
+  assert.equal(await asker({ log: 'none' }), { worker: 'b' });
+  assert.equal(await asker({ log: 'dismissed' }), { worker: 'b' });
 });
 
 test('only a control-plane node may create tokens', async () => {
-  assert.ok((await callsOf({ log: 'held', ownKeysOnly: true }))('POST /tokens'));
-  assert.not.ok((await callsOf({ log: 'none', ownKeysOnly: true }))('POST /tokens'));
+  assert.ok((await callsOf({ log: 'held' }))('POST /tokens'));
+  assert.not.ok((await callsOf({ log: 'none' }))('POST /tokens'));
 });
 
 test.run();

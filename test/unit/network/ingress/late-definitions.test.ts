@@ -66,19 +66,6 @@ test('a proxy lists a kind as soon as its CRD is installed', () =>
     assert.ok(listed.includes(plural));
   }));
 
-test('a control plane that forbids nodes to read CRDs causes no failing loop, and few requests', () =>
-  withDir(async (dir) => {
-    const stop = new AbortController();
-    const { clock, loops, listed, ended } = await idleProxy(dir, forbidding(r.customResourceDefinitions), stop.signal);
-
-    await clock.advance(60_000);
-    const failing = loops.list();
-    stop.abort(new Error('over'));
-    await ended;
-    assert.equal(failing, []);
-    assert.ok(listed.filter((resource) => resource === r.customResourceDefinitions.resource).length <= 3);
-  }));
-
 test('a new agent applies no route while it cannot list a kind that may guard it, and reports that', () =>
   withDir(async (dir) => {
     const stop = new AbortController();

@@ -122,7 +122,7 @@ test('a node with links to all others requests no introduction', async () => {
   assert.is(node('w1').admitted.size, 0);
 });
 
-test('nodes that are unreachable or run an earlier release cause no long wait', async () => {
+test('nodes that are unreachable or silent cause no long wait', async () => {
   const { clock, world, node } = cluster(20);
   world.away.add('w2');
   assert.equal(await node('w1').introductions.guests(['node-w2']), []);

@@ -17,10 +17,12 @@ import {
   caKey,
   encodeRecord,
   type MemberRecord,
+  type memberFlags,
   memberKey,
   settingsKey,
   tokenPrefix,
 } from '../../../../../src/records/cluster-records.ts';
+import { hashOf, joinProof, parseToken } from '../../../../../src/records/join-token.ts';
 import { caOf } from '../../../../../src/records/pki.ts';
 import { encodeKeys, encryptedBy, encryptionKeysKey, firstKeys, Store } from '../../../../../src/store/index.ts';
 import type { ClusterStore } from '../../../../../src/store/types.ts';
@@ -74,6 +76,7 @@ const join = (
     address: '10.0.0.1:7420',
     token,
     self: newcomer,
+    isTooOldAt: async () => assert.unreachable('the member has named its version') as never,
     ask: async (_address, request) => ({ from: answeredBy, answer: await service.answer('founder', newcomer.id, request) }),
   });
 
@@ -120,42 +123,56 @@ test('join credentials and the CA key are encrypted, even if they were stored in
   encryption.close();
 });
 
-test('a witness is admitted once, and only where all know what it is', async () => {
+test('a witness is admitted once', async () => {
   const { store, service } = await cluster();
   const token = await service.issueToken(60_000);
-  const witness = (id: string): MemberRecord => ({ ...member(id, id), log: 'witness', knowsWitness: true });
-  assert.match(await refusal(join(service, token, witness('w'))), /machine-1: a witness requires release .* on all nodes/);
-  const founder = { ...member('founder', 'machine-1'), knowsWitness: true as const };
-  await store.write({ conditions: [], operations: [{ type: 'put', key: memberKey('founder'), value: encodeRecord(founder) }] });
+  const witness = (id: string): MemberRecord => ({ ...member(id, id), log: 'witness' });
   const recorded = (id: string) => decodeJson<MemberRecord>(store.get(memberKey(id))!.value);
   const members = await join(service, token, witness('w'));
   assert.is(members.find(({ id }) => id === 'w')?.log, 'witness');
-  assert.equal([recorded('w').log, recorded('w').knowsWitness], ['witness', true]);
+  assert.is(recorded('w').log, 'witness');
   assert.is((await join(service, token, witness('w'))).length, 2, 'it may not have heard the answer');
   assert.match(await refusal(join(service, token, witness('v'))), /has a witness, w, and needs only one.*member remove w/);
 
-  assert.match(await refusal(join(service, token, member('old', 'old'))), /older release without witness support/);
-  for (const id of ['two', 'three']) await join(service, token, { ...member(id, id), knowsWitness: true });
+  for (const id of ['two', 'three']) await join(service, token, member(id, id));
   assert.equal([recorded('two').log, recorded('three').log], ['held', 'held'], 'it takes the place of no node');
 });
 
-test('a witness asks a member of an earlier release for nothing', async () => {
-  const asked: string[] = [];
-  const ask = async (_address: string, request: Uint8Array) => {
-    asked.push(JSON.parse(Buffer.from(request).toString()).type);
-    return { from: 'founder', answer: Buffer.from('{"type":"hello"}') };
-  };
-  const self: MemberRecord = { ...member('w', 'w'), log: 'witness' };
+test('a node that shows a release before 1.3.0 is refused, and 1.3.0 gets the record that it needs', async () => {
+  const { store, service } = await cluster();
+  const token = parseToken(await service.issueToken(60_000));
+  async function outcome(id: string, shown: object) {
+    const newcomer = { ...member(id, id), ...shown };
+    const proof = joinProof('newcomer', hashOf(token.secret), id, 'founder', 'n', JSON.stringify(newcomer));
+    const request = Buffer.from(JSON.stringify({ type: 'join', tokenId: token.id, nonce: 'n', member: newcomer, proof }));
+    const { type } = decodeJson<{ type: string }>(await service.answer('founder', id, request));
+    const record = store.get(memberKey(id));
+    return [type, record && decodeJson<typeof memberFlags>(record.value).ownKeysOnly];
+  }
+  const binary = (build: string) => ({ memoryBytes: 1, program: { build } });
+
+  assert.equal(await outcome('a', {}), ['refused', undefined]);
+  assert.equal(await outcome('b', binary('1.2.0-0123456789ab')), ['refused', undefined]);
+  assert.equal(await outcome('c', binary('1.3.0-0123456789ab')), ['admitted', true]);
+  assert.equal(await outcome('apt', { memoryBytes: 1, program: {} }), ['admitted', true]);
+  assert.equal(await outcome('witness', { log: 'witness' }), ['admitted', true]);
+});
+
+test('a join through a member that names no version fails if that member is too old', async () => {
   const { service } = await cluster();
-  const joining = joinCluster({
-    random: systemRandom,
-    address: '10.0.0.1:7420',
-    token: await service.issueToken(60_000),
-    self,
-    ask,
-  });
-  assert.match(await refusal(joining), /upgrade them first/);
-  assert.equal(asked, ['hello']);
+  const self = member('new', 'new');
+  async function ask(_address: string, request: Uint8Array) {
+    const isHello = decodeJson<{ type: string }>(request).type === 'hello';
+    return {
+      from: 'founder',
+      answer: isHello ? Buffer.from('{"type":"hello"}') : await service.answer('founder', 'new', request),
+    };
+  }
+  const options = { random: systemRandom, address: '10.0.0.1:7420', token: await service.issueToken(60_000), self, ask };
+
+  const refused = joinCluster({ ...options, isTooOldAt: async () => true });
+  assert.match(await refusal(refused), /^machine-1 runs a release before 1\.3\.0/);
+  assert.is((await joinCluster({ ...options, isTooOldAt: async () => false })).length, 2);
 });
 
 test('joining again with the same identity is harmless', async () => {
@@ -183,7 +200,7 @@ test('a single-node token admits one node, even if two race, and the same node r
   assert.match(await refusal(join(service, token, lucky)), /has no uses left/, 'removed, it is a newcomer');
 });
 
-test('a multi-node token counts its nodes, and one without a limit, as from earlier releases, admits any number', async () => {
+test('a multi-node token counts its nodes, and one without a limit admits any number', async () => {
   const { store, service } = await cluster();
   const counted = await service.issueToken(60_000, 3);
   await join(service, counted, member('two', 'two'));
@@ -263,7 +280,12 @@ test('a node inside the pod or Service CIDRs is rejected, unless the cluster alr
 test('a request to the API port gets the peer port in reply', async () => {
   const { service } = await cluster();
   const ask = () => Promise.reject(new Error('read ECONNRESET'));
-  const asked = { token: await service.issueToken(60_000), self: member('newcomer', 'machine-2'), ask };
+  const asked = {
+    token: await service.issueToken(60_000),
+    self: member('newcomer', 'machine-2'),
+    ask,
+    isTooOldAt: async () => false,
+  };
   assert.match(
     await refusal(joinCluster({ random: systemRandom, ...asked, address: '10.0.0.1:6443' })),
     /6443 is the API server port; use the peer port: 7420/,

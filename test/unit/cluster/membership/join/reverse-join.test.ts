@@ -60,6 +60,7 @@ async function world() {
     joiner
       .join({
         ...{ address: '10.0.0.1:7420', token, self: recordOf('server', ip), random: linuxHost().random },
+        isTooOldAt: async () => false,
         async ask(_address, request, peer) {
           if (peer !== 'home' && failedDials-- > 0) throw new Error('timed out');
           return { from: 'home', answer: await service.answer('home', 'server', request) };

@@ -100,6 +100,8 @@ test('the new identity inherits the name and role, the old one is marked to leav
   assert.equal(recordIn(store, id), {
     ...record(id, 'one', { wanted: 'voter', incarnation: 4, log: 'held' }),
     addresses: record('old', 'one').addresses,
+    ownKeysOnly: true,
+    knowsWitness: true,
   });
   assert.is(Buffer.from(store.get(nodeNameKey('one'))!.value).toString(), JSON.stringify(id));
   finishReplacement(linuxFiles, dataDir, paths, identity, logger);

@@ -43,7 +43,7 @@ async function calls() {
   const asked: unknown[] = [];
   routes['POST /cluster/backup-settings'] = async (body?: unknown) => asked.push(body);
   const signing = clusterRoutes({ store, ca, host: linuxHost() } as never)['POST /cluster/certificate'];
-  const worker = { ...record('w', '10.0.0.9'), log: 'none', ownKeysOnly: true } as const;
+  const worker = { ...record('w', '10.0.0.9'), log: 'none' } as const;
   const call = (name: string, body?: unknown) => {
     const route = authorize({ ...routes, 'POST /cluster/certificate': signing }, name, worker);
     if (!route) throw new Error(`not offered: ${name}`);

@@ -39,6 +39,8 @@ import { test } from '../../../../support/uvu.ts';
 import { testRegistry } from '../../../api/widgets.ts';
 import { storeOfOne } from '../../state/single-node-store.ts';
 
+const noSettings = { held: [], loadBalancer: { addresses: [] } } as unknown as MemberUpdate['settings'];
+
 const random = seededRandom(1);
 const observed = (peer: string, more: Partial<ObservedVoter> = {}): ObservedVoter => ({
   peer,
@@ -239,7 +241,7 @@ test('members are watched line by line, starting from a consistent read, and aga
   const { store, put } = await storeOfOne();
   await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
   let index = 5;
-  const settings = () => ({ held: [], loadBalancer: { addresses: [] } });
+  const settings = () => noSettings;
   const { clientOf: client } = await testRegistry();
   const given = {
     host: linuxHost(),
@@ -259,7 +261,7 @@ test('members are watched line by line, starting from a consistent read, and aga
   const feed = memberFeed({
     relay: {
       stream: async (_name, _body, signal) => {
-        const bytes = await routes['GET /cluster/members']({}, signal);
+        const bytes = await routes['GET /cluster/members']({ worker: 'w' }, signal);
         answer = Readable.from(bytes as AsyncIterable<Uint8Array>, { objectMode: false });
         return answer as never;
       },
@@ -291,12 +293,12 @@ test('members can be watched while a diverged state is replaced, and again after
   const routes = clusterRoutes({
     host: linuxHost(),
     ...{ store, applied: () => 1, asks: {} as MemberQuestions, ca: {} as never, clock: systemClock },
-    settings: () => ({ held: [], loadBalancer: { addresses: [] } }),
+    settings: () => noSettings,
     client: (await testRegistry()).clientOf,
   });
   const { signal } = new AbortController();
   const first = async () => {
-    const update = (await routes['GET /cluster/members']({}, signal)) as AsyncGenerator<Uint8Array>;
+    const update = (await routes['GET /cluster/members']({ worker: 'w' }, signal)) as AsyncGenerator<Uint8Array>;
     const { value } = await update.next();
     return { news: update, members: decodeJson<MemberUpdate>(value as Uint8Array).members };
   };
@@ -331,7 +333,11 @@ const plain = ({ id, nodeName, addresses }: MemberRecord) => ({ id, addresses, n
 test('a leaderless node drops its log when the others know it as a worker, even if it missed its demotion', async () => {
   for (const log of ['dismissed', 'none', 'called', 'held', undefined] as const) {
     const clock = new ManualClock();
-    const update: MemberUpdate = { index: 7, members: [{ id: 'a', nodeName: 'a', addresses: [], ...(log && { log }) }] };
+    const update: MemberUpdate = {
+      index: 7,
+      settings: noSettings,
+      members: [{ id: 'a', nodeName: 'a', addresses: [], ...(log && { log }) }],
+    };
     const dismissed: number[] = [];
     const watch = new DemotionWatch({
       id: 'a',
