@@ -1,15 +1,14 @@
 /**
- * `bash scripts/bench.sh greedy`: a user's request latency while an operator floods the API, for the releases and the current
- * build. Prints Markdown rows. As in api.ts, clients run in the network of a local cluster, here of one peer. Options: see
+ * `bash scripts/bench.sh greedy`: a user's request latency while an operator floods the API, for the previous release and the
+ * current build. Prints Markdown rows. As in api.ts, clients run in the network of a local cluster, here of one peer. Options: see
  * greedy-load.ts.
  */
 import { spawnSync } from 'node:child_process';
 import { LabNetwork } from '../src/cli/lab/network.ts';
 import { Lab } from '../test/support/lab.ts';
-import { releases } from '../test/support/programs.ts';
-import { startProgram } from './release-program.ts';
+import { builds, startProgram } from './release-program.ts';
 
-for (const name of [...releases, 'today']) {
+for (const name of builds) {
   const lab = new Lab();
   try {
     await startProgram(lab, name, 1);

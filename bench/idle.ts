@@ -1,16 +1,14 @@
 /**
- * `npm run bench -- idle [--rounds N] [--release NAME]`: the CPU time and memory of an idle node in a cluster of three, by
- * process. Alternates between a release and the current build. Prints Markdown rows.
+ * `npm run bench -- idle [--rounds N]`: the CPU time and memory of an idle node in a cluster of three, by
+ * process. Alternates between the previous release and the current build. Prints Markdown rows.
  */
 import { parseArgs } from 'node:util';
 import { delay, systemClock } from '../src/lib/time/clock.ts';
 import { Lab } from '../test/support/lab.ts';
 import { parts, sum, type Usage, usages } from './node-usage.ts';
-import { startProgram } from './release-program.ts';
+import { builds, startProgram } from './release-program.ts';
 
-const { values } = parseArgs({
-  options: { rounds: { type: 'string', default: '3' }, release: { type: 'string', default: '6004f112' } },
-});
+const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } });
 const nodes = 3;
 /** V8 compiles hot code and shrinks its heaps during the first minute. */
 const settleMs = 75_000;
@@ -39,4 +37,4 @@ async function measure(name: string): Promise<void> {
 }
 
 console.log(`| build | CPU, ms per s | ${parts.join(' / ')} | memory, MB | ${parts.join(' / ')} |\n|---|---|---|---|---|`);
-for (let round = 0; round < Number(values.rounds); round++) for (const name of [values.release, 'today']) await measure(name);
+for (let round = 0; round < Number(values.rounds); round++) for (const name of builds) await measure(name);

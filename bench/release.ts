@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- release [--rounds N] [--release NAME]`: compares the current build with each release, alternately, on
+ * `npm run bench -- release [--rounds N]`: compares the current build with the previous release, alternately, on
  * clusters of one and three nodes: start-up, pod starts, writes, and the memory of daemon and agent when idle and with 50,000
  * objects of 1 KiB. Prints Markdown rows.
  */
@@ -8,14 +8,13 @@ import { parseArgs } from 'node:util';
 import { pidOf } from '../src/cli/lab-state/state.ts';
 import { delay, systemClock } from '../src/lib/time/clock.ts';
 import { Lab } from '../test/support/lab.ts';
-import { releases } from '../test/support/programs.ts';
 import { measureCreates } from './creates.ts';
 import { median } from './measure.ts';
 import { importBusybox, podStartTimes } from './pod-starts.ts';
 import { ageMs, familyMs, memoryMb, treeOf } from './process-usage.ts';
-import { startProgram } from './release-program.ts';
+import { builds, startProgram } from './release-program.ts';
 
-const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' }, release: { type: 'string' } } });
+const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } });
 /** The code cache is written by then: see src/lib/process/run-program.ts. */
 const settleMs = 8_000;
 const restarts = 3;
@@ -64,7 +63,6 @@ async function measure(name: string, peers: number): Promise<void> {
 const columns = ['build', 'nodes', 'start-up: CPU, wall time', 'pod start, p50', 'create, one client: p50, p99', '32 clients'];
 columns.push('CPU time of a create, all nodes', 'MB idle', `MB with ${objects} objects`);
 console.log(`| ${columns.join(' | ')} |\n|${columns.map(() => '---|').join('')}`);
-const names = [...(values.release ? [values.release] : releases), 'today'];
 for (let round = 0; round < Number(values.rounds); round++) {
-  for (const peers of [1, 3]) for (const name of names) await measure(name, peers);
+  for (const peers of [1, 3]) for (const name of builds) await measure(name, peers);
 }

@@ -35,7 +35,6 @@ export const longTests: Record<string, LongTest> = {
     command: nodeScript('test/long/disaster/main.ts'),
   },
   'released-tests': { setup: [install(...systemTestPackages)], command: nodeScript('test/long/released-tests/main.ts') },
-  'released-backups': { command: nodeScript('test/long/disaster/releases.ts') },
   'surviving-disks': { command: nodeScript('test/long/disaster/surviving-disks.ts') },
   applications: {
     setup: [install('debootstrap', 'skopeo', 'wireguard-tools', 'git', 'openssh-client', 'curl', 'openssl')],
@@ -61,7 +60,7 @@ export const longTests: Record<string, LongTest> = {
   'host-programs': { setup: [install('patchelf')], command: nodeScript('test/long/host-programs/main.ts') },
   arm64: { command: shell('arm64') },
   package: { command: shell('package') },
-  upgrade: { setup: [install('socat')], command: nodeScript('test/long/upgrade/main.ts') },
+  upgrade: { command: nodeScript('test/long/upgrade/main.ts') },
   chaos: { setup: [install('strace')], command: nodeScript('test/long/chaos/main.ts') },
   'service-faults': {
     setup: [install('nginx-light')],

@@ -26,8 +26,6 @@ function inParts(name: string, command: string, parts: Record<string, string>): 
   return Object.entries(parts).map(([part, words]) => ({ name: `${name}-${part}`, command: `${command} ${words}` }));
 }
 
-const upgrades = ['32b177d', '1061250c', 'e16c4e04', '6004f112', '9fdb4c3e', '0f24e4e4', '7df0dd35', 'c84f8321', 'replicas'];
-
 export const checklist: readonly Step[] = [
   { name: 'lock', command: 'npm run lock -- --check', alwaysRuns: true },
   { name: 'signing-key', command: 'bash scripts/release/sign.sh --check', alwaysRuns: true, needs: signingKey },
@@ -39,11 +37,7 @@ export const checklist: readonly Step[] = [
     command: `CHAOS_SEED=$SEED COMPOSE_SEED=$SEED POWER_SEED=$SEED RESTORE_SEED=$SEED SOPS_SEED=$SEED ${long('system')}`,
   },
   { name: 'ordinary', command: long('ordinary --strict') },
-  ...inParts('ordinary', long('ordinary --strict --from'), {
-    '0f24e4e4': '0f24e4e4',
-    '7df0dd35': '7df0dd35',
-    c84f8321: 'c84f8321',
-  }),
+  { name: 'ordinary-upgrade', command: long('ordinary --strict --from-previous') },
   { name: 'kubectl-versions', command: 'KUBECTL=all npm run test:system -- conformance' },
   { name: 'crash', command: `CRASH_SEED=$SEED ${long('crash')}` },
   { name: 'outside-storage', command: long('outside-storage') },
@@ -64,7 +58,6 @@ export const checklist: readonly Step[] = [
   },
   { name: 'undelete', command: long('undelete') },
   { name: 'disaster', command: long('disaster --s3 --rehearse') },
-  { name: 'released-backups', command: long('released-backups') },
   { name: 'surviving-disks', command: long('surviving-disks') },
   { name: 'backup-year', command: long('backup-year --seed $SEED --seeds 20') },
   { name: 'random-objects', command: long('random-objects --seed $SEED --seeds 100') },
@@ -125,7 +118,7 @@ export const checklist: readonly Step[] = [
     2: 'backup loose-cable old-image wiped-disk wrong-clock new-host-name',
     3: 'backup dead-node slow-disk swapped-disks removed-node all-lost',
   }),
-  ...upgrades.map((name) => ({ name: `upgrade-${name}`, command: long(`upgrade --only ${name}`) })),
+  ...inParts('upgrade', long('upgrade --only'), { clients: 'clients', replicas: 'replicas' }),
   { name: 'released-tests', command: long('released-tests --strict') },
   { name: 'anywhere', command: long('anywhere') },
   { name: 'arm64', command: long('arm64') },
@@ -152,8 +145,7 @@ export const checklist: readonly Step[] = [
   { name: 'sign', command: 'bash scripts/release/sign.sh', alwaysRuns: true, needs: signingKey },
 ];
 
-const latestRelease = upgrades.findLast((name) => /^[\da-f]+$/.test(name));
-const patchSteps = ['lock', 'signing-key', 'test', 'system', `upgrade-${latestRelease}`, 'packages', 'sources', 'sign'];
+const patchSteps = ['lock', 'signing-key', 'test', 'system', 'upgrade-clients', 'packages', 'sources', 'sign'];
 
 /** For a release with only new bundled programs or a small fix. It must stay within two hours. */
 export const patchChecklist: readonly Step[] = checklist.filter(({ name }) => patchSteps.includes(name));

@@ -13,23 +13,17 @@ import {
 } from 'node:fs';
 import { join, resolve } from 'node:path';
 
-const released = join(import.meta.dirname, '../system/released');
-const archiveOf = (release: string) => join(released, release, 'program.tar.zst');
-/** The releases whose build is available. */
-export const releases = readdirSync(released).filter((name) => existsSync(archiveOf(name)));
+/** Has a directory for each release, named by its commit. */
+export const releasedDir = join(import.meta.dirname, '../system/released');
+export const programArchiveOf = (release: string): string => join(releasedDir, release, 'program.tar.zst');
+/** The only release that shares a cluster with this build, and whose program is kept. */
+export const previousRelease = readdirSync(releasedDir).find((name) => existsSync(programArchiveOf(name)))!;
 
-/** Unpacks a release into the new directory `targetDir`, and returns its launcher. */
-export function unpackRelease(release: string, targetDir: string): string {
+/** Unpacks it into the new directory `targetDir`, and returns its launcher. */
+export function unpackPreviousRelease(targetDir: string): string {
   mkdirSync(join(targetDir, 'dist'), { recursive: true });
-  execFileSync('tar', ['-C', join(targetDir, 'dist'), '--zstd', '-xf', archiveOf(release)]);
-  if (release === '1061250c') fixServiceRule(join(targetDir, 'dist/agent.js'));
+  execFileSync('tar', ['-C', join(targetDir, 'dist'), '--zstd', '-xf', programArchiveOf(previousRelease)]);
   return addLauncher(targetDir);
-}
-
-/** Linux 7 rejects this IPv4 rule, so no node would become Ready. The archive of e16c4e04 already has the fix (e0efc524). */
-function fixServiceRule(agentFile: string): void {
-  const rejected = /\$\{service\} \. ip saddr(?= != @guarded_for)/;
-  writeFileSync(agentFile, readFileSync(agentFile, 'utf8').replace(rejected, 'ip daddr . ip protocol . th dport . ip saddr'));
 }
 
 /** Copies the build into the new directory `targetDir`, where it reports `otherVersion`, and returns its launcher. */

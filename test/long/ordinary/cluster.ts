@@ -1,8 +1,7 @@
 /** The cluster, installed with the commands of docs/user. No node has a configuration file. */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isAtLeast, versionIn } from '../../../src/lib/version.ts';
-import type { Node, Pod } from '../../../src/machinery/kinds/types.ts';
+import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import { exampleAccount } from '../../support/registry.ts';
 import { account } from '../s3/servers.ts';
 import { eventually, shell } from './commands.ts';
@@ -84,8 +83,8 @@ export class Cluster {
     }
   }
 
-  /** Gives the settings of docs/user/three-servers.md, except the heartbeat. Releases up to 1.1.0 lack its commands. */
-  async installEarlierRelease(): Promise<void> {
+  /** Gives the settings of docs/user/three-servers.md, except the heartbeat. That page may have newer commands. */
+  async installPreviousRelease(): Promise<void> {
     for (const server of this.servers) await server.run(documented('firewall.md', 'ufw allow'));
     await this.onNode(`sh kontiki install\n${documented('install.md', 'kontiki member add root@')}`);
 
@@ -101,12 +100,7 @@ export class Cluster {
       alerts: { receivers: [{ type: 'webhook', url: receiverUrl }] },
     };
     await this.admin.run(`kubectl patch clustersettings cluster --type merge -p '${JSON.stringify({ spec })}'`);
-
-    // Before 1.1.0, Ingresses have only the nodes' addresses, and ufw drops a load balancer's packets for a pod on another node.
-    const [node] = await this.admin.list<Node>('/api/v1/nodes');
-    if (isAtLeast(versionIn(node?.status?.nodeInfo?.kubeletVersion)!, '1.1.0'))
-      await this.admin.run(`kubectl annotate ingressclass kontiki kontiki.io/address=${addresses.ingress}`);
-    else for (const server of this.servers) await server.run('ufw route allow to 10.42.0.0/16');
+    await this.admin.run(`kubectl annotate ingressclass kontiki kontiki.io/address=${addresses.ingress}`);
 
     await eventually('the virtual IP of the API', () => shell(`curl -sSfk --max-time 5 https://${addresses.api}:6443/readyz`));
     saveKubeconfig(await this.onNode('kontiki kubeconfig'));

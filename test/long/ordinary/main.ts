@@ -9,6 +9,7 @@ import { parseArgs } from 'node:util';
 import { readLock } from '../../../scripts/package/lock-file.ts';
 import { errorMessage } from '../../../src/lib/errors.ts';
 import { condaPrograms } from '../../support/conda.ts';
+import { previousRelease } from '../../support/programs.ts';
 import { ownBinary } from '../../support/single-binary.ts';
 import { layersOf } from '../applications/debian-images.ts';
 import { removeCgroup } from '../package/namespace-host.ts';
@@ -18,18 +19,16 @@ import { hostRoot, images } from './images.ts';
 import type { Plan } from './run.ts';
 import { steps } from './steps/all.ts';
 
-const releases = ['0f24e4e4', '7df0dd35', 'c84f8321'];
-
 function refuse(problem: string): never {
   console.error(`kontiki: ${problem}
-usage: npm run test:long -- ordinary [--from RELEASE | --on RELEASE] [--strict] [STEP…]
-RELEASE: ${releases.join(', ')}
+usage: npm run test:long -- ordinary [--from-previous | --on-previous] [--strict] [STEP…]
 STEP: ${Object.keys(steps).join(', ')}`);
   process.exit(2);
 }
 
 function readArguments() {
-  const options = { from: { type: 'string' }, on: { type: 'string' }, strict: { type: 'boolean', default: false } } as const;
+  const flag = { type: 'boolean', default: false } as const;
+  const options = { 'from-previous': flag, 'on-previous': flag, strict: flag };
   try {
     return parseArgs({ options, allowPositionals: true });
   } catch (error) {
@@ -49,10 +48,9 @@ async function workstation(dir: string): Promise<NodeJS.ProcessEnv> {
 }
 
 const { values, positionals } = readArguments();
-const named = values.from ?? values.on;
-const release = releases.find((commit) => named?.startsWith(commit));
-if (values.from && values.on) refuse('--from and --on exclude each other');
-if (named !== undefined && !release) refuse(`unknown release "${named}"`);
+const { 'from-previous': isUpgraded, 'on-previous': isOnPrevious } = values;
+const isPreviousRelease = isUpgraded || isOnPrevious;
+if (isUpgraded && isOnPrevious) refuse('--from-previous and --on-previous exclude each other');
 for (const name of positionals) if (!Object.hasOwn(steps, name)) refuse(`unknown step "${name}"`);
 
 // Not below /tmp, which may be in memory.
@@ -66,12 +64,12 @@ try {
   const current = await ownBinary(dir);
 
   const plan: Plan = {
-    binary: release ? releasedBinary(release) : current,
-    isEarlierRelease: release !== undefined,
-    nextBinary: release ? current : nextBinary(dir),
-    comparesReleases: values.from !== undefined,
-    isStrict: values.strict || values.on !== undefined,
-    steps: positionals.length > 0 || values.from ? positionals : Object.keys(steps),
+    binary: isPreviousRelease ? releasedBinary(previousRelease) : current,
+    isPreviousRelease,
+    nextBinary: isPreviousRelease ? current : nextBinary(dir),
+    comparesReleases: isUpgraded,
+    isStrict: values.strict || isOnPrevious,
+    steps: positionals.length > 0 || isUpgraded ? positionals : Object.keys(steps),
   };
   const namespaces = ['--net', '--mount', '--pid', '--mount-proc', '--kill-child'];
   const command = [process.execPath, ...process.execArgv, join(import.meta.dirname, 'run.ts'), JSON.stringify(plan)];

@@ -12,16 +12,16 @@ import { type WaitingFault, waitingFaults } from './waiting.ts';
 
 export interface Plan {
   binary: string;
-  isEarlierRelease: boolean;
+  isPreviousRelease: boolean;
   nextBinary: string;
-  /** `binary` is an earlier release, which is upgraded before the steps. */
+  /** `binary` is the previous release, which is upgraded before the steps. */
   comparesReleases: boolean;
   /** Waiting faults fail the test too. */
   isStrict: boolean;
   steps: string[];
 }
 
-/** What the earlier release reports wrongly cannot be fixed any more. */
+/** What the previous release reports wrongly cannot be fixed any more. */
 const earlierFaults: WaitingFault = {
   name: 'the upgrade',
   covers: ({ type }, step) => ['deploy', 'before-upgrade'].includes(step) && ['false-alarm', 'repeated-warning'].includes(type),
@@ -31,8 +31,8 @@ async function run(plan: Plan, cluster: Cluster): Promise<boolean> {
   const lan = await startLan();
   say('== install');
   await cluster.deliver(plan.binary);
-  if (plan.isEarlierRelease) await cluster.installEarlierRelease();
-  const sightings = plan.isEarlierRelease ? [] : await followPage(cluster, lan);
+  if (plan.isPreviousRelease) await cluster.installPreviousRelease();
+  const sightings = plan.isPreviousRelease ? [] : await followPage(cluster, lan);
   await cluster.addTeams();
 
   const tolerated = [...(plan.comparesReleases ? [earlierFaults] : []), ...(plan.isStrict ? [] : waitingFaults)];

@@ -1,4 +1,4 @@
-/** `npm run test:long -- released-tests [--only VERSION] [--strict] [FILE…]`: runs the system tests of earlier releases against this build. */
+/** `npm run test:long -- released-tests [--strict] [FILE…]`: runs the system tests of the previous release against this build. */
 import { createHash, hash } from 'node:crypto';
 import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -8,7 +8,7 @@ import { terminateSuites } from '../../../scripts/test-process.ts';
 import { removeScratchSync } from '../../../src/lib/removal.ts';
 import { installKubectls, kubectlDir } from '../../support/kubectl-versions.ts';
 import { differences } from './differences.ts';
-import { type Release, releases } from './releases.ts';
+import { files } from './files.ts';
 import { runFile } from './run-file.ts';
 import { createTree } from './tree.ts';
 
@@ -16,23 +16,15 @@ import { createTree } from './tree.ts';
 const passedDir = 'node_modules/.cache/released-tests';
 
 const { values, positionals: names } = parseArgs({
-  options: { only: { type: 'string' }, strict: { type: 'boolean' } },
+  options: { strict: { type: 'boolean' } },
   allowPositionals: true,
 });
 const interrupt = new AbortController();
 
-function selectedReleases(): Release[] {
-  const selected = releases.filter(({ version }) => version === (values.only ?? version));
-  if (selected.length === 0) throw new Error(`--only takes one of: ${releases.map(({ version }) => version).join(', ')}`);
-  if (names.length === 0) return selected;
-
-  const known = [...new Set(selected.flatMap(({ files }) => files))];
-  const unknown = names.find((name) => !known.some((file) => isWithin(file, name)));
-  if (unknown !== undefined) throw new Error(`unknown test file "${unknown}"; use one of: ${known.join(', ')}`);
-
-  return selected
-    .map((release) => ({ ...release, files: release.files.filter((file) => names.some((name) => isWithin(file, name))) }))
-    .filter(({ files }) => files.length > 0);
+function selectedFiles(): readonly string[] {
+  const unknown = names.find((name) => !files.some((file) => isWithin(file, name)));
+  if (unknown !== undefined) throw new Error(`unknown test file "${unknown}"; use one of: ${files.join(', ')}`);
+  return names.length === 0 ? files : files.filter((file) => names.some((name) => isWithin(file, name)));
 }
 
 function buildHash(tree: string): string {
@@ -43,33 +35,30 @@ function buildHash(tree: string): string {
 }
 
 /** Returns the files that have failed. */
-async function testRelease(release: Release, scratch: string): Promise<string[]> {
-  const { version, files } = release;
-  const listed = differences.filter(({ versions }) => versions.includes(version));
-  const edits = listed.map(({ edit }) => edit);
-  const tree = createTree(release, edits, scratch);
+async function testRelease(selected: readonly string[], scratch: string): Promise<string[]> {
+  const edits = differences.map(({ edit }) => edit);
+  const tree = createTree(edits, scratch);
   const build = buildHash(tree);
   const failedFiles: string[] = [];
 
-  for (const file of files) {
+  for (const file of selected) {
     interrupt.signal.throwIfAborted();
-    const title = `${version} ${file}`;
-    const expected = listed.filter((one) => one.file === file);
-    const marker = join(passedDir, hash('sha256', JSON.stringify([build, title, expected])));
+    const expected = differences.filter((one) => one.file === file);
+    const marker = join(passedDir, hash('sha256', JSON.stringify([build, file, expected])));
     if (names.length === 0 && existsSync(marker)) {
-      console.log(`ok   ${title}: passed earlier with this build`);
+      console.log(`ok   ${file}: passed earlier with this build`);
       continue;
     }
 
     rmSync(marker, { force: true });
     const { passed, failed } = await runFile(tree, file);
-    if (buildHash(tree) !== build) throw new Error(`${title} has replaced the build; remove it from releases.ts`);
+    if (buildHash(tree) !== build) throw new Error(`${file} has replaced the build; remove it from files.ts`);
 
     const hasPassed = failed === 0 && passed > 0;
-    if (hasPassed) writeFileSync(marker, title);
-    else failedFiles.push(title);
+    if (hasPassed) writeFileSync(marker, file);
+    else failedFiles.push(file);
 
-    console.log(`${hasPassed ? 'ok  ' : 'FAIL'} ${title}: ${passed} passed, ${failed} failed`);
+    console.log(`${hasPassed ? 'ok  ' : 'FAIL'} ${file}: ${passed} passed, ${failed} failed`);
     for (const { kind, reason } of expected) console.log(`     ${kind}: ${reason}`);
   }
   return failedFiles;
@@ -90,9 +79,7 @@ try {
   chmodSync(scratch, 0o755);
   mkdirSync(passedDir, { recursive: true });
 
-  const failed: string[] = [];
-  for (const release of selectedReleases()) failed.push(...(await testRelease(release, scratch)));
-
+  const failed = await testRelease(selectedFiles(), scratch);
   console.log(failed.length === 0 ? 'all files passed' : `failed: ${failed.join(', ')}`);
   if (failed.length > 0) process.exitCode = 1;
 } finally {

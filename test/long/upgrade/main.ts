@@ -1,36 +1,22 @@
 /**
- * `npm run test:upgrade [-- --times N --only NAME]`: upgrades clusters of each release under load and rolls all nodes back, N times in a
- * row (1). `replicas` does so with a mirrored volume. Not part of `npm test`: each time takes a minute or more.
+ * `npm run test:upgrade [-- --times N --only NAME]`: upgrades a cluster of the previous release under load and rolls all nodes back,
+ * N times in a row (1). `replicas` does so with a mirrored volume.
  */
 import { parseArgs } from 'node:util';
 import { errorMessage } from '../../../src/lib/errors.ts';
-import { releases } from '../../support/programs.ts';
-import { upgradeKernelSettings } from './kernel-settings.ts';
-import { upgradeEncryptedPath } from './pod-encryption.ts';
-import { replicaReleases, rollOverReplicas, upgradeDifferingReplicas } from './replicas.ts';
+import { rollOverReplicas } from './replicas.ts';
 import { rollOver } from './rolling.ts';
 
 /** The scenarios by name. Each resolves with a summary. */
 const scenarios = new Map([
-  ...releases.map((release) => [release, () => withClients(release)] as const),
-  ['replicas', withReplicas],
+  ['clients', withClients],
+  ['replicas', async () => `${await rollOverReplicas((step) => console.log(`     ${step}`))} writes`],
 ]);
 
-async function withClients(release: string): Promise<string> {
-  await upgradeKernelSettings(release);
-  // The only release that fell back to plain text.
-  if (release === '9fdb4c3e') await upgradeEncryptedPath(release);
-  const { writes, postponed } = await rollOver(release);
+async function withClients(): Promise<string> {
+  const { writes, podRequests, postponed } = await rollOver();
   const reasons = [...new Set(postponed)].map((reason) => `${postponed.filter((one) => one === reason).length} "${reason}"`);
-  return `${writes} writes, postponed: ${reasons.join(', ') || 'none'}`;
-}
-
-async function withReplicas(): Promise<string> {
-  let writes = 0;
-  await upgradeDifferingReplicas((step) => console.log(`     differing: ${step}`));
-  for (const release of replicaReleases)
-    writes += await rollOverReplicas(release, (step) => console.log(`     ${release}: ${step}`));
-  return `${writes} writes`;
+  return `${writes} writes, ${podRequests} requests between pods, postponed: ${reasons.join(', ') || 'none'}`;
 }
 
 function refuse(problem: string): never {

@@ -1,49 +1,26 @@
 /** Upgrades the nodes of a mirrored volume one by one and rolls them back, while its pod writes with fsync, moves and fails over. */
-import { closeSync, globSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { globSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { ifFound } from '../../../src/machinery/values/status.ts';
-import { keptDifferencesOf } from '../../../src/machinery/volumes/replica-status.ts';
 import { replicasDir, volumesDir } from '../../../src/storage/local/stored-volumes.ts';
 import { readTrash } from '../../../src/storage/local/trash-files.ts';
-import { regionBytes } from '../../../src/storage/replication/protocol/regions.ts';
-import { unpackRelease } from '../../support/programs.ts';
+import { unpackPreviousRelease } from '../../support/programs.ts';
 import { Cluster, image, type Node, nodes } from '../../system/replicas/cluster.ts';
 import { Database } from '../../system/replicas/database.ts';
 import { keepLogs, run } from './rolling.ts';
 
-/** The replicas of 6004f112 keep no history, and its nodes have no trash. */
-export const replicaReleases = ['0f24e4e4', '6004f112'] as const;
-type Release = (typeof replicaReleases)[number];
-
 const [one, two, spare] = nodes;
 const namespace = 'default';
-const staleData = Buffer.alloc(4_096, 'stale');
 type Version = 'old' | 'new';
 
-/** A failure keeps the daemons' logs; an error line names their directory. */
-async function withCluster<T>(
-  release: Release,
-  onStep: (step: string) => void,
-  story: (cluster: MixedCluster) => Promise<T>,
-): Promise<T> {
-  const cluster = new MixedCluster(release, onStep);
+/** Returns the number of acknowledged writes. A failure keeps the daemons' logs; an error line names their directory. */
+export async function rollOverReplicas(onStep: (step: string) => void): Promise<number> {
+  const cluster = new MixedCluster(onStep);
   try {
     await cluster.up();
-    return await story(cluster);
-  } catch (error) {
-    console.error(`the daemons' logs are in ${keepLogs(cluster.lab)}`);
-    throw error;
-  } finally {
-    await cluster.lab.down();
-  }
-}
-
-/** Returns the number of acknowledged writes. */
-export function rollOverReplicas(release: Release, onStep: (step: string) => void): Promise<number> {
-  return withCluster(release, onStep, async (cluster) => {
     const deleted = new Database(cluster, 'deleted', one, two);
     // While its pod runs, the mirror process of its node is not replaced.
     const anchor = new Database(cluster, 'anchor', one, two);
@@ -68,7 +45,7 @@ export function rollOverReplicas(release: Release, onStep: (step: string) => voi
     await anchor.stop();
     await cluster.failOverTo(two);
 
-    // The old release finds newer state on its disk, and does not advance it: first within one term, then across terms.
+    // The old release finds newer state on its disk: first within one term, then across terms.
     await cluster.replace(one, 'old');
     await cluster.upgradeAndTakeOver(one);
     await cluster.moveTo(two);
@@ -89,68 +66,12 @@ export function rollOverReplicas(release: Release, onStep: (step: string) => voi
     await cluster.kontiki('volume', 'verify', cluster.database.claim);
     await cluster.database.assertEqualReplicas();
     return cluster.database.acknowledged.length;
-  });
-}
-
-/** Upgrades volumes whose followers have stale data that the scrub of release 1.0.0 does not see. */
-export function upgradeDifferingReplicas(onStep: (step: string) => void): Promise<void> {
-  return withCluster('0f24e4e4', onStep, async (cluster) => {
-    const busy = cluster.database;
-    const idle = new Database(cluster, 'idle', two, one);
-    const verify = ({ claim }: Database) => cluster.attempt('volume', 'verify', claim, '-o', 'json');
-    await Promise.all([busy, idle].map((database) => database.create('1Gi')));
-    await idle.stop();
-    const offset = plantStaleData(busy, one, two);
-    plantStaleData(idle, two, one);
-
-    // Neither an old agent nor a new one with an old follower can compare everything.
-    for (const node of [one, two]) {
-      const { code, stdout } = await verify(busy);
-      assert.equal([code, stdout], [1, '']);
-      await cluster.replace(node, 'new');
-    }
-    await cluster.replace(spare, 'new');
-
-    onStep('the differences are found, with the old mirror process as the writer and as the follower');
-    for (const database of [busy, idle]) {
-      await database.event('ReplicasDiffer');
-      await cluster.alert('ReplicasDiffer', database.claim);
-    }
-    assert.equal(JSON.parse((await verify(busy)).stdout).differing, { [two]: regionBytes });
-    assert.match(await cluster.lab.ok(['get', 'events', '--field-selector', 'reason=ReplicationProcessOutdated']), one);
-
-    await cluster.failOverTo(two);
-    onStep('the resync from the stale replica keeps the zeros that it overwrites');
-    await busy.event('ReplicaDifferencesKept');
-    await cluster.alert('ReplicaDifferencesKept', busy.claim);
-    const [kept = ''] = globSync(join(String(keptDifferencesOf(await busy.volume())[one]), `${offset}-*`));
-    assert.ok(readFileSync(kept).subarray(0, staleData.length).equals(Buffer.alloc(staleData.length)));
-    assert.match(await cluster.kontiki('why', `pvc/${busy.claim}`), dirname(kept));
-    rmSync(dirname(kept), { recursive: true });
-    await cluster.lab.eventually('the end of the report', async () =>
-      keptDifferencesOf(await busy.volume())[one] ? undefined : true,
-    );
-
-    onStep('resolve repairs the other volume');
-    await cluster.kontiki('volume', 'resolve', idle.claim, '--keep', two, '--yes');
-    for (const database of [busy, idle]) {
-      await database.inSync();
-      await cluster.kontiki('volume', 'verify', database.claim);
-      await database.assertEqualReplicas();
-    }
-  });
-}
-
-/** Writes to the follower's file, in a region that the writer has not marked. Returns the offset. */
-function plantStaleData(database: Database, writer: Node, follower: Node): number {
-  const marks = new Uint32Array(new Uint8Array(readFileSync(`${database.replica(writer)}.marks`)).buffer);
-  assert.ok(marks.includes(0), `every region is marked: ${marks}`);
-
-  const offset = marks.lastIndexOf(0) * regionBytes;
-  const descriptor = openSync(database.replica(follower), 'r+');
-  writeSync(descriptor, staleData, 0, staleData.length, offset);
-  closeSync(descriptor);
-  return offset;
+  } catch (error) {
+    console.error(`the daemons' logs are in ${keepLogs(cluster.lab)}`);
+    throw error;
+  } finally {
+    await cluster.lab.down();
+  }
 }
 
 /** Starts on the old release. Each step ends with a check of the volume. */
@@ -161,14 +82,14 @@ class MixedCluster extends Cluster {
   readonly #onStep: (step: string) => void;
   #writer: Node = one;
 
-  constructor(release: Release, onStep: (step: string) => void) {
+  constructor(onStep: (step: string) => void) {
     super();
-    this.#programs = { old: unpackRelease(release, join(this.lab.dir, 'release')), new: resolve('kontiki') };
+    this.#programs = { old: unpackPreviousRelease(join(this.lab.dir, 'release')), new: resolve('kontiki') };
     this.#onStep = onStep;
   }
 
   override async up(): Promise<void> {
-    await run(this.#programs.old, 'dev', 'up', '--no-ports', '--peers', String(nodes.length), '--dir', this.lab.dir);
+    await run(this.#programs.old, 'dev', 'up', '--no-ports', '--nodes', String(nodes.length), '--dir', this.lab.dir);
     const archive = join(this.lab.dir, 'image.tar');
     writeImageArchive(archive, busyboxImage(image));
     await this.lab.dev('image', 'import', archive);

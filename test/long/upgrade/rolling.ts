@@ -1,9 +1,9 @@
 /**
- * Upgrades a release's daemons to the current build one by one and rolls them back, while clients write and containers run. After
- * each direction, every pod is replaced.
+ * Upgrades the previous release's daemons to the current build one by one and rolls them back, while clients write and pods
+ * call each other. After each direction, every pod is replaced.
  */
 
-import { copyFileSync, existsSync, mkdtempSync } from 'node:fs';
+import { copyFileSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -11,45 +11,42 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import type { LabPeer } from '../../../src/cli/lab-state/state.ts';
 import { configMaps, pods } from '../../../src/machinery/resources/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';
-import { unpackRelease } from '../../support/programs.ts';
-import { type Postponed, Writers } from './writers.ts';
+import { unpackPreviousRelease } from '../../support/programs.ts';
+import { Writers } from './writers.ts';
 
 const writersCount = 6;
 /** A busy host may take this long to start a daemon or a pod. */
 const timeoutMs = 300_000;
-/** Kubernetes' default tolerations. A leader of release 0.1.0 waits only 10 s for an agent, and a busy host may restart more slowly. */
-const tolerations = ['not-ready', 'unreachable'].map((what) => ({
-  key: `node.kubernetes.io/${what}`,
-  operator: 'Exists' as const,
-  effect: 'NoExecute' as const,
-  tolerationSeconds: 300,
-}));
 const inNamespace = { namespace: 'default' };
 
 export interface Rolled {
   writes: number;
-  /** The messages of retry-later responses: from the release's daemons as they stopped, and others. */
+  podRequests: number;
+  /** The messages of retry-later responses. */
   postponed: string[];
 }
 
-/** The release's daemon sends this to its clients when it stops. Current daemons finish requests in flight. */
+/** A daemon that stops must finish its requests instead. */
 const stops = 'the server is shutting down';
 
 /**
  * Throws AssertionError when a request or a container is lost. The daemons' logs are then kept; an error line names their
  * directory.
  */
-export async function rollOver(release: string): Promise<Rolled> {
+export async function rollOver(): Promise<Rolled> {
   const lab = new Lab();
-  const old = unpackRelease(release, join(lab.dir, 'release'));
+  const old = unpackPreviousRelease(join(lab.dir, 'release'));
   try {
-    await run(old, 'dev', 'up', '--peers', '4', '--dir', lab.dir);
+    await run(old, 'dev', 'up', '--no-ports', '--nodes', '4', '--dir', lab.dir);
 
     const [workers, voters] = await byRole(lab);
     await importImage(lab);
+    await lab.ok(['create', 'service', 'clusterip', 'web', '--tcp=80:8080']);
     let before = await startPods(lab);
+    let podRequests = 0;
     const replacePods = async () => {
       assert.equal(await containers(lab), before, 'no container was replaced or restarted');
+      podRequests += await countRequests(lab);
       await lab.ok(['delete', 'pods', '--all', '--grace-period=1']);
       before = await startPods(lab);
     };
@@ -57,7 +54,6 @@ export async function rollOver(release: string): Promise<Rolled> {
     const writers = new Writers(lab.state, voters, writersCount);
     const [first, second] = voters as [LabPeer, LabPeer];
     const [worker] = workers as [LabPeer];
-    let postponed: Postponed[] = [];
     const replace = async ({ name }: LabPeer, from: string, to: string) => {
       const peer = Number(name.replace('peer-', ''));
       await run(from, 'dev', 'stop', String(peer), '--dir', lab.dir);
@@ -77,10 +73,6 @@ export async function rollOver(release: string): Promise<Rolled> {
         ] as const)
           await readThrough(lab, from, to);
       }
-      await lab.eventually('a worker without keys of the cluster', async () => {
-        const [now] = await byRole(lab);
-        return now.length === 1 && !existsSync(join(now[0]!.dataDir, 'cluster.key')) ? true : undefined;
-      });
       // A worker serves before it has published its version.
       await lab.eventually('one version on all nodes', async () => {
         const status = await run('./kontiki', 'upgrade', 'status', '-o', 'json', '--config', first.configFile);
@@ -89,15 +81,13 @@ export async function rollOver(release: string): Promise<Rolled> {
 
       await replacePods();
 
-      postponed = writers.postponed;
       for (const peer of [...voters, ...workers]) await replace(peer, './kontiki', old);
       await replacePods();
     } finally {
       await writers.end();
     }
     assert.equal(writers.lost, []);
-    const unfinished = writers.postponed.slice(postponed.length).filter(({ message }) => message === stops);
-    assert.equal(unfinished, [], 'on the way back only daemons of today stop, and they finish what they have begun');
+    assert.not(writers.postponed.includes(stops), stops);
     const client = lab.client();
     const stored = new Set((await client.list(configMaps, inNamespace)).items.map(({ metadata }) => metadata.name));
     client.close();
@@ -105,7 +95,7 @@ export async function rollOver(release: string): Promise<Rolled> {
       writers.made.filter((name) => !stored.has(name)),
       [],
     );
-    return { writes: writers.made.length, postponed: writers.postponed.map(({ message }) => message) };
+    return { writes: writers.made.length, podRequests, postponed: writers.postponed };
   } catch (error) {
     console.error(`the daemons' logs are in ${keepLogs(lab)}`);
     throw error;
@@ -126,7 +116,7 @@ async function readThrough(lab: Lab, asked: LabPeer, holder: LabPeer): Promise<v
   const words = [`--server=https://127.0.0.1:${asked.localPort}`, 'port-forward', `pod/on-${holder.name}`, ':8080'];
   const forward = lab.start(words);
   const port = /127\.0\.0\.1:(\d+) ->/.exec(await forward.until('-> 8080'))?.[1];
-  const response = await fetch(`http://127.0.0.1:${port}/busybox`, { signal: AbortSignal.timeout(timeoutMs) });
+  const response = await fetch(`http://127.0.0.1:${port}/bin/busybox`, { signal: AbortSignal.timeout(timeoutMs) });
   const { byteLength } = await response.arrayBuffer();
   await forward.end();
   assert.is(byteLength, Number(response.headers.get('content-length')), `${asked.name} forwards a port of ${holder.name}`);
@@ -147,21 +137,42 @@ export async function run(command: string, ...words: string[]): Promise<string> 
 
 async function importImage(lab: Lab): Promise<void> {
   const archive = join(lab.dir, 'image.tar');
-  writeImageArchive(archive, busyboxImage('busybox:1', { variants: { 'declaring:1': { Volumes: { '/tmp': {} } } } }));
+  writeImageArchive(archive, busyboxImage('busybox:1'));
   await lab.kontiki('dev', 'image', 'import', archive);
 }
 
+/** Serves, and from the file's creation on calls the Service by its name. Prints the outcome of each request. */
+const script = `httpd -p 8080 -h /
+  until [ -e /tmp/go ]; do sleep 0.2; done
+  while sleep 0.5; do busybox timeout 60 wget -q -O /dev/null http://web/etc/group 2>&1 && echo ok || echo failed at $(date); done`;
+
 /** Starts one pod on each node. */
 async function startPods(lab: Lab): Promise<string[]> {
-  const client = lab.client();
-  for (const { name } of lab.state.peers) {
-    const containers = [{ name: 'main', image: 'busybox:1', command: ['httpd', '-f', '-p', '8080', '-h', '/bin'] }];
-    const spec = { nodeName: name, containers, tolerations };
-    await client.create(pods, { metadata: { name: `on-${name}`, labels: { app: `on-${name}` } }, spec }, inNamespace);
+  const names = lab.state.peers.map(({ name }) => name);
+  for (const name of names) {
+    const readinessProbe = { tcpSocket: { port: 8080 }, periodSeconds: 2, timeoutSeconds: 30 };
+    const containers = [{ name: 'main', image: 'busybox:1', command: ['sh', '-c', script], readinessProbe }];
+    const pod = { metadata: { name: `on-${name}`, labels: { app: 'web' } }, spec: { nodeName: name, containers } };
+    await lab.ask((client) => client.create(pods, pod, inNamespace));
   }
-  client.close();
   await lab.ok(['wait', '--for=condition=Ready', 'pod', '--all', `--timeout=${timeoutMs / 1000}s`], { timeoutMs });
+
+  // By then the node has forgotten the pods before these.
+  const reachAll = `for n in $(seq 20); do busybox timeout 5 wget -q -O /dev/null http://web/etc/group; done; touch /tmp/go`;
+  for (const name of names)
+    await lab.eventually(`the Service on ${name}`, () => lab.ok(['exec', `on-${name}`, '--', 'sh', '-ec', reachAll]));
   return containers(lab);
+}
+
+/** Throws AssertionError if one has failed. */
+async function countRequests(lab: Lab): Promise<number> {
+  let count = 0;
+  for (const { name } of lab.state.peers) {
+    const lines = (await lab.ok(['logs', `on-${name}`])).trim().split('\n');
+    assert.equal([...new Set(lines)], ['ok'], `the requests from ${name}`);
+    count += lines.length;
+  }
+  return count;
 }
 
 async function containers(lab: Lab): Promise<string[]> {

@@ -16,20 +16,13 @@ const thinkMs = 20;
 /** The timeout of one write, however busy the host is. */
 const timeoutMs = 120_000;
 
-/** A request that got a Retry-After response. */
-export interface Postponed {
-  message: string;
-  /** The peer that responded, numbered from 1. */
-  peer: number;
-  at: string;
-}
-
 export class Writers {
   /** Names of the objects whose creation was acknowledged. */
   readonly made: string[] = [];
   /** Each request that finally failed, with the reason. */
   readonly lost: string[] = [];
-  readonly #postponed = new Map<string, Postponed>();
+  /** The messages of responses with Retry-After. */
+  readonly postponed: string[] = [];
   readonly #ports: number[];
   readonly #identity: Identity;
   readonly #stop = new AbortController();
@@ -39,10 +32,6 @@ export class Writers {
     this.#ports = peers.map((peer) => peer.localPort);
     this.#identity = identityOf(state);
     this.#running = Array.from({ length: count }, (_, number) => this.#run(number));
-  }
-
-  get postponed(): Postponed[] {
-    return [...this.#postponed.values()];
   }
 
   async end(): Promise<void> {
@@ -85,18 +74,15 @@ export class Writers {
   }
 
   async #create(session: ClientHttp2Session, name: string, signal: AbortSignal): Promise<string> {
-    const peer = this.#ports.indexOf(session.socket.remotePort ?? 0) + 1;
     const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/json' }, { signal });
     stream.end(JSON.stringify({ metadata: { name } }));
     try {
       const [headers] = await Promise.race([once(stream, 'response'), unanswered(stream)]);
       const responseBody = await text(stream);
       if (headers[':status'] === 201) return 'made';
-      // The release may have executed a request that it postponed: 0.1.0 did so when it stopped.
-      if (headers[':status'] === 409 && this.#postponed.has(name)) return 'made';
       if (headers['retry-after'] === undefined) return `${headers[':status']} ${responseBody}`;
       const { message } = JSON.parse(responseBody) as { message: string };
-      this.#postponed.set(name, { message, peer, at: new Date().toISOString() });
+      this.postponed.push(message);
       return 'again';
     } catch (error) {
       if (stream.rstCode === http2.constants.NGHTTP2_REFUSED_STREAM) return 'again';

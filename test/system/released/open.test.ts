@@ -1,7 +1,6 @@
 /**
  * The current daemon fully opens what a release has stored: a node's data directory, and a snapshot. Each directory beside this
- * file is a release, named by its commit; its clusters existed only for this test. A release without such data is only run beside
- * the current build (main.ts).
+ * file is a release, named by its commit; its clusters existed only for these tests. freeze/objects.ts writes the files.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -105,7 +104,7 @@ for (const release of releases) {
       execFileSync('tar', ['-C', old, '--zstd', '-xf', join(here, release, 'data.tar.zst')]);
       const key = join(node.dir, 'cluster.key');
       copyFileSync(join(old, 'data', 'cluster.key'), key);
-      const words = ['snapshot', 'restore', join(here, release, 'snapshot.kontiki'), '--cluster-key', key, '--yes'];
+      const words = ['backup', 'restore', join(here, release, 'snapshot.kontiki'), '--cluster-key', key, '--yes'];
       const { code, stderr } = await node.kontiki(...words);
       assert.is(code, 0, stderr);
       await node.start();

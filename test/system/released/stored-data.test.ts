@@ -1,9 +1,20 @@
 /**
  * Pods see the same files as under each release: after its stopped nodes have started with this build, and after its backups are
- * restored. freeze.ts has written the archives.
+ * restored. freeze/cluster.ts writes the archives.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { writeImageArchive } from '../../../scripts/image-archive.ts';
@@ -11,9 +22,11 @@ import { callDaemon } from '../../../src/cli/client/control-client.ts';
 import { prepareLab } from '../../../src/cli/lab/lab.ts';
 import { kubeconfigOf } from '../../../src/cli/lab-state/state.ts';
 import { pathsOf } from '../../../src/config/paths.ts';
+import { regionBytes } from '../../../src/storage/replication/protocol/regions.ts';
 import { onFirstNode, startRestore } from '../../support/disaster.ts';
 import { Lab } from '../../support/lab.ts';
 import { isLongForm } from '../../support/long-form.ts';
+import { previousRelease } from '../../support/programs.ts';
 import { test } from '../../support/uvu.ts';
 import { type Frozen, imageOf, listing, nodeImage, podSpec, provideBusybox } from './workload.ts';
 
@@ -131,8 +144,30 @@ for (const release of releases) {
     }));
 }
 
-/** These cover each format of a target: block lists, packs with images, recovery points, and today's. */
-const formats = ['9fdb4c3e', '0f24e4e4', '7df0dd35', '35653610'];
+/** Writes to the follower's file, in a region that has no marks. Only the writer has a mount point for the volume. */
+function plantStaleData(stored: string): void {
+  const replicas = globSync(join(stored, '*/data/agent/volume-copies/*.ext4'));
+  const follower = replicas.find((file) => !existsSync(file.replace('volume-copies', 'volumes')))!;
+  const marks = new Uint32Array(new Uint8Array(readFileSync(`${follower}.marks`)).buffer);
+  assert.ok(marks.includes(0), `every region is marked: ${marks}`);
+
+  const descriptor = openSync(follower, 'r+');
+  writeSync(descriptor, 'stale', marks.lastIndexOf(0) * regionBytes);
+  closeSync(descriptor);
+}
+
+if (isLongForm) {
+  test('stale data in a replica, which the scrub of 1.0.0 did not see, is found', () =>
+    withHosts('0f24e4e4', async (hosts) => {
+      plantStaleData(hosts.stored);
+      await hosts.startNodes();
+      await hosts.prints(/./, ['get', 'events', '-A', '--field-selector=reason=ReplicasDiffer', '-o', 'name']);
+      await hosts.expectPods();
+    }));
+}
+
+/** These cover each format of a target: block lists, packs with images, recovery points, and the latest. */
+const formats = ['9fdb4c3e', '0f24e4e4', '7df0dd35', previousRelease];
 // 1061250c had no scheduled backups.
 for (const release of isLongForm ? releases.filter((name) => name !== '1061250c') : formats) {
   test(`the backup target of ${release} restores the whole cluster`, () =>

@@ -12,9 +12,9 @@ export interface Frozen {
   /** The listing of each directory, by pod. */
   pods: Record<string, Record<string, string>>;
   /** Backup targets with all volumes, the encrypted one last. */
-  targets: string[];
+  targets: readonly string[];
   /** Backups of the PVC `data`, in a file each. */
-  files: string[];
+  files: readonly string[];
   recoveryKey?: string;
   hasImageBackups: boolean;
 }

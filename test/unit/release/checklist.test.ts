@@ -6,7 +6,6 @@ import { longTests } from '../../../scripts/long-tests.ts';
 import { checklist, patchChecklist } from '../../../scripts/release/checklist.ts';
 import { applications } from '../../long/applications/all.ts';
 import { events } from '../../long/years/all.ts';
-import { releases } from '../../support/programs.ts';
 import { suite } from '../../support/uvu.ts';
 
 const test = suite('release checklist');
@@ -21,8 +20,7 @@ test('each checklist starts with the lock, tests an upgrade, and ends with signe
   for (const steps of [checklist, patchChecklist]) {
     const names = steps.map(({ name }) => name);
     assert.equal([names[0], ...names.slice(-3)], ['lock', 'packages', 'sources', 'sign']);
-    assert.ok(['test', 'system'].every((name) => names.includes(name)));
-    assert.ok(releases.some((release) => names.includes(`upgrade-${release}`)));
+    assert.ok(['test', 'system', 'upgrade-clients'].every((name) => names.includes(name)));
   }
 });
 
@@ -33,9 +31,8 @@ test('only the signature and the sources are left to the maintainer', () => {
   }
 });
 
-test('the ordinary cluster runs strictly, also from each release since 1.0.0', () => {
-  const fromReleases = ['0f24e4e4', '7df0dd35', 'c84f8321'].map((release) => `--strict --from ${release}`);
-  assert.equal(named(/-- ordinary (.+)/g), ['--strict', ...fromReleases]);
+test('the ordinary cluster runs strictly, also from the previous release', () => {
+  assert.equal(named(/-- ordinary (.+)/g), ['--strict', '--strict --from-previous']);
 });
 
 test("both tiers of the short checklist use the release's seed", () => {
@@ -68,7 +65,7 @@ test('the parts of a long test cover all of it', () => {
 
   assert.equal(wordsOf(/-- applications (.+)/g), applications.map(({ name }) => name).sort());
   assert.equal(wordsOf(/-- years --seed \S+ (.+)/g), Object.keys(events).sort());
-  assert.equal(wordsOf(/-- upgrade --only (.+)/g), [...releases, 'replicas'].sort());
+  assert.equal(wordsOf(/-- upgrade --only (.+)/g), ['clients', 'replicas']);
 });
 
 test('the checklist has every kind of simulation', () => {

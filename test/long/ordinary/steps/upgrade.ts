@@ -13,11 +13,8 @@ export const upgrade: Step = {
       const { cluster, nextBinary } = month.setting;
       cluster.download(nextBinary);
 
-      // From 1.0.0, the check names the Compose project, and so exits with 1.
-      const isAffected = (await cluster.onNode('kontiki --version')).includes('1.0.0');
-      const exitCode = await cluster.onNode('sh ./kontiki upgrade check >&2 && echo 0 || echo $?');
-      assert.is(Number(exitCode), isAffected ? 1 : 0);
-      await cluster.onNode(`sh ./kontiki upgrade start ./kontiki ${isAffected ? '--yes' : ''}`);
+      await cluster.onNode('sh ./kontiki upgrade check');
+      await cluster.onNode('sh ./kontiki upgrade start ./kontiki');
 
       const report = await eventually('the upgrade ends', async () => {
         const { upgrade } = await cluster.admin.get<{ upgrade?: { endedMs?: number } }>('/kontiki/upgrade');
@@ -69,7 +66,7 @@ async function observe(month: Month, version: string): Promise<Behavior> {
   return { exitCodes, verdicts: await month.check() };
 }
 
-/** The steps for a cluster of an earlier release. */
+/** The steps for a cluster of the previous release. */
 export function comparedUpgrade(): Record<string, Step> {
   const interrupts = applications.map(({ name }) => name);
   let before: Behavior;

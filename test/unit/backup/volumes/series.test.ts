@@ -12,7 +12,7 @@ import { chunkBytes } from '../../../../src/backup/volumes/extents.ts';
 import { readManifest } from '../../../../src/backup/volumes/manifest.ts';
 import { openVolumeBackup } from '../../../../src/backup/volumes/restore.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
-import { unpackRelease } from '../../../support/programs.ts';
+import { releasedDir } from '../../../support/programs.ts';
 import { test } from '../../../support/uvu.ts';
 import { backUpImage, type ImageBackupOptions, restoredImage } from '../../../support/volume-backups.ts';
 
@@ -264,21 +264,16 @@ test("retention keeps the last backup whatever the dates, a user's file, and ano
 });
 
 test('backups that release 9fdb4c3e wrote, plain and encrypted, are restored, verified and pruned', async () => {
-  unpackRelease('9fdb4c3e', join(root, 'release'));
-  const { recipient, secret } = await newRecoveryKey();
-  const letters = `a_b${'_'.repeat(30)}c`;
-  const file = join(root, 'image');
-  writeFileSync(file, imageOf(letters));
+  execFileSync('tar', ['-C', root, '--zstd', '-xf', join(releasedDir, '9fdb4c3e/series.tar.zst')]);
+  const secret = readFileSync(join(root, 'recovery.key'), 'utf8');
+  const chunks = [...`A\0B${'\0'.repeat(30)}C`].map((byte) => Buffer.alloc(chunkBytes, byte));
+  const image = Buffer.concat([...chunks, Buffer.from('end')]);
+  const restores = async (path: string) => (await restoredImage(target, path, secret)).equals(image);
 
-  const paths = [undefined, { recipient, secretFile: join(root, 'names') }].map((owner, days) => {
-    const place = { to: root, onRootDisk: true, s3: {} };
-    const task = { place, owner, dir: 'volumes/a/b', id: '0000000a', keep: 9, file, savedMs: days * day, about: {} };
-    const outcome = execFileSync(process.execPath, [join(root, 'release/dist/volume-backup.js'), JSON.stringify(task)]);
-    return `${task.dir}/${JSON.parse(String(outcome)).name}`;
-  });
+  const paths = ['01', '02'].map((date) => `volumes/a/b/1970-01-${date}T000000Z-0000000a.volume`);
   const isIntact = (path: string) => new Audit(target, { reads: () => true, secrets: async () => [secret] }).check(path);
   for (const path of paths) {
-    await assertRestores({ path }, letters, secret);
+    assert.ok(await restores(path));
     assert.ok(await isIntact(path));
   }
 
@@ -286,7 +281,7 @@ test('backups that release 9fdb4c3e wrote, plain and encrypted, are restored, ve
   assert.is(await failureOf(restoredImage(target, encrypted)), 'WrongKey');
   await backUp(2, 'a', { ids: ['01234567', '0000000a'], keep: 2, verifies: true });
   assert.equal([existsSync(join(root, plain)), blobs('0000000a').length], [false, 2]);
-  await assertRestores({ path: encrypted }, letters, secret);
+  assert.ok(await restores(encrypted));
 
   const [one = '', other = ''] = blobs('0000000a');
   writeFileSync(other, readFileSync(one));
