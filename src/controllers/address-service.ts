@@ -70,7 +70,7 @@ function serviceFor({ owner, ports, annotations = {} }: AddressClaim, request: s
       type: 'LoadBalancer',
       ipFamilyPolicy: 'PreferDualStack',
       allocateLoadBalancerNodePorts: false,
-      // It has no endpoints, so neither releases before 1.1.0 nor other load balancers announce its address.
+      // It has no endpoints, so no other load balancer announces its address.
       externalTrafficPolicy: 'Local',
       ports: distinct.map(({ port, protocol }) => ({
         name: `${protocol.toLowerCase()}-${port}`,

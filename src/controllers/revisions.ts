@@ -147,8 +147,8 @@ function revisionOf<Owner extends RevisedOwner>(
 }
 
 /**
- * Restores this template. The API serves it in the bytes that each kubectl expects (src/api/kinds/workloads/revision-data.ts). Releases up to 0.2.0
- * serve it as it is stored, so it has the form of kubectl 1.33.
+ * Restores this template. The API serves it in the bytes that each kubectl expects (src/api/kinds/workloads/revision-data.ts).
+ * It is stored in the form of kubectl 1.33.
  */
 function patchOf(template: PodTemplateSpec): object {
   const metadata = { ...template.metadata, creationTimestamp: null };

@@ -12,7 +12,7 @@ export const kubernetesVersion = `v1.${kubernetesMinor}.0+kontiki${version}`;
 /** The Kontiki version within a `kubernetesVersion`; undefined for other distributions. */
 export const versionIn = (reported: string | undefined) => /\+kontiki(.+)$/.exec(reported ?? '')?.[1];
 
-/** A development build, such as 1.1.0-20270101000000.g1a2b3c4d, leads to the release in its name. */
+/** A development build, such as 9.9.0-20270101000000.g1a2b3c4d, leads to the release in its name. */
 const releaseOf = (one: string) => one.replace(/-.*/, '');
 
 const compareNumerically = (a: string, b: string) => a.localeCompare(b, 'en', { numeric: true });

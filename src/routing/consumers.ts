@@ -58,5 +58,5 @@ export function listOfConsumers({ list: name, all, groups, denied = [] }: Consum
 }
 
 const textOf = ({ data = {} }: Secret, key: string) => Buffer.from(data[key] ?? '', 'base64').toString('utf8');
-/** The kind is in a label, or in older releases in a key. */
+/** The kind is in a label, or for Kong 2 in a key. */
 const kindOf = (secret: Secret) => secret.metadata.labels?.['konghq.com/credential'] ?? textOf(secret, 'kongCredType');

@@ -1,5 +1,5 @@
 /**
- * The entrance for custom resources. A schema proves nothing about them: an earlier release or a chart's own CRD may have admitted
+ * The entrance for custom resources. A schema proves nothing about them: a restore or a chart's own CRD may have admitted
  * anything. So every reader of routes takes them through `readable`, and can then rely on their TypeScript types. Pure.
  */
 import type { KubeObject } from '../machinery/kinds/types.ts';

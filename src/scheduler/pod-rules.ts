@@ -40,7 +40,7 @@ function rulesOf(pod: Pod, kind: PodRule['kind'], affinity: PodAffinity | undefi
 function ruleOf({ metadata }: Pod, term: Term, head: Pick<PodRule, 'kind' | 'weight'>): PodRule {
   const { topologyKey, namespaces = [], namespaceSelector } = term;
   const { namespace = '', labels } = metadata;
-  // Pods of early builds of 0.1.0 have been stored without their own labels in the selector.
+  // A stored pod may lack its own labels in the selector.
   const selector = selectorOf(term, labels);
   const rule = {
     ...head,

@@ -153,7 +153,6 @@ export class NodeEvidence {
       return ((await this.#askAgent?.({ nodeName, path, body, timeoutMs })) ?? {}) as T;
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      if (isReason(error, 'NotFound')) return `${nodeName} runs an earlier release`;
       if (!isReason(error, 'ServiceUnavailable')) return `${nodeName} could not read it`;
       this.#silent.add(nodeName);
       return silence;

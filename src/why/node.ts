@@ -1,7 +1,7 @@
 /** Explains why a node gets no pods, and what blocks its drain. */
 
 import { commandLine } from '../lib/text/command-line.ts';
-import { devicesAnnotation, devicesOf } from '../machinery/devices/device-users.ts';
+import { devicesOf } from '../machinery/devices/device-users.ts';
 import { commandRemedy } from '../machinery/diagnosis/advice.ts';
 import { findingOn } from '../machinery/diagnosis/findings.ts';
 import type { PodDisruptionBudget } from '../machinery/kinds/kind-types.ts';
@@ -80,10 +80,7 @@ export async function explainNode(node: Node, sources: Sources): Promise<Explana
   const [avoided, closed] = [true, false].map((is) => taints.filter(({ effect }) => (effect === 'PreferNoSchedule') === is));
   if (closed!.length > 0) why.push(`only pods that tolerate ${listed(closed!.map(taintText))} are scheduled on it`);
   if (avoided!.length > 0) why.push(`pods that do not tolerate ${listed(avoided!.map(taintText))} prefer other nodes`);
-  const devices = devicesOf(node);
-  // Agents of releases before 0.2.0 publish only text lines.
-  if (devices.length === 0) why.push(...(node.metadata.annotations?.[devicesAnnotation]?.split('\n') ?? []));
-  for (const { resource, device, pod } of devices)
+  for (const { resource, device, pod } of devicesOf(node))
     why.push(
       pod ? `${pod} uses its device ${device} (${resource})` : `its device ${device} (${resource}) is missing or unhealthy`,
     );

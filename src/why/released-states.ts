@@ -1,4 +1,4 @@
-/** Scripts compare the JSON field `state`, so it keeps the values of release 0.2.0. `label` is for display. */
+/** Scripts compare the JSON field `state`, so its values are fixed. `label` is for display. */
 
 import type { Explanation } from './explanation.ts';
 import { caveats } from './health/verdict.ts';

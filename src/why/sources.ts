@@ -243,8 +243,7 @@ export class Sources {
       return (await this.#options.askAgent?.(asked)) as ConnectionResult | undefined;
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      const lacksPath = isReason(error, 'NotFound') && !error.status.details?.name;
-      return lacksPath ? `${nodeName} runs an earlier release` : error.message;
+      return error.message;
     }
   }
 

@@ -94,7 +94,7 @@ export const refusedBy =
       );
     if (!isReason(cause, 'NotFound') || cause.status.details?.name) throw error;
     const fix = 'choose another cluster with --context, or run this as root on one of its nodes';
-    throw commandFailed(`the API server at ${url} is not Kontiki 0.2.0 or later: ${fix}`, error);
+    throw commandFailed(`the API server at ${url} is not Kontiki: ${fix}`, error);
   };
 
 async function daemonOr<T>(options: AccessOptions, ofDaemon: () => Promise<T>, ofApi: () => Promise<T>): Promise<T> {

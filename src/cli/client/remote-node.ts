@@ -33,17 +33,14 @@ export function apiUnless(isLocal: () => boolean, options: AccessOptions): Api |
   return isRemote ? open() : undefined;
 }
 
-/** A `catch` handler for the calls that releases up to 1.2.0 do not serve through the API, and that have no invalid request. */
+/** A `catch` handler for the calls that have no invalid request, so that only another kind of server refuses them. */
 export const refusal =
   ({ url }: Api) =>
   (error: unknown): never => {
     const { cause } = error as Error;
     if (isReason(cause, 'Forbidden')) throw commandFailed(needsAdministrator(), error);
     if (!isReason(cause, 'BadRequest') && !isReason(cause, 'NotFound')) throw error;
-    throw commandFailed(
-      `the API server at ${url} is not Kontiki 1.3.0 or later: run this on a node, or upgrade the cluster`,
-      error,
-    );
+    throw commandFailed(`the API server at ${url} is not Kontiki: choose another cluster with --context`, error);
   };
 
 /** The status of the control-plane node that answers. */

@@ -111,13 +111,12 @@ async function restore(
     if (steps.length === 0) return;
     if (clashes.some(({ reason }) => reason === 'volume')) throw commandFailed(volumeFix);
     if (clashes.some(({ isRefused }) => isRefused)) throw commandFailed(clashFix);
-    if (plan.plan === undefined) throw commandFailed(olderRelease);
     if (dryRun) {
       const trial = ask<DryRunResult>(api, restorationPath, { ...query, dryRun: 'true' }, 'POST');
       return showDryRun(await withProgress(`dry run for ${object}`, trial));
     }
     if (!(await confirmed(yes, 'Apply these changes?', process.stdin.isTTY === true))) return say('nothing was changed');
-    const wanted = { ...query, plan: plan.plan, id: randomUUID() };
+    const wanted = { ...query, plan: plan.plan ?? '', id: randomUUID() };
     let progress = '';
     const work = awaitRestore(
       () => ask<RestorationRun>(api, restorationPath, wanted, 'POST'),
@@ -152,7 +151,6 @@ async function warnOfPlacement(api: Api, { steps }: Restoration): Promise<void> 
 
 async function beforeDeletion(api: Api, of: string): Promise<{ revision: string }> {
   const { revision } = await ask<HistoryMoment>(api, '/kontiki/history/before-deletion', { of }).catch((error: Error) => {
-    // Releases up to 0.2.0 do not know the path.
     if (!isReason(error.cause, 'NotFound')) throw error;
     throw commandFailed(`${error.message}; to restore it as of a given time: --at 1h`, error);
   });
@@ -167,15 +165,10 @@ function isLost(error: unknown): boolean {
 
 /** Lists the user's recent restores and their outcomes. */
 async function listRecentRestores(api: Api): Promise<void> {
-  const { items } = await ask<{ items: RestorationRun[] }>(api, '/kontiki/history/restorations', {}).catch((error: Error) => {
-    throw isReason(error.cause, 'NotFound') ? commandFailed(olderRelease) : error;
-  });
+  const { items } = await ask<{ items: RestorationRun[] }>(api, '/kontiki/history/restorations', {});
   const rows = items.map((run) => [timeText(run.began), run.namespace ?? '', run.object, timeText(run.at), runText(run, 'it')]);
   stdout.write(textTable([['STARTED', 'NAMESPACE', 'OBJECT', 'AS OF', 'STATE'], ...rows]));
 }
-
-const olderRelease =
-  'the node that responded runs an older release, which does not support remote restores: run kontiki restore on a node of the cluster';
 
 const volumeFix =
   'nothing was changed, to avoid restoring an empty PVC. If the node is permanently lost, remove it (kontiki member remove) and restore again';

@@ -235,7 +235,7 @@ async function installBinary(file: string): Promise<string> {
       // A file that was moved here keeps its label, such as that of a home directory. A new one gets this directory's.
       await installProgram(target, target);
     }
-    // Releases before 0.2.0 kept the owner of the file that was installed. A rollback runs `.old`.
+    // A file that was moved here keeps its owner. A rollback runs `.old` as root.
     for (const program of [target, `${target}.old`]) await ensureRootOwns(program);
   } catch (error) {
     throw commandFailed(`failed to write ${target}: ${errorMessage(error)}`);

@@ -3,7 +3,6 @@ import { builtInKind } from '../../history/restore/restored-object.ts';
 import { customResourceDefinitions, pods } from '../../machinery/resources/resources.ts';
 import type { AppliedAnswer, PendingPod } from '../../why/what-if/what-if-applied.ts';
 import type { Api } from '../client/api-access.ts';
-import { usageError } from '../terminal/errors.ts';
 import { type Archive, type Entry, typeOf } from './archive.ts';
 import { type ClaimUser, claimUsers, podSpecOf } from './claim-users.ts';
 import { Placement } from './placement.ts';
@@ -23,8 +22,6 @@ const requestBytesMax = 2_800_000;
 const requestObjectsMax = 5_000;
 /** Then pods that still do not fit are reported. */
 const roundsMax = 20;
-
-const earlierRelease = (): Error => usageError('the cluster runs an earlier release than this command: upgrade it first');
 
 /** Chooses the node of each volume, and adds its findings to the plan. */
 export async function simulate(api: Asker, archive: Archive, target: Target, plan: Plan, options: PlanOptions): Promise<void> {
@@ -110,8 +107,7 @@ async function tryObjects(api: Asker, common: readonly Simulated[], units: reado
   const findings: Findings = { refusals: [], pending: [] };
   for (const batch of batchesOf(common, units)) {
     const manifests = batch.map(({ title, object }) => ({ object, file: title, line: 1 }));
-    const { objects, pendingPods } = await api.ask<AppliedAnswer>('POST', '/kontiki/what-if', { manifests, isImport: true });
-    if (!pendingPods) throw earlierRelease();
+    const { objects, pendingPods = [] } = await api.ask<AppliedAnswer>('POST', '/kontiki/what-if', { manifests, isImport: true });
 
     const refused = objects.filter(({ change }) => change === 'refused');
     findings.refusals.push(...refused.map(({ file, why = '' }) => ({ object: file, message: why })));

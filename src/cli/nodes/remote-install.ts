@@ -24,7 +24,7 @@ const closedShape = shape.list(shape.object({ firewall: shape.string, command: s
 
 /**
  * It reports facts, and then reads a line with the token, one with the address at which the cluster reaches it, and the binary. It reports
- * the closed ports, of which a binary up to 1.1.0 says nothing, and reads whether to open them. Private keys stay on the host.
+ * the closed ports, and reads whether to open them. Private keys stay on the host.
  * The cleanup is not recursive, and is armed only when this session has created the directory.
  */
 const script = `

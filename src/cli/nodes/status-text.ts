@@ -37,7 +37,7 @@ export interface NodeStatus extends Partial<Omit<DaemonStatus, 'consensus' | 'di
 /** Shorter waits are not shown. */
 const slowMs = 3_000;
 
-/** The display name of a role. Records and JSON keep the name from earlier releases. */
+/** The display name of a role. Records and JSON call a worker `client`. */
 export const roleText = (role: string) => (role === 'client' ? 'worker' : role);
 
 const seconds = (ms: number) => `${Math.floor(ms / 1000)} s`;

@@ -1,6 +1,5 @@
 /** The part of `kontiki setup addresses` for DNS names, load balancers and routed addresses. */
 import { isIP } from 'node:net';
-import { isAtLeast } from '../../lib/version.ts';
 import {
   failsOver,
   type ObservedCluster,
@@ -14,8 +13,6 @@ import { addressesOfNode } from '../../machinery/network/balanced-nodes.ts';
 import { apiNamesMax, type ExternalAddresses } from '../../machinery/network/external-addresses.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { isReason } from '../../machinery/values/status.ts';
-import { listed } from '../../machinery/values/words.ts';
-import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { Api } from '../client/api-access.ts';
 import { callApi } from '../client/cluster-call.ts';
 import { CliError, commandFailed } from '../terminal/errors.ts';
@@ -24,7 +21,6 @@ export const routedHint =
   "If your provider routes it to one server, it needs no --pool: first add it to that server's interface. For a provider's load balancer, add --load-balancer.";
 
 export interface Observer extends ObservedCluster {
-  members: readonly MemberView[];
   io: ReachIo;
 }
 
@@ -35,7 +31,7 @@ export async function observerOf(api: Api, vip: string | undefined, io: ReachIo)
 
   const { items: nodes } = await api.client.list(r.nodes);
   const ca = api.server.ca ?? (await api.client.get(r.configMaps, 'kube-root-ca.crt', { namespace: 'default' })).data?.['ca.crt'];
-  return { members, nodes, apiPort, ca: ca ?? '', vip, io };
+  return { nodes, apiPort, ca: ca ?? '', vip, io };
 }
 
 /** An IP address is meant as a virtual IP, unless the user can see that it already leads to the cluster and is no node IP. */
@@ -53,7 +49,7 @@ export async function isExternal(host: string, observe: () => Promise<Observer>)
 /** Throws CliError if the address cannot work. The certificate gets the name afterwards. */
 export async function checkedApi(host: string, observer: Observer): Promise<Reach> {
   const fix = `Point it only at nodes, or at a load balancer that forwards TCP port ${observer.apiPort} to them, and open that port.`;
-  return checked(await observeApi(host, observer, observer.io), observer, fix);
+  return checked(await observeApi(host, observer, observer.io), fix);
 }
 
 /** Throws CliError if the address does not work. */
@@ -61,16 +57,10 @@ export async function checkedIngress(host: string, isBalanced: boolean, observer
   const fix = isBalanced
     ? 'Let the load balancer forward ports 80 and 443 to the nodes, and open them there.'
     : 'Point it only at nodes, and open ports 80 and 443 there. For a load balancer, add --load-balancer.';
-  return checked(await observeIngress(host, isBalanced, observer, observer.io), observer, fix);
+  return checked(await observeIngress(host, isBalanced, observer, observer.io), fix);
 }
 
-function checked(reach: Reach, { members }: Observer, fix: string): Reach {
-  const isOld = ({ role, witness, version }: MemberView) =>
-    role !== 'client' && !witness && version !== null && !isAtLeast(version, '1.3.0');
-  const old = members.filter(isOld).map(({ name }) => name);
-  if (old.length > 0)
-    throw commandFailed(`${reach.host} is no virtual IP, which needs Kontiki 1.3.0 on ${listed(old)}: upgrade the cluster first`);
-
+function checked(reach: Reach, fix: string): Reach {
   if (reach.fault && reach.fault.type !== 'unnamed') throw commandFailed(`${reachText(reach)}\n${fix}\nNothing was changed.`);
   return reach;
 }

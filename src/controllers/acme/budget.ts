@@ -59,7 +59,7 @@ export class OrderBudget {
     const countsSinceMs = await this.#countsSinceMs(signal);
 
     const isRenewal = held?.metadata.annotations?.[hostsAnnotation] === one.hosts.join();
-    // Releases before 1.2.0 noted nothing. Timestamps are rounded down to seconds.
+    // A Secret that is older than the ledger has no entry. Timestamps are rounded down to seconds.
     const isInherited = Date.parse(held?.metadata.creationTimestamp ?? '') + 1_000 <= countsSinceMs;
     const [dueMs = isInherited ? nowMs : Number.POSITIVE_INFINITY] = ledger.renewals.get(one.secret) ?? [];
 

@@ -21,7 +21,7 @@ export function dueInMs(
   if (!secret) return 0;
   const held = secret.metadata.annotations?.[hostsAnnotation];
   if (held === undefined) return undefined;
-  // Early builds of 0.1.0 did not record the issuer.
+  // A Secret that names no issuer is not ordered again for that.
   if ((secret.metadata.annotations?.[directoryAnnotation] ?? directory) !== directory) return 0;
   const text = Buffer.from(secret.data?.['tls.crt'] ?? '', 'base64').toString();
   if (held !== hosts.join(',')) return 0;

@@ -8,7 +8,6 @@ import { events } from '../../machinery/resources/resources.ts';
 /** Exit codes after SIGKILL and SIGTERM. */
 const endedByOthers = [137, 143];
 
-/** Also undefined for events of releases before 0.2.0, which name the probe only in the message. */
 export function failedProbe(events: readonly Event[], container: string): ProbeKind | undefined {
   for (const event of events) {
     const finding = findingOn(event);

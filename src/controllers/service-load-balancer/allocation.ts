@@ -91,7 +91,7 @@ function refusalOf(ip: string, { service, addresses }: Holder, state: PoolState)
   if (parseAddress(ip) === undefined) return `${JSON.stringify(ip.slice(0, 60))} is not an IP address`;
   if (!pool.has(ip)) return `${ip} is not in loadBalancer.addresses`;
   if (isAddressService(service) && nodeIps.includes(ip)) return `${ip} is the address of a node`;
-  // Releases before 1.1.0 ignore a loadBalancerIP of another family.
+  // A loadBalancerIP of another family is ignored.
   const isAnnotated = ip !== canonical(service.spec?.loadBalancerIP ?? '');
   if (isAnnotated && !familiesOf(service).includes(familyOf(ip))) return `${ip} is not of the Service's IP families`;
 

@@ -109,7 +109,7 @@ export function adviceText(advice: Advice): string {
 /** Further questions are only in the JSON. */
 const questionsMax = 8;
 
-/** `fixes`: the text of all advice. Releases before 1.3.0 send no `remedies`. */
+/** `fixes`: the text of all advice. */
 export function adviceLines({ fixes, remedies = [] }: { fixes: readonly string[]; remedies?: readonly Remedy[] }): string[] {
   // Each may have a cause of its own, so they are no alternatives.
   const lines = remedies.flatMap(({ text, command }) => [fixText([text]), ...(command ? [`  ${command}`] : [])]);

@@ -29,7 +29,7 @@ export interface Checklist {
   items: ChecklistItem[];
 }
 
-// These are annotations of ClusterSettings and not keys, since earlier releases refuse or report unknown keys.
+// These are annotations of ClusterSettings and not keys, since commands write them.
 
 /** The IDs of the dismissed items, comma-separated. */
 export const dismissedAnnotation = 'kontiki.io/dismissed-checks';

@@ -75,6 +75,6 @@ export interface BackendCounters {
   recentRequests: number;
   /** The recent ones, except at pods that have left the backend. */
   failures: Partial<Record<RequestFailure, number>>;
-  /** The seconds since the latest request, and since the first and the latest failure at a pod. Releases up to 1.1.0 send none. */
+  /** The seconds since the latest request, and since the first and the latest failure at a pod. Missing without recent requests. */
   ages?: { request: number; firstFailure?: number; lastFailure?: number };
 }

@@ -10,7 +10,7 @@ export interface Refusal {
   filter: string;
   /** The reason as in Kubernetes' events: `Insufficient cpu`. */
   reason: string;
-  /** Missing in records of releases before 0.2.0, and for filters with only one reason. */
+  /** Missing for filters with only one reason. */
   cause?: RefusalCause;
   count: number;
   /** The first few. */
@@ -142,7 +142,7 @@ export interface RefusedRequest {
   name?: string;
 }
 
-/** A pod's refused requests have a key of their own: fewer users may see them, and releases before 1.0.0 have no text for them. */
+/** A pod's refused requests have a key of their own: fewer users may see them. */
 export const refusedRequests = { resource: 'refused-requests' };
 
 export type Decision =

@@ -68,8 +68,7 @@ const settings: Record<string, Setting | undefined> = {
     if ((to !== 'https' && to !== 'http') || (at && !/^\d{1,5}$/.test(at))) return 'has an unsupported scheme or port';
     if (to === 'https' && (!at || at === '443')) {
       draft.toTls = true;
-      // Browsers remember a permanent redirect. Up to 1.2.0, a quoted "true" got one too.
-      if (permanent !== true && permanent !== 'true') draft.toTlsStatus = 307;
+      if (permanent !== true) draft.toTlsStatus = 307;
     } else {
       const [match, start] = [`^${to === 'https' ? 'http' : 'https'}://([^/:]+)(?::[0-9]+)?(.*)$`, `${to}://\\1`];
       const status = permanent === true ? 301 : 302;

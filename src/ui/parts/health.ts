@@ -1,19 +1,17 @@
 import type { Remedy } from '../../machinery/diagnosis/advice.ts';
 /** What the dashboard concludes from the cluster's list of problems. Pure. */
 
-/** Nodes of releases up to 1.0.0 send no `id` and no `severity`. */
 export interface Problem {
   /** Also the ID of its alert. */
-  id?: string;
-  severity?: 'critical' | 'warning';
+  id: string;
+  severity: 'critical' | 'warning';
   /** Empty for a problem without an object, such as an overdue backup. */
   resource: string;
   kind: string;
   namespace?: string;
   name: string;
   state: string;
-  /** Nodes of release 0.2.0 send none. */
-  label?: string;
+  label: string;
   why: string[];
   causes?: { why: string }[];
   fixes: string[];
@@ -37,7 +35,6 @@ export interface ProblemList {
 export const objectKey = ({ resource, namespace, name }: Pick<Problem, 'resource' | 'namespace' | 'name'>): string =>
   `${resource}/${namespace}/${name}`;
 
-export const problemKey = (problem: Problem): string => problem.id ?? objectKey(problem);
 export const isCritical = ({ severity }: Problem): boolean => severity !== 'warning';
 
 const namedMax = 3;

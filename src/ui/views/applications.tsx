@@ -3,7 +3,7 @@
 import { type Kind, kindNamed, nameOf, pathOf } from '../client/kinds.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
 import { usePolled } from '../client/polling.ts';
-import { type Health, healthOf, healthOrder, objectKey, type Problem, type ProblemList, problemKey } from '../parts/health.ts';
+import { type Health, healthOf, healthOrder, objectKey, type Problem, type ProblemList } from '../parts/health.ts';
 import { imagesOf, shortImage } from '../parts/images.ts';
 import { linkTo } from '../router.ts';
 import { ProblemSubject, UnknownChecks, useProblems } from './problems.tsx';
@@ -140,7 +140,7 @@ function ApplicationCard({ id, parts, entryPoints, problems, health }: Applicati
         {name} <small>in {namespace}</small> {health !== 'healthy' && <span class="badge">{health}</span>}
       </h2>
       {problems.map((problem) => (
-        <p key={problemKey(problem)}>
+        <p key={problem.id}>
           <ProblemSubject {...problem} />: {problem.causes?.[0]?.why ?? problem.why[0] ?? problem.state}
         </p>
       ))}

@@ -33,8 +33,7 @@ import { Yaml } from './yaml.tsx';
 
 interface Why {
   state: string;
-  /** Nodes of release 0.2.0 send none. */
-  label?: string;
+  label: string;
   why: string[];
   fixes: string[];
   remedies?: Remedy[];
@@ -151,7 +150,7 @@ function StateView({ kind, object, selector }: { kind: Kind; object: KubeObject;
       {answer && (
         <section aria-label="Why" class="why">
           <p>
-            <strong>{answer.label ?? answer.state}</strong>
+            <strong>{answer.label}</strong>
           </p>
           <ul>
             {answer.why.map((reason) => (

@@ -5,7 +5,7 @@ import { whyCodec } from '../../machinery/codecs.ts';
 import { adviceLines } from '../../machinery/diagnosis/advice.ts';
 import { fixText } from '../../machinery/diagnosis/hints.ts';
 import { useLiveQuery } from '../client/live-query.ts';
-import { isCritical, type Problem, type ProblemList, problemKey } from '../parts/health.ts';
+import { isCritical, type Problem, type ProblemList } from '../parts/health.ts';
 import { LogTail } from '../parts/log-tail.tsx';
 import { durationText } from '../parts/times.tsx';
 import { linkTo } from '../router.ts';
@@ -27,7 +27,7 @@ export function ProblemCards({ problems, more }: ProblemList) {
     <section aria-label="Problems">
       <div class="problem-list">
         {shown.map((problem, at) => (
-          <ProblemCard key={problemKey(problem)} problem={problem} showsLog={at < firstCards} />
+          <ProblemCard key={problem.id} problem={problem} showsLog={at < firstCards} />
         ))}
       </div>
       {problems.length > firstCards && (

@@ -33,7 +33,7 @@ const confirmed: readonly CauseCode[] = [
   ...(['service-port-missing', 'wrong-port', 'listens-on-loopback', 'nothing-listens'] as const),
 ];
 
-/** The latest first. `seconds` is unknown on nodes of releases before 1.2.0. */
+/** The latest first. */
 function recentErrors({ evidence: { log = [], logAges = [] } }: Subject) {
   const errors = errorsIn(log).map((error) => ({ ...error, seconds: logAges[error.index] }));
   return errors.filter(({ seconds = 0 }) => seconds * 1_000 < recentMs);

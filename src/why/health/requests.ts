@@ -52,8 +52,6 @@ function sumOf(a: BackendCounters, b: BackendCounters): BackendCounters {
 }
 
 function joinedAges(...both: BackendCounters[]): BackendCounters['ages'] {
-  if (both.some((one) => !one.ages && podFailureCount(one) > 0)) return undefined;
-
   const all = both.flatMap(({ ages }) => ages ?? []);
   const failures = all.flatMap(({ firstFailure, lastFailure }) => [firstFailure ?? [], lastFailure ?? []].flat());
   const ofFailures = failures.length > 0 && { firstFailure: Math.max(...failures), lastFailure: Math.min(...failures) };

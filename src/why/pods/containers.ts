@@ -64,7 +64,7 @@ export function stuckContainer(
         state: reason,
         why: `the image ${image} of container ${name} is not available: ${why}`,
         ...imageFix(reason, failure, context),
-        // Codes are stable, and releases before 1.3.0 gave this one whenever the node had the image.
+        // Scripts read this code as: the node has the image.
         ...(hasCopy && { code: 'image-not-pulled' }),
       };
     }

@@ -146,7 +146,7 @@ async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
   return { state: 'running and ready', why: [`it has been on ${spec.nodeName} for ${since}`, ...restarts], fixes: [] };
 }
 
-/** The latest startup or readiness probe failure. Events of releases before 0.2.0 have only a message. */
+/** The latest startup or readiness probe failure. A third-party kubelet's Events have only a message. */
 function failedCheck(events: readonly Event[]): { event: Event; probe?: { probe: string; answer: string } } | undefined {
   for (const event of events) {
     const finding = findingOn(event);

@@ -2,7 +2,17 @@ import * as assert from 'uvu/assert';
 import { headline, healthOf, type Problem } from '../../../src/ui/parts/health.ts';
 import { test } from '../../support/uvu.ts';
 
-const web: Problem = { resource: 'deployments.apps', kind: 'Deployment', name: 'web', state: '', why: [], fixes: [] };
+const web: Problem = {
+  id: 'web',
+  severity: 'critical',
+  label: '',
+  resource: 'deployments.apps',
+  kind: 'Deployment',
+  name: 'web',
+  state: '',
+  why: [],
+  fixes: [],
+};
 const empty = { problems: [], more: 0 };
 const unknown = [{ check: 'routes', reason: 'timeout' }];
 const faultless = { problems: [], hasBrokenRoute: false, lacksPods: false };

@@ -238,7 +238,7 @@ test('of the built-in roles only cluster-admin may call, and neither a node nor 
   }
 });
 
-test('a refusal or an earlier release stops each command at its first request', async () => {
+test('a refusal or another kind of server stops each command at its first request', async () => {
   const commands = [
     'status',
     'backup create',
@@ -250,7 +250,7 @@ test('a refusal or an earlier release stops each command at its first request', 
   ];
   const refusals = [
     [{ code: 403, reason: 'Forbidden' }, 'cluster-admin'],
-    [{ code: 400, reason: 'BadRequest' }, '1.3.0'],
+    [{ code: 400, reason: 'BadRequest' }, '--context'],
   ] as const;
 
   for (const [status, named] of refusals) {

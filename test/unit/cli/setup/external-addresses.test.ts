@@ -47,7 +47,7 @@ const certificateFor = (names: string[]) =>
     async () => new X509Certificate((await issueServerCertificate(ca, names, host)).cert),
   );
 
-async function cluster({ version = '1.3.0', renews = true } = {}) {
+async function cluster({ renews = true } = {}) {
   const client = await bareTestClient({});
   await client.create(r.clusterSettings, { metadata: { name: 'cluster' }, spec: {} });
   await client.create(r.ingressClasses, { metadata: { name: 'kontiki' }, spec: { controller: 'kontiki.io/ingress' } });
@@ -56,7 +56,7 @@ async function cluster({ version = '1.3.0', renews = true } = {}) {
     await client.create(r.nodes, { metadata, status: { addresses: [{ type: 'InternalIP', address: address! }] } });
   }
 
-  const ask = async () => [{ name: 'a', role: 'leader', apiPort: 6443, version }];
+  const ask = async () => [{ name: 'a', role: 'leader', apiPort: 6443 }];
   const api = { client, ask, server: { ca: ca.cert } } as unknown as Api;
   const stored = async () => JSON.parse((await readSettings(api)).metadata.annotations?.[externalAddressesAnnotation] ?? 'null');
 
@@ -131,11 +131,9 @@ test('a name that does not lead to the cluster alone changes nothing', async () 
   assert.is(await stored(), null);
 });
 
-test('a name is refused by a cluster of 1.2.0, and undone if the certificates do not get it', async () => {
-  for (const options of [{ version: '1.2.0' }, { renews: false }]) {
-    const { run, stored } = await cluster(options);
-    assert.equal([await run({ api: 'all.test' }), await stored()], ['CommandFailed', null]);
-  }
+test('a name is undone if the certificates do not get it', async () => {
+  const { run, stored } = await cluster({ renews: false });
+  assert.equal([await run({ api: 'all.test' }), await stored()], ['CommandFailed', null]);
 });
 
 test('an address of one node fails over only if it is the virtual IP', async () => {

@@ -3,7 +3,6 @@
 import * as assert from 'uvu/assert';
 import type { ConnectionResult, ConnectionTest } from '../../../../src/machinery/network/network-probe.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
-import { failure } from '../../../../src/machinery/values/status.ts';
 import { explainer } from '../../../../src/why/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { suite } from '../../../support/uvu.ts';
@@ -58,11 +57,6 @@ test('what the packets meet decides', async () => {
 test('a caller who may not exec in the client gets only the probes', async () => {
   const { state, asked } = await explain('pb:80', { paths: paths('ok') }, false);
   assert.equal([state, asked], ['passes', [['a', { nodes: ['b'] }]]]);
-});
-
-test('an agent of an earlier release sends nothing, and the answer reports that', async () => {
-  const { state, why } = await explain('pb:80', failure(404, 'NotFound', 'unknown agent endpoint'));
-  assert.equal([state, why.at(-1)], ['passes', 'not tested with real packets: a runs an earlier release']);
 });
 
 test.run();
