@@ -30,7 +30,7 @@ export const replicationGuards: GuardedFile[] = [
     [
       ['a writer overwrites newer data', 'covers(writer, own) ? undefined', 'true ? undefined'],
       ['a writer of an earlier revision is accepted', 'hello.state?.baseline === undefined', 'false'],
-      ['a stale writer disconnects the current one', 'hello.term < this.#replica.regions.state.term', 'false'],
+      ['a stale writer disconnects the current one', 'hello.term < state.term', 'false'],
       ['a stale writer that has waited is accepted', 'if (term < own.term) return staleTerm;', ''],
       ['an abandoned replica is overwritten', 'if (isUsable(own) && own.line < line) return givenUp;', ''],
       ['a replica counts as complete during its resync', '|| hello.isBehind', ''],
@@ -96,8 +96,9 @@ export const replicationGuards: GuardedFile[] = [
   ),
   guarded(
     'storage/replication/writer/replicator.ts',
-    ['unit/storage/replication/safety-guards'],
+    ['unit/storage/replication/safety-guards', 'unit/storage/replication/slow-replicas'],
     [
+      ['a queued resync changes the replica', 'await abortable(this.#turn.finished, signal);', ''],
       ['a refused writer continues', 'error.code === staleTerm ||', ''],
       ['the record hides a resync', 'if (!this.#isNeeded) await recordFill();', ''],
       ['a replica joins before its resync has finished', 'await queued.finished;', ''],

@@ -175,6 +175,7 @@ export class FollowerSession {
       case 'release':
         return lease.release();
       case 'hello':
+      case 'inspect':
         throw new Error('duplicate handshake from the writer');
     }
   }

@@ -56,11 +56,13 @@ export class Follower {
     const messages = channel.received[Symbol.asyncIterator]();
     try {
       const first = await messages.next();
+      const { state, marks } = this.#replica.regions;
+      if (first.value?.type === 'inspect') return channel.send({ type: 'inspection', state, marks: marks.slice() });
       if (first.done || first.value.type !== 'hello') return;
       const hello = first.value;
       // A writer of an earlier revision can miss marks. It goes on only after it has removed this replica from the in-sync set.
       if (hello.state?.baseline === undefined) return channel.send(failure(0, unsupportedPeer));
-      if (hello.term < this.#replica.regions.state.term) return channel.send(failure(0, staleTerm));
+      if (hello.term < state.term) return channel.send(failure(0, staleTerm));
       // The same writer may have lost its connection silently.
       this.#channel?.close();
       this.#channel = channel;

@@ -26,7 +26,15 @@ export interface Write {
   data: Uint8Array;
 }
 
+/** What a resync needs to know of a follower's replica. */
+export interface MarkedState {
+  state: ReplicaState;
+  marks: Uint32Array;
+}
+
 export type ToReplica =
+  /** The only message of its connection. It changes nothing. A follower of 1.3.0 closes the connection instead of answering. */
+  | { type: 'inspect' }
   /**
    * The first message. A writer with a stale term is rejected, as is one that lacks writes of the replica. `state`: the writer's
    * own. `isBehind`: writes are acknowledged without the replica.
@@ -59,8 +67,9 @@ export type ToReplica =
   | { type: 'release' };
 
 export type FromReplica =
+  | ({ type: 'inspection' } & MarkedState)
   /** Only writers of 1.3.0 read `grantsLeases`. */
-  | { type: 'welcome'; state: ReplicaState; mark: number; marks: Uint32Array; grantsLeases: true; revision: number }
+  | ({ type: 'welcome'; mark: number; grantsLeases: true; revision: number } & MarkedState)
   | { type: 'granted'; askedMs: number }
   | { type: 'done'; id: number }
   /** `id` 0: the replica cannot continue. `code`: the errno name. */

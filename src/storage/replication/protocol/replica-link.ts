@@ -7,7 +7,9 @@ import type { History } from './history.ts';
 import {
   type Channel,
   type FromReplica,
+  followerTimeoutMs,
   type LeaseRequest,
+  type MarkedState,
   protocolRevision,
   type ToReplica,
   unsupportedPeer,
@@ -27,6 +29,21 @@ export class LinkEnded extends Error {
     super(`the connection to the replica was closed${code ? `: ${code}` : ''}`);
     this.code = code;
   }
+}
+
+/** Asks for a replica's state, and closes the channel. Undefined without an answer. */
+export async function inspect(channel: ReplicaChannel, clock: Clock): Promise<MarkedState | undefined> {
+  const timeout = clock.setTimer(followerTimeoutMs, () => channel.close());
+  try {
+    channel.send({ type: 'inspect' });
+    for await (const message of channel.received) if (message.type === 'inspection') return message;
+  } catch {
+    // A reset is no answer either. The next connection shows whether the follower is there.
+  } finally {
+    timeout.cancel();
+    channel.close();
+  }
+  return undefined;
 }
 
 export class ReplicaLink {
@@ -164,7 +181,7 @@ export class ReplicaLink {
         } else if (message.type === 'granted') this.onGrant?.(message.askedMs);
         else if (message.type === 'failed' && message.id === 0) return new LinkEnded(message.code);
         else if (message.type === 'here') this.isHung ||= message.isHung === true;
-        else this.#answer(message);
+        else if (message.type !== 'inspection') this.#answer(message);
       }
     } catch {
       // Whatever the error, the next connection determines the replica's state.

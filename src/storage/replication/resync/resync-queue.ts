@@ -1,18 +1,24 @@
 /**
  * Schedules the resyncs that this node sends, piece by piece: the volumes most at risk first, and among them the one that is nearest to
  * its end. Those to one node share a window, which keeps its link and disk busy without a long backlog. See ADR 79.
+ * A resync makes its replica unusable until it ends. So one for a complete replica begins only at its turn, and then keeps it.
  */
 import type { Clock, Timer } from '../../../lib/time/clock.ts';
 import { AdaptiveLimit } from '../protocol/adaptive-limit.ts';
 import { ApplicationLoad } from './application-load.ts';
 
-export interface ResyncJob {
+export interface ResyncSize {
   /** The follower. */
   readonly node: string;
   /** All bytes to compare or copy. */
   readonly bytes: number;
   /** The volume's in-sync replicas; 0 while its writes wait for this resync. */
   redundancy(): number;
+}
+
+export interface ResyncJob extends ResyncSize {
+  /** It follows a `reserve`. */
+  readonly hasTurn?: boolean;
   /** See ApplicationLoad. */
   followerLoad(): number;
   /** Begins the next step. */
@@ -34,7 +40,10 @@ export interface QueuedResync {
 }
 
 interface Entry extends PromiseWithResolvers<void> {
-  job: ResyncJob;
+  size: ResyncSize;
+  /** Undefined for a reservation. */
+  job: ResyncJob | undefined;
+  hasTurn: boolean;
   startedBytes: number;
   doneBytes: number;
   steps: number;
@@ -52,6 +61,8 @@ const shareMin = 0.2;
 /** A lower load pauses nothing, and a smaller resync is never paused. */
 const loadMin = 0.05;
 const pausedBytesMin = 16 << 20;
+/** A resync that has its turn is overtaken only by one that is this many times smaller, or more at risk. */
+const overtakeFactor = 10;
 
 export class ResyncQueue {
   readonly load: ApplicationLoad;
@@ -65,11 +76,20 @@ export class ResyncQueue {
   }
 
   add(job: ResyncJob): QueuedResync {
+    return this.#laneTo(job.node).add(job, job);
+  }
+
+  /** Holds a place for a resync that has not begun. `finished` resolves at its turn, and `cancel` gives up the place. */
+  reserve(size: ResyncSize): QueuedResync {
+    return this.#laneTo(size.node).add(size);
+  }
+
+  #laneTo(follower: string): Lane {
     for (const [node, lane] of this.#lanes) if (lane.isEmpty) this.#lanes.delete(node);
 
-    const lane = this.#lanes.get(job.node) ?? new Lane(this.#clock, this.load);
-    this.#lanes.set(job.node, lane);
-    return lane.add(job);
+    const lane = this.#lanes.get(follower) ?? new Lane(this.#clock, this.load);
+    this.#lanes.set(follower, lane);
+    return lane;
   }
 }
 
@@ -95,15 +115,16 @@ class Lane {
     return this.#entries.size === 0;
   }
 
-  add(job: ResyncJob): QueuedResync {
-    const entry: Entry = { ...Promise.withResolvers<void>(), job, startedBytes: 0, doneBytes: 0, steps: 0 };
+  add(size: ResyncSize, job?: ResyncJob): QueuedResync {
+    const hasTurn = job?.hasTurn === true;
+    const entry: Entry = { ...Promise.withResolvers<void>(), size, job, hasTurn, startedBytes: 0, doneBytes: 0, steps: 0 };
     this.#entries.add(entry);
     this.#advance(entry);
     return { finished: entry.promise, progress: () => this.#progressOf(entry), cancel: (error) => this.#cancel(entry, error) };
   }
 
   #advance(entry: Entry): void {
-    if (entry.doneBytes === entry.job.bytes) {
+    if (entry.doneBytes === entry.size.bytes) {
       this.#entries.delete(entry);
       entry.resolve();
     }
@@ -119,25 +140,38 @@ class Lane {
 
   #fillWindow(): void {
     this.#pause?.cancel();
+    this.#grantTurns();
     const entries = this.#inOrder();
 
     for (;;) {
-      const next = entries.find(({ job, startedBytes }) => startedBytes < job.bytes);
+      const next = entries.find(({ job, startedBytes }) => job && startedBytes < job.bytes);
       const inFlight = sumOf(entries, ({ startedBytes, doneBytes }) => startedBytes - doneBytes);
-      if (!next || inFlight >= this.#window.bytes || sumOf(entries, ({ steps }) => steps) >= stepsMax) return;
+      if (!next?.job || inFlight >= this.#window.bytes || sumOf(entries, ({ steps }) => steps) >= stepsMax) return;
 
       const pauseMs = this.#pauseMs(next.job);
       if (pauseMs > 0) {
         this.#pause = this.#clock.setTimer(pauseMs, () => this.#fillWindow());
         return;
       }
-      this.#step(next, inFlight).catch((error) => this.#cancel(next, error));
+      this.#step(next, next.job, inFlight).catch((error) => this.#cancel(next, error));
     }
   }
 
-  async #step(entry: Entry, bytesAhead: number): Promise<void> {
+  /** The next handshake overlaps the last window of the resyncs ahead. */
+  #grantTurns(): void {
+    let bytesAhead = 0;
+    for (const entry of this.#inOrder()) {
+      if (bytesAhead > windowBytes.max) return;
+      bytesAhead += bytesLeftOf(entry);
+      if (entry.job) continue;
+      entry.hasTurn = true;
+      entry.resolve();
+    }
+  }
+
+  async #step(entry: Entry, job: ResyncJob, bytesAhead: number): Promise<void> {
     const sinceMs = this.#clock.monotonicMs();
-    const { bytes, done } = entry.job.step(stepUnitBytes * Math.floor(this.#window.bytes / 4 / stepUnitBytes));
+    const { bytes, done } = job.step(stepUnitBytes * Math.floor(this.#window.bytes / 4 / stepUnitBytes));
     entry.startedBytes += bytes;
     entry.steps++;
 
@@ -181,17 +215,19 @@ class Lane {
     const entries = this.#inOrder();
     const bytes = sumOf(entries.slice(0, entries.indexOf(entry) + 1), bytesLeftOf);
     return {
-      done: entry.job.bytes === 0 ? 1 : entry.doneBytes / entry.job.bytes,
+      done: entry.size.bytes === 0 ? 1 : entry.doneBytes / entry.size.bytes,
       secondsLeft: this.#bytesPerMs && Math.ceil(bytes / this.#bytesPerMs / 1_000),
     };
   }
 
   #inOrder(): Entry[] {
-    return [...this.#entries].sort((a, b) => a.job.redundancy() - b.job.redundancy() || bytesLeftOf(a) - bytesLeftOf(b));
+    return [...this.#entries].sort((a, b) => a.size.redundancy() - b.size.redundancy() || rankOf(a) - rankOf(b));
   }
 }
 
-const bytesLeftOf = ({ job, doneBytes }: Entry): number => job.bytes - doneBytes;
+const bytesLeftOf = ({ size, doneBytes }: Entry): number => size.bytes - doneBytes;
+
+const rankOf = (entry: Entry): number => bytesLeftOf(entry) / (entry.hasTurn ? overtakeFactor : 1);
 
 const sumOf = (entries: readonly Entry[], of: (entry: Entry) => number): number =>
   entries.reduce((sum, entry) => sum + of(entry), 0);

@@ -1,6 +1,6 @@
 /** Makes a remote replica equal to the writer's while the volume is in use. All new writes must be sent to it meanwhile. */
 import { errorMessage } from '../../../lib/errors.ts';
-import type { ReplicaState } from '../protocol/history.ts';
+import type { MarkedState } from '../protocol/messages.ts';
 import { blockBytes, piecesIn, piecesOfRegion, regionsOfSpan, runsIn } from '../protocol/pieces.ts';
 import type { RangeLocks } from '../protocol/range-locks.ts';
 import { dirtyRegions } from '../protocol/regions.ts';
@@ -13,7 +13,7 @@ export interface ResyncOptions {
   link: ReplicaLink;
   locks: RangeLocks;
   /** From the follower's welcome. */
-  theirs: { state: ReplicaState; marks: Uint32Array };
+  theirs: MarkedState;
   /** Compare all data, not only the dirty regions. */
   isFull: boolean;
 }

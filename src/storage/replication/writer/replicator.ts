@@ -1,5 +1,6 @@
 /** Keeps a writer connected to one remote replica, and resyncs that replica on each new connection. */
 import { assert, BrokenInvariant } from '../../../lib/assert.ts';
+import { abortable } from '../../../lib/async/deferred.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { releasedLogFields } from '../../../lib/logging/codecs.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
@@ -10,7 +11,8 @@ import { newerData, staleTerm } from '../follower/follower.ts';
 import type { WriterLease } from '../leases/replica-lease.ts';
 import { type History, haveComparableMarks, isUsable, type ReplicaState } from '../protocol/history.ts';
 import type { RangeLocks } from '../protocol/range-locks.ts';
-import { LinkEnded, type ReplicaChannel, ReplicaLink, type Welcome } from '../protocol/replica-link.ts';
+import { dirtyRegions } from '../protocol/regions.ts';
+import { inspect, LinkEnded, type ReplicaChannel, ReplicaLink, type Welcome } from '../protocol/replica-link.ts';
 import type { SourceReplica } from '../protocol/volume-replica.ts';
 import { CannotKeep, Resync } from '../resync/resync.ts';
 import type { QueuedResync, ResyncProgress, ResyncQueue } from '../resync/resync-queue.ts';
@@ -50,6 +52,8 @@ const retryMs = { first: 250, longest: 5_000, refused: 60_000, full: 1_000 };
 export class Replicator {
   readonly #options: ReplicatorOptions;
   #resync: QueuedResync | undefined;
+  /** Its place in the queue, until the resync takes it. */
+  #turn: QueuedResync | undefined;
   /** Whether the follower has reported a hung disk since it was last in sync. Only for diagnosis. */
   hasHung = false;
 
@@ -57,9 +61,9 @@ export class Replicator {
     this.#options = options;
   }
 
-  /** Undefined unless a resync is in progress. */
+  /** Undefined unless a resync is queued or in progress. */
   get progress(): ResyncProgress | undefined {
-    return this.#resync?.progress();
+    return (this.#resync ?? this.#turn)?.progress();
   }
 
   /** Reconnects for as long as the node should have a replica. */
@@ -80,6 +84,8 @@ export class Replicator {
         if (isRefused)
           logger.warn(fields, 'a replica differs unexpectedly, and stays out of sync until it can keep its own data');
         else logger.debug(fields, 'failed to resync a replica; retrying');
+      } finally {
+        this.#giveUpTurn();
       }
       await delayUnlessAborted(clock, isRefused ? retryMs.refused : backoff.nextMs(), signal);
     }
@@ -95,6 +101,10 @@ export class Replicator {
     return record().current.includes(node) || isJoining();
   }
 
+  get #redundancy(): number {
+    return this.#isNeeded ? 0 : this.#options.record().current.length;
+  }
+
   get #ownState(): ReplicaState {
     const { replica, history, baseline } = this.#options;
     return { ...replica.regions.state, history: history(), baseline };
@@ -102,8 +112,8 @@ export class Replicator {
 
   /** Connects to the replica, resyncs it and replicates to it until the connection closes. Returns whether it got all data. */
   async #replicate(): Promise<boolean> {
-    const { node, links, lease, connect, recordFill, onWhole, onDeposed, clock, signal } = this.#options;
-    const link = new ReplicaLink(await connect(node, signal), clock);
+    const { node, links, lease, recordFill, onWhole, onDeposed, clock, signal } = this.#options;
+    const link = new ReplicaLink(await this.#connectInTurn(), clock);
     link.onGrant = (askedMs) => lease.noteGrant(node, askedMs);
 
     try {
@@ -136,6 +146,28 @@ export class Replicator {
       link.close();
       if (links.get(node) === link) links.delete(node);
     }
+  }
+
+  /** An older replica that is complete can still serve `accept-loss`. From the handshake on it cannot, so that waits for its turn. */
+  async #connectInTurn(): Promise<ReplicaChannel> {
+    const { node, replica, resyncs, record, connect, clock, signal } = this.#options;
+    const channel = await connect(node, signal);
+    const behind = record().behind[node];
+    if (!behind || behind.mixed || this.#isNeeded) return channel;
+
+    const theirs = await inspect(channel, clock);
+    const { regions } = replica;
+    const isComparable = theirs !== undefined && haveComparableMarks(this.#ownState, theirs.state);
+    const { length } = isComparable ? dirtyRegions(regions, theirs) : regions.marks.filter((mark) => mark > 0);
+
+    this.#turn = resyncs.reserve({ node, bytes: length * regions.bytes, redundancy: () => this.#redundancy });
+    await abortable(this.#turn.finished, signal);
+    return connect(node, signal);
+  }
+
+  #giveUpTurn(): void {
+    this.#turn?.cancel(new LinkEnded());
+    this.#turn = undefined;
   }
 
   /** A join stores checkpoints, and flushes wait for those. So while this node's disk is full, the replica only gets the writes. */
@@ -175,7 +207,7 @@ export class Replicator {
   }
 
   async #equalize(link: ReplicaLink, theirs: Welcome): Promise<void> {
-    const { node, replica, locks, resyncs, baseline, record } = this.#options;
+    const { node, replica, locks, resyncs, baseline } = this.#options;
     // In-sync replicas that differ without a mark are the scrub's task: it lets the owner choose.
     const isFull = !this.#isNeeded && !haveComparableMarks(this.#ownState, theirs.state);
     const resync = await Resync.plan({ replica, link, locks, theirs, isFull });
@@ -184,12 +216,14 @@ export class Replicator {
     const queued = resyncs.add({
       node,
       bytes: resync.bytes,
-      redundancy: () => (this.#isNeeded ? 0 : record().current.length),
+      redundancy: () => this.#redundancy,
+      hasTurn: this.#turn !== undefined,
       followerLoad: () => link.load,
       step: (bytesMax) => resync.step(bytesMax),
     });
     void link.ended.then((error) => queued.cancel(error));
     this.#resync = queued;
+    this.#giveUpTurn();
     try {
       await queued.finished;
     } finally {

@@ -178,9 +178,9 @@ export class Writer {
     return this.#hasFailed;
   }
 
-  /** Whether a resync is in progress. */
+  /** Whether a resync is queued or in progress. */
   get isFilling(): boolean {
-    return [...this.#links.keys()].some((node) => this.#record.behind[node] !== undefined);
+    return [...this.#links.keys(), ...this.resyncs.keys()].some((node) => this.#record.behind[node] !== undefined);
   }
 
   /** The resync progress, by node. */

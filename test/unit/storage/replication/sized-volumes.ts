@@ -114,6 +114,8 @@ export class World {
   /** These nodes neither answer nor reset their connections. */
   readonly vanished = new Set<string>();
   connections = 0;
+  /** False: followers close the connection instead, as those of 1.3.0 do. */
+  answersInspect = true;
 
   /** Returns the virtual seconds that it took. */
   async run(work: Promise<unknown>): Promise<number> {
@@ -146,6 +148,7 @@ export class SizedVolume {
   leaseUntilMs = 0;
   /** On new connections, followers name no revision. */
   hasOldFollowers = false;
+  isReachable = true;
   readonly #world: World;
   readonly #followers: Record<string, Follower>;
 
@@ -219,7 +222,7 @@ export class SizedVolume {
 
   #connect(node: string) {
     const { vanished, link } = this.#world;
-    if (vanished.has(node)) throw new Error('unreachable');
+    if (vanished.has(node) || !this.isReachable) throw new Error('unreachable');
     this.#world.connections++;
 
     const isOld = this.hasOldFollowers;
@@ -234,7 +237,8 @@ export class SizedVolume {
 
     const send = async (message: ToReplica) => {
       await link.carry('data' in message ? message.data.length : 0);
-      deliver(toFollower, message);
+      if (message.type === 'inspect' && !this.#world.answersInspect) toWriter.end();
+      else deliver(toFollower, message);
     };
     return { received: toWriter, send, close: () => toWriter.end() };
   }

@@ -1,6 +1,8 @@
 /** Disks and links that are slow, hung or gone. All times are virtual. */
 import * as assert from 'uvu/assert';
 import { delay } from '../../../../src/lib/time/clock.ts';
+import { changedReplicaRecord } from '../../../../src/machinery/volumes/replica-record.ts';
+import { isUsable } from '../../../../src/storage/replication/protocol/history.ts';
 import { test } from '../../../support/uvu.ts';
 import { mebibyte, mirroredVolume, SizedVolume, World } from './sized-volumes.ts';
 
@@ -142,6 +144,61 @@ test('volumes with one replica come first, the smallest among them, and the time
     assert.is(volumes.filter(isOnB).length, done + 1);
   }
   assert.ok(Math.abs(secondsLeft! / seconds - 1) < 0.5, `${secondsLeft} s for ${seconds} s`);
+});
+
+/** Volumes whose replicas on node b have missed this much data each, behind a link of 40 Mbit/s. */
+async function leftBehind(...mebibytes: number[]) {
+  const { world, volumes } = await onSlowLink(...mebibytes.map(() => 1));
+  world.link.bytesPerSecond = 1e9;
+  for (const volume of volumes) await volume.join('b');
+  await world.wait(45);
+
+  world.vanished.add('b');
+  for (const [index, volume] of volumes.entries()) await volume.save(16, mebibytes[index]!, 2);
+  world.link.bytesPerSecond = 5e6;
+  return { world, volumes };
+}
+
+/** Whether the record and the disk both show node b's older replica as complete. */
+const isIntact = ({ record, disks }: SizedVolume) => record.behind.b?.mixed === undefined && isUsable(disks.b.regions.state);
+
+for (const answersInspect of [true, false]) {
+  test(`a replica stays complete while its resync is queued${answersInspect ? '' : ', also on a node of 1.3.0'}`, async () => {
+    const { world, volumes } = await leftBehind(48, 64, 56);
+    world.answersInspect = answersInspect;
+    world.vanished.clear();
+    await world.wait(6);
+    for (const volume of volumes) await volume.save(0, 1, 3);
+
+    const queued = volumes.filter(isIntact);
+    assert.is(queued.length, 2);
+    for (const { disks, writer, record } of queued) {
+      assert.equal([...new Set(disks.b.blocks.values())], [1]);
+      assert.equal([writer.resyncs.get('b')?.done, writer.isFilling], [0, true]);
+      const ended = changedReplicaRecord(record, { type: 'end', term: record.term, equal: false })!;
+      assert.equal(changedReplicaRecord(ended, { type: 'accept-loss', node: 'b', at: 'now' })?.current, ['b']);
+    }
+
+    await world.until(() => volumes.every(isOnB));
+    for (const { disks } of volumes) assert.equal(disks.b.content, disks.a.content);
+  });
+}
+
+test('a small resync overtakes a large one, and a term that ends gives up its place in the queue', async () => {
+  const { world, volumes } = await leftBehind(200, 1, 48, 64);
+  const [large, small, ended, last] = volumes as [SizedVolume, SizedVolume, SizedVolume, SizedVolume];
+  for (const volume of [small, ended, last]) volume.isReachable = false;
+  world.vanished.clear();
+  await world.wait(6);
+  for (const volume of volumes) volume.isReachable = true;
+
+  await world.until(() => isOnB(small));
+  await world.wait(6);
+  assert.equal([isOnB(large), isIntact(ended), isIntact(last)], [false, true, true]);
+
+  await world.run(ended.writer.close());
+  await world.until(() => isOnB(last));
+  assert.ok(isIntact(ended));
 });
 
 test('the time left follows a resync that turns from comparing to copying over a slow link', async () => {
