@@ -71,7 +71,6 @@ export interface PointFault {
   file?: string;
 }
 
-/** It is complete if it has no faults. */
 export interface CheckedPoint extends RecoveryPoint {
   faults: PointFault[];
   /** Files that have no recorded checksum, and whose content could not be checked otherwise. */
@@ -85,13 +84,17 @@ export const hasLoss = ({ faults }: CheckedPoint): boolean => faults.some(isLoss
 
 export const claimKey = ({ namespace, claim }: ClaimName): string => `${namespace}/${claim}`;
 
-/** Whether a point leaves out a PVC that nobody has excluded. That is no fault: the point has all that it was meant to have. */
+/** Whether a point leaves out a PVC that nobody has excluded. That is no fault of the target, but the point is not complete. */
 export const isLacking = ({ excluded, isUnwanted, backup }: PointVolume): boolean =>
   (excluded === 'NotSelected' || excluded === 'Unsupported') && !isUnwanted && !backup;
 
 /** As NAMESPACE/NAME. A rebuilt point cannot tell. */
 export const lackingClaims = ({ volumes }: Pick<RecoveryPoint, 'volumes'>): string[] =>
   volumes.filter(isLacking).map(claimKey).sort();
+
+/** Whether it is known to have every PVC that nobody has excluded, and all of its files. */
+export const isComplete = (point: CheckedPoint): boolean =>
+  point.faults.length === 0 && !point.rebuilt && !point.volumes.some(isLacking);
 
 /** Whether that cluster may have written the backup. Format 1 does not say. */
 export const mayBeOf = (cluster: string, { about }: OrderedVolumeBackup): boolean =>

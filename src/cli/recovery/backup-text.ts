@@ -1,6 +1,7 @@
 /** The output for scheduled backups. Pure. */
 
 import { holdText, isKeyMissing, stateFailures } from '../../cluster/backup/cli.ts';
+import { lacksFix, lacksText } from '../../machinery/volumes/backup-report.ts';
 import { finishRestoreFix } from '../../machinery/volumes/restoring.ts';
 import type { BackupStatus, OverdueVolume } from '../../rpc/messages/backup.ts';
 
@@ -55,5 +56,7 @@ function stateLines({ makers, last, key, nextMs, isOverdue }: BackupStatus): str
   const images = makers.flatMap(({ nodeName, imageProblem }) =>
     imageProblem ? `  imported images of ${nodeName} are not backed up: ${imageProblem}` : [],
   );
-  return [`backups: ${next}; ${latest}`, ...open, ...problems, ...images];
+  const lacks = last?.points?.lacks;
+  const partial = lacks ? [`  PARTIAL: it ${lacksText(lacks)}; ${lacksFix}`] : [];
+  return [`backups: ${next}; ${latest}`, ...partial, ...open, ...problems, ...images];
 }

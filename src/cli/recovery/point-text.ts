@@ -1,11 +1,11 @@
 /** The output for recovery points. Pure. */
 import { type Dated, inOrder } from '../../backup/order.ts';
-import { type CheckedPoint, isLoss, lackingClaims } from '../../backup/points/point.ts';
+import { type CheckedPoint, isComplete, isLoss, lackingClaims } from '../../backup/points/point.ts';
 import { recordPath } from '../../backup/points/record-file.ts';
 import { faultText } from '../../backup/points/text.ts';
 import { backupOf } from '../../backup/state-names.ts';
 import type { Stored } from '../../backup/target.ts';
-import { listed } from '../../machinery/values/words.ts';
+import { lacksFix, lacksText } from '../../machinery/volumes/backup-report.ts';
 import { readableBytes } from '../images/image-text.ts';
 import { textTable } from '../terminal/output.ts';
 
@@ -13,11 +13,10 @@ import { textTable } from '../terminal/output.ts';
 export type ListedBackup = Stored & (ReturnType<typeof shownPoint> | { savedAt: string | null; cluster: string | null });
 
 const keyCharsShown = 12;
-const claimsShown = 3;
 
 export const shownPoint = (point: CheckedPoint) => ({
   ...point,
-  complete: point.faults.length === 0,
+  complete: isComplete(point),
   lacks: lackingClaims(point),
 });
 
@@ -55,13 +54,13 @@ function contentCells(point: CheckedPoint): string[] {
 
 function statusOf(point: CheckedPoint): string {
   const [first, ...others] = point.faults;
-  if (!first) return partialText(point) ?? (point.rebuilt ? 'complete (rebuilt)' : 'complete');
+  if (!first) return partialText(point) ?? (point.rebuilt ? 'REBUILT: may lack PVCs' : 'complete');
   return `INCOMPLETE: ${faultText(first)}${others.length > 0 ? `, and ${others.length} more` : ''}`;
 }
 
 function partialText(point: CheckedPoint): string | undefined {
   const claims = lackingClaims(point);
-  return claims.length > 0 ? `PARTIAL: lacks PVC ${listed(claims, 'and', claimsShown)}` : undefined;
+  return claims.length > 0 ? `PARTIAL: ${lacksText(claims)}` : undefined;
 }
 
 /** Names each fault once, however many points have it. */
@@ -73,12 +72,12 @@ export function verifiedLines(points: readonly CheckedPoint[]): string[] {
   const unverified = new Set(points.flatMap((point) => point.unverified ?? [])).size;
 
   const lines = [
-    `recovery points: ${points.length - incomplete.length} of ${points.length} are complete`,
+    `recovery points: ${points.filter(isComplete).length} of ${points.length} are complete`,
     ...incomplete.map(({ name }) => `  INCOMPLETE: ${name}`),
     ...new Set(faults.map((fault) => `  ${faultText(fault)}`)),
   ];
   const partial = points.slice(-1).flatMap((latest) => partialText(latest) ?? []);
-  for (const text of partial) lines.push(`  the latest is ${text}; kontiki doctor shows the fix`);
+  for (const text of partial) lines.push(`  the latest is ${text}; ${lacksFix}`);
   if (rebuilt > 0) lines.push(`  points without a record: ${rebuilt}; they were rebuilt from the backups that remain`);
   if (unverified > 0)
     lines.push(`  files without a checksum: ${unverified}; encrypted ones are checked only with --recovery-key`);

@@ -15,12 +15,13 @@ import { loadConfig } from '../../config/linux/load.ts';
 import { linuxFiles, linuxHost } from '../../host/linux/index.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput, outputAt } from '../../lib/files/output.ts';
+import { lacksFix, lacksText } from '../../machinery/volumes/backup-report.ts';
 import { type AccessOptions, selectsIdentity, withAccess, withNamespace } from '../client/api-access.ts';
 import { callCluster, streamFromCluster } from '../client/cluster-call.ts';
 import { backUpOwnClaim, forAdministrators } from '../client/cluster-rights.ts';
 import { callDaemon } from '../client/control-client.ts';
 import { confirmed } from '../terminal/confirmation.ts';
-import { usageError } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, socketOf, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
@@ -73,7 +74,10 @@ export function addRecoveryCommands(program: Command): { restore: Command } {
   const saving =
     'back up the state of the running cluster. Writes to FILE (- is standard output), or else to the backup target (backup.to). Without a recovery key the backup is not encrypted: keep it safe. For the data of PVCs, add --volumes';
   withOutput(withAccess(withNamespace(command('create [file]', saving), 'PVC')))
-    .option('--volumes', 'first back up all PVCs that have scheduled backups, to the backup target')
+    .option(
+      '--volumes',
+      'first back up all PVCs that have scheduled backups, to the backup target. Fails if the new recovery point lacks a PVC',
+    )
     .option('--pvc <names...>', 'back up only these PVCs to the backup target, and not the state')
     .action(create);
   const listing =
@@ -161,10 +165,19 @@ const keyToKeep = (where: string) =>
 async function saveBackup(relay: TargetRelay | undefined, options: SaveOptions): Promise<void> {
   const isJson = wantsJson(options);
   const asked = relay ? relay.backUp() : callDaemon(socketOf(options.config), 'POST /backup', undefined, 0);
-  const { name, to, bytes, nodeName, savedMs, encrypted = false } = await withProgress('saving a backup', asked);
-  if (isJson) return print({ name, to, bytes, nodeName, savedAt: new Date(savedMs).toISOString(), encrypted });
-  say(`${to.replace(/\/+$/, '')}/${name}: saved, checksum verified (${bytes} bytes)`);
-  say(encrypted ? '  encrypted: restoring it requires the recovery key' : keyToKeep(onHolders));
+  const { name, to, bytes, nodeName, savedMs, encrypted = false, points } = await withProgress('saving a backup', asked);
+  const lacks = points?.lacks ?? [];
+  if (isJson) {
+    print({ name, to, bytes, nodeName, savedAt: new Date(savedMs).toISOString(), encrypted, lacks });
+  } else {
+    say(`${to.replace(/\/+$/, '')}/${name}: saved, checksum verified (${bytes} bytes)`);
+    say(encrypted ? '  encrypted: restoring it requires the recovery key' : keyToKeep(onHolders));
+  }
+  if (lacks.length === 0) return;
+
+  const partial = `the recovery point ${lacksText(lacks)}: ${lacksFix}`;
+  if (options.volumes) throw commandFailed(partial);
+  say(`WARNING: ${partial}`, stderr);
 }
 
 async function list(location: string | undefined, options: SnapshotOptions): Promise<void> {

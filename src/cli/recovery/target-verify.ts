@@ -4,7 +4,7 @@ import type { Secrets } from '../../backup/encryption.ts';
 import { conflictMarkers } from '../../backup/hold.ts';
 import { markDeleted } from '../../backup/points/deletions.ts';
 import { missingVolumeBackups } from '../../backup/points/missing-volumes.ts';
-import type { PointFault, RecoveryPoint } from '../../backup/points/point.ts';
+import { isLacking, type PointFault, type RecoveryPoint } from '../../backup/points/point.ts';
 import { repositoryId, repositoryIds } from '../../backup/repository.ts';
 import type { BackupTarget } from '../../backup/target.ts';
 import { Audit } from '../../backup/volumes/audit.ts';
@@ -92,15 +92,19 @@ export async function verifyTarget(named: string | undefined, options: VerifyOpt
     report(`CONFLICT: ${cause}; ${fix}`);
 
   const hasFailedPoint = points.some(({ faults }) => faults.some(({ reason }) => failures.includes(reason)));
-  const valid =
+  const isIntact =
     !hasFailedPoint &&
     !lacksVolumes &&
     missing.length + overdue.length + conflicts.length === 0 &&
     backups.every((backup) => backup.valid && !backup.otherKey);
+  const latest = points.at(-1);
   if (memory) {
-    const record = (api: Api) => recordVerification(api, target, { valid, latest: points.at(-1), hasKey: secrets !== undefined });
+    // The checklist has another item for the PVCs that backups lack.
+    const record = (api: Api) => recordVerification(api, target, { isIntact, latest, hasKey: secrets !== undefined });
     await withApi(options, record).catch(warning('the checklist did not get this result'));
   }
+
+  const valid = isIntact && !latest?.volumes.some(isLacking);
   if (isJson) print({ to, valid, backups, missing, conflicts, neverBackedUp: overdue, points: points.map(shownPoint) });
   if (!valid) process.exitCode = 1;
 }
@@ -109,11 +113,11 @@ export async function verifyTarget(named: string | undefined, options: VerifyOpt
 async function recordVerification(
   { client }: Api,
   target: BackupTarget,
-  { valid, latest, hasKey }: { valid: boolean; latest: RecoveryPoint | undefined; hasKey: boolean },
+  { isIntact, latest, hasKey }: { isIntact: boolean; latest: RecoveryPoint | undefined; hasKey: boolean },
 ): Promise<void> {
-  if (valid && (!latest || (latest.keys.length > 0 && !hasKey))) return;
+  if (isIntact && (!latest || (latest.keys.length > 0 && !hasKey))) return;
 
-  const value = valid ? [await repositoryId(target), ...(latest?.keys ?? [])].join() : null;
+  const value = isIntact ? [await repositoryId(target), ...(latest?.keys ?? [])].join() : null;
   await client.patch(clusterSettings, settingsName, 'merge', { metadata: { annotations: { [verifiedAnnotation]: value } } });
 }
 

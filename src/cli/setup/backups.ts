@@ -12,6 +12,7 @@ import { type Clock, systemClock, timeoutSignal } from '../../lib/time/clock.ts'
 import type { ClusterSettings } from '../../machinery/kinds/types.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../machinery/resources/resources.ts';
 import { checkSettings } from '../../machinery/settings/cluster-settings.ts';
+import { lacksText } from '../../machinery/volumes/backup-report.ts';
 import { type BackupKey, backupChange, backupKeyPath, wantsBackup } from '../../machinery/volumes/backups.ts';
 import type { LastBackup } from '../../rpc/messages/backup.ts';
 import { type Api, selectsIdentity } from '../client/api-access.ts';
@@ -66,12 +67,13 @@ export async function setUpBackups(api: Api, ask: Ask, named: string | undefined
   await withProgress(`checking ${to}`, node.checkWritable(backup));
 
   await apply(api, change);
-  say(`the cluster state and all volumes are backed up to ${to} every ${backup.every}`);
+  say(`the cluster state and all local and replicated volumes are backed up to ${to} every ${backup.every}`);
   if (!(await poll(waiting, () => node.uses(locationOf(targetAt(to, backup))))))
     throw commandFailed(`${node.name} does not use the new settings: ${ownSettingsFix}`);
   await backUpNow(api, await selectedVolumes(api), (line) => say(line));
-  const { name, encrypted } = await withProgress('saving the state', node.backUp());
+  const { name, encrypted, points } = await withProgress('saving the state', node.backUp());
   say(`saved ${name}; to verify it: kontiki backup verify${encrypted ? ' --recovery-key FILE' : ''}`);
+  if (points?.lacks) say(`WARNING: it ${lacksText(points.lacks)}; kontiki doctor shows the fix`);
 }
 
 /** Throws if there is no such node. A worker does not get the keys of a bucket. */

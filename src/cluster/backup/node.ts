@@ -18,7 +18,7 @@ import type { Random } from '../../lib/random.ts';
 import { destroy } from '../../lib/removal.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import type { DiskPolicy } from '../../machinery/nodes/disk-shares.ts';
-import type { BackupInventory, BackupNode, BackupState, LastBackup } from '../../rpc/messages/backup.ts';
+import type { BackupInventory, BackupNode, BackupState, LastBackup, PointStatus } from '../../rpc/messages/backup.ts';
 import { Reconciler } from '../part.ts';
 import { AttemptTimeout } from './attempt-timeout.ts';
 import type { ReadInventory } from './calls.ts';
@@ -281,11 +281,11 @@ export class BackupScheduler {
       const { saved, added } = (await attempted(this.#save(task, settings, { inventory, mayResume, isExtra }, limited))) ?? {};
 
       // Prune even after a failure: the disk may be full, and `keep` lower than before.
-      await steps.attempt(this.#prune(task, { added, inventory }, confirm, limited));
+      const points = await attempted(this.#prune(task, { added, inventory }, confirm, limited));
       steps.end();
 
       await this.#reportProblem(undefined, signal);
-      return saved!;
+      return { ...saved!, points };
     } catch (error) {
       this.#timeout.failed();
       const problem = errorMessage(error);
@@ -346,15 +346,20 @@ export class BackupScheduler {
   }
 
   /** Only the confirmed lease holder may remove anything. */
-  async #prune(task: BackupTask, update: PointUpdate, confirm: () => Promise<void>, signal: AbortSignal): Promise<void> {
+  async #prune(
+    task: BackupTask,
+    update: PointUpdate,
+    confirm: () => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<PointStatus | undefined> {
     const removal = { reason: { type: 'retention', setting: 'backup.keep' }, logger: this.#options.logger } as const;
     await confirm();
-    await destroy(`backups in ${task.place.to} beyond the latest ${task.keep}`, removal, () =>
+    return destroy(`backups in ${task.place.to} beyond the latest ${task.keep}`, removal, () =>
       this.#updatePoints(task, update, signal),
     );
   }
 
-  async #updatePoints(task: BackupTask, update: PointUpdate, signal: AbortSignal): Promise<void> {
+  async #updatePoints(task: BackupTask, update: PointUpdate, signal: AbortSignal): Promise<PointStatus | undefined> {
     const { nodeName, run, records, clock } = this.#options;
     const state = await records.read(signal);
     const { last } = state;
@@ -369,6 +374,7 @@ export class BackupScheduler {
 
     if (isRecorded) await records.setLast({ ...last, points: status }, signal);
     if (problem) throw new NodeError('BackupFailed', problem);
+    return status;
   }
 
   async #remember(repository: BackupNode['repository'], signal: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 /** What follows each attempt to back up the state: records its point, and compares the target with the cluster's memory. */
 import type { Hold } from '../../backup/hold.ts';
 import { maintainPoints } from '../../backup/points/maintain.ts';
+import { lackingClaims } from '../../backup/points/point.ts';
 import { type PointDescription, recordPoint } from '../../backup/points/record.ts';
 import type { ReadProgress } from '../../backup/points/replacement.ts';
 import { faultText } from '../../backup/points/text.ts';
@@ -38,6 +39,9 @@ export async function updatePoints(
   const ids = await repositoryIds(target);
   const isHere = (memory?: { repositoryId?: string }) => ids.includes(memory?.repositoryId ?? '');
 
+  const remembered = isHere(last) ? last?.points : undefined;
+  let lacks = remembered?.lacks ?? [];
+
   const record = async (): Promise<string | undefined> => {
     if (!added || !inventory) return undefined;
     // Users may delete what they have backed up by hand.
@@ -46,14 +50,16 @@ export async function updatePoints(
     );
     const isShared = hold?.reason === 'Foreign';
     return recordPoint(target, { ...added, isShared, volumes, nodes: inventory.nodes, images: inventory.images }).then(
-      () => undefined,
+      (point) => {
+        lacks = lackingClaims(point);
+        return undefined;
+      },
       (error: unknown) => `failed to record the recovery point: ${errorMessage(error)}`,
     );
   };
   let unrecorded = await record();
 
   // A point of which nothing is left is reported until the next successful backup.
-  const remembered = isHere(last) ? last?.points : undefined;
   // An interrupted run may have pruned the extra point that a newer one replaces.
   const isExpected = (name: string) => name !== remembered?.extra || name === last?.name;
   const expected = remembered && [...remembered.kept.filter(isExpected), ...(added ? [] : remembered.damaged)];
@@ -70,6 +76,7 @@ export async function updatePoints(
   const status = {
     kept,
     extra,
+    ...(lacks.length > 0 && { lacks }),
     damaged: losses.map(({ point }) => point),
     loss: losses[0] && faultText(losses[0]),
     unlocked,

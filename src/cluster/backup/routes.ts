@@ -64,7 +64,7 @@ function scheduleOf({ makers, last, key, nextMs, isOverdue, isPaused, damagedVol
     isOverdue,
     isPaused: isPaused === true,
     isEncrypted: Boolean(key?.recipient),
-    last: last && { name: last.name, savedMs: last.savedMs, nodeName: last.nodeName },
+    last: last && { name: last.name, savedMs: last.savedMs, nodeName: last.nodeName, lacks: last.points?.lacks },
     pointsVersion: hash('sha256', JSON.stringify([maker?.to, last, damagedVolumes])).slice(0, 16),
   };
 }
@@ -72,7 +72,7 @@ function scheduleOf({ makers, last, key, nextMs, isOverdue, isPaused, damagedVol
 /** A stream, because a backup may take longer than a request may. */
 async function* outcomeOf(backUp: BackupRoutesOptions['backUp']): AsyncGenerator<Uint8Array> {
   const outcome: BackupOutcome = await backUp().then(
-    ({ name }) => ({ name }),
+    ({ name, points }) => ({ name, lacks: points?.lacks }),
     (error: unknown) => ({ error: errorMessage(error) }),
   );
   yield Buffer.from(JSON.stringify(outcome));

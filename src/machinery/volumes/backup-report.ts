@@ -1,4 +1,5 @@
 /** The cluster's backups, as the API reports them to the dashboard. */
+import { listed } from '../values/words.ts';
 
 /** GET: the schedule. POST: backs up the cluster state to the target, which records a recovery point. */
 export const backupsPath = '/kontiki/backups';
@@ -15,13 +16,18 @@ export interface BackupSchedule {
   isPaused: boolean;
   /** New backups are encrypted for the recovery key. */
   isEncrypted: boolean;
-  last?: { name: string; savedMs: number; nodeName: string };
+  last?: { name: string; savedMs: number; nodeName: string; lacks?: string[] };
   /** Changes whenever the cluster has recorded, pruned or checked points. */
   pointsVersion: string;
 }
 
 /** The response to a POST begins before the backup ends, so its status code does not tell the result. */
-export type BackupOutcome = { name: string } | { error: string };
+export type BackupOutcome = { name: string; lacks?: string[] } | { error: string };
+
+/** Continues a sentence about a point that leaves out these PVCs. */
+export const lacksText = (claims: readonly string[]): string => `lacks PVC ${listed(claims, 'and', 3)}`;
+
+export const lacksFix = 'set backup.allVolumes, or exclude each with the annotation kontiki.io/backup: "false"';
 
 export interface ReportedPoint {
   name: string;

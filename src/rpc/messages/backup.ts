@@ -87,6 +87,8 @@ export interface PointStatus {
   kept: string[];
   /** The newest of them, if it is an extra one. */
   extra?: string;
+  /** The PVCs that the last recorded one leaves out although nobody has excluded them, as NAMESPACE/NAME. */
+  lacks?: string[];
   /** Those that have lost files, newest first. */
   damaged: string[];
   /** What the first of them has lost. */

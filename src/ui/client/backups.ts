@@ -1,6 +1,6 @@
 /** Makes backups on request, as `kontiki backup create` does. */
 import { listed } from '../../machinery/values/words.ts';
-import { type BackupOutcome, backupsPath } from '../../machinery/volumes/backup-report.ts';
+import { type BackupOutcome, backupsPath, lacksFix, lacksText } from '../../machinery/volumes/backup-report.ts';
 import type { VolumeReport, VolumeReports } from '../../machinery/volumes/volume-report.ts';
 import { call } from './call.ts';
 import { backupRequest } from './local-volumes.ts';
@@ -20,6 +20,7 @@ export const backUpAll: Work = async (report, signal) => {
   report('Backing up the cluster state …');
   const outcome = await call<BackupOutcome>(backupsPath, { method: 'POST', signal });
   if ('error' in outcome) throw new Error(outcome.error);
+  if (outcome.lacks) throw new Error(`The recovery point ${outcome.name} ${lacksText(outcome.lacks)}: ${lacksFix}`);
   return `Saved the recovery point ${outcome.name}.`;
 };
 

@@ -1,5 +1,5 @@
 /** The cluster's backups: the last and the next, their problems, and the recovery points. */
-import { type BackupSchedule, backupsPath } from '../../machinery/volumes/backup-report.ts';
+import { type BackupSchedule, backupsPath, lacksText } from '../../machinery/volumes/backup-report.ts';
 import { backUpAll } from '../client/backups.ts';
 import { useAllPermissions } from '../client/permissions.ts';
 import { usePolled } from '../client/polling.ts';
@@ -64,6 +64,7 @@ function Schedule(schedule: BackupSchedule) {
         <dt>Last backup</dt>
         <dd>
           {last ? <Ago at={last.savedMs} /> : <span class="waiting">none</span>} <small>of the cluster state</small>
+          {last?.lacks && <div class="waiting">Partial: {lacksText(last.lacks)}</div>}
         </dd>
         {may('list', claims) && <VolumeData />}
         <dt>Next backup</dt>

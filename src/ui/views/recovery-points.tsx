@@ -1,8 +1,9 @@
 /** The recovery points in the backup target: what each lacks, and the commands that restore it. */
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { counted, listed } from '../../machinery/values/words.ts';
+import { counted } from '../../machinery/values/words.ts';
 import {
   type BackupSchedule,
+  lacksText,
   type ReportedPoint,
   type ReportedPoints,
   recoveryPointsPath,
@@ -77,8 +78,8 @@ function Point({ to, point, showsCluster }: { to: string; point: ReportedPoint; 
 function statusOf({ faults, lacks, isRebuilt }: ReportedPoint): { style: string; text: string } {
   const [first, ...others] = faults;
   if (first) return { style: 'bad', text: `Incomplete: ${first}${others.length > 0 ? `, and ${others.length} more` : ''}` };
-  if (lacks.length > 0) return { style: 'waiting', text: `Partial: lacks PVC ${listed(lacks, 'and', 3)}` };
-  return isRebuilt ? { style: '', text: 'Complete (rebuilt)' } : { style: 'good', text: 'Complete' };
+  if (lacks.length > 0) return { style: 'waiting', text: `Partial: ${lacksText(lacks)}` };
+  return isRebuilt ? { style: 'waiting', text: 'Rebuilt: may lack PVCs' } : { style: 'good', text: 'Complete' };
 }
 
 function PointContent({ to, point }: { to: string; point: ReportedPoint }) {

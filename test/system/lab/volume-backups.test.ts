@@ -77,8 +77,15 @@ test('status names the PVCs without a backup until one setting covers them, and 
 
   mkdirSync(nas());
   await workstation('backup', 'key', 'create', '--yes', key());
-  const backup = { to: nas(), onRootDisk: true, allVolumes: true, keepDaily: 7 };
-  await lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec: { backup } })]);
+  const set = (backup: object) =>
+    lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec: { backup } })]);
+  await set({ to: nas(), onRootDisk: true, keepDaily: 7 });
+  await lab.eventually('a partial point', async () => (await json('status')).backups.last?.points?.lacks);
+  const { code, stdout } = await run('backup', 'create', '--volumes', '-o', 'json');
+  assert.equal([code, JSON.parse(stdout).lacks], [1, ['default/data', 'default/wal']]);
+  assert.is((await run('backup', 'verify')).code, 1);
+
+  await set({ allVolumes: true });
   await lab.prints('true true', ['get', 'pv', '-o', 'jsonpath={.items[*].metadata.annotations.kontiki\\.io/backup}']);
   await kontiki('backup', 'create', '--volumes', join(lab.dir, 'state'));
   assert.equal(await withoutBackup(), []);

@@ -1,4 +1,4 @@
-/** What scripts for release 1.0.0 expect of `backup list` and `backup verify`. */
+/** What scripts expect of `backup create`, `backup list` and `backup verify`. */
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -107,7 +107,7 @@ test('list shows a point as incomplete if the cluster has found its volume backu
     assert.is(await isCompleteWith(undefined, [{ claim: 'a/b', backups: [backup.name] }]), false);
   }));
 
-test('list names the PVCs that a point lacks, unless someone has excluded them', () =>
+test('a point that lacks PVCs is not complete and fails verify, unless someone has excluded them', () =>
   withDir(async (dir) => {
     const nfs = { nfs: { server: 'nas', path: '/' } };
     const optOut = { [backupWanted]: 'false' };
@@ -132,8 +132,22 @@ test('list names the PVCs that a point lacks, unless someone has excluded them',
     await recordPoint(target, { name, state: await measured(target.read(name)), volumes });
 
     const { json, code } = await run(dir, 'list');
-    assert.equal([json[0].lacks, json[0].complete, code], [['a/NotSelected', 'a/shared'], true, 0]);
+    assert.equal([json[0].lacks, json[0].complete, code], [['a/NotSelected', 'a/shared'], false, 0]);
     assert.match(pointTable(json), /PARTIAL.*a\/shared/);
+    const verify = async () => {
+      const { json, code } = await run(dir, 'verify', '--volumes');
+      return [json.valid, json.points[0].complete, code];
+    };
+    assert.equal(await verify(), [false, false, 1]);
+
+    await recordPoint(target, { name, state: await measured(target.read(name)), volumes: own.slice(1) });
+    assert.equal(await verify(), [true, true, 0]);
+  }));
+
+test('a point without a record is not complete, since it may lack PVCs', () =>
+  withDir(async (dir) => {
+    const [{ rebuilt, faults, complete }] = (await run(dir, 'list')).json;
+    assert.equal([rebuilt, faults, complete], [true, [], false]);
   }));
 
 test('beside a copy of the cluster, verify fails and the latest state is refused', () =>

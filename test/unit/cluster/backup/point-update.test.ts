@@ -70,6 +70,26 @@ test('what the cluster has written to this repository counts as lost if it is go
     assert.equal(await damagedAfterBackup(3, repositoryId), [nameAt(3)]);
   }));
 
+test('the status names the PVCs that the last point lacks, until a point has them or they are excluded', () =>
+  withDir(async (dir) => {
+    const target = new DirectoryTarget({ dir, onRootDisk: true });
+    const repositoryId = await claimRepository(target, { to: dir, isExpected: false, newId: crypto.randomUUID() });
+    let points: PointStatus | undefined;
+    const lacksAfter = async (second: number | undefined, wanted?: string) => {
+      const name = backupName((second ?? 0) * 1_000, clusterId);
+      if (second) writeFileSync(`${dir}/${name}`, 'state');
+      const added = second ? { name, state: await measured(target.read(name)) } : undefined;
+      const inventory = inventoryOf({ volumes: [volume('data', { [backupWanted]: wanted })], pods: [] });
+      const update = { added, inventory, last: { repositoryId, points } };
+      points = (await updatePoints(target, { clusterId, retention: { keep: 9 }, ...update })).status;
+      return points?.lacks;
+    };
+
+    assert.equal(await lacksAfter(1), ['shop/data']);
+    assert.equal(await lacksAfter(undefined, 'false'), ['shop/data'], 'pruning changes nothing');
+    assert.is(await lacksAfter(2, 'false'), undefined);
+  }));
+
 test('extra points displace no regular one, and each gives way to the next point', () =>
   withDir(async (dir) => {
     const target = new DirectoryTarget({ dir, onRootDisk: true });
