@@ -25,7 +25,7 @@ export interface ImportedImage {
 export interface ArchivedImage extends Omit<ImportedImage, 'references'> {
   /** The path of its archive in the target. */
   path: string;
-  /** The key for which it is encrypted. Releases before 1.1.0 did not record it. */
+  /** The key for which it is encrypted. An index may lack it although the archive is encrypted. */
   recipient?: string;
 }
 
@@ -191,7 +191,7 @@ export async function readIndex(target: BackupTarget, path: string): Promise<Arc
   const index = tryParse(await readText(target, path));
   if (indexShape(index, '') !== undefined) throw corrupt(path);
 
-  // Releases before 1.1.0 wrote no checksums.
+  // An archive may have no checksum.
   return (index as (ArchivedImage & { checksum?: string })[]).map(({ checksum, ...image }) => {
     if (checksum !== undefined && checksum !== checksumOf(image)) throw corrupt(path);
     return image;

@@ -1,6 +1,6 @@
 /**
  * The checksums of image archives, by which they are verified without a key. Each is the name of a file, so one listing gives all.
- * An archive can have several: nodes that upload it at once encrypt it differently. Releases before 1.1.0 wrote none.
+ * An archive can have several: nodes that upload it at once encrypt it differently. An old one has none.
  */
 import { basename, dirname } from 'node:path';
 import type { Measure } from './read-back.ts';

@@ -13,7 +13,7 @@ export interface PointVolume extends ClaimName {
   group: string;
   /** It may still have a backup that was made on request. */
   excluded?: Exclusion;
-  /** With `NotSelected` or `Unsupported`: it has no PVC, or one that is ephemeral or has opted out. Releases up to 1.1.0 do not record this. */
+  /** With `NotSelected` or `Unsupported`: it has no PVC, or one that is ephemeral or has opted out. Old records omit this. */
   isUnwanted?: true;
   /** The path of its manifest. */
   backup?: string;
@@ -58,7 +58,7 @@ export interface RecoveryPoint {
   rebuilt?: true;
 }
 
-/** Releases before 1.1.0 did not record for which key they encrypted. */
+/** For an encrypted file whose key was not recorded. */
 export const unknownKey = 'unknown';
 
 export interface PointFault {

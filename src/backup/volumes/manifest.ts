@@ -25,7 +25,7 @@ export interface BackupOrigin {
   group?: string;
   /** The PVCs of that moment, comma-separated. */
   groupClaims?: string;
-  /** The volume's data came from a restore or an import. Releases up to 1.2.0 did not record it. */
+  /** The volume's data came from a restore or an import. Old manifests omit this. */
   isRestored?: boolean;
 }
 
@@ -35,7 +35,7 @@ export interface SavedClaim {
   annotations?: Record<string, string>;
   accessModes?: string[];
   storageClassName?: string;
-  /** Releases up to 1.2.0 neither write nor read this field and those below. */
+  /** Old manifests lack this field and those below. */
   spec?: object;
   ownerReferences?: object[];
   finalizers?: string[];

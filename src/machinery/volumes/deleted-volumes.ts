@@ -25,9 +25,9 @@ export interface TrashedVolume {
   volume: string;
   /** `namespace/name` of its PVC; missing when it had none, or its record is lost. */
   claim?: string;
-  /** Also missing in the records of releases before 1.0.0. */
+  /** Also missing in old records. */
   claimUid?: string;
-  /** Also missing in the records of releases before 1.1.0. The API does not pass it on. */
+  /** Also missing in old records. The API does not pass it on. */
   summary?: VolumeSummary;
   file: string;
   bytes: number;

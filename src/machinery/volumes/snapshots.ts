@@ -10,7 +10,7 @@ export const snapshotGroup = 'snapshot.storage.k8s.io';
 
 /** The annotation of a PersistentVolume yet to be provisioned, with the name of the one that it clones. */
 export const copyOf = 'kontiki.io/copy-of';
-/** The UID of that volume. Releases before 1.0.0 did not record it. */
+/** The UID of that volume. Old snapshots lack it. */
 export const copyOfUid = 'kontiki.io/copy-of-uid';
 /** The node to which the move of a new clone was begun. If the clone is neither there nor moving, that move has failed. */
 export const cloneTarget = 'kontiki.io/clone-to';

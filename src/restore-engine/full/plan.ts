@@ -29,14 +29,14 @@ export interface PlannedVolume {
   name: string;
   /** NAMESPACE/NAME. */
   claim: string;
-  /** Its PVC was deleted, and another one may have that name now. Plans before 1.3.0 lack it. */
+  /** Its PVC was deleted, and another one may have that name now. A stored plan may lack it. */
   isReleased?: boolean;
   formerNode: string;
   size: string;
   /** A pod used it, so the scheduler will be asked where it goes. */
   hadPod: boolean;
   backup?: ListedVolumeBackup;
-  /** What its backup was chosen by. The plans of releases before 1.1.0 lack this field and those below. */
+  /** What its backup was chosen by. A stored plan may lack this field and those below. */
   point?: PointVolume;
   leftOut?: LeftOut[];
   /** It is excluded from backups, and comes back without data. */

@@ -293,7 +293,7 @@ export class ScheduledBackups {
     return salt;
   }
 
-  /** The data is worth saving without it. A node may not read a PVC that is deleted, or whose volume has just moved. */
+  /** The data is worth saving without it. */
   async #claimOf(volume: PersistentVolume, signal: AbortSignal): Promise<SavedClaim | undefined> {
     const { namespace, name = '', uid } = volume.spec?.claimRef ?? {};
     try {
