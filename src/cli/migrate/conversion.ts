@@ -115,11 +115,8 @@ function classWarnings({ metadata, provisioner }: StorageClass): string[] {
 }
 
 function chartWarnings({ spec = {} }: HelmChart): string[] {
-  if (spec.chartContent) return [];
-  if (spec.chart?.includes('%{KUBERNETES_API}%')) return ['its chart is a file on the k3s server: set spec.chartContent'];
-  return spec.version || spec.chart?.endsWith('.tgz')
-    ? []
-    : ['it has no spec.version, so its release is upgraded to the latest chart'];
+  const isOnServer = !spec.chartContent && spec.chart?.includes('%{KUBERNETES_API}%');
+  return isOnServer ? ['its chart is a file on the k3s server: set spec.chartContent'] : [];
 }
 
 function volumeWarning(volume: PersistentVolume): string {

@@ -9,7 +9,7 @@ import { type Entry, objectsOf } from './archive.ts';
 export const statusAddresses = ({ status }: Service | Ingress): string[] =>
   status?.loadBalancer?.ingress?.flatMap(({ ip }) => ip ?? []) ?? [];
 
-function releaseOf({ metadata: { annotations = {} } }: KubeObject): string | undefined {
+export function releaseOf({ metadata: { annotations = {} } }: KubeObject): string | undefined {
   const name = annotations['meta.helm.sh/release-name'];
   return name && `${annotations['meta.helm.sh/release-namespace']}/${name}`;
 }

@@ -40,6 +40,7 @@ export function addMigrateCommands(program: Command): void {
     .option('--keep-add-on <name>', 'import an add-on that a built-in replaces, such as rook or metallb; repeatable', collected)
     .option('--built-in-ingress <class>', "replace this IngressClass's controller with the built-in one; repeatable", collected)
     .option('--new-addresses', 'do not request the load balancer addresses of the source')
+    .option('--time-zone <zone>', "the source's time zone, such as Europe/Berlin, for CronJobs that name none")
     .option('--allow-pending', 'import volumes even if their pods cannot run yet')
     .option('--yes', 'do not ask')
     .action(async (dir: string, options: ImportOptions) => (await import('./import.ts')).importCluster(dir, options));

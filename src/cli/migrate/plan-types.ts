@@ -33,6 +33,7 @@ export interface PlanOptions {
   builtInIngress?: string[];
   newAddresses?: boolean;
   allowPending?: boolean;
+  timeZone?: string;
 }
 
 export interface Remark {

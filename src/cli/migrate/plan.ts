@@ -6,12 +6,15 @@ import { skipReason } from '../../history/restore/skipped-objects.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { customResourceDefinitions, ingressClasses, type Resource } from '../../machinery/resources/resources.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
+import { isTimeZone } from '../../machinery/workloads/cron-schedule.ts';
 import { usageError } from '../terminal/errors.ts';
 import { addOns, hasExternalStorage } from './add-ons.ts';
 import { planAddresses } from './addresses.ts';
 import { type Archive, type Entry, importedFrom, isImported, objectsOf, titleOf, typeOf } from './archive.ts';
 import { converted, warningsOf } from './conversion.ts';
+import { globalGuards } from './global-guards.ts';
 import { knownNames } from './option-values.ts';
+import { pin } from './pins.ts';
 import type { Plan, PlanOptions, Target } from './plan-types.ts';
 import { type Omission, Selection } from './selection.ts';
 import { StorageMapping } from './storage-mapping.ts';
@@ -48,11 +51,18 @@ function replacementsOf(archive: Archive, target: Target, options: PlanOptions) 
 
 /** The volumes have no nodes yet: see simulation.ts. */
 export function planImport(archive: Archive, target: Target, options: PlanOptions): Plan {
+  const { timeZone, except = [] } = options;
+  if (timeZone !== undefined && !isTimeZone(timeZone))
+    throw usageError(`--time-zone ${timeZone}: unknown time zone. Name one such as Europe/Berlin or UTC`);
+
   const plan: Plan = { steps: [], volumes: [], addresses: [], commands: [], omitted: [], warnings: [], problems: [] };
   const { selection, storage, replacesLoadBalancer } = replacementsOf(archive, target, options);
   const { builtInClasses } = selection;
   const volumes = storage.moving;
-  const omissionOf = omissionFinder(archive, target, selection, options.except ?? []);
+  const omissionOf = omissionFinder(archive, target, selection, except);
+  plan.problems.push(
+    ...globalGuards(archive.entries, selection.formerControllers).filter(({ object }) => !except.includes(object)),
+  );
   for (const object of archive.unreadApis)
     plan.warnings.push({ object, message: 'the objects of this aggregated API are not copied' });
 
@@ -69,6 +79,7 @@ export function planImport(archive: Archive, target: Target, options: PlanOption
 
     const isCopied = volumes.some(({ claim }) => claim === title);
     const object = converted(entry, { exportId: archive.id, storage, builtInClasses, replacesLoadBalancer, isCopied });
+    const unpinned = pin(object, archive.entries, timeZone);
     const step: RestoreStep = {
       verb: 'create',
       title,
@@ -80,6 +91,7 @@ export function planImport(archive: Archive, target: Target, options: PlanOption
     const present = target.objects.get(title);
     if (!present || isBlankAccount(present)) {
       steps.push(step);
+      if (unpinned) plan.problems.push({ object: title, message: unpinned });
       for (const message of warningsOf(entry.object, target.nodes)) plan.warnings.push({ object: title, message });
     } else if (present.metadata.deletionTimestamp) {
       plan.problems.push({ object: title, message: 'it is being deleted here: wait until it is gone' });

@@ -1,13 +1,13 @@
 /** Decides which objects of another cluster are not imported. Pure. */
 import { builtInKind } from '../../history/restore/restored-object.ts';
 import { isFinished, skipReason } from '../../history/restore/skipped-objects.ts';
-import { helmCharts, isHelmChart, releaseNameOf } from '../../machinery/helm/helm-charts.ts';
+import { helmChartConfigs, helmCharts, isHelmChart, releaseNameOf } from '../../machinery/helm/helm-charts.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, ReplicaSet } from '../../machinery/kinds/types.ts';
 import { clusterRoleBindings, deployments, ingressClasses, services } from '../../machinery/resources/resources.ts';
 import { type AddOn, addOnOfDriver, objectsOfAddOn } from './add-ons.ts';
 import { type Entry, objectsOf, titleOf, typeOf } from './archive.ts';
-import { objectsOfController } from './ingress-controllers.ts';
+import { objectsOfController, releaseOf } from './ingress-controllers.ts';
 import { isLocalPathVolume } from './source-volumes.ts';
 
 export type Omission =
@@ -79,6 +79,8 @@ type WebhookConfiguration = KubeObject & { webhooks?: { clientConfig: { service?
 export class Selection {
   /** The IngressClasses that the built-in controller takes over. */
   readonly builtInClasses: readonly string[];
+  /** The objects of their controllers in the source, which hold the configuration that is lost. */
+  readonly formerControllers: ReadonlySet<KubeObject>;
   readonly #addOns: readonly AddOn[];
   readonly #ofAddOns: ReadonlySet<KubeObject>;
   readonly #servicesOfAddOns: ReadonlySet<string>;
@@ -105,7 +107,14 @@ export class Selection {
       ...addOns.flatMap((addOn) => objectsOfAddOn(addOn, entries).map(({ object }) => object)),
       ...chosen.flatMap((one) => objectsOfController(one, entries)),
     ];
-    this.builtInClasses = [...chosen, ...classes.filter((one) => this.#isPackaged(one))].map(({ metadata }) => metadata.name);
+    const takenOver = [...chosen, ...classes.filter((one) => this.#isPackaged(one))];
+    const releases = new Set([...takenOver.flatMap((one) => releaseOf(one) ?? []), ...this.#packagedReleases]);
+    this.builtInClasses = takenOver.map(({ metadata }) => metadata.name);
+    this.formerControllers = new Set([
+      ...takenOver.flatMap((one) => objectsOfController(one, entries)),
+      ...entries.map(({ object }) => object).filter((object) => releases.has(releaseOf(object) ?? '')),
+      ...objectsOf(entries, helmChartConfigs).filter(({ metadata }) => releases.has(keyOf(metadata))),
+    ]);
     this.#addOns = addOns;
     this.#ofAddOns = new Set(replaced);
     this.#servicesOfAddOns = new Set(replaced.filter(({ kind }) => kind === 'Service').map(({ metadata }) => keyOf(metadata)));

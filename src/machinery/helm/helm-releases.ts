@@ -11,6 +11,7 @@ export type ReleaseRecord = KubeObject & { data?: Record<string, string> };
 
 export interface ReleaseContent {
   info?: object;
+  chart?: { metadata?: { version?: string } };
   /** The rendered templates, without hooks. */
   manifest?: string;
 }

@@ -1,10 +1,11 @@
 /** Plans and writes imports against an API without controllers. */
 import * as assert from 'uvu/assert';
-import type { Archive } from '../../../../src/cli/migrate/archive.ts';
+import { type Archive, titleOf } from '../../../../src/cli/migrate/archive.ts';
 import { creationsOf, type PlanOptions } from '../../../../src/cli/migrate/plan-types.ts';
 import { writePlan } from '../../../../src/cli/migrate/write.ts';
 import type { Client } from '../../../../src/machinery/client/client.ts';
-import { helmChartConfigs, helmCharts } from '../../../../src/machinery/helm/helm-charts.ts';
+import { type HelmChart, helmChartConfigs, helmCharts } from '../../../../src/machinery/helm/helm-charts.ts';
+import { encodeRelease } from '../../../../src/machinery/helm/helm-releases.ts';
 import { addressAnnotation, requestedAddresses } from '../../../../src/machinery/network/address-requests.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { ifFound } from '../../../../src/machinery/values/status.ts';
@@ -183,6 +184,105 @@ test('--built-in-ingress gives the address to the class, and leaves out its cont
   const { metadata, spec } = await client.get(r.ingressClasses, 'public');
   assert.equal([spec?.controller, metadata.annotations?.[addressAnnotation]], ['kontiki.io/ingress', '192.0.2.250']);
   assert.is((await client.get(r.ingresses, 'classless', { namespace })).spec?.ingressClassName, 'public');
+});
+
+const systemNamespace = { namespace: 'kube-system' };
+const ofRelease = (name: string) => ({
+  ...systemNamespace,
+  annotations: { 'meta.helm.sh/release-name': name, 'meta.helm.sh/release-namespace': 'kube-system' },
+});
+const controller = (name: string, args: string[]) =>
+  entry(r.deployments, name, { spec: { template: { spec: { containers: [{ name, args }] } } } }, ofRelease(name));
+
+/** The problems that only the replacement of a controller causes. */
+async function guardsIn(archive: Archive, options: PlanOptions = {}) {
+  const { problems } = await planned(archive, options);
+  return titles(problems.filter(({ object, message }) => message.endsWith(`--except ${object}`)));
+}
+
+test('a global access rule of the Traefik of k3s stops the import, until its object is named', async () => {
+  const chart = entry(
+    helmCharts,
+    'traefik',
+    { spec: { chart: 'https://%{KUBERNETES_API}%/static/charts/traefik-34.tgz' } },
+    systemNamespace,
+  );
+  const values = (valuesContent: string) => entry(helmChartConfigs, 'traefik', { spec: { valuesContent } }, systemNamespace);
+  const guards = [
+    values('ports:\n  websecure:\n    middlewares:\n      - default-lan@kubernetescrd\n'),
+    controller('traefik', ['--entryPoints.websecure.http.middlewares=default-lan@kubernetescrd']),
+    entry(r.services, 'traefik', { spec: { loadBalancerSourceRanges: ['192.0.2.0/24'] } }, ofRelease('traefik')),
+  ];
+  for (const guard of guards) {
+    const archive = archiveOf(chart, guard);
+    assert.equal(await guardsIn(archive), [titleOf(guard)]);
+    assert.equal((await planned(archive, { except: [titleOf(guard)] })).problems, []);
+  }
+
+  const harmless = [values('# middlewares: [a]\nmiddlewares: []'), controller('traefik', ['--entryPoints.web.address=:80'])];
+  assert.equal(await guardsIn(archiveOf(chart, ...harmless)), []);
+});
+
+test('a global access rule of ingress-nginx stops the import only if the built-in controller takes its class', async () => {
+  const withSettings = (data: object) =>
+    archiveOf(
+      entry(
+        r.ingressClasses,
+        'lan',
+        { spec: { controller: 'k8s.io/ingress-nginx' } },
+        { ...ofRelease('lan'), namespace: undefined },
+      ),
+      controller('lan', ['--configmap=$(POD_NAMESPACE)/settings']),
+      entry(r.configMaps, 'settings', { data }, systemNamespace),
+    );
+  const builtIn = { builtInIngress: ['lan'] };
+
+  for (const key of ['whitelist-source-range', 'global-auth-url', 'server-snippet']) {
+    assert.equal(await guardsIn(withSettings({ [key]: 'x' }), builtIn), ['kube-system/configmaps/settings']);
+    assert.equal(await guardsIn(withSettings({ [key]: 'x' })), []);
+  }
+  assert.equal(await guardsIn(withSettings({ 'use-gzip': 'true', 'global-auth-url': '' }), builtIn), []);
+});
+
+test('a chart without an exact version is pinned to its deployed one', async () => {
+  async function pinned(version: string | undefined, ...revisions: [status: string, version: string | undefined][]) {
+    const chart = entry(helmCharts, 'db', { spec: { chart: 'db', repo: 'https://charts.test', version } });
+    const records = revisions.map(([status, deployed], index) => {
+      const release = encodeRelease(chart.object, { chart: { metadata: { version: deployed } } });
+      const labels = { owner: 'helm', name: 'db', status, version: String(index + 1) };
+      return entry(r.secrets, `db.v${index + 1}`, { data: { release } }, { labels });
+    });
+    const { steps, problems } = await planned(archiveOf(chart, ...records));
+    const written = steps.find(({ title }) => title === titleOf(chart))?.object as HelmChart;
+    return problems.length > 0 ? 'refused' : written.spec?.version;
+  }
+
+  assert.is(await pinned(undefined, ['superseded', '1.0.0'], ['deployed', '1.1.0'], ['failed', '2.0.0']), '1.1.0');
+  assert.is(await pinned('^1', ['deployed', '1.1.0']), '1.1.0');
+  assert.is(await pinned('1.2.0', ['deployed', '1.1.0']), '1.2.0');
+  assert.is(await pinned(undefined), undefined);
+  assert.is(await pinned(undefined, ['deployed', undefined]), 'refused');
+});
+
+test("a CronJob keeps its hours, so the import needs the source's time zone", async () => {
+  const jobTemplate = { spec: { template: { spec: { restartPolicy: 'Never', containers: [{ name: 'c', image: 'i' }] } } } };
+  const specs = {
+    nightly: { schedule: '@daily' },
+    often: { schedule: '*/5 * * * *' },
+    zoned: { schedule: '0 3 * * *', timeZone: 'Asia/Tokyo' },
+  };
+  const archive = archiveOf(
+    ...Object.entries(specs).map(([name, spec]) => entry(r.cronJobs, name, { spec: { ...spec, jobTemplate } })),
+  );
+  assert.equal(titles((await planned(archive)).problems), ['default/cronjobs.batch/nightly']);
+  assert.is((await planned(archive, { timeZone: 'Berlin' }).catch((error) => error)).code, 'Usage');
+
+  await imported(archive, { timeZone: 'Europe/Berlin' });
+  const { items } = await client.list(r.cronJobs, { namespace });
+  assert.equal(
+    items.map(({ spec }) => spec?.timeZone),
+    ['Europe/Berlin', undefined, 'Asia/Tokyo'],
+  );
 });
 
 test('a custom resource is validated against the CRD that arrives with it', async () => {
