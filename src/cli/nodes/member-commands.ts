@@ -48,6 +48,7 @@ interface AddOptions extends ShowOptions, NodeOptions {
 interface ChangeOptions extends AccessOptions {
   force?: boolean;
   abandonReplicas?: boolean;
+  abandonLocalVolumes?: boolean;
 }
 
 interface TokenOptions extends ShowOptions {
@@ -106,6 +107,7 @@ export function addMemberCommands(program: Command): void {
   )
     .option('--force', force)
     .option('--abandon-replicas', 'the node is permanently lost: remove it even if it has the last in-sync replica of a volume')
+    .option('--abandon-local-volumes', 'remove a running node even if it has local volumes, which the cluster then loses')
     .option('--stolen', 'the node or its disk is compromised: also rotate all keys that it had')
     .option('--since <time>', 'with --stolen: when it was lost, such as 3h or "yesterday 14:00"; default: its last heartbeat')
     .action((name: string, options: ChangeOptions & { stolen?: boolean; since?: string }) => {
@@ -244,9 +246,9 @@ async function membersIfRunning(options: AccessOptions): Promise<MemberView[]> {
 async function change(
   what: 'remove' | 'promote' | 'demote' | 'auto',
   name: string,
-  { force, abandonReplicas, ...options }: ChangeOptions,
+  { force, abandonReplicas, abandonLocalVolumes, ...options }: ChangeOptions,
 ): Promise<void> {
-  const body = { name, force: force === true, ...(abandonReplicas && { abandonReplicas }) };
+  const body = { name, force: force === true, abandonReplicas, abandonLocalVolumes };
   const asked = callCluster(options, `POST /members/${what}`, body, changeTimeoutMs);
   const answered = what === 'demote' ? asked.catch((error: unknown) => demotionDespite(error, name, options)) : asked;
   const answer = await withProgress(`asking the leader to ${what} ${name}`, answered);

@@ -16,7 +16,7 @@ import { ifFound } from '../../machinery/values/status.ts';
 import { counted } from '../../machinery/values/words.ts';
 import { isWitness, type MemberRecord, memberKey, memberRecords, type Wanted } from '../../records/cluster-records.ts';
 import { memberNamed, membersIn } from '../../records/recorded-members.ts';
-import type { MemberView } from '../../rpc/messages/membership.ts';
+import type { AcceptedLosses, MemberView } from '../../rpc/messages/membership.ts';
 import { decodeAnswer, encodeQuestion } from '../../rpc/questions.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { votersMax } from './control-plane-size.ts';
@@ -91,13 +91,13 @@ export class MemberAdministration {
 
   /**
    * Removes a node from the cluster. Throws NodeError 'NoSuchMember' or 'MemberRefused'. `also` is written atomically with the
-   * request. `abandonReplicas`: even if it has the last in-sync replica of a volume.
+   * request.
    */
   async remove(
     name: string,
     force: boolean,
     signal: AbortSignal,
-    { also = [], abandonReplicas = false }: { also?: readonly Operation[]; abandonReplicas?: boolean } = {},
+    { also = [], ...accepted }: { also?: readonly Operation[] } & AcceptedLosses = {},
   ): Promise<string> {
     const { store, client, ownId } = this.#options;
     await this.#confirm(signal);
@@ -111,7 +111,7 @@ export class MemberAdministration {
       throw new NodeError('MemberRefused', `${name} cannot remove itself: run this on another node`);
     }
     if (member.wanted !== 'gone') {
-      if (!abandonReplicas) await guardRemoval(client, name, signal);
+      await guardRemoval(client, name, accepted, signal);
       this.#refuse('removing', name, impactWithout(await this.#view(), member.id), force);
       await this.#want(member.id, 'gone', signal, also);
     } else if (also.length > 0) await store.write({ conditions: [], operations: [...also] }, signal);

@@ -73,7 +73,12 @@ export class KeyAdministration {
     const known = await this.#knownTo(lost, member);
     const operations = [rotationRecord.put({ begunMs: clock.wallMs(), lost, step: 'cluster-key' })];
     let message = `${name} was already removed`;
-    if (member) message = await administration.remove(name, true, signal, { also: operations, abandonReplicas: true });
+    if (member)
+      message = await administration.remove(name, true, signal, {
+        also: operations,
+        abandonReplicas: true,
+        abandonLocalVolumes: true,
+      });
     else await store.write({ conditions: [], operations }, signal);
     return { message, isReplaced: await this.#replaced(signal), ...known };
   }

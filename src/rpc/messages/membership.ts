@@ -12,11 +12,17 @@ export interface TokenRequest {
   forWorkers?: boolean;
 }
 
-export interface RemovalRequest {
-  name: string;
-  force?: boolean;
+/** When a node is removed despite its data. */
+export interface AcceptedLosses {
   /** Even if it has the last in-sync replica of a volume. */
   abandonReplicas?: boolean;
+  /** Even if it is alive, and has volumes without replicas. */
+  abandonLocalVolumes?: boolean;
+}
+
+export interface RemovalRequest extends AcceptedLosses {
+  name: string;
+  force?: boolean;
   /** Also rotates the keys that the node had. `sinceMs` is the wall time of the theft. */
   stolen?: boolean;
   sinceMs?: number;

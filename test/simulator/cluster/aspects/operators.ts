@@ -210,7 +210,7 @@ export const operators = defineAspect(weights, (cluster) => {
           random,
           cluster.servers.filter((one) => one !== node),
         );
-      const remove = () => cluster.call(through(), 'POST /members/remove', { name: node.name });
+      const remove = () => cluster.call(through(), 'POST /members/remove', { name: node.name, abandonLocalVolumes: true });
       await remove();
       // The command may have failed halfway.
       await insist(
