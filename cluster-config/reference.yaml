@@ -375,8 +375,8 @@ manifests:
     #prune: confirm
   # Git repositories to sync manifests from. `git` is the URL (https, ssh, git@host:path or file), `branch` is a branch, tag or
   # commit hash and defaults to the repository's default branch, and `path` is a directory in it. `secret` is a Secret, as
-  # NAMESPACE/NAME, with ssh-privatekey and optionally known_hosts, or with username and password. `prune` is confirm (the
-  # default) or auto, as for the directory.
+  # NAMESPACE/NAME, with ssh-privatekey and known_hosts, or with username and password. `prune` is confirm (the default) or
+  # auto, as for the directory.
   #repositories: [{git: ssh://git@git.example.com/ann/home.git, path: cluster, secret: kube-system/deploy-key}]  # example
 
 # The cluster state: all objects and records. Cluster setting.

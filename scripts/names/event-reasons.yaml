@@ -133,7 +133,6 @@ own:
   Other objects:
     AnnotationIgnored: [Warning, another program's annotation has no effect]
     ConfigurationIgnored: [Warning, "the object configures an [add-on](../user/add-ons.md) that a built-in replaces"]
-    ExtensionObjectsLeft: [Warning, an extension API server kept a deleted namespace's objects]
     FieldIgnored: [Warning, a field has no effect]
     SetAside: [Warning, "a controller hung on the object, and skips it for now"]
 

@@ -16,8 +16,8 @@ import type { ValidatingAdmissionPolicy } from '../machinery/kinds/kind-types.ts
 import type { UsageAnswer } from '../machinery/metrics/usage.ts';
 import type { NodeHealth } from '../machinery/nodes/node-health.ts';
 import type { RetainedLogs } from '../machinery/pods/retained-logs.ts';
+import type { DeletableResources } from '../machinery/resources/extension-resources.ts';
 import type { KindDefinition } from '../machinery/resources/kind.ts';
-import type { Resource } from '../machinery/resources/resources.ts';
 import type { AddressProblem } from '../machinery/settings/address-problem.ts';
 import type { OpenIdSettings } from '../machinery/settings/open-id.ts';
 import type { ClusterStore, StoreReader } from '../store/types.ts';
@@ -142,7 +142,7 @@ export interface Api {
   readExtension(asked: { group: string; path: string }): Promise<unknown>;
   /** For the namespace controller, as the system user: see Aggregator. */
   extensionServers: {
-    deletableResources(): Promise<Resource[]>;
+    deletableResources(): Promise<DeletableResources>;
     send(request: ExtensionRequest): Promise<{ code: number; text: string }>;
   };
   /** Calls a node agent's HTTP server and returns its JSON. Rejects with StatusError. */

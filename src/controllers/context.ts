@@ -15,6 +15,7 @@ import type { KubeObject } from '../machinery/kinds/types.ts';
 import type { NodeHealth } from '../machinery/nodes/node-health.ts';
 import type { MovedTag } from '../machinery/pods/image-digests.ts';
 import type { TaggedImage } from '../machinery/pods/tag-digests.ts';
+import type { DeletableResources } from '../machinery/resources/extension-resources.ts';
 import * as r from '../machinery/resources/resources.ts';
 import type { BuiltIn } from '../machinery/settings/built-ins.ts';
 import type { Relay } from '../protocols/csi/relayed-calls.ts';
@@ -53,8 +54,7 @@ export interface ApiAddress {
 }
 
 export interface ExtensionServers {
-  /** The namespaced resources of the available servers whose objects can be listed and deleted. */
-  deletableResources(): Promise<r.Resource[]>;
+  deletableResources(): Promise<DeletableResources>;
   /** Rejects if no response arrives. */
   send(request: { method: string; path: string; body?: object | undefined }): Promise<{ code: number; text: string }>;
 }

@@ -9,7 +9,8 @@ import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { ApiService } from '../../machinery/kinds/kind-types.ts';
 import { conditionOf, withoutCondition } from '../../machinery/objects/conditions.ts';
-import { podMetrics, type Resource } from '../../machinery/resources/resources.ts';
+import { type DeletableResources, mayStoreObjects } from '../../machinery/resources/extension-resources.ts';
+import { podMetrics } from '../../machinery/resources/resources.ts';
 import { disabledText } from '../../machinery/settings/built-ins.ts';
 import { serviceUnavailable, unless } from '../../machinery/values/status.ts';
 import { timestamp } from '../../machinery/values/timestamps.ts';
@@ -112,21 +113,25 @@ export class Aggregator {
     return { code: response.code, text: response.body.toString('utf8') };
   }
 
-  /** The namespaced resources of the available servers whose objects can be listed and deleted, each in one version. */
-  async deletableResources(): Promise<Resource[]> {
+  /** What the deletion of a namespace must look at. */
+  async deletableResources(): Promise<DeletableResources> {
     await this.discovery.refresh();
 
-    const services = this.#services
+    const remotes = this.#services
       .remotes()
-      .filter((one) => isAvailable(one) && !this.#servedHere(one.spec.group, one.spec.version));
+      .filter(({ spec }) => !this.#servedHere(spec.group, spec.version) && mayStoreObjects(spec.group));
+    const services = remotes.filter(
+      (one) => isAvailable(one) && this.discovery.resources(one.spec.group, one.spec.version)?.fresh,
+    );
     const all = services.flatMap(({ spec: { group, version } }) =>
       (this.discovery.resources(group, version)?.resources ?? [])
         .filter(({ scope, verbs }) => scope === 'Namespaced' && verbs.includes('list') && verbs.includes('delete'))
         .map(({ resource, responseKind: { kind } }) => ({ group, version, resource, kind, namespaced: true })),
     );
-    return all.filter(
+    const resources = all.filter(
       (one, at) => all.findIndex(({ group, resource }) => group === one.group && resource === one.resource) === at,
     );
+    return { resources, unavailable: remotes.filter((one) => !services.includes(one)).map(({ metadata }) => metadata.name) };
   }
 
   /** All groups and versions, local and remote, by priority. */

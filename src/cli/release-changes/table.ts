@@ -5,6 +5,8 @@
  * To add a change: its row here, its finder in a file of this directory, and its upgrade step in CHANGELOG.md. The next release
  * deletes all rows and their finders.
  */
+import { unavailableApiServices } from './api-services.ts';
+import { lackingHostKeys } from './git-host-keys.ts';
 import { writingToHostPaths } from './host-paths.ts';
 import type { Finder } from './survey.ts';
 
@@ -25,5 +27,17 @@ export const releaseChanges: readonly ReleaseChange[] = [
       'a pod with a writable hostPath stays on its node through a reboot, and leaves a lost node only when Kubernetes would move it',
     fix: 'for a failover in seconds, mount the path readOnly, or use a mirrored volume',
     affected: writingToHostPaths,
+  },
+  {
+    name: 'git-host-keys',
+    change: 'a Git repository is synced over SSH only if its Secret has known_hosts',
+    fix: "add the server's keys to that Secret, under the key known_hosts",
+    affected: lackingHostKeys,
+  },
+  {
+    name: 'namespace-deletion',
+    change: 'as in Kubernetes, a deleted namespace waits while an extension API server is unavailable',
+    fix: 'repair or delete these APIServices',
+    affected: unavailableApiServices,
   },
 ];

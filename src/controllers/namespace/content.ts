@@ -3,21 +3,19 @@ import { tryParse } from '../../lib/collections/json.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';
-import { badRequest, failure, type Status, StatusError } from '../../machinery/values/status.ts';
+import { badRequest, failure, type Status } from '../../machinery/values/status.ts';
 import type { ExtensionServers } from '../context.ts';
 import { deleteObject } from '../queue-controller.ts';
 
 /** Both calls reject with StatusError. */
 export interface Content {
   resource: Resource;
-  server: 'own' | 'extension';
   list(namespace: string, signal: AbortSignal): Promise<KubeObject[]>;
   delete(object: KubeObject, signal: AbortSignal): Promise<unknown>;
 }
 
 export const ownContent = (client: Client, resource: Resource): Content => ({
   resource,
-  server: 'own',
   list: async (namespace, signal) => (await client.list(resource, { namespace, ownershipOnly: true, signal })).items,
   delete: (object, signal) => deleteObject(client, resource, object, { propagationPolicy: 'Background', signal }),
 });
@@ -27,10 +25,6 @@ const pageSize = 500;
 
 /** Any other name would make the path that of the collection or the namespace. */
 const isPathSegment = (name = ''): boolean => !['', '.', '..'].includes(name);
-
-/** Whether asking again would bring the same response. */
-export const isFinalRefusal = (error: unknown): boolean =>
-  error instanceof StatusError && [400, 401, 403, 404, 405, 406, 415, 422, 501].includes(error.status.code ?? 0);
 
 export function extensionContent(servers: ExtensionServers, resource: Resource): Content {
   const collection = (namespace = '') =>
@@ -48,7 +42,6 @@ export function extensionContent(servers: ExtensionServers, resource: Resource):
 
   return {
     resource,
-    server: 'extension',
     async list(namespace) {
       const { items } = (await send('GET', `${collection(namespace)}?limit=${pageSize}`)) as { items?: KubeObject[] | null };
       // A server that ignores the namespace in the path could also delete another namespace's object of the same name.

@@ -13,30 +13,20 @@ import { sameJson } from '../../machinery/values/same-json.ts';
 import { ifFound, isReason, unless } from '../../machinery/values/status.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { queueController, writeAll } from '../queue-controller.ts';
-import { type Content, extensionContent, isFinalRefusal, ownContent } from './content.ts';
+import { type Content, extensionContent, ownContent } from './content.ts';
 import { finalizer, isFinalizing, planConditions, type Remaining, recheckMs } from './plan.ts';
 
 /** Clients read node leases here. It is the only system namespace that can be deleted, and it is created again. */
 const leaseNamespace = 'kube-node-lease';
 /** Concurrent deletions of one resource. */
 const deletionsMax = 50;
-/** Then the namespace goes, with a Warning about what is left in extension API servers. */
-const extensionWaitMs = 60_000;
 
-/** Unlike in Kubernetes, no extension API server keeps a namespace for ever: none did up to 1.2.0. */
-function waitMsOf({ server }: Content, errors: readonly unknown[], count: number): number {
-  if (server === 'own') return Number.POSITIVE_INFINITY;
-  return errors.filter(isFinalRefusal).length >= count ? 0 : extensionWaitMs;
-}
+const unlisted = (resource: string, refused: string): Remaining => ({ resource, count: 0, finalizers: [], refused });
 
 export function namespaceController(context: ControllerContext): Controller {
   const { client, clock, namespaces, options } = context;
   const controller = queueController(context, { name: 'namespace', keysOf: r.namespaces, concurrency: 4, reconcile });
-  const recorder = context.recorder('namespace-controller');
-  /** By uid: when a namespace was first seen without pods. */
-  const emptyingSinceMs = new Map<string | undefined, number>();
   namespaces.onChange(({ type, object, previous }) => {
-    if (type === 'deleted' || !isFinalizing(object)) emptyingSinceMs.delete(object.metadata.uid);
     // Ignore our own status writes: the message changes with every pod that stops.
     if (type === 'deleted' || (isFinalizing(object) && !(previous && isFinalizing(previous))))
       controller.queue.add(object.metadata.name);
@@ -49,12 +39,8 @@ export function namespaceController(context: ControllerContext): Controller {
     if (!namespace || !isFinalizing(namespace)) return;
 
     const pods = await deleteAllOf(ownContent(client, r.pods), namespace, signal);
-    const nowMs = clock.monotonicMs();
-    const waitedMs = pods ? 0 : nowMs - emptyingSinceMs.getOrInsert(namespace.metadata.uid, nowMs);
-    const others = pods ? [] : await allContent();
-    const results = await Promise.all(others.map((content) => deleteAllOf(content, namespace, signal)));
-    const remaining = [pods, ...results].filter((each) => each !== undefined);
-    if (remaining.some(({ waitMs }) => waitedMs < waitMs)) {
+    const remaining = pods ? [pods] : await deleteOthers(namespace, signal);
+    if (remaining.length > 0) {
       await report(namespace, remaining, signal);
       controller.queue.addAfter(key, recheckMs(namespace, clock.wallMs()));
       return;
@@ -64,17 +50,20 @@ export function namespaceController(context: ControllerContext): Controller {
     await ifFound(
       client.update(r.namespaces, { ...namespace, spec: { ...namespace.spec, finalizers } }, { subresource: 'finalize', signal }),
     );
-    for (const { resource, refused = `they still exist after ${extensionWaitMs / 1_000} s` } of remaining) {
-      const message = `${resource} may remain in their extension API server, and a new namespace of this name would get them: ${refused}`;
-      recorder.record(namespace, 'Warning', 'ExtensionObjectsLeft', message);
-    }
   }
 
-  /** An unavailable extension API server is left out: it often runs in the namespace that is deleted. */
-  async function allContent(): Promise<Content[]> {
+  /** An unavailable extension API server may have objects, which a new namespace of this name would get. So it is awaited. */
+  async function deleteOthers(namespace: Namespace, signal: AbortSignal): Promise<Remaining[]> {
     const { namespacedResources, extensionServers: servers } = options;
-    const extensions = servers ? (await servers.deletableResources()).map((resource) => extensionContent(servers, resource)) : [];
-    return [...namespacedResources.map((resource) => ownContent(client, resource)), ...extensions];
+    const { resources = [], unavailable = [] } = (await servers?.deletableResources()) ?? {};
+    const all = [
+      ...namespacedResources.map((resource) => ownContent(client, resource)),
+      ...(servers ? resources.map((resource) => extensionContent(servers, resource)) : []),
+    ];
+
+    const results = await Promise.all(all.map((content) => deleteAllOf(content, namespace, signal)));
+    const unknown = unavailable.map((name) => unlisted(name, `the APIService ${name} is unavailable: repair or delete it`));
+    return [...results.filter((each) => each !== undefined), ...unknown];
   }
 
   /** Deletes all objects of a resource, as far as allowed; returns those that existed before. */
@@ -87,9 +76,10 @@ export function namespaceController(context: ControllerContext): Controller {
       listed = await content.list(namespace, signal);
     } catch (error) {
       signal.throwIfAborted();
-      // The kind was deleted, with its objects.
-      if (isReason(error, 'NotFound')) return undefined;
-      return { resource: shown, count: 0, finalizers: [], refused: errorMessage(error), waitMs: waitMsOf(content, [error], 1) };
+      // The kind was deleted, with its objects, or has none that could be listed.
+      return isReason(error, 'NotFound') || isReason(error, 'MethodNotAllowed')
+        ? undefined
+        : unlisted(shown, errorMessage(error));
     }
 
     // Objects without a uid (node Leases) are computed, not stored.
@@ -119,7 +109,6 @@ export function namespaceController(context: ControllerContext): Controller {
       count: items.length,
       finalizers: items.flatMap(({ metadata }) => metadata.finalizers ?? []),
       refused: refused.length > 0 ? errorMessage(refused[0]) : undefined,
-      waitMs: waitMsOf(content, refused, items.length),
     };
   }
 

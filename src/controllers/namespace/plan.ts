@@ -17,8 +17,6 @@ export interface Remaining {
   finalizers: readonly string[];
   /** Why objects could not be listed or deleted. */
   refused: string | undefined;
-  /** How long they may keep the namespace. */
-  waitMs: number;
 }
 
 /** True while the namespace is being deleted and has this controller's finalizer. */

@@ -27,6 +27,9 @@ export function repositoryName({ name, git = '' }: Pick<RepositoryConfig, 'name'
   return name ?? last.slice(last.lastIndexOf(last.includes('/') ? '/' : ':') + 1);
 }
 
+/** A URL without a scheme has the form `git@host:path`. */
+export const usesSsh = (url: string): boolean => !/^(?:https?|file):\/\//.test(url);
+
 /** Rules that the schema cannot express. */
 export function repositoryProblems(repositories: readonly RepositoryConfig[]): Problem[] {
   const names = repositories.map(repositoryName);

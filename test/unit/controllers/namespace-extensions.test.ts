@@ -15,15 +15,15 @@ const responding = (code: number) => ({ code, text: JSON.stringify({ message: 'n
 
 type Response = ReturnType<typeof responding>;
 
-/** Deletes the namespace `old`, and runs `meanwhile`. Resolves once it is gone. */
+/** Deletes the namespace `old`, and runs `meanwhile`. Then the namespace has two minutes to go. */
 async function deletion(
-  server: { list(world: World): Response | Promise<Response>; delete(): Response },
+  server: { list(world: World): Response | Promise<Response>; delete(): Response; unavailable?: string[] },
   meanwhile?: (world: World) => Promise<void>,
 ) {
-  const outcome = { deletions: [] as unknown[], warnings: 0, seconds: 0 };
+  const outcome = { deletions: [] as unknown[], isGone: false };
   const started = Promise.withResolvers<World>();
   const extensionServers: ExtensionServers = {
-    deletableResources: async () => [meters],
+    deletableResources: async () => ({ resources: [meters], unavailable: server.unavailable ?? [] }),
     async send({ method, path, body }) {
       if (method === 'GET') return server.list(await started.promise);
       outcome.deletions.push([path, (body as { preconditions: object }).preconditions]);
@@ -33,18 +33,14 @@ async function deletion(
 
   await withControllers(
     async (world) => {
-      const { client, check, clock } = world;
+      const { client, clock } = world;
       started.resolve(world);
       const { uid } = (await client.create(r.namespaces, { metadata: { name: 'old' } })).metadata;
       await client.delete(r.namespaces, 'old');
-      const startMs = clock.monotonicMs();
       await meanwhile?.(world);
-      await check(async () => (await ifFound(client.get(r.namespaces, 'old')))?.metadata.uid !== uid, 'the namespace goes');
-      outcome.seconds = (clock.monotonicMs() - startMs) / 1_000;
 
-      await clock.advance(10_000);
-      const { items } = await client.list(r.events, { namespace: 'default' });
-      outcome.warnings = items.filter(({ reason }) => reason === 'ExtensionObjectsLeft').length;
+      await clock.advance(120_000);
+      outcome.isGone = (await ifFound(client.get(r.namespaces, 'old')))?.metadata.uid !== uid;
     },
     { extensionServers },
   );
@@ -61,33 +57,35 @@ test('they are deleted before the namespace goes, which waits while the server f
     },
   };
 
-  const { deletions, warnings } = await deletion(server, async ({ client, check }) => {
+  const { deletions, isGone } = await deletion(server, async ({ client, check }) => {
     const refusal = async () => conditionOf(await client.get(r.namespaces, 'old'), 'NamespaceDeletionContentFailure');
     await check(async () => (await refusal())?.message?.includes('not now') === true, 'the failure');
     code = 200;
   });
-  assert.equal([items, warnings], [[], 0]);
+  assert.equal([items, isGone], [[], true]);
   assert.equal(deletions.at(-1), ['/apis/example.com/v1/namespaces/old/meters/gas', { uid: 'of-old' }]);
 });
 
-test('a server that refuses causes a Warning, and no wait', async () => {
-  for (const list of [responding(403), responding(405), listing(meter('old'))]) {
-    const { warnings, seconds } = await deletion({ list: () => list, delete: () => responding(403) });
-    assert.equal([warnings, seconds < 30], [1, true]);
-  }
+test('the namespace waits for a server that refuses, keeps failing, or keeps its objects', async () => {
+  for (const list of [responding(403), responding(500), listing(meter('old'))])
+    assert.not.ok((await deletion({ list: () => list, delete: () => responding(200) })).isGone);
 });
 
-test('a server that keeps failing, or keeps its objects, causes a Warning after a minute', async () => {
-  for (const list of [responding(500), listing(meter('old'))]) {
-    const { warnings, seconds } = await deletion({ list: () => list, delete: () => responding(200) });
-    assert.equal([warnings, seconds >= 60], [1, true]);
-  }
+test('the namespace waits for an unavailable server, and goes once its APIService does', async () => {
+  const server = { list: () => listing(), delete: () => responding(200), unavailable: ['v1.down.test'] };
+  const { isGone } = await deletion(server, async ({ client, clock }) => {
+    await clock.advance(120_000);
+    const refusal = conditionOf(await client.get(r.namespaces, 'old'), 'NamespaceDeletionContentFailure');
+    assert.match(refusal?.message ?? '', 'v1.down.test');
+    server.unavailable = [];
+  });
+  assert.ok(isGone);
 });
 
 test('nothing is deleted in a server that ignores the namespace, or by a name that leaves the collection', async () => {
   for (const odd of [meter('other'), meter('old', ''), meter('old', '..')]) {
-    const { deletions, warnings } = await deletion({ list: () => listing(meter('old'), odd), delete: () => responding(200) });
-    assert.equal([deletions, warnings], [[], 1]);
+    const { deletions, isGone } = await deletion({ list: () => listing(meter('old'), odd), delete: () => responding(200) });
+    assert.equal([deletions, isGone], [[], false]);
   }
 });
 

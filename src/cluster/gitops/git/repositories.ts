@@ -7,7 +7,7 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import { unescaped } from '../../../lib/text/escapes.ts';
 import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
 import type { Secret } from '../../../machinery/kinds/types.ts';
-import { type RepositoryConfig, repositoryName } from '../../../machinery/settings/repositories.ts';
+import { type RepositoryConfig, repositoryName, usesSsh } from '../../../machinery/settings/repositories.ts';
 import { Reconciler, type Source } from '../../part.ts';
 import type { WantedSource } from '../applying.ts';
 import type { Access, GitSession } from '../linux/git.ts';
@@ -121,6 +121,8 @@ export class Repositories extends Reconciler {
     if (key === undefined && password === undefined)
       throw new Error(`the Secret ${secret} has neither ssh-privatekey nor password`);
     if (password !== undefined && url.startsWith('http:')) throw new Error('password authentication requires an https URL');
+    if (knownHosts === undefined && usesSsh(url))
+      throw new Error(`the Secret ${secret} has no known_hosts: add the server's keys, as from ssh-keyscan, and verify them`);
     return { key, knownHosts, username, password };
   }
 }

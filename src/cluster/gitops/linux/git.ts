@@ -13,7 +13,7 @@ import { removeScratchSync } from '../../../lib/removal.ts';
 export interface Access {
   /** A private key for SSH. */
   key?: string;
-  /** The server's SSH host keys. Default: trust on first use. */
+  /** The server's SSH host keys. No other key is trusted. */
   knownHosts?: string;
   username?: string;
   password?: string;
@@ -64,8 +64,8 @@ export class Git {
   readonly #home: string;
   readonly #environment: Record<string, string>;
 
-  /** `dir`: a writable directory, which also keeps the servers' host keys. */
-  constructor(dir: string, { key, knownHosts, username = 'git', password }: Access) {
+  /** `dir`: a writable directory. */
+  constructor(dir: string, { key, knownHosts = '', username = 'git', password }: Access) {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     this.#home = mkdtempSync(join(dir, 'fetch-'));
     const write = (name: string, content: string, mode = 0o600) => {
@@ -77,14 +77,14 @@ export class Git {
     write('.gitconfig', password === undefined ? settings : settings + credentialHelper);
     if (password !== undefined) write('credentials', `username=${firstLine(username)}\npassword=${firstLine(password)}\n`);
 
-    const hosts = knownHosts === undefined ? join(dir, 'known_hosts') : write('known_hosts', `${knownHosts.trimEnd()}\n`);
+    const hosts = write('known_hosts', `${knownHosts.trimEnd()}\n`);
     const identity = key === undefined ? 'none' : write('key', `${key.trimEnd()}\n`);
     const options = {
       BatchMode: 'yes',
       ConnectTimeout: '10',
       IdentitiesOnly: 'yes',
       IdentityFile: identity,
-      StrictHostKeyChecking: knownHosts === undefined ? 'accept-new' : 'yes',
+      StrictHostKeyChecking: 'yes',
       UserKnownHostsFile: hosts,
     };
     const ssh = ['ssh', '-F', '/dev/null', ...Object.entries(options).flatMap(([name, value]) => ['-o', `'${name}="${value}"'`])];

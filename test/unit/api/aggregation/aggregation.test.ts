@@ -265,7 +265,10 @@ test('internal clients read it in the preferred version, and learn when a group 
 
 test('the namespace controller learns what can be deleted, and its requests carry their body', async () => {
   const { deletableResources, send } = world.api.extensionServers;
-  assert.equal(await deletableResources(), [{ ...meterKind, resource: 'meters', namespaced: true }]);
+  assert.equal(await deletableResources(), {
+    resources: [{ ...meterKind, resource: 'meters', namespaced: true }],
+    unavailable: [],
+  });
 
   asked = [];
   const path = `${root}/namespaces/a/meters/gas`;

@@ -153,6 +153,10 @@ exec sh -c "$last"
     ]) {
       assert.ok(seen.includes(line), line);
     }
+
+    rmSync(join(root, 'seen'));
+    await readBy({ key: access.key }, 'git@server.example.com:../../home', root);
+    assert.match(readFileSync(join(root, 'seen'), 'utf8'), 'StrictHostKeyChecking="yes"', 'the first key is not trusted');
   });
 });
 
