@@ -31,6 +31,7 @@ import { containerConfig, deviceFile, type OciResources, resourcesOf, runLabel, 
 import type { CriSandboxes } from './cri-sandboxes.ts';
 import type { RuntimeWatch } from './runtime-watch.ts';
 import { podUidLabel } from './sandbox-config.ts';
+import { withStartGate } from './start-gate.ts';
 import type { WritableLayers } from './writable-layers.ts';
 
 export interface CriRuntimeOptions {
@@ -89,7 +90,8 @@ export class CriRuntime implements PodRuntime {
     const { id: podSandboxId, config: sandboxConfig } = await sandboxes.find(podUid);
     const seccompFile = await this.#writeFiles(options);
     const context = { logDirectory: sandboxConfig.logDirectory ?? '', seccompFile, targetId: await this.#targetId(options) };
-    const config = containerConfig(options, context);
+    const spec = options.awaitsAttach ? await withStartGate(options.spec, bundle) : options.spec;
+    const config = containerConfig({ ...options, spec }, context);
     const { containerId: id = '' } = await client
       .call('CreateContainer', { podSandboxId, config, sandboxConfig })
       .catch(asStartError);

@@ -44,7 +44,7 @@ export function monitorArguments(
     '--full-attach',
     '--no-sync-log',
     ...(stdin ? ['-i'] : []),
-    ...(stdin && !stdinOnce ? ['--leave-stdin-open'] : []),
+    ...(stdin && (!stdinOnce || spec.process.terminal) ? ['--leave-stdin-open'] : []),
     ...(spec.process.terminal ? ['-t'] : []),
   ];
 }

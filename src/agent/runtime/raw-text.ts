@@ -6,6 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { AgentError } from '../errors.ts';
 import { bindMount, type OciProcess, type OciSpec } from './spec.ts';
+import { candidatePaths } from './start-program.ts';
 
 /** The launcher's path in the container. It is on a tmpfs, so nothing is written into the image. */
 const starter = '/dev/kontiki-start';
@@ -54,12 +55,7 @@ export function argumentsFor({ env, args: [first] = [] }: Pick<OciProcess, 'env'
 
 /** The candidate paths of the program, an empty string, and its arguments: see start-program.ts. */
 function startedArguments(env: readonly string[], args: readonly string[]): string[] {
-  const [program = ''] = args;
-  const path = env.find((line) => line.startsWith('PATH='))?.slice('PATH='.length) ?? '';
-  const candidates = program.includes('/')
-    ? [written(program)]
-    : path.split(':').map((dir) => `${dir || '.'}/${written(program)}`);
-  return [starter, ...candidates, '', ...args.map(written)];
+  return [starter, ...candidatePaths(env, written(args[0] ?? '')), '', ...args.map(written)];
 }
 
 /** A byte becomes % and two letters, each with half of its bits. So does % itself. */

@@ -34,6 +34,8 @@ export interface CreateOptions {
   stdin: boolean;
   /** Closes it when the first attached client disconnects. */
   stdinOnce: boolean;
+  /** Its first client must get all of its output. */
+  awaitsAttach?: boolean | undefined;
 }
 
 /** A started container, with its first process. Once that has exited, `start` may be empty. */

@@ -3,18 +3,20 @@
  * per channel.
  */
 import { request } from 'node:http';
-import type { Duplex } from 'node:stream';
+import type { Duplex, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Status } from '../../machinery/values/status.ts';
 import { SpdyConnection } from '../../protocols/spdy/connection.ts';
 import type { SpdyStream } from '../../protocols/spdy/stream.ts';
-import { channels, type Frame } from '../../protocols/streams/stream-frames.ts';
+import { channels, encodeFrame, type Frame } from '../../protocols/streams/stream-frames.ts';
 import type { CriClient } from '../cri/client.ts';
+import { gateByte } from '../cri/start-gate.ts';
+import { attachOutput } from './attach-output.ts';
 import { pump } from './exec.ts';
-import { type FrameSocket, failureStatus } from './frame-socket.ts';
+import { exitStatus, type FrameSocket, failureStatus } from './frame-socket.ts';
 import type { ExecRequest, Sessions, StreamFlags } from './sessions.ts';
-import type { RunningContainer } from './targets.ts';
+import type { AttachTarget } from './targets.ts';
 
 const protocol = 'v4.channel.k8s.io';
 /** Timeout for connecting to the runtime's local streaming server. */
@@ -30,26 +32,46 @@ export class CriSessions implements Sessions {
   async exec(request_: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
     const { target, argv } = request_;
     const flags = flagsOf(request_);
-    await serve(() => this.#client.call('Exec', { containerId: target.id, cmd: argv, ...flags }), flags, socket, head);
+    const ask = () => this.#client.call('Exec', { containerId: target.id, cmd: argv, ...flags });
+    await serve(ask, { flags, socket, head, copy: (source, channel) => pump(source, channel, socket) });
   }
 
-  async attach({ container, target }: RunningContainer, given: StreamFlags, socket: FrameSocket, head: Buffer): Promise<void> {
+  async attach(found: AttachTarget, given: StreamFlags, socket: FrameSocket, head: Buffer): Promise<void> {
+    const { container, run } = found;
     const flags = flagsOf({ ...given, stdin: given.stdin && container.stdin === true, tty: container.tty === true });
-    await serve(() => this.#client.call('Attach', { containerId: target.id, ...flags }), flags, socket, head);
+    const opensGate = await found.start?.();
+    // It failed to start, which its status reports.
+    if (opensGate && run.state === 'exited') return socket.finish(exitStatus(0));
+
+    const send = attachOutput(found, socket);
+    const copy = async (source: Readable, channel: number) => {
+      for await (const payload of source as AsyncIterable<Buffer>) await send({ channel, payload });
+    };
+    const input = opensGate ? Buffer.concat([encodeFrame(channels.stdin, gateByte), head]) : head;
+    await serve(() => this.#client.call('Attach', { containerId: run.id, ...flags }), { flags, socket, head: input, copy });
   }
+}
+
+interface Session {
+  flags: StreamFlags;
+  socket: FrameSocket;
+  head: Buffer;
+  /** Sends an output to the client. */
+  copy(source: Readable, channel: number): Promise<void>;
 }
 
 /** A terminal has one output. */
 const flagsOf = ({ stdin, stdout, stderr, tty }: StreamFlags): StreamFlags => ({ stdin, stdout, stderr: stderr && !tty, tty });
 
-async function serve(ask: () => Promise<{ url?: string }>, flags: StreamFlags, socket: FrameSocket, head: Buffer): Promise<void> {
+async function serve(ask: () => Promise<{ url?: string }>, session: Session): Promise<void> {
+  const { socket } = session;
   let connection: SpdyConnection | undefined;
   try {
     const { url = '' } = await ask();
     connection = new SpdyConnection(await upgraded(url));
     // The connection ends with the streams, which report any error that matters.
     const over = connection.run().catch(() => undefined);
-    socket.finish(await relay(connection, flags, socket, head));
+    socket.finish(await relay(connection, session));
     await connection.close();
     await over;
   } catch (error) {
@@ -60,7 +82,7 @@ async function serve(ask: () => Promise<{ url?: string }>, flags: StreamFlags, s
 }
 
 /** Resolves with the session's final status. */
-async function relay(connection: SpdyConnection, flags: StreamFlags, socket: FrameSocket, head: Buffer): Promise<Status> {
+async function relay(connection: SpdyConnection, { flags, socket, head, copy }: Session): Promise<Status> {
   const open = (streamtype: string) => connection.open({ streamtype });
   const outcome = await open('error');
   const stdin = flags.stdin ? await open('stdin') : undefined;
@@ -74,9 +96,11 @@ async function relay(connection: SpdyConnection, flags: StreamFlags, socket: Fra
     // The input that the client has sent must still arrive.
     () => (stdin?.writable ? stdin.end(() => void connection.close()) : connection.destroy()),
   );
-  const outputs = Promise.all([pump(stdout ?? null, channels.stdout, socket), pump(stderr ?? null, channels.stderr, socket)]);
-  const last = await text(outcome).catch(() => '');
-  await outputs.catch(() => undefined);
+  const [last] = await Promise.all([
+    text(outcome),
+    stdout && copy(stdout, channels.stdout),
+    stderr && copy(stderr, channels.stderr),
+  ]);
   // The runtime omits the kind.
   if (last) return { ...(JSON.parse(last) as Status), kind: 'Status', apiVersion: 'v1' };
   return failureStatus('the container runtime closed the session unexpectedly');

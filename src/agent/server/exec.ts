@@ -73,8 +73,7 @@ export function takeInput(frame: Frame, stdin: Writable | null | undefined): boo
 }
 
 /** Copies an output stream at the client's speed. */
-export async function pump(source: Readable | null, channel: number, socket: FrameSocket): Promise<void> {
-  if (!source) return;
+export async function pump(source: Readable, channel: number, socket: FrameSocket): Promise<void> {
   let discardedBytes = 0;
   for await (const chunk of source as AsyncIterable<Buffer>) {
     if (!socket.isClosed && !socket.send(channel, chunk)) await socket.drained();

@@ -3,7 +3,7 @@
  * stays in the socket.
  */
 
-import type { Duplex, Writable } from 'node:stream';
+import { type Duplex, finished, type Writable } from 'node:stream';
 import { drained } from '../../lib/streams/drained.ts';
 import type { Status } from '../../machinery/values/status.ts';
 import {
@@ -71,9 +71,14 @@ export class FrameSocket {
     return this.#closed;
   }
 
-  /** The client has not read everything yet. */
-  get isFull(): boolean {
-    return !this.#socket.destroyed && this.#socket.writableNeedDrain;
+  /** The bytes that wait here for the client. */
+  get unsentBytes(): number {
+    return this.#socket.writableLength;
+  }
+
+  /** Calls `listener` when nothing waits here any more, and nothing will. */
+  onClosed(listener: () => void): void {
+    finished(this.#socket, { readable: false }, listener);
   }
 
   drained(): Promise<void> {

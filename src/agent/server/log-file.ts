@@ -1,8 +1,8 @@
 /**
  * Reads a log file from its start, its last N lines, or its end, and follows it while the program runs. A file that was replaced by
- * rotation, or truncated, is opened again. A reader that is slower than two rotations loses what was in between.
+ * rotation, or truncated, is opened again. A reader that falls too far behind fails.
  */
-import { type FSWatcher, watch } from 'node:fs';
+import { type FSWatcher, type WatchEventType, watch } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { exhaustedSetting } from '../../host/linux/file-systems/inotify.ts';
@@ -25,15 +25,16 @@ export interface FollowOptions {
 const blockBytes = 64 * 1024;
 /** Watches can miss events, so the file is also checked at this interval. */
 const pollIntervalMs = 1_000;
+/** The files that are kept open for a slow follower, and so stay on the disk. One that is further behind fails. */
+export const unreadFilesMax = 4;
 
 /** The file's content in chunks. A followed file need not exist yet. */
 export async function* readLog({ file, tailLines, running, signal, clock = systemClock }: FollowOptions): AsyncGenerator<Buffer> {
   const waker = new Waker(clock);
-  const watcher = running ? watchFile(file, waker) : undefined;
-  let handle: FileHandle | undefined;
-  let next: FileHandle | undefined;
+  let handle = await openCurrent(file);
+  let successors: Successors | undefined;
   try {
-    handle = await openLog(file);
+    if (running) successors = new Successors(file, handle, waker);
     // The last lines are those of one moment: the program may go on writing.
     const size = (await handle?.stat())?.size ?? 0;
     let position = 0;
@@ -46,7 +47,7 @@ export async function* readLog({ file, tailLines, running, signal, clock = syste
       // Checked before reading, so that everything written before the end is still read.
       const more = running?.() ?? false;
       // Checked before the last read, since nothing more is written to the old file once a new one exists.
-      if (running) next = await replaced(file, handle, position);
+      const hasNext = await successors?.look();
       for (;;) {
         const buffer = Buffer.allocUnsafe(blockBytes);
         const wanted = Math.min(blockBytes, Math.max(0, endAt - position));
@@ -56,10 +57,14 @@ export async function* readLog({ file, tailLines, running, signal, clock = syste
         yield buffer.subarray(0, bytesRead);
         if (signal.aborted) return;
       }
-      if (next) {
-        await handle?.close();
-        handle = next;
-        next = undefined;
+      if (hasNext) {
+        const finished = handle;
+        handle = successors!.take();
+        position = 0;
+        await finished?.close();
+        continue;
+      }
+      if (running && handle && (await handle.stat()).size < position) {
         position = 0;
         continue;
       }
@@ -67,11 +72,70 @@ export async function* readLog({ file, tailLines, running, signal, clock = syste
       await waker.sleep(seen, clock.wallMs() + pollIntervalMs, signal);
     }
   } finally {
-    watcher?.close();
+    // A look may be using the handle.
+    await successors?.stop();
     await handle?.close();
-    await next?.close();
   }
 }
+
+/** Opens the files that replace a followed log as they appear. By the time a slow reader gets to one, it may be compressed or deleted. */
+class Successors {
+  readonly #file: string;
+  readonly #watcher: FSWatcher | undefined;
+  readonly #timer: NodeJS.Timeout;
+  readonly #unread: FileHandle[] = [];
+  #newest: FileHandle | undefined;
+  /** Stays rejected after a failure. */
+  #looked: Promise<void> = Promise.resolve();
+
+  constructor(file: string, current: FileHandle | undefined, waker: Waker) {
+    this.#file = file;
+    this.#newest = current;
+    // The reader's next look reports a failure.
+    const look = () => void this.look().catch(() => waker.wake());
+    this.#watcher = watchFile(file, (event) => {
+      if (event === 'rename') look();
+      waker.wake();
+    });
+    this.#timer = setInterval(look, pollIntervalMs);
+  }
+
+  /** Whether there is a file to `take`. */
+  async look(): Promise<boolean> {
+    this.#looked = this.#looked.then(() => this.#openNew());
+    await this.#looked;
+    return this.#unread.length > 0;
+  }
+
+  take(): FileHandle {
+    const next = this.#unread.shift();
+    if (!next) throw tooSlow();
+    return next;
+  }
+
+  async stop(): Promise<void> {
+    this.#watcher?.close();
+    clearInterval(this.#timer);
+    // The reader has ended, so a failure no longer matters.
+    await this.#looked.catch(() => undefined);
+    await this.#closeUnread();
+  }
+
+  async #openNew(): Promise<void> {
+    for (let next = await successorOf(this.#file, this.#newest); next; next = await successorOf(this.#file, next)) {
+      this.#newest = next;
+      if (this.#unread.push(next) <= unreadFilesMax) continue;
+      await this.#closeUnread();
+      throw tooSlow();
+    }
+  }
+
+  async #closeUnread(): Promise<void> {
+    await Promise.all(this.#unread.splice(0).map((handle) => handle.close()));
+  }
+}
+
+const tooSlow = () => new Error(`the reader of the log is more than ${unreadFilesMax} rotations behind`);
 
 /** The present size of the file; 0 when it does not exist. */
 export async function logEnd(file: string): Promise<number> {
@@ -79,11 +143,11 @@ export async function logEnd(file: string): Promise<number> {
   return (await handle?.stat())?.size ?? 0;
 }
 
-function watchFile(file: string, waker: Waker): FSWatcher | undefined {
+function watchFile(file: string, onEvent: (event: WatchEventType) => void): FSWatcher | undefined {
   try {
     const name = basename(file);
-    const watcher = watch(dirname(file), (_event, changed) => {
-      if (changed === null || changed === name) waker.wake();
+    const watcher = watch(dirname(file), (event, changed) => {
+      if (changed === null || changed === name) onEvent(event);
     });
     watcher.on('error', () => watcher.close());
     return watcher;
@@ -96,14 +160,23 @@ function watchFile(file: string, waker: Waker): FSWatcher | undefined {
 
 const openLog = (file: string): Promise<FileHandle | undefined> => open(file, 'r').catch(ignoring('ENOENT'));
 
-/** A new handle when the file was replaced or truncated, otherwise undefined. For a slow reader the file may already have been rotated. */
-async function replaced(file: string, handle: FileHandle | undefined, position: number): Promise<FileHandle | undefined> {
+/** A rotated file stays the current one until conmon reopens the log, which it does not while it waits for an attached client. */
+async function openCurrent(file: string): Promise<FileHandle | undefined> {
+  return (await openLog(file)) ?? openLastRotated(file);
+}
+
+async function openLastRotated(file: string): Promise<FileHandle | undefined> {
+  const rotatedFile = await lastRotatedFile(file);
+  return rotatedFile ? openLog(rotatedFile) : undefined;
+}
+
+/** The file that has replaced that of `handle`, if any. It may already have been rotated itself. */
+async function successorOf(file: string, handle: FileHandle | undefined): Promise<FileHandle | undefined> {
   const found = await openLog(file);
   if (!found || !handle) return found;
   const [there, here] = await Promise.all([found.stat(), handle.stat()]);
   if (there.ino !== here.ino) {
-    const rotatedFile = await lastRotatedFile(file);
-    const rotated = rotatedFile ? await openLog(rotatedFile) : undefined;
+    const rotated = await openLastRotated(file);
     const between = await rotated?.stat();
     // An older rotated file was already read: conmon has replaced the log without rotating it.
     if (rotated && between && between.ino !== here.ino && between.mtimeMs >= here.mtimeMs) {
@@ -113,7 +186,6 @@ async function replaced(file: string, handle: FileHandle | undefined, position: 
     await rotated?.close();
     return found;
   }
-  if (there.size < position) return found;
   await found.close();
   return undefined;
 }

@@ -7,6 +7,7 @@ import { succeeds } from '../../lib/async/promises.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { ContainerStatus } from '../../machinery/kinds/types.ts';
 import { badRequest } from '../../machinery/values/status.ts';
+import { lastRotatedFile } from '../pod-facts/linux/log-rotation.ts';
 import type { ContainerRecord, ContainerRun } from '../pod-facts/record.ts';
 import { containerIdShown } from '../pod-facts/status.ts';
 import type { PodManager } from '../pods/pod-manager.ts';
@@ -75,7 +76,7 @@ async function logFileOf({ record, paths }: PodWorker, { pod, container }: Conta
   const run = previous ? previousRun(runs, status) : presentRun(runs);
   if (previous && !run) throw badRequest(`previous terminated container "${container}" in pod "${pod}" not found`);
   const file = run && paths.log(container, run.attempt);
-  const there = file !== undefined && (await succeeds(stat(file)));
+  const there = file !== undefined && ((await succeeds(stat(file))) || (await lastRotatedFile(file)) !== undefined);
   if (run && there && run.state !== 'creating') return { file, run };
   if (run?.exit)
     throw badRequest(`container "${container}" in pod "${pod}" has no log: ${run.exit.reason}: ${run.exit.message ?? ''}`);

@@ -11,13 +11,20 @@ import { perlProgram } from '../../host/linux/perl/programs.ts';
 import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
 import { spawn } from '../../host/linux/processes/spawn.ts';
 import { socketAddress } from '../../host/linux/socket-address.ts';
+import { poll } from '../../lib/async/poll.ts';
 import { hostPort } from '../../lib/net/addresses.ts';
+import { systemClock } from '../../lib/time/clock.ts';
 import { failure } from '../../machinery/values/status.ts';
-import { withExplicitEof } from '../../protocols/streams/explicit-eof.ts';
+import { ConnectionResetError, withExplicitEof } from '../../protocols/streams/explicit-eof.ts';
+import type { ContainerRun } from '../pod-facts/record.ts';
 import type { PodWorker } from '../pods/worker.ts';
 import { namespacesOf } from '../runtime/sandboxes.ts';
+import { isRunEnding } from './targets.ts';
 
 const program = perlProgram('pod-connection.pl');
+const exitPollMs = 20;
+/** A container whose exit code takes longer counts as failed. */
+const exitMsMax = 5_000;
 
 export interface PortForward {
   port: number;
@@ -26,10 +33,15 @@ export interface PortForward {
   socket: Duplex;
   /** Called when the port has accepted the connection. Returns its bytes, from and to `socket`. */
   open(): Duplex;
+  /** Whether the death of a container resets the connection. The kernel closes it like that of a server that has finished. */
+  failsWithPod?: boolean;
 }
 
 /** Resolves when the connection is over. StatusError 502 if nothing listens; then `open` was not called. */
-export async function servePortForward(worker: PodWorker, { port, hosts, socket, open }: PortForward): Promise<void> {
+export async function servePortForward(worker: PodWorker, forward: PortForward): Promise<void> {
+  const { port, hosts, socket, open, failsWithPod } = forward;
+  const runs = failsWithPod ? Object.values(worker.record.containers).map(({ current }) => current) : [];
+  const running = runs.filter((run): run is ContainerRun => run?.state === 'running');
   const { net = '' } = namespacesOf(worker.pod(), worker.paths);
   const args = [program, ...callNumbers('setns', 'prctl'), net, ...hosts.map((host) => socketAddress(host, port))];
   const child = spawn('perl', args, { stdio: ['ignore', 'ignore', 'pipe', 'pipe'] });
@@ -44,9 +56,20 @@ export async function servePortForward(worker: PodWorker, { port, hosts, socket,
   // Data that either side sent before closing may still be in flight when the socket closes.
   socket.off('close', kill);
   finished(client, (error) => error && kill());
-  server.on('error', (error) => client.destroy(error));
-  client.pipe(server).pipe(client);
+  // A reset must not overtake the data.
+  const fail = (error: Error) => (client.writable ? client.write('', () => client.destroy(error)) : client.destroy(error));
+  server.on('error', fail);
+  server.on('end', async () => ((await hasDied(worker, running)) ? fail(new ConnectionResetError()) : client.end()));
+  client.pipe(server).pipe(client, { end: false });
   await ended;
+}
+
+/** Whether one of the runs has failed, or was stopped with its pod. */
+async function hasDied(worker: PodWorker, runs: readonly ContainerRun[]): Promise<boolean> {
+  const ending = runs.filter(isRunEnding);
+  const isKnown = () => ending.every(({ exit }) => exit);
+  await poll({ clock: systemClock, intervalMs: exitPollMs, timeoutMs: exitMsMax }, isKnown);
+  return ending.some(({ exit }) => exit?.code !== 0 || worker.terminating);
 }
 
 /** Empty: connected. */

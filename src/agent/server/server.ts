@@ -43,7 +43,7 @@ import { answerRetainedLogs } from './retained-logs.ts';
 import type { Sessions } from './sessions.ts';
 import { serveNodeLogs } from './system-logs.ts';
 import { type TagDigestOptions, tagDigest } from './tag-digest.ts';
-import { type ContainerAddress, findPod, findRunning } from './targets.ts';
+import { type ContainerAddress, findAttachable, findPod, findRunning } from './targets.ts';
 import { serveVolume, type VolumeSources } from './volumes.ts';
 
 export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptions {
@@ -230,7 +230,7 @@ export class StreamsServer {
       accept(socket);
       await sessions.exec({ ...flags, target, argv }, new FrameSocket(socket), head);
     } else if (what === 'attach') {
-      const found = findRunning(manager, containerAddress(names));
+      const found = findAttachable(manager, containerAddress(names), flags);
       if (flags.tty && !found.container.tty)
         throw badRequest(`Unable to use a TTY - container ${found.container.name} did not allocate one`);
       accept(socket);
@@ -251,7 +251,7 @@ export class StreamsServer {
         if (head.length > 0) socket.unshift(head);
         return withExplicitEof(socket);
       };
-      await servePortForward(worker, { port, hosts, socket, open });
+      await servePortForward(worker, { port, hosts, socket, open, failsWithPod: toPod });
     } else throw failure(404, 'NotFound', `unknown agent endpoint: ${request.method} ${url.pathname}`);
   }
 }

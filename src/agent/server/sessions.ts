@@ -1,7 +1,7 @@
 /** The exec and attach interface for the streams server. Implementations depend on the container runtime. */
 import type { ExecTarget } from '../runtime/types.ts';
 import type { FrameSocket } from './frame-socket.ts';
-import type { RunningContainer } from './targets.ts';
+import type { AttachTarget } from './targets.ts';
 
 export interface StreamFlags {
   stdin: boolean;
@@ -20,5 +20,5 @@ export interface Sessions {
   /** Runs a command in a container. */
   exec(request: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void>;
   /** Connects to the standard streams of its first process. */
-  attach(found: RunningContainer, flags: StreamFlags, socket: FrameSocket, head: Buffer): Promise<void>;
+  attach(found: AttachTarget, flags: StreamFlags, socket: FrameSocket, head: Buffer): Promise<void>;
 }

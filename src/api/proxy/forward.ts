@@ -110,7 +110,11 @@ async function answerTo(
     // A body can be sent only once, so it needs a fresh connection.
     const outgoing = upstreams.start(server, { method, path, headers: all, signal, fresh: bodied });
     const answered = new Promise<IncomingMessage>((resolve, reject) => {
-      outgoing.on('response', resolve);
+      outgoing.on('response', (response) => {
+        // Node.js takes a broken connection for the end of a body without a length.
+        outgoing.on('error', (error) => response.complete || response.destroy(error));
+        resolve(response);
+      });
       outgoing.on('error', reject);
     });
     if (bodied) request.pipe(outgoing);

@@ -257,7 +257,8 @@ export class Exchange implements RequestLine {
 
   /** Aborts the response, so that the client sees it is incomplete. */
   destroy(): void {
-    this.#response.destroy();
+    // Without an error, HTTP/2 would report a regular end.
+    this.#response.destroy(this.request.httpVersionMajor < 2 ? undefined : new Error('the response is incomplete'));
   }
 
   /** Like `destroy`, but needs nothing of the client. Unsent bytes are dropped, and the exchange is over at once. */

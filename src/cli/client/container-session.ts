@@ -28,6 +28,7 @@ export async function runSession(api: Api, request: SessionRequest): Promise<num
   const socket = await connect(api, request);
   const ended = Promise.withResolvers<Status | undefined>();
   const abort = () => socket.terminate();
+  const outputs = [process.stdout, process.stderr];
   let releaseInput: (() => void) | undefined;
   let status = '';
 
@@ -44,6 +45,8 @@ export async function runSession(api: Api, request: SessionRequest): Promise<num
   });
   socket.on('error', ended.reject);
   socket.on('close', () => ended.resolve(tryParse(status) as Status | undefined));
+  // Output that cannot be written must not leave the container waiting.
+  for (const output of outputs) output.on('error', ended.reject);
   request.signal?.addEventListener('abort', abort);
   if (request.signal?.aborted) abort();
 
@@ -54,6 +57,7 @@ export async function runSession(api: Api, request: SessionRequest): Promise<num
     throw commandFailed(errorMessage(error), error);
   } finally {
     request.signal?.removeEventListener('abort', abort);
+    for (const output of outputs) output.off('error', ended.reject);
     releaseInput?.();
     socket.terminate();
   }

@@ -18,6 +18,8 @@ export const dnsScopePrefix = 'compose---';
 export const isDnsScope = (label: string): boolean => label.startsWith(dnsScopePrefix) && /^[a-z\d-]{1,63}$/.test(label);
 /** With `true`, a node that has a pod of the Service acts as with `externalTrafficPolicy: Local`. Other nodes still forward. */
 export const preferLocalAnnotation = 'kontiki.io/prefer-local';
+/** The waiting reason of a container with `awaitsAttach`. */
+export const awaitsAttachReason = 'WaitingForAttach';
 
 export interface ComposeOptions {
   /** The container is restarted only after a failure, and at most this often. Its pod stays, so that no controller replaces it. */
@@ -34,6 +36,8 @@ export interface ComposeOptions {
   nodeAliases?: string[] | undefined;
   /** Containers of the same pod that must start first. */
   after?: Predecessor[] | undefined;
+  /** The container starts when a client has attached to its standard input. */
+  awaitsAttach?: boolean | undefined;
   /** They require a hostPath volume of /dev in the pod. */
   devices?: DeviceMapping[] | undefined;
   /** The mount paths of volumes that get the image's files while they are empty. */
@@ -100,6 +104,7 @@ export function composeOptionsOf({ metadata }: Pick<Pod, 'metadata'>, container:
     hostname: isHostName(own.hostname) ? own.hostname : undefined,
     nodeAliases: texts(own.nodeAliases).filter(isHostName),
     after: listOf<Predecessor>(own.after, { container: isText, healthy: isFlag }),
+    awaitsAttach: own.awaitsAttach === true || undefined,
     devices: listOf<DeviceMapping>(own.devices, { source: isText, target: isText, permissions: isText }),
     populated: texts(own.populated),
     owners: listOf<FileOwner>(own.owners, owner),

@@ -112,6 +112,8 @@ export async function rotateLog(
   if (found && found.size <= bytesMax) return false;
   // Someone has deleted the directory. conmon would exit if it failed to open the file.
   if (!existsSync(dirname(file))) return false;
+  // conmon would replace the new file once for each request.
+  if (!found && (await isReopenPending(file))) return false;
 
   const pipe = join(paths.bundle(container, attempt), 'ctl');
   await using control = await open(pipe, constants.O_WRONLY | constants.O_NONBLOCK).catch(ignoring('ENXIO', 'ENOENT'));
@@ -123,6 +125,14 @@ export async function rotateLog(
   createLog(`${file}.tmp`);
   await control.write('2 0 0\n');
   return true;
+}
+
+/** Whether conmon has written nothing since it was asked to reopen the log, as when it waits for an attached client. */
+async function isReopenPending(file: string): Promise<boolean> {
+  const rotatedFile = await lastRotatedFile(file);
+  if (!rotatedFile) return false;
+  const [asked, written] = await Promise.all([`${file}.tmp`, rotatedFile].map((name) => stat(name).catch(ignoring('ENOENT'))));
+  return asked !== undefined && written !== undefined && written.mtimeMs <= asked.ctimeMs;
 }
 
 /**

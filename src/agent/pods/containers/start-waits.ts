@@ -1,7 +1,9 @@
 /** Tracks why a pod's containers are waiting, and when their start is retried. */
 
+import { abortable } from '../../../lib/async/deferred.ts';
 import { type Clock, wallTimeOf } from '../../../lib/time/clock.ts';
 import type { Container } from '../../../machinery/kinds/types.ts';
+import { awaitsAttachReason } from '../../../machinery/pods/compose-options.ts';
 import type { PodEvents } from '../../../machinery/pods/pod-events.ts';
 import { isRestarted, type PodPlan, type Waiting } from '../../pod-facts/plan.ts';
 import type { PodContext } from '../../pod-facts/pod-context.ts';
@@ -18,6 +20,8 @@ export class StartWaits {
   #waiting: Record<string, Waiting> = {};
   /** When each container may be retried. Monotonic, so that a clock step does not prolong the wait. */
   readonly #retryAtMs = new Map<string, number>();
+  /** Releases each container that waits for its first client. */
+  readonly #awaitedClients = new Map<string, () => void>();
 
   constructor(context: PodContext, { clock, events }: { clock: Clock; events: PodEvents }) {
     this.#context = context;
@@ -74,6 +78,30 @@ export class StartWaits {
   delay(name: string, { reason, message, retryAtMs }: ContainerWaiting): void {
     this.#waiting[name] = { reason, message };
     this.#retryAtMs.set(name, this.#clock.monotonicMs() + retryAtMs - this.#clock.wallMs());
+  }
+
+  /** Holds a created container until a client has attached, which then misses none of its output. */
+  async awaitClient(name: string, signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#awaitedClients.set(name, resolve);
+    this.#waiting[name] = { reason: awaitsAttachReason, message: 'the container starts when a client attaches to its input' };
+    this.#context.publish();
+    try {
+      await abortable(promise, signal);
+    } finally {
+      this.#awaitedClients.delete(name);
+      this.end(name);
+    }
+  }
+
+  awaitsClient(name: string): boolean {
+    return this.#awaitedClients.has(name);
+  }
+
+  /** False if the container no longer waits. */
+  clientAttached(name: string): boolean {
+    this.#awaitedClients.get(name)?.();
+    return this.#awaitedClients.delete(name);
   }
 
   /** Records why a start failed, shown until the next one begins or backs off. */

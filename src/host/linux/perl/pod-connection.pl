@@ -18,7 +18,10 @@ my $SHUT_WR = 1;
 my $SIGKILL = 9;
 my $SOCK_STREAM = 1;
 my $SOL_SOCKET = 1;
+my $SO_KEEPALIVE = 9;
 my $SO_LINGER = 13;
+my $TCP_KEEPIDLE = 4;
+my $TCP_KEEPINTVL = 5;
 my $TCP_NODELAY = 1;
 
 my ($setns, $prctl, $network, @addresses) = @ARGV;
@@ -45,6 +48,10 @@ refuse($refusal) if !$server;
 
 setsockopt($server, $IPPROTO_TCP, $TCP_NODELAY, 1);
 setsockopt($server, $SOL_SOCKET, $SO_LINGER, pack 'ii', 1, 0);    # Closing sends a reset
+# When a pod is deleted, its address may go before the rest of its response has arrived. Only a probe ends that connection.
+setsockopt($server, $SOL_SOCKET, $SO_KEEPALIVE, 1);
+setsockopt($server, $IPPROTO_TCP, $TCP_KEEPIDLE, 10);
+setsockopt($server, $IPPROTO_TCP, $TCP_KEEPINTVL, 1);
 close STDERR;
 
 my ($frames, $to_server, $to_agent) = ('', '', '');

@@ -52,6 +52,15 @@ export async function isAlive({ pid, start }: ProcessIdentity): Promise<boolean>
   return (await processStart(pid)) === start;
 }
 
+/** PF_EXITING, which the kernel sets before it closes the process's files and kills the rest of its PID namespace. */
+const exitingFlag = 4;
+
+/** Whether the process is gone, or has begun to exit. */
+export function isEnding({ pid, start }: ProcessIdentity): boolean {
+  const fields = fieldsOf(pid);
+  return fields?.[19] !== start || (Number(fields[6]) & exitingFlag) !== 0;
+}
+
 /** False when the process is gone. */
 export async function signalProcess(process_: ProcessIdentity, signal: NodeJS.Signals | number): Promise<boolean> {
   if (!(await isAlive(process_))) return false;

@@ -55,6 +55,7 @@ export class Session {
   /** The last frame. */
   readonly ended: Promise<Status>;
   readonly #socket: Duplex;
+  readonly #stdoutChunks: Buffer[] = [];
 
   constructor({ socket, head }: { socket: Duplex; head: Buffer }) {
     this.#socket = socket;
@@ -62,6 +63,7 @@ export class Session {
     this.ended = new Promise((resolve, reject) => {
       const take = (chunk: Buffer) => {
         for (const { channel, payload } of decoder.push(chunk)) {
+          if (channel === channels.stdout) this.#stdoutChunks.push(payload);
           if (channel === channels.stdout) this.stdout += payload.toString();
           else if (channel === channels.stderr) this.stderr += payload.toString();
           else if (channel === channels.error) resolve(JSON.parse(payload.toString()) as Status);
@@ -77,6 +79,26 @@ export class Session {
 
   static async open(socketPath: string, path: string): Promise<Session> {
     return new Session(await upgrade(socketPath, path));
+  }
+
+  get stdoutBytes(): Buffer {
+    return Buffer.concat(this.#stdoutChunks);
+  }
+
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
+  /** Pauses briefly after each chunk. */
+  slowDown(): void {
+    this.#socket.on('data', () => {
+      this.pause();
+      setTimeout(() => this.resume(), 10);
+    });
   }
 
   input(text: string): void {

@@ -1,9 +1,13 @@
 /** The `proxy` subresources: requests, bodies and upgrades forwarded to pods, services and nodes. */
+import { once } from 'node:events';
 import http from 'node:http';
+import http2 from 'node:http2';
 import https from 'node:https';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { finished } from 'node:stream/promises';
 import { gzipSync } from 'node:zlib';
 import * as assert from 'uvu/assert';
+import { succeeds } from '../../../../src/lib/async/promises.ts';
 import {
   clusterRoleBindings,
   clusterRoles,
@@ -227,6 +231,39 @@ test('a server may answer as loosely as Go reads', async () => {
   } finally {
     loose.close();
   }
+});
+
+test('a download that is cut ends with an error, in both versions of HTTP', async () => {
+  const beginnings: Record<string, string> = {
+    length: 'Content-Length: 100\r\n\r\npart',
+    chunks: 'Transfer-Encoding: chunked\r\n\r\n4\r\npart\r\n',
+    neither: 'Connection: close\r\n\r\npart',
+    page: 'Content-Type: text/html\r\n\r\n<p>part</p>',
+  };
+  let connection: Socket;
+  const server = createServer((socket) => {
+    connection = socket;
+    socket.once('data', (request) => socket.write(`HTTP/1.1 200 OK\r\n${beginnings[/\/(\w+)/.exec(String(request))![1]!]}`));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  agents.ports.set('node-2 default/web:9100', (server.address() as AddressInfo).port);
+  const session = http2.connect(`https://127.0.0.1:${world.port}`, { ca: world.issuer.ca, ...world.admin });
+  const clients = { 1: world.open, 2: async (path: string) => session.request({ ':path': path }) };
+
+  const whole: string[] = [];
+  for (const [version, open] of Object.entries(clients)) {
+    for (const name of Object.keys(beginnings)) {
+      for (const cut of ['end', 'resetAndDestroy'] as const) {
+        const response = await open(`${podPath}/web:9100/proxy/${name}`);
+        response.once('data', () => connection[cut]());
+        if (await succeeds(finished(response))) whole.push(`HTTP/${version} ${name} ${cut}`);
+      }
+    }
+  }
+  session.close();
+  server.close();
+  // Without a length, a close is the regular end.
+  assert.equal(whole, ['HTTP/1 neither end', 'HTTP/1 page end', 'HTTP/2 neither end', 'HTTP/2 page end']);
 });
 
 test('an unreachable, misnamed or forbidden target is reported as a Status', async () => {

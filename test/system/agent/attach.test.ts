@@ -1,0 +1,63 @@
+/** Attach through conmon delivers every byte or fails, and never blocks a container for good. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import * as assert from 'uvu/assert';
+import { rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
+import { podPaths } from '../../../src/agent/pod-facts/record.ts';
+import { parentOf } from '../../../src/host/linux/processes/process-identity.ts';
+import { test } from '../../support/uvu.ts';
+import { openStream } from './support/agent-client.ts';
+import { AgentLab, until } from './support/agent-lab.ts';
+import { attach, attachCases, exitCodeOf, startScript, stuckClient } from './support/attach-cases.ts';
+
+let lab: AgentLab;
+test.before(async () => {
+  lab = await AgentLab.open();
+});
+test.after(() => lab.close());
+
+for (const [title, run] of Object.entries(attachCases)) test(title, () => run(lab));
+
+test('the last output arrives although the container has left input unread', async () => {
+  const pod = await startScript(lab, 'unread', 'read go; head -c 2000000 /dev/zero; printf end');
+  const session = await stuckClient(lab, pod);
+  session.input('x'.repeat(2_000_000));
+  session.resume();
+  assert.is((await session.ended).status, 'Success');
+  assert.is(session.stdout.length, 2_000_003);
+});
+
+test('a log that is rotated while conmon waits for a reader stays readable, and is reopened once', async () => {
+  const pod = await startScript(lab, 'rotated', 'read go; echo first; head -c 4000000 /dev/zero; echo last');
+  const session = await stuckClient(lab, pod);
+  const rotate = () => rotateLog(podPaths(lab.dataDir, pod.metadata.uid!), 'main', 0, 1);
+  assert.equal([await rotate(), await rotate()], [true, false]);
+
+  const follower = await openStream(lab.options.agentSocket, '/logs/default/rotated/main?follow=true');
+  session.resume();
+  assert.is((await text(follower)).length, 'first\nlast\n'.length + 4_000_000);
+});
+
+test('a restart of the agent frees the container of a stuck reader, whose session fails', async () => {
+  const session = await stuckClient(lab, await startScript(lab, 'restart', 'read go; head -c 30000000 /dev/zero; exit 6'));
+  await lab.stopAgent();
+  await lab.startAgent();
+  assert.is(await exitCodeOf(lab, 'restart'), 6);
+
+  session.resume();
+  assert.instance(await session.ended.catch((error: unknown) => error), Error);
+});
+
+test('a session fails when conmon is killed', async () => {
+  const { metadata } = await startScript(lab, 'orphan', 'cat', { stdinOnce: true });
+  const session = await attach(lab, 'orphan');
+  session.input('here');
+  await until('the answer', () => session.stdout === 'here');
+
+  const pidFile = join(podPaths(lab.dataDir, metadata.uid!).bundle('main', 0), 'pidfile');
+  process.kill(parentOf(Number(readFileSync(pidFile, 'utf8')))!, 'SIGKILL');
+  assert.is((await session.ended).status, 'Failure');
+});
+
+test.run();

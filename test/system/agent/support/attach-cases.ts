@@ -1,0 +1,109 @@
+/** What attach must do with every container runtime. */
+import { createHash } from 'node:crypto';
+import { statSync } from 'node:fs';
+import * as assert from 'uvu/assert';
+import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
+import type { Container, Pod } from '../../../../src/machinery/kinds/types.ts';
+import { getText, Session } from './agent-client.ts';
+import { type AgentLab, image, until } from './agent-lab.ts';
+
+/** Starts a pod whose script has an open input. */
+export async function startScript(lab: AgentLab, name: string, script: string, more: Partial<Container> = {}): Promise<Pod> {
+  const container = { name: 'main', image, command: ['sh', '-c', script], stdin: true, ...more };
+  await lab.createPod(name, { restartPolicy: 'Never', containers: [container] });
+  return lab.running(name);
+}
+
+export const attach = (lab: AgentLab, pod: string, flags = 'stdin=true&stdout=true&stderr=true'): Promise<Session> =>
+  Session.open(lab.options.agentSocket, `/attach/default/${pod}/main?${flags}`);
+
+export async function exitCodeOf(lab: AgentLab, pod: string): Promise<number | undefined> {
+  const { status } = await lab.podUntil(pod, 'its end', ({ phase }) => phase === 'Succeeded' || phase === 'Failed');
+  return status?.containerStatuses?.[0]?.state?.terminated?.exitCode;
+}
+
+/** Attaches a client that sends a line and reads nothing. Resolves when the container's output has stalled. */
+export async function stuckClient(lab: AgentLab, { metadata }: Pod): Promise<Session> {
+  const session = await attach(lab, metadata.name);
+  session.pause();
+  session.input('go\n');
+
+  const sizes: number[] = [];
+  await until('the output to stall', () => {
+    sizes.unshift(statSync(podPaths(lab.dataDir, metadata.uid!).log('main', 0)).size);
+    return sizes[0]! > 200_000 && sizes[0] === sizes[5];
+  });
+  return session;
+}
+
+const longLines = `busybox yes ${'x'.repeat(999)}`;
+
+export const attachCases: Record<string, (lab: AgentLab) => Promise<void>> = {
+  async 'a slow reader slows the container, and gets every byte of both outputs'(lab) {
+    const script = 'read go; head -c 24000000 /dev/urandom | busybox tee /tmp/sent; busybox md5sum </tmp/sent >&2; read done';
+    const session = await stuckClient(lab, await startScript(lab, 'dump', script));
+    assert.ok(Number(await lab.shell('dump', 'wc -c </tmp/sent')) < 24_000_000);
+
+    session.resume();
+    await until('the checksum', () => session.stderr.endsWith('\n'));
+    session.input('done\n');
+    assert.is((await session.ended).status, 'Success');
+    assert.is(session.stderr, `${createHash('md5').update(session.stdoutBytes).digest('hex')}  -\n`);
+  },
+
+  async 'a reader that is slow to the end gets the last byte'(lab) {
+    await startScript(lab, 'tail', 'read go; head -c 14000000 /dev/zero; printf end');
+    const session = await attach(lab, 'tail');
+    session.slowDown();
+    session.input('go\n');
+    assert.is((await session.ended).status, 'Success');
+    assert.equal([session.stdout.length, session.stdout.slice(-3)], [14_000_003, 'end']);
+  },
+
+  async 'a stuck reader does not hide the exit, and later gets all that was written'(lab) {
+    const session = await stuckClient(lab, await startScript(lab, 'exits', `read go; ${longLines} & read stop; exit 3`));
+    session.input('stop\n');
+    assert.is(await exitCodeOf(lab, 'exits'), 3);
+
+    session.resume();
+    assert.is((await session.ended).status, 'Success');
+    const { text } = await getText(lab.options.agentSocket, '/logs/default/exits/main');
+    assert.ok(session.stdout.endsWith(text), `${session.stdout.length} bytes, and ${text.length} in the log`);
+  },
+
+  async 'a stuck reader does not block a graceful stop, and fails if it has missed output'(lab) {
+    const script = `trap 'kill $!; head -c 40000000 /dev/zero; exit 4' TERM; read go; ${longLines} & wait`;
+    const session = await stuckClient(lab, await startScript(lab, 'stopped', script));
+    await lab.deletePod('stopped', 3_600);
+    await until(
+      'the end of the pod',
+      async () => (await getText(lab.options.agentSocket, '/logs/default/stopped/main?tailLines=0')).code === 404,
+    );
+
+    session.resume();
+    assert.is((await session.ended).status, 'Failure');
+  },
+
+  async 'a stuck reader that leaves frees the container, and ends its input'(lab) {
+    const script = 'read go; head -c 30000000 /dev/zero; cat; exit 5';
+    const session = await stuckClient(lab, await startScript(lab, 'left', script, { stdinOnce: true }));
+    session.hangUp();
+    assert.is(await exitCodeOf(lab, 'left'), 5);
+  },
+
+  async 'readers without input leave the input open for another client'(lab) {
+    await startScript(lab, 'watched', 'while sleep 0.1; do echo tick; done & cat >&2', { stdinOnce: true });
+    for (const _ of [1, 2]) {
+      const watcher = await attach(lab, 'watched', 'stdout=true');
+      await until('a tick', () => watcher.stdout);
+      watcher.hangUp();
+    }
+
+    const session = await attach(lab, 'watched');
+    await until('two ticks', () => session.stdout.startsWith('tick\ntick\n'));
+    session.input('still open');
+    await until('the answer', () => session.stderr === 'still open');
+    session.closeInput();
+    assert.is(await exitCodeOf(lab, 'watched'), 0);
+  },
+};
