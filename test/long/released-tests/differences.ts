@@ -10,4 +10,16 @@ interface Difference {
   edit: Edit;
 }
 
-export const differences: readonly Difference[] = [];
+const removedAlias = (file: string, from: string, to: string): Difference => ({
+  file,
+  kind: 'change',
+  reason: `${from} is now ${to}`,
+  edit: { file: `test/system/${file}.test.ts`, from, to },
+});
+
+export const differences: readonly Difference[] = [
+  removedAlias('joining/home-network', 'kontiki members', 'kontiki member list'),
+  removedAlias('joining/public-server', 'kontiki members', 'kontiki member list'),
+  removedAlias('joining/node-address', 'kontiki snapshot save', 'kontiki backup create'),
+  removedAlias('joining/node-address', 'kontiki snapshot restore', 'kontiki backup restore'),
+];
