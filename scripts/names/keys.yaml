@@ -19,6 +19,7 @@ Annotations that you set:
   backup: [PVC, "`true` or `false`: whether it gets [scheduled backups](../user/backups.md)"]
   backup-request: [PVC, each new value requests one backup]
   dismissed-checks: [ClusterSettings, "the dismissed items of the [production checklist](behavior/checklist.md), comma-separated"]
+  defaults-reviewed: [ClusterSettings, "`true` ends the alert [`DefaultsAdopted`](behavior/upgrades.md#pending-defaults)"]
   needs-caller:
     ["Compose service, Service", "whether it must be [reachable](behavior/compose-releases.md#traffic) to become healthy"]
   bind-mounts:

@@ -10,7 +10,7 @@ try {
   // A fast path: scripts call this often, and it needs none of the commands.
   if (process.argv.length === 3 && process.argv[2] === '--version') {
     const isBeingInstalled = process.env.KONTIKI_SERVICE && process.env.KONTIKI_FILE?.endsWith('.next');
-    if (isBeingInstalled) await (await import('./nodes/upgrade-check.ts')).refuseUnconfirmedUpgrade();
+    if (isBeingInstalled) await (await import('./nodes/upgrade-check.ts')).guardInstallation();
     stdout.write(`${version}\n`);
   } else {
     const { programFor } = await import('./frequent.ts');

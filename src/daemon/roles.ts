@@ -5,7 +5,7 @@ import { alertsPart } from '../cluster/alerts/index.ts';
 import { type BackupRoutes, backupPart, formerNodesPart, snapshotsPart, workerBackupPart } from '../cluster/backup/index.ts';
 import { budgetPart } from '../cluster/budget/index.ts';
 import { checklistPart } from '../cluster/checklist/index.ts';
-import { defaultsPart, loadDefaultsPart, workerDefaultsPart } from '../cluster/defaults/index.ts';
+import { defaultsFilePart, defaultsPart } from '../cluster/defaults/index.ts';
 import { gitopsPart } from '../cluster/gitops/index.ts';
 import { closeHistoryPart, historyPart, openHistoryPart } from '../cluster/history/index.ts';
 import type { MemberAdministration } from '../cluster/membership/administration.ts';
@@ -80,7 +80,7 @@ interface ControlPlaneLater extends Partial<ReturnType<typeof leadershipPart>> {
 export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(auditPart)
   .add(loadPeerPart)
-  .add(loadDefaultsPart)
+  .add(defaultsFilePart)
   .add(loadAgentPart)
   .add(mssClampPart)
   .add(storePart)
@@ -139,14 +139,13 @@ export const worker = new Role<
   .add(workerPeerPart)
   .add(quorumPart)
   .add(agentApiPart)
-  .add(loadDefaultsPart)
+  .add(defaultsFilePart)
   .add(loadAgentPart)
   .add(agentPart)
   .add(progressPart)
   .add(removalPart)
   .add(workerKeysPart)
   .add(workerSettingsPart)
-  .add(workerDefaultsPart)
   .add(workerBackupPart)
   .add(remotePart)
   .add(workerUpgradePart)

@@ -7,7 +7,6 @@ import type { BackupSettings } from '../backup/targets/index.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { HistoryFile } from '../history/files.ts';
 import type { AccessView, Revocation } from '../machinery/access/user-access.ts';
-import type { DefaultName } from '../machinery/defaults/table.ts';
 import type { Checklist } from '../machinery/diagnosis/checklist.ts';
 import type { ProblemList } from '../machinery/diagnosis/problems.ts';
 import type { UsageAnswer } from '../machinery/metrics/usage.ts';
@@ -163,8 +162,7 @@ export const calls = {
   'POST /upgrade/part': call<UploadChunk, { has: number }>(admins, 2 * 1024 * 1024),
   'POST /upgrade/change': call<{ undo?: boolean; force?: boolean; paused?: boolean }, Upgrade>(admins),
   'POST /upgrade/file': call<{ sha256: string; from: number }, ByteStream>(allNodes),
-  'GET /defaults': call<undefined, { pending: DefaultName[] }>(admins),
-  'POST /defaults/adopt': call<{ names: DefaultName[] }, Empty>(admins),
+  'GET /defaults': call<undefined, { pending: string[] }>(admins),
 
   // Backup
   'POST /backup/resume': call<undefined, { wasPaused: boolean; accepted?: BackupStatus['holds'] }>(admins),

@@ -4,7 +4,6 @@ import schema from '../../../cluster-config/schema.json' with { type: 'json' };
 import type { NodeConfig, NodeKeys } from '../../config/config.ts';
 import { evictionSettings } from '../../config/eviction-settings.ts';
 import type { FreeSpace } from '../../lib/files/low-disk.ts';
-import { version } from '../../lib/version.ts';
 import { missingText, pressureBytes, sharesSpace } from '../../machinery/nodes/upgrade-space.ts';
 import { checkSchema } from '../../machinery/settings/schema-check.ts';
 import type { BinarySize } from './binary-size.ts';
@@ -73,7 +72,7 @@ export function spaceProblem(facts: HostFacts, { fileBytes, unpackedBytes }: Bin
   // A member may have the binary already.
   const installedBytes = facts.memberId === undefined && sharesSpace(cache, data) ? fileBytes + unpackedBytes : 0;
   const bytes = installedBytes + (sharesSpace(temporary, data) ? fileBytes : 0);
-  const floor = pressureBytes(data.capacityBytes, evictionSettings(config.agent.eviction).thresholds, version);
+  const floor = pressureBytes(data.capacityBytes, evictionSettings(config.agent.eviction).thresholds);
   const missing = floor + bytes - data.availableBytes;
   return missing > 0 ? `it would have DiskPressure: free ${missingText(missing)} on the disk of ${config.dataDir}` : undefined;
 }

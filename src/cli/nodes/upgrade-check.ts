@@ -7,16 +7,16 @@ import { pathsOf } from '../../config/paths.ts';
 import { waitAtMost } from '../../lib/async/promises.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import { isAtLeast, version } from '../../lib/version.ts';
-import type { Client } from '../../machinery/client/client.ts';
-import { type AccessOptions, isControlPlane, sourceOfCalls, sourceOfNode, withApi } from '../client/api-access.ts';
-import { type Impact, impactsOf } from '../release-changes/impact.ts';
-import { surveyOf, versionsOf } from '../release-changes/survey.ts';
+import { type AccessOptions, type Api, isControlPlane, sourceOfCalls, sourceOfNode, withApi } from '../client/api-access.ts';
+import { type Impact, impactsOf, isRefused, obstacleText } from '../release-changes/impact.ts';
+import { refusalsOf } from '../release-changes/refusals.ts';
+import { hasEarlierRelease, surveyOf, versionsOf } from '../release-changes/survey.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { binarySizeOf } from './binary-size.ts';
 import { admitNode, recordConfirmation } from './upgrade-confirmation.ts';
 import { type SpaceShortage, spaceShortages } from './upgrade-space.ts';
 
-/** The JSON output of `upgrade check`. Earlier releases read it. */
+/** The JSON output of `upgrade check`. `upgrade start` of the previous release reads it. */
 export interface UpgradeCheck {
   version: string;
   /** Set if a node runs a later release. */
@@ -26,8 +26,8 @@ export interface UpgradeCheck {
   shortages?: SpaceShortage[];
 }
 
-function withClient<T>(access: AccessOptions, use: (client: Client) => Promise<T>): Promise<T> {
-  return withApi(access, ({ client }) => use(client), sourceOfCalls(access));
+function withClusterApi<T>(access: AccessOptions, use: (api: Api) => Promise<T>): Promise<T> {
+  return withApi(access, use, sourceOfCalls(access));
 }
 
 const kubeconfigOf = (config: string | undefined) => pathsOf(loadConfig(config).dataDir).kubeconfig;
@@ -36,8 +36,8 @@ const kubeconfigOf = (config: string | undefined) => pathsOf(loadConfig(config).
 const answerMsMax = 15_000;
 
 export function checkUpgrade(access: AccessOptions, clock: Clock = systemClock): Promise<UpgradeCheck> {
-  return withClient(access, async (client) => {
-    const survey = surveyOf(client);
+  return withClusterApi(access, async (api) => {
+    const survey = surveyOf(api.client);
     const versions = await waitAtMost(clock, answerMsMax, versionsOf(survey));
     if (!versions)
       throw commandFailed(`the API server did not respond within ${answerMsMax / 1000} s: run kontiki doctor on its node`);
@@ -45,7 +45,10 @@ export function checkUpgrade(access: AccessOptions, clock: Clock = systemClock):
 
     // Builds of one release differ only in their suffix.
     const newerVersion = versions.find((one) => !isAtLeast(version, one));
-    return { version, newerVersion, changes: await impactsOf(survey) };
+    if (!hasEarlierRelease(versions)) return { version, newerVersion, changes: [] };
+
+    const refusals = await refusalsOf(api, survey);
+    return { version, newerVersion, changes: refusals.length > 0 ? refusals : await impactsOf(survey) };
   });
 }
 
@@ -55,31 +58,29 @@ export async function withShortages(
   access: AccessOptions,
   binary: string | undefined,
 ): Promise<UpgradeCheck> {
-  if (binary === undefined) return check;
+  if (binary === undefined || isRefused(check.changes)) return check;
 
   const size = await binarySizeOf(binary);
   const here = isControlPlane(access) ? loadConfig(access.config) : undefined;
-  const shortages = await withApi(access, (api) => spaceShortages(api, size, here), sourceOfCalls(access));
+  const shortages = await withClusterApi(access, (api) => spaceShortages(api, size, here));
   return shortages.length > 0 ? { ...check, shortages } : check;
 }
 
 export function confirmUpgrade(access: AccessOptions, to: string): Promise<void> {
-  return withClient(access, (client) => recordConfirmation(client, to, systemClock.wallMs()));
+  return withClusterApi(access, ({ client }) => recordConfirmation(client, to, systemClock.wallMs()));
 }
 
 /**
  * Before a daemon installs this binary, it runs it with `--version`. Only by failing then can this release stop an upgrade that an
  * earlier one drives. That daemon shows 300 characters of the error.
  */
-export async function refuseUnconfirmedUpgrade(): Promise<void> {
+export async function guardInstallation(): Promise<void> {
   const daemonArgs = readFileSync(`/proc/${process.ppid}/cmdline`, 'utf8').split('\0');
   const config = configFileOf(daemonArgs);
   // Workers are upgraded after the control plane.
   if (!isControlPlane({ config })) return;
 
-  const find = ({ client }: { client: Client }) => admitNode(client, systemClock.wallMs());
-  const objects = await withApi({}, find, sourceOfNode(kubeconfigOf(config)));
-  if (objects.length === 0) return;
-  const fix = 'To see why and to confirm, run the new binary on that node: sh FILE upgrade start FILE';
-  throw commandFailed(`this upgrade needs a confirmation. ${fix}. It affects ${objects.join(', ')}`);
+  const admit = (api: Api) => admitNode(api, systemClock.wallMs());
+  const obstacles = await withApi({}, admit, sourceOfNode(kubeconfigOf(config)));
+  if (obstacles.length > 0) throw commandFailed(obstacleText(obstacles));
 }

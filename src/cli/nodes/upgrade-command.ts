@@ -6,7 +6,6 @@ import { digestOf } from '../../lib/files/file-digest.ts';
 import { upgradeLines } from '../../machinery/nodes/upgrade-report.ts';
 import { type AccessOptions, withAccess } from '../client/api-access.ts';
 import { type ClusterCall, callCluster, withCluster } from '../client/cluster-call.ts';
-import { needsConfirmation } from '../release-changes/impact.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
@@ -29,7 +28,7 @@ export function addUpgradeCommand(program: Command): void {
   withOutput(
     command(
       'check',
-      'show what an upgrade to this binary would affect. Run it with the new binary; it exits with 1 if the upgrade needs a confirmation or disk space',
+      'show what an upgrade to this binary would affect. Run it with the new binary; it exits with 1 if the upgrade is refused, or needs a confirmation or disk space',
     ),
   ).action(check);
   command(
@@ -37,10 +36,7 @@ export function addUpgradeCommand(program: Command): void {
     'start a rolling upgrade from a release binary. Pass one binary per architecture. The upgrade rolls back if a node fails its health check',
   )
     .option('--yes', 'upgrade even if the check finds affected objects')
-    .option(
-      '--force',
-      "install an older version even if it cannot use the settings or stored formats; ignore the check's disk space",
-    )
+    .option('--force', "install an older version even if it cannot use the settings; ignore the check's disk space")
     .action(start);
   withOutput(command('status', "show each node's version and the progress of the upgrade")).action(status);
   command('pause', 'pause the upgrade before the next node').action((access: AccessOptions) => change(access, { paused: true }));
@@ -56,7 +52,7 @@ async function check(options: AccessOptions & { output?: string }): Promise<void
 
   if (isJson) print(result);
   else stdout.write(checkText(result));
-  if (result.newerVersion || result.changes.some(needsConfirmation) || result.shortages?.some(stopsUpgrade)) process.exitCode = 1;
+  if (result.newerVersion || result.changes.length > 0 || result.shortages?.some(stopsUpgrade)) process.exitCode = 1;
 }
 
 async function start(files: string[], access: AccessOptions & { yes?: boolean; force?: boolean }): Promise<void> {
@@ -78,9 +74,8 @@ async function change(access: AccessOptions, wanted: { paused: boolean } | { und
 async function status(access: AccessOptions & { output?: string }): Promise<void> {
   const isJson = wantsJson(access);
   const state = upgradeState(await callCluster(access, 'GET /members'));
-  // Daemons of releases before 0.2.0 do not know this call.
-  const report = await callCluster(access, 'GET /upgrade').catch(() => undefined);
-  const latest = report?.upgrade ?? undefined;
+  const report = await callCluster(access, 'GET /upgrade');
+  const latest = report.upgrade ?? undefined;
   if (isJson) print(upgradeStatusCodec.encode({ ...state, upgrade: latest }));
   else stdout.write(upgradeText(state, latest));
 }

@@ -3,11 +3,11 @@ import { execFile } from 'node:child_process';
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { headBytes, headOf } from '../../cluster/upgrade/cli.ts';
+import { headBytes, headOf, refuseTooOld } from '../../cluster/upgrade/cli.ts';
 import { tryParse } from '../../lib/collections/json.ts';
 import { version } from '../../lib/version.ts';
 import type { AccessOptions } from '../client/api-access.ts';
-import { needsConfirmation } from '../release-changes/impact.ts';
+import { isRefused } from '../release-changes/impact.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { withProgress } from '../terminal/progress.ts';
@@ -29,6 +29,7 @@ export async function preflight(
   const binary = binaries.find(({ architecture }) => architecture === ownArchitecture) ?? binaries[0];
   // The cluster refuses other files.
   if (!binary?.version) return;
+  refuseTooOld(binary.version);
 
   const checkHere = async () => withShortages(await checkUpgrade(options), options, binary.file);
   const running = binary.version === version ? checkHere() : runCheck(binary.file, options);
@@ -38,12 +39,14 @@ export async function preflight(
     stderr.write(`warning: the new binary cannot check the cluster from here (${check}); ${instead}\n`);
   } else stdout.write(checkText(check));
 
+  if (typeof check !== 'string' && isRefused(check.changes)) throw commandFailed('nothing was changed');
+
   const lacksSpace = typeof check !== 'string' && check.shortages?.some(stopsUpgrade);
   if (lacksSpace && !options.force)
     throw commandFailed('nothing was changed: free that space, or pass --force if those nodes have lower eviction thresholds');
 
-  // With --yes it is confirmed in any case, since other nodes may find more on their hosts.
-  const isAffected = typeof check !== 'string' && check.changes.some(needsConfirmation);
+  // With --yes it is confirmed in any case, since objects may change until the first node checks them.
+  const isAffected = typeof check !== 'string' && check.changes.length > 0;
   if (!isAffected && !options.yes) return;
 
   if (!(await confirmed(options.yes, `Upgrade to ${binary.version}?`))) throw commandFailed('nothing was changed');

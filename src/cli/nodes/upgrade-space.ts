@@ -1,4 +1,4 @@
-/** Finds the nodes that an upgrade would give DiskPressure. Daemons up to 1.2.0 copy the binary without a look at the free space. */
+/** Finds the nodes that an upgrade would give DiskPressure. */
 import { text } from 'node:stream/consumers';
 import type { NodeConfig } from '../../config/config.ts';
 import { defaultThresholds, evictionSettings } from '../../config/eviction-settings.ts';
@@ -40,7 +40,7 @@ export async function spaceShortages(api: Api, size: BinarySize, here: NodeConfi
 
     const isHere = name === here?.nodeName;
     const thresholds = isHere ? evictionSettings(here.agent.eviction).thresholds : defaultThresholds;
-    const spareBytes = disk.availableBytes - pressureBytes(disk.capacityBytes, thresholds, release);
+    const spareBytes = disk.availableBytes - pressureBytes(disk.capacityBytes, thresholds);
     // It has other thresholds, or a pressure that the upgrade does not cause.
     if (spareBytes < 0) return;
 

@@ -6,7 +6,7 @@ import { type UpgradeReport, upgradeLines } from '../../machinery/nodes/upgrade-
 import { listed } from '../../machinery/values/words.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
-import { type Impact, needsConfirmation } from '../release-changes/impact.ts';
+import { type Impact, isRefused } from '../release-changes/impact.ts';
 import type { UpgradeCheck } from './upgrade-check.ts';
 import { shortageText } from './upgrade-space.ts';
 
@@ -46,8 +46,8 @@ export function upgradeText({ newest, versions }: Versions, upgrade?: UpgradeRep
   return linesText([...lines, ...progress, ...rest]);
 }
 
-export function impactText({ name, change, fix, objects }: Impact): string {
-  const details = ['may affect:', ...objects.map((one) => `  ${one}`), `fix: ${fix}`];
+export function impactText({ name, change, fix, objects, isRefusal }: Impact): string {
+  const details = [isRefusal ? 'found:' : 'may affect:', ...objects.map((one) => `  ${one}`), `fix: ${fix}`];
   return linesText([`${name}: ${change}`, ...details.map((line) => `  ${line}`)]);
 }
 
@@ -57,12 +57,8 @@ export function checkText({ version, newerVersion, changes, shortages = [] }: Up
     : '';
   if (downgrade && changes.length === 0) return downgrade;
 
-  const affecting = changes.filter(needsConfirmation);
-
+  const heading = isRefused(changes) ? `the upgrade to ${version} is refused:\n` : `${version} makes these changes:\n`;
   const lines =
-    affecting.length > 0
-      ? [`${version} makes these changes:\n`, ...affecting.map(impactText)]
-      : [`found no object that the upgrade to ${version} affects`];
-  lines.push(...shortages.map(shortageText));
-  return `${downgrade}${lines.join('\n')}\n`;
+    changes.length > 0 ? [heading, ...changes.map(impactText)] : [`found no object that the upgrade to ${version} affects`];
+  return `${downgrade}${[...lines, ...shortages.map(shortageText)].join('\n')}\n`;
 }

@@ -1,5 +1,5 @@
-/** Reads a cluster through its API, so that it also works with an earlier release. */
-import { versionIn } from '../../lib/version.ts';
+/** Reads a cluster through its API, so that it also works with the previous release. */
+import { isAtLeast, version, versionIn } from '../../lib/version.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { Container, KubeObject, Pod } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
@@ -28,6 +28,8 @@ export function surveyOf(client: Client): Survey {
 /** The Kontiki version of each node. */
 export const versionsOf = async (survey: Survey): Promise<string[]> =>
   (await survey.list(r.nodes)).flatMap(({ status }) => versionIn(status?.nodeInfo?.kubeletVersion) ?? []);
+
+export const hasEarlierRelease = (versions: readonly string[]): boolean => versions.some((one) => !isAtLeast(one, version));
 
 export function objects<T extends KubeObject>(resource: r.Resource<T>, matches: (object: T) => unknown): Finder {
   const nameOf = ({ metadata: { namespace, name } }: T) => `${resource.kind} ${namespace ? `${namespace}/` : ''}${name}`;

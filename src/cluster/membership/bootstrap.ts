@@ -6,7 +6,6 @@ import { retry } from '../../lib/async/retry.ts';
 import { randomUuid } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
-import { defaultNames } from '../../machinery/defaults/table.ts';
 import {
   type CaRecord,
   caKey,
@@ -22,6 +21,7 @@ import { putOwnFacts } from '../../records/member-record.ts';
 import { caOf, createCa } from '../../records/pki.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { DaemonContext } from '../context.ts';
+import { defaultNames } from '../defaults/names.ts';
 import { adoptedRecord } from '../defaults/record.ts';
 import { Encryption } from '../state/index.ts';
 import type { StateReplica } from '../state/state-replica.ts';

@@ -21,7 +21,7 @@ import { routeDetector, serviceDetector } from './detectors/routes.ts';
 import { diskLatencyDetector, networkDetector } from './detectors/slow-network.ts';
 import { stateBudgetDetector } from './detectors/state-budget.ts';
 import { unreachableAddressDetector } from './detectors/unreachable-addresses.ts';
-import { settingsDetector, upgradeDetector } from './detectors/upgrades.ts';
+import { defaultsDetector, settingsDetector, upgradeDetector } from './detectors/upgrades.ts';
 import { vipDetector } from './detectors/vip.ts';
 import { claimDetector, replicaDetector } from './detectors/volumes.ts';
 import { podDetector, workloadDetector } from './detectors/workloads.ts';
@@ -62,5 +62,6 @@ export const detectors: readonly Detector[] = [
   historyDetector,
   controllerDetector,
   upgradeDetector,
+  defaultsDetector,
   settingsDetector,
 ];

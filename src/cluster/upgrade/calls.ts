@@ -10,9 +10,10 @@ import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
 import type { Handlers, RequestOf } from '../../rpc/table.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { Binaries, StoredBinary } from './linux/binary-store.ts';
+import { refuseTooOld } from './oldest-version.ts';
 import { isUpgradable, runsNew } from './plan.ts';
 import { type UpgradeRecord, upgradeRecord } from './record.ts';
-import { formatProblems, type RollbackCheckOptions, rollbackProblems } from './rollback-check.ts';
+import { type RollbackCheckOptions, rollbackProblems } from './rollback-check.ts';
 
 export interface UpgradeHandlerOptions extends RollbackCheckOptions {
   ownId: string;
@@ -38,14 +39,6 @@ export function upgradeHandlers(options: UpgradeHandlerOptions): UpgradeHandlers
     throw refusal(`nothing was rolled back, because the previous version would not work:\n  ${problems.join('\n  ')}\n${fix}`);
   }
 
-  /** The settings are checked by each node, once it has the binary. */
-  function checkDowngrade(version: string): void {
-    const problems = formatProblems(store, version);
-    if (problems.length === 0) return;
-    const fix = 'to skip the check: kontiki upgrade start --force';
-    throw refusal(`nothing was changed, because this older version would not work:\n  ${problems.join('\n  ')}\n${fix}`);
-  }
-
   return {
     'GET /upgrade': async () => ({ upgrade: upgradeReport(store) ?? null }),
     'POST /upgrade/part': async (part) => ({ has: await files.add(part) }),
@@ -65,13 +58,11 @@ export function upgradeHandlers(options: UpgradeHandlerOptions): UpgradeHandlers
         to: 'new',
         changed: [],
       };
+      refuseTooOld(record.version);
       const ordered = begun(record, membersByName(store));
       if (ordered.nodes.length === 0) return ordered;
 
-      if (isOlderThanThis(record.version)) {
-        if (request.force) record.force = true;
-        else checkDowngrade(record.version);
-      }
+      if (request.force && isOlderThanThis(record.version)) record.force = true;
 
       const { ok } = await store.write({ conditions: [unchanged], operations: [upgradeRecord.put(record)] }, signal);
       if (!ok) throw refusal('another upgrade has just been started');

@@ -1,4 +1,4 @@
-/** The transports behind UpgradeChannel. They differ by role, and must stay compatible with all earlier releases. */
+/** The transports behind UpgradeChannel. They differ by role, and must stay compatible with the previous release. */
 import { type Clock, timeoutSignal } from '../../lib/time/clock.ts';
 import type { MemberRecord, ProgramFacts } from '../../records/cluster-records.ts';
 import { putOwnFacts } from '../../records/member-record.ts';

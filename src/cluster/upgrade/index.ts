@@ -17,7 +17,6 @@ import type { Binaries } from './linux/binary-store.ts';
 import type { SpaceProblem } from './linux/node-space.ts';
 import type { Program } from './linux/own-program.ts';
 import { NodeUpgrade, type NodeUpgradeOptions, type UpgradeChannel } from './node.ts';
-import { formatProblems } from './rollback-check.ts';
 
 export { upgradeReport } from './calls.ts';
 export { previousRefusal } from './rollback-check.ts';
@@ -35,12 +34,12 @@ interface Node extends PartContext, UpgradePlatform {
   remote(peer?: string): RpcClient;
 }
 
-function nodeUpgrade(node: Node, channel: UpgradeChannel, state?: Pick<NodeUpgradeOptions, 'settings' | 'formatProblems'>): Task {
+function nodeUpgrade(node: Node, channel: UpgradeChannel, settings?: NodeUpgradeOptions['settings']): Task {
   return new NodeUpgrade({
     id: node.identity.id,
     program: node.openProgram(),
     channel,
-    ...state,
+    settings,
     spaceProblem: node.spaceProblemOf?.(node.config),
     tryPod: () => node.agent.tryPod(),
     restart: node.onReplaced,
@@ -61,10 +60,7 @@ export function upgradePart(node: Node & { encryption: { store: ClusterStore }; 
     return record && (objectOf(record) as ClusterSettings).spec;
   };
   return {
-    upgrade: nodeUpgrade(node, storeChannel(store, node.self, files, node.remote), {
-      settings,
-      formatProblems: (version) => formatProblems(store, version),
-    }),
+    upgrade: nodeUpgrade(node, storeChannel(store, node.self, files, node.remote), settings),
     handlers: upgradeHandlers({ ownId, store, files, isDead, clock, random: host.random }),
   };
 }

@@ -6,14 +6,14 @@ import type { Logger } from '../../lib/logging/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import { cutText } from '../../lib/text/cut-text.ts';
 import { type Clock, timeoutSignal } from '../../lib/time/clock.ts';
-import { isAtLeast, isOlderThanThis, version as ownVersion } from '../../lib/version.ts';
-import { usualUnpackedBytes } from '../../machinery/nodes/upgrade-space.ts';
+import { isOlderThanThis } from '../../lib/version.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
 import type { ProgramFile, UpgradeSpec } from '../../rpc/messages/upgrade.ts';
 import type { ByteStream } from '../../rpc/table.ts';
 import { Reconciler, type Source } from '../part.ts';
 import type { SpaceProblem } from './linux/node-space.ts';
 import type { Program } from './linux/own-program.ts';
+import { refuseTooOld } from './oldest-version.ts';
 
 const resyncMs = 30_000;
 const retryMs = 2_000;
@@ -44,8 +44,6 @@ export interface NodeUpgradeOptions {
   tryPod?(): Promise<string | undefined>;
   /** The spec of ClusterSettings. Only control-plane nodes have it. */
   settings?(): object | undefined;
-  /** What the cluster has stored that this version cannot use. Only control-plane nodes know it. */
-  formatProblems?(version: string): string[];
   /** A witness has no pods, and so no DiskPressure. */
   spaceProblem?: SpaceProblem | undefined;
   /** Stops the daemon. The service manager then starts the installed binary. */
@@ -111,14 +109,16 @@ export class NodeUpgrade extends Reconciler {
       await channel.report(program.facts, signal);
     };
     try {
-      if (order.to === 'old') this.#checkPrevious(await program.versionOf('.old', signal), order);
+      // A binary that does not run must not replace this one.
+      if (order.to === 'old') await program.versionOf('.old', signal);
       else {
+        refuseTooOld(order.version);
         await this.#download(order, file, signal);
         const version = await program.versionOf('.next', signal);
         if (version !== order.version)
           throw new NodeError('UpgradeRefused', `version mismatch: the binary reports ${cutText(version, 80)}`);
       }
-      // An earlier release may silently ignore a whole section that has a newer key.
+      // An older version would skip the keys that it does not know.
       const checksSettings = !order.force && (order.to === 'old' || isOlderThanThis(order.version));
       await program.checkConfig(order.to === 'old' ? '.old' : '.next', checksSettings ? settings?.() : undefined, signal);
     } catch (error) {
@@ -136,12 +136,6 @@ export class NodeUpgrade extends Reconciler {
     this.#ends = true;
     logger.info({ from: build, to: order.to === 'new' ? file.build : 'the previous version' }, 'restarting with another version');
     this.#options.restart();
-  }
-
-  #checkPrevious(version: string, { force }: UpgradeSpec): void {
-    const { formatProblems, spaceProblem } = this.#options;
-    const problems = [formatProblems?.(version) ?? [], spaceProblem?.(version) ?? []].flat();
-    if (problems.length > 0 && !force) throw new NodeError('UpgradeRefused', problems.join('; '));
   }
 
   #facts(): ProgramFacts {
@@ -195,33 +189,25 @@ export class NodeUpgrade extends Reconciler {
 
   /** The previous binary's version, and what it refuses. */
   async #askPrevious(signal: AbortSignal): Promise<{ version?: string; problem?: string }> {
-    const { program, settings, spaceProblem } = this.#options;
+    const { program, settings } = this.#options;
     let version: string | undefined;
     try {
       version = await program.versionOf('.old', signal);
       await program.checkConfig('.old', settings?.(), signal);
-      const problem = spaceProblem?.(version);
-      return { version, ...(problem && { problem }) };
+      return { version };
     } catch (error) {
       signal.throwIfAborted();
       return { version, problem: cutText(errorMessage(error), rollbackProblemMax) };
     }
   }
 
-  #checkSpace({ version, force }: UpgradeSpec, fileBytes: number): void {
-    const { program, spaceProblem } = this.#options;
-    // Binaries up to 1.2.0 unpack without a look at the free space.
-    const bytes = fileBytes + (isAtLeast(version, '1.3.0') ? 0 : usualUnpackedBytes);
-    const problem = program.file && spaceProblem?.(force ? ownVersion : version, { path: program.file, bytes });
-    if (problem) throw new NodeError('UpgradeRefused', problem);
-  }
-
   async #download(order: UpgradeSpec, { sha256, bytes }: ProgramFile, signal: AbortSignal): Promise<void> {
-    const { program, channel, clock, logger } = this.#options;
+    const { program, channel, spaceProblem, clock, logger } = this.#options;
     const { holder } = order;
     if ((await program.nextDigest()) === sha256) return;
     await program.discardNext();
-    this.#checkSpace(order, bytes);
+    const problem = program.file && spaceProblem?.(program.file, bytes);
+    if (problem) throw new NodeError('UpgradeRefused', problem);
 
     async function* rest(from: number): ByteStream {
       if (from >= bytes) return;

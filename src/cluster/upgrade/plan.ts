@@ -15,7 +15,7 @@ export interface UpgradeNode {
   inControlPlane: boolean;
   /** It sends heartbeats, its agent responds, and its Node is Ready. */
   isReady: boolean;
-  /** Undefined if it runs a release before 0.2.0, or has never started. */
+  /** Undefined if it has never started. */
   program: ProgramFacts | undefined;
 }
 

@@ -91,7 +91,7 @@ export interface TokenView {
 
 /** The current members. `index` is a committed log entry that is at least as new as this list. */
 export interface MemberUpdate {
-  /** Omitted by releases before 1.1.0. */
+  /** Workers of 1.3.0 need it. */
   adoptedDefaults?: string[];
   index: number;
   members: Pick<MemberRecord, 'id' | 'addresses' | 'nodeName' | 'log'>[];

@@ -130,7 +130,7 @@ for (const [tools, start, mv] of [
 
     for (const config of configs) {
       const { thresholds } = evictionSettings(parseConfig(config, 'test').agent.eviction);
-      const cases = ['1.2.0', '1.3.0-2027.g1', '1.10.0'].flatMap((release) =>
+      const cases = ['1.3.0-2027.g1', '1.10.0'].flatMap((release) =>
         [5, 15, 100, 8_000].flatMap((gib) => (['nodefs', 'imagefs'] as const).map((disk) => ({ release, gib, disk }))),
       );
       const calls = cases.map(({ release, gib, disk }) => `threshold config.yaml ${release} ${disk} ${gib * 2 ** 20}`);
@@ -138,8 +138,8 @@ for (const [tools, start, mv] of [
       writeFileSync(join(root, 'thresholds'), [shared, ...calls].join('\n'));
 
       const lines = run('start thresholds');
-      for (const [index, { release, gib, disk }] of cases.entries()) {
-        const kib = pressureBytes(gib * 2 ** 30, thresholds, release, `${disk}.available`) / 1_024;
+      for (const [index, { gib, disk }] of cases.entries()) {
+        const kib = pressureBytes(gib * 2 ** 30, thresholds, `${disk}.available`) / 1_024;
         assert.ok(Math.abs(Number(lines[index]) - kib) <= 1, `${calls[index]} with ${config}: ${lines[index]}, not ${kib}`);
       }
     }

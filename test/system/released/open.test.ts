@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
+import { defaultNames, defaultsOf, pendingBeside } from '../../../src/cluster/defaults/names.ts';
 import { pathsOf } from '../../../src/config/paths.ts';
 import { versionIn } from '../../../src/lib/version.ts';
-import { defaultsOf, pendingBeside } from '../../../src/machinery/defaults/table.ts';
 import type { KubeObject, Node } from '../../../src/machinery/kinds/types.ts';
 import { SoloNode } from '../../support/solo-node.ts';
 import { test } from '../../support/uvu.ts';
@@ -65,8 +65,13 @@ async function demandAll(node: SoloNode, release: string): Promise<void> {
   assert.equal(problems, []);
 
   const { status } = items.find(({ kind }) => kind === 'Node') as Node;
-  const { pending } = await callDaemon(pathsOf(node.dataDir).controlSocket, 'GET /defaults');
-  assert.equal(pending, pendingBeside(defaultsOf(versionIn(status?.nodeInfo?.kubeletVersion) ?? '0.1.0')));
+  const pending = pendingBeside(defaultsOf(versionIn(status?.nodeInfo?.kubeletVersion) ?? '0.1.0'));
+  const reported = await callDaemon(pathsOf(node.dataDir).controlSocket, 'GET /problems');
+  const { cause = '' } = reported.items.find(({ name }) => name === 'DefaultsAdopted') ?? {};
+  assert.equal(
+    defaultNames.filter((name) => cause.includes(name)),
+    pending,
+  );
 
   const token = readFileSync(join(here, release, 'token'), 'utf8').trim();
   const who = [

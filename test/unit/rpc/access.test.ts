@@ -62,7 +62,6 @@ POST /cluster/log               yes  -       -    yes  own  -
 POST /cluster/program           yes  -       -    yes  -    own
 POST /cluster/record            yes  -       -    yes  own  -
 POST /cluster/serves            yes  -       -    yes  own  -
-POST /defaults/adopt            yes  refuse  yes  yes  -    -
 POST /kubeconfig                yes  refuse  yes  yes  -    -
 POST /manifests/prune           yes  refuse  yes  yes  -    -
 POST /members/add               yes  refuse  yes  yes  -    -

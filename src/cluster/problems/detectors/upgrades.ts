@@ -2,6 +2,9 @@
 
 import type { Problem } from '../../../machinery/diagnosis/problems.ts';
 import { upgradeProblemText } from '../../../machinery/nodes/upgrade-report.ts';
+import { clusterSettings } from '../../../machinery/resources/resources.ts';
+import { settingsName } from '../../../machinery/settings/cluster-settings.ts';
+import { unaskedRecord } from '../../defaults/record.ts';
 import type { Detector } from '../detector.ts';
 
 /** After a complete rollback, the failure is reported for this long. */
@@ -27,6 +30,31 @@ export const upgradeDetector: Detector = {
         about: 'the cluster',
         cause: `the upgrade to ${version} has failed: ${upgradeProblemText(failure)}`,
         fix: isStuck ? 'fix the cause, then run: kontiki upgrade rollback' : 'fix the cause, then start the upgrade again',
+        afterMs: 0,
+      },
+    ];
+  },
+};
+
+/** On ClusterSettings. The owner sets it to end the alert. */
+const reviewedAnnotation = 'kontiki.io/defaults-reviewed';
+
+export const defaultsDetector: Detector = {
+  name: 'changed defaults',
+  area: 'defaults',
+  resources: [],
+  detect(facts) {
+    const names = unaskedRecord.get(facts.node.store);
+    if (!names || facts.get(clusterSettings, settingsName)?.metadata.annotations?.[reviewedAnnotation]) return [];
+
+    return [
+      {
+        id: 'defaults/adopted',
+        name: 'DefaultsAdopted',
+        severity: 'warning',
+        about: 'the cluster',
+        cause: `an upgrade or a restore has given the cluster these new defaults, which can stop a working setup: ${names.join(', ')}`,
+        fix: `follow their steps in CHANGELOG.md, then run: kubectl annotate clustersettings ${settingsName} ${reviewedAnnotation}=true`,
         afterMs: 0,
       },
     ];

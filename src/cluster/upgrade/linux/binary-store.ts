@@ -8,8 +8,6 @@ import { digestOf } from '../../../lib/files/file-digest.ts';
 import { sync } from '../../../lib/files/sync.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { type Clock, delay } from '../../../lib/time/clock.ts';
-import { version } from '../../../lib/version.ts';
-import { usualUnpackedBytes } from '../../../machinery/nodes/upgrade-space.ts';
 import type { Architecture } from '../../../records/cluster-records.ts';
 import type { ProgramFile, UploadChunk } from '../../../rpc/messages/upgrade.ts';
 import type { SpaceProblem } from './node-space.ts';
@@ -51,7 +49,7 @@ export class BinaryStore {
     if (has !== from) return has;
     if (has + content.length > bytesMax) throw refusal(`the binary exceeds ${bytesMax} bytes`);
 
-    const problem = this.#spaceProblem?.(version, { path, bytes: Math.max(content.length, (bytes ?? 0) - has) });
+    const problem = this.#spaceProblem?.(path, Math.max(content.length, (bytes ?? 0) - has));
     if (problem) throw refusal(problem);
 
     await appendFile(`${path}${partial}`, content, { mode: 0o600 }).catch(async (error: unknown) => {
@@ -112,10 +110,7 @@ const sizeOf = (path: string) =>
     () => 0,
   );
 
-/**
- * Parses the header of a release binary (scripts/package/unpack.sh). Undefined for another file, or one that predates rolling
- * upgrades.
- */
+/** Parses the header of a release binary (scripts/package/unpack.sh). Undefined for another file. */
 export function headOf(text: string): Pick<StoredBinary, 'version' | 'architecture' | 'build'> | undefined {
   const [, version, architecture] = /^#!\/bin\/sh\n# Kontiki (\S+) for (amd64|arm64):/.exec(text) ?? [];
   const [, build] = /\sKONTIKI_BUILD=(\S+) exec\s/.exec(text) ?? [];
@@ -124,6 +119,6 @@ export function headOf(text: string): Pick<StoredBinary, 'version' | 'architectu
 
 /** How much the binary with this header unpacks. */
 export function unpackedBytesOf(text: string): number {
-  const [, kib] = /^unpacked_kib=(\d+)$/m.exec(text) ?? [];
-  return kib ? Number(kib) * 1_024 : usualUnpackedBytes;
+  const [, kib = 0] = /^unpacked_kib=(\d+)$/m.exec(text) ?? [];
+  return Number(kib) * 1_024;
 }

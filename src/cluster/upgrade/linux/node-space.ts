@@ -1,34 +1,24 @@
-/** Keeps an upgrade or a rollback from giving this node DiskPressure, or leaving its overcommitted volumes without a guard. */
+/** Keeps an upgrade from giving this node DiskPressure. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeConfig } from '../../../config/config.ts';
 import { evictionSettings } from '../../../config/eviction-settings.ts';
-import { isCowSync } from '../../../host/linux/file-systems/copy-on-write.ts';
 import { freeSpaceAt } from '../../../host/linux/file-systems/free-space.ts';
-import { isAtLeast, version } from '../../../lib/version.ts';
 import { missingText, pressureBytes, sharesSpace } from '../../../machinery/nodes/upgrade-space.ts';
 import type { SpaceSignal } from '../../../machinery/settings/eviction.ts';
-import { listed } from '../../../machinery/values/words.ts';
-import { overcommittedVolumes, volumesDir } from '../../../storage/index.ts';
 
-/** Why the node's disk does not suit `release`, once `added` is written. Undefined if it does. */
-export type SpaceProblem = (release: string, added?: { path: string; bytes: number }) => string | undefined;
+/** Why the node cannot store that many bytes of a binary at `path`. Undefined if it can. */
+export type SpaceProblem = (path: string, bytes: number) => string | undefined;
 
-export function spaceProblemOf(
-  { dataDir, agent }: Pick<NodeConfig, 'dataDir' | 'agent'>,
-  measure = freeSpaceAt,
-  isCow = isCowSync,
-): SpaceProblem {
+export function spaceProblemOf({ dataDir, agent }: Pick<NodeConfig, 'dataDir' | 'agent'>, measure = freeSpaceAt): SpaceProblem {
   const { thresholds } = evictionSettings(agent.eviction);
   const agentDir = join(dataDir, 'agent');
 
-  const pressureProblem: SpaceProblem = (release, added) => {
+  return (path, bytes) => {
     function missingOn(dir: string, signal: SpaceSignal): number {
       const disk = measure(dir);
-      const floorOf = (one: string) => pressureBytes(disk.capacityBytes, thresholds, one, signal);
-      const bytes = added && sharesSpace(disk, measure(added.path)) ? added.bytes : 0;
-      const changesNothing = bytes === 0 && floorOf(release) <= floorOf(version);
-      return changesNothing || floorOf(release) === 0 ? 0 : floorOf(release) + bytes - disk.availableBytes;
+      const floor = pressureBytes(disk.capacityBytes, thresholds, signal);
+      return floor > 0 && sharesSpace(disk, measure(path)) ? floor + bytes - disk.availableBytes : 0;
     }
 
     // An external runtime has no such directory, and its images have no threshold.
@@ -38,16 +28,6 @@ export function spaceProblemOf(
       existsSync(images) ? missingOn(images, 'imagefs.available') : 0,
     );
     if (missing <= 0) return undefined;
-    return `${added ? 'the binary' : `version ${release}`} would cause DiskPressure: free ${missingText(missing)} on the disk of ${dataDir}`;
+    return `the binary would cause DiskPressure: free ${missingText(missing)} on the disk of ${dataDir}`;
   };
-
-  /** On a copy-on-write file system, releases up to 1.2.0 replace the guard with one that does not end overcommitment (ADR 119). */
-  function guardProblem(release: string): string | undefined {
-    const dir = join(agentDir, volumesDir);
-    const handles = isAtLeast(release, '1.3.0') ? [] : overcommittedVolumes(dir);
-    if (handles.length === 0 || !isCow(dir)) return undefined;
-    return `with version ${release}, a full disk could make the overcommitted volumes ${listed(handles)} fail: drain the node first`;
-  }
-
-  return (release, added) => [pressureProblem(release, added), guardProblem(release)].filter(Boolean).join('; ') || undefined;
 }

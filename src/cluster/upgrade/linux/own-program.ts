@@ -76,7 +76,7 @@ export class InstalledBinary {
 
   get facts(): ProgramFacts {
     const trial = this.#refused ?? this.#trial();
-    // Leaders of all releases wait for the new build, so they also wait for the pod.
+    // The leader waits for the new build, so it also waits for the pod.
     if (this.awaitsPod) return { ...this.#known, build: undefined };
     if (!trial || (trial.build === this.#known.build && !trial.failed)) return this.#known;
     return { ...this.#known, failed: { order: trial.order, ...(trial.failed ?? { what: 'returned' }) } };
@@ -110,9 +110,6 @@ export class InstalledBinary {
       const why = error.stderr?.trim() || `the binary does not run on this node: ${errorMessage(error)}`;
       throw new NodeError('UpgradeRefused', why, {}, error);
     });
-    // Releases up to 0.2.0 do this when a power failure has emptied their unpacked files.
-    if (stdout.trim() === '')
-      throw new NodeError('UpgradeRefused', `${program} prints no version: delete its directory in /var/cache/kontiki`);
     return stdout.trim();
   }
 
@@ -185,8 +182,6 @@ export class InstalledBinary {
     await this.#remove('.starts');
     await this.#move('.next', '');
     await this.#remove('.works', '.trial');
-    // A release up to 0.2.0 may have begun the trial, and kept its binary's owner. A rollback runs that one as root.
-    for (const suffix of ['', '.old']) await ensureRootOwns(`${this.#binaryPath()}${suffix}`);
   }
 
   /** Rolls back: the old binary runs at the next start. */

@@ -14,11 +14,13 @@ import { kubeconfigOf, type World, withMockApi } from '../client/kubeconfig/mock
 
 const main = resolve('src/cli/main.ts');
 
-function clusterOf(release: string, charts: object[] = []) {
-  const node = { metadata: { name: 'a' }, status: { nodeInfo: { kubeletVersion: `v1+kontiki${release}` } } };
+function clusterOf(release: string, count = 1) {
+  const status = { nodeInfo: { kubeletVersion: `v1+kontiki${release}` } };
+  const nodes = Array.from({ length: count }, (_, index) => ({ metadata: { name: `node-${index}`.padEnd(250, 'x') }, status }));
+  const calls = [[], { pending: [] }];
   return (request: string) => {
-    if (request.includes('/nodes')) return { metadata: {}, items: [node] };
-    return { metadata: {}, items: request.includes('/helmcharts') ? charts : [] };
+    if (request.includes('/kontiki/control')) return calls.shift() ?? {};
+    return { metadata: {}, items: request.includes('/nodes') ? nodes : [] };
   };
 }
 
@@ -37,35 +39,35 @@ test('it fails for a cluster of a later release, and names that', () =>
     assert.equal([code, stdout.includes('99.0.0')], [1, true]);
   }));
 
-test('a refused start prints all objects, also more than a pipe holds', async () => {
-  const charts = Array.from({ length: 10_000 }, (_, index) => ({
-    metadata: { name: `chart-${index}`.padEnd(250, 'x') },
-    spec: {},
+const binaryOf = ({ write }: World, release = version) =>
+  write('kontiki', `#!/bin/sh\n# Kontiki ${release} for amd64:\nunpacked_kib=7168\n KONTIKI_BUILD=b exec \n`);
+
+test('no option starts a refused upgrade, and all objects are printed, also more than a pipe holds', () =>
+  withMockApi(clusterOf('1.2.0', 500), async (world) => {
+    const { code, stdout } = await upgrade(world, 'start', binaryOf(world), '--yes', '--force');
+    assert.equal([code, stdout.match(/node-\d/g)?.length, world.asked.length], [1, 500, 1]);
   }));
 
-  await withMockApi(clusterOf('0.2.0', charts), async (world) => {
-    const binary = world.write('kontiki', `#!/bin/sh\n# Kontiki ${version} for amd64:\n KONTIKI_BUILD=b exec \n`);
-    const { code, stdout } = await upgrade(world, 'start', binary);
-    assert.equal([code, stdout.match(/chart-\d/g)?.length], [1, charts.length]);
-  });
-});
+test('a binary before 1.3.0 is neither run nor uploaded', () =>
+  withMockApi(clusterOf(version), async (world) => {
+    const { code } = await upgrade(world, 'start', binaryOf(world, '1.2.0'), '--yes', '--force');
+    assert.equal([code, world.asked], [1, []]);
+  }));
 
-test('a start uploads nothing if the copies would give a node of an earlier release DiskPressure', async () => {
+test('a start uploads nothing if the copies would give a node DiskPressure', async () => {
   const capacityBytes = 100 * 2 ** 30;
+  const cluster = clusterOf('1.3.0');
   const requests: string[] = [];
   const answer = (request: string) => {
     requests.push(request);
-    const fs = { capacityBytes, availableBytes: capacityBytes * 0.15 + 100 };
-    return request.includes('/stats/summary') ? { node: { fs } } : clusterOf('1.2.0')(request);
+    const fs = { capacityBytes, availableBytes: capacityBytes * 0.05 + 100 };
+    return request.includes('/stats/summary') ? { node: { fs } } : cluster(request);
   };
 
   await withMockApi(answer, async (world) => {
-    const binary = world.write(
-      'kontiki',
-      `#!/bin/sh\n# Kontiki ${version} for amd64:\nunpacked_kib=7168\n KONTIKI_BUILD=b exec \n`,
-    );
-    const { code, stdout } = await upgrade(world, 'start', binary, '--yes');
-    assert.equal([code, stdout.includes(' 8 MiB'), requests.filter((request) => !request.startsWith('GET'))], [1, true, []]);
+    const { code, stdout } = await upgrade(world, 'start', binaryOf(world), '--yes');
+    const others = requests.filter((request) => !request.startsWith('GET'));
+    assert.equal([code, stdout.includes(' 8 MiB'), others.length], [1, true, 2], 'only the two calls of the check');
   });
 });
 

@@ -1,9 +1,9 @@
-/** Which defaults a cluster has after upgrades and rollbacks. */
+/** A cluster of any release adopts all defaults, and remembers which were new. */
 
 import * as assert from 'uvu/assert';
 import { forceNewCluster } from '../../../../src/cluster/backup/recovery/force-new-cluster.ts';
-import { adopt, adoptedRecord, inheritedDefaults } from '../../../../src/cluster/defaults/record.ts';
-import { defaultsOf } from '../../../../src/machinery/defaults/table.ts';
+import { defaultNames, defaultsOf } from '../../../../src/cluster/defaults/names.ts';
+import { adoptAll, adoptedRecord, defaultsOfNodes, unaskedRecord } from '../../../../src/cluster/defaults/record.ts';
 import { caKey, settingsKey } from '../../../../src/records/cluster-records.ts';
 import { suite } from '../../../support/uvu.ts';
 import { storeOfOne } from '../state/single-node-store.ts';
@@ -11,37 +11,32 @@ import { storeOfOne } from '../state/single-node-store.ts';
 const test = suite('adopted defaults');
 const { signal } = new AbortController();
 
-/** What the cluster has adopted in the end. Each step is `NODE VERSION`. */
-async function adoptedAfter(...steps: string[]): Promise<string[] | undefined> {
+/** What is new to a cluster of this release, after two nodes have opened it at once. */
+async function unaskedIn(release: string, adopted?: string[]): Promise<string[] | undefined> {
   const { store, put } = await storeOfOne();
-  for (const [name = '', version] of steps.map((step) => step.split(' '))) {
-    if (version === '1.1.0') await adopt(store, inheritedDefaults(store, name), signal);
-    const node = { status: { nodeInfo: { kubeletVersion: `v1.37.0+kontiki${version}` } } };
-    await put(`/registry/core/nodes/${name}`, Buffer.from(JSON.stringify(node)));
-  }
-  return adoptedRecord.get(store);
+  await put('/registry/core/nodes/a', Buffer.from(`"v1.37.0+kontiki${release}"`));
+  if (adopted) await adoptedRecord.write(store, adopted);
+
+  await Promise.all([1, 2].map(() => adoptAll(store, defaultsOfNodes(store), signal)));
+  assert.equal(adoptedRecord.get(store), defaultNames);
+  return unaskedRecord.get(store);
 }
 
-test('a cluster keeps the defaults of the release that it comes from', async () => {
-  assert.equal(await adoptedAfter('a 0.2.0', 'b 0.2.0', 'a 1.1.0', 'b 1.1.0', 'a 1.1.0'), []);
-  assert.equal(await adoptedAfter('a 0.2.0', 'a 1.0.0-20261231000000.g0f24e4e4', 'a 1.1.0', 'a 1.1.0'), defaultsOf('1.0.0'));
-  assert.equal(await adoptedAfter('a 1.0.0', 'joined 1.1.0'), defaultsOf('1.0.0'));
+const without = (names: readonly string[]) => defaultNames.filter((name) => !names.includes(name));
+
+test('only the defaults that were pending are remembered', async () => {
+  assert.is(defaultNames.length, 43);
+  assert.is(await unaskedIn('1.3.0', defaultNames), undefined);
+  assert.equal(await unaskedIn('1.3.0', without(['no-swap'])), ['no-swap']);
 });
 
-test('also after a rollback', async () => {
-  assert.equal(await adoptedAfter('a 0.2.0', 'a 1.0.0', 'a 0.2.0', 'a 1.1.0'), []);
-  assert.equal(await adoptedAfter('a 0.2.0', 'a 1.1.0', 'a 0.2.0', 'a 1.1.0'), []);
-  assert.equal(await adoptedAfter('a 0.2.0', 'a 1.1.0', 'a 0.2.0', 'a 1.0.0', 'a 1.1.0'), defaultsOf('1.0.0'));
+test('a cluster without the record has the defaults of its release', async () => {
+  assert.equal(await unaskedIn('0.2.0'), defaultNames);
+  assert.equal(await unaskedIn('1.0.0-20261231000000.g0f24e4e4'), without(defaultsOf('1.0.0')));
 });
 
-test('a worker that joins with 1.0.0 adopts nothing', async () => {
-  assert.equal(await adoptedAfter('a 0.2.0', 'a 1.1.0', 'worker 1.0.0', 'a 1.1.0'), []);
-});
-
-test('concurrent adoptions add up, and keep the names of a later release', async () => {
-  const { store } = await storeOfOne();
-  await Promise.all(['later', 'no-swap', 'http-proxy'].map((name) => adopt(store, [name], signal)));
-  assert.equal(adoptedRecord.get(store)?.sort(), ['http-proxy', 'later', 'no-swap']);
+test('a cluster that 1.1.0 created lacks a name, but not its behavior', async () => {
+  assert.is(await unaskedIn('1.3.0', without(['compose-releases'])), undefined);
 });
 
 test('a backup of 1.0.0 keeps its defaults when it is restored on a node of another name', () => {

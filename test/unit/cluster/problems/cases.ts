@@ -1,5 +1,6 @@
 /** How each problem is caused. views.test.ts looks for it in every view. */
 
+import { unaskedRecord } from '../../../../src/cluster/defaults/record.ts';
 import type { NodeState } from '../../../../src/cluster/problems/facts.ts';
 import type { BackendCounters, PodCounters } from '../../../../src/machinery/diagnosis/counters.ts';
 import type { NodeLoopFailure } from '../../../../src/machinery/diagnosis/failing-loops.ts';
@@ -378,6 +379,14 @@ export const cases: Case[] = [
         },
       ],
     }),
+  },
+  {
+    detector: 'changed defaults',
+    problem: 'DefaultsAdopted',
+    state: ({ store }) => {
+      const record = { value: Buffer.from('["no-swap"]') };
+      return { store: { get: (key: string) => (key === unaskedRecord.key ? record : store.get(key)) } as NodeState['store'] };
+    },
   },
   {
     detector: 'virtual IP',

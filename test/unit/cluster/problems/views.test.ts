@@ -5,12 +5,15 @@ import { readProblems } from '../../../../src/cli/client/problems.ts';
 import { alertsText } from '../../../../src/cli/monitoring/alerts-command.ts';
 import { statusText } from '../../../../src/cli/nodes/status-text.ts';
 import { explained } from '../../../../src/cluster/alerts/explained.ts';
+import { unaskedRecord } from '../../../../src/cluster/defaults/record.ts';
 import { currentAlerts } from '../../../../src/cluster/migration/old-forms.ts';
 import { detectors } from '../../../../src/cluster/problems/detector-list.ts';
+import { defaultsDetector } from '../../../../src/cluster/problems/detectors/upgrades.ts';
 import { examineProblems } from '../../../../src/doctor/cluster-problems.ts';
 import { attempted } from '../../../../src/doctor/finding.ts';
 import { areaOf } from '../../../../src/machinery/diagnosis/problems.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
+import { clusterSettings } from '../../../../src/machinery/resources/resources.ts';
 import type { AccessPathsAnswer } from '../../../../src/why/index.ts';
 import { test } from '../../../support/uvu.ts';
 import { backups, cases, cronJob, deployment, expiredSecret, failedRun, ingressRoute, rolledBack, service } from './cases.ts';
@@ -57,6 +60,15 @@ for (const { detector: name, problem, objects = [], state, counters, inShop = fa
     assert.ok(isIn(local.problems) && isIn((await cluster.problems()).items), local.text);
   });
 }
+
+test('an annotation ends the alert for adopted defaults', async () => {
+  await using cluster = await problemCluster([], [defaultsDetector]);
+  await unaskedRecord.write(cluster.store, ['no-swap']);
+  assert.match((await cluster.problems()).items[0]?.cause ?? '', 'no-swap');
+
+  await cluster.put(clusterSettings, { metadata: { name: 'cluster', annotations: { 'kontiki.io/defaults-reviewed': 'true' } } });
+  assert.equal((await cluster.problems()).items, []);
+});
 
 test('a healthy cluster has no problem and no unknown check, also without a quorum', async () => {
   await using cluster = await problemCluster([deployment({ replicas: 1, readyReplicas: 1 })]);

@@ -1,16 +1,6 @@
 /** A node fetches a new binary from the node that stores it, and installs it only if it is intact and runs. */
 import { hash } from 'node:crypto';
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -59,10 +49,7 @@ async function kept(content: Buffer) {
 async function node(
   content: Buffer,
   fileOverrides?: Partial<UpgradeSpec['files']['amd64']>,
-  there?: { binaryPath: string; build: string } & Pick<
-    NodeUpgradeOptions,
-    'tryPod' | 'settings' | 'formatProblems' | 'spaceProblem'
-  >,
+  there?: { binaryPath: string; build: string } & Pick<NodeUpgradeOptions, 'tryPod' | 'settings' | 'spaceProblem'>,
   /** Which request for the upgrade spec gets no reply. */
   silentAt = -1,
 ) {
@@ -85,7 +72,6 @@ async function node(
     id: 'me',
     tryPod: there?.tryPod,
     settings: there?.settings,
-    formatProblems: there?.formatProblems,
     spaceProblem: there?.spaceProblem,
     program: new InstalledBinary(
       { KONTIKI_FILE: binaryPath, KONTIKI_BUILD: there?.build ?? '1-b', KONTIKI_SERVICE: 'runit' },
@@ -193,7 +179,7 @@ test('an upload that fills the disk leaves no file', async () => {
 });
 
 /** A node that has just restarted with version 2. */
-async function onTrial(options: Pick<NodeUpgradeOptions, 'tryPod' | 'settings' | 'formatProblems'>) {
+async function onTrial(options: Pick<NodeUpgradeOptions, 'tryPod' | 'settings'>) {
   const { part, binaryPath } = await node(programOf('2'));
   await part.reconcile(signal);
   writeFileSync(`${binaryPath}.starts`, 'a start\n');
@@ -234,10 +220,10 @@ test('a rollback does not wait for the trial pod', async () => {
 
 test('the previous binary is asked about the settings, and does not return while it refuses the configuration', async () => {
   const { part, seen, binaryPath, order } = await onTrial({ settings: () => ({ newSetting: 1 }) });
-  writeFileSync(`${binaryPath}.old`, programOf('1', 'echo 1; [ "$1" != config ] || ! grep new "$3" >&2'));
+  writeFileSync(`${binaryPath}.old`, programOf('1.3.0', 'echo 1.3.0; [ "$1" != config ] || ! grep new "$3" >&2'));
   order.rollbackCheck = 'first';
   await part.reconcile(signal);
-  assert.equal(seen.facts?.rollback, { check: 'first', version: '1', problem: '{"newSetting":1}' });
+  assert.equal(seen.facts?.rollback, { check: 'first', version: '1.3.0', problem: '{"newSetting":1}' });
 
   process.env.KONTIKI_CONFIG = `${binaryPath}.yaml`;
   writeFileSync(process.env.KONTIKI_CONFIG, 'newKey: 1');
@@ -272,7 +258,7 @@ test('another file is no program of Kontiki, and a damaged one is refused', asyn
   assert.equal(headOf(head), { version: '1', architecture: 'arm64', build: '1-abc' });
 });
 
-const refusingNewKeys = programOf('1', 'echo 1; [ "$1" != config ] || ! grep new "$3" >&2');
+const refusingNewKeys = programOf('1.3.0', 'echo 1.3.0; [ "$1" != config ] || ! grep new "$3" >&2');
 const settings = () => ({ newSetting: 1 });
 
 test('an older binary that refuses the settings is installed only by force', async () => {
@@ -286,6 +272,13 @@ test('an older binary that refuses the settings is installed only by force', asy
   }
 });
 
+test('a binary that is older than 1.3.0 is not even downloaded', async () => {
+  const { part, seen, order } = await node(programOf('1.2.0'));
+  order.force = true;
+  await part.reconcile(signal);
+  assert.equal([seen.facts?.failed?.what, seen.fetches, seen.restarts], ['refused', 0, 0]);
+});
+
 test('only a forced rollback returns to a binary that refuses the settings', async () => {
   for (const force of [undefined, true] as const) {
     const { part, seen, binaryPath, order } = await onTrial({ settings });
@@ -294,16 +287,6 @@ test('only a forced rollback returns to a binary that refuses the settings', asy
     await part.reconcile(signal);
 
     assert.equal([seen.restarts, seen.facts?.failed?.what], force ? [1, undefined] : [0, 'stuck']);
-  }
-});
-
-test('only a forced rollback returns to a version that cannot use what is stored', async () => {
-  for (const force of [undefined, true] as const) {
-    const { part, seen, order } = await onTrial({ formatProblems: (version) => [`newer than ${version}`] });
-    Object.assign(order, { to: 'old', force });
-    await part.reconcile(signal);
-
-    assert.equal([seen.restarts, seen.facts?.failed?.detail], force ? [1, undefined] : [0, 'newer than 1']);
   }
 });
 
@@ -352,38 +335,6 @@ test('a node stores and downloads no binary that would cause DiskPressure', asyn
   const { part, seen } = await node(content, undefined, { binaryPath, build: '1-b', spaceProblem: withFree(5) });
   await part.reconcile(signal);
   assert.equal([seen.facts?.failed?.what, seen.fetches, seen.restarts], ['refused', 0, 0]);
-});
-
-test('a node returns to a release under which it would have DiskPressure only by force', async () => {
-  const content = programOf(ownVersion);
-  const { binaryPath } = await node(content);
-  writeFileSync(`${binaryPath}.old`, programOf('1.2.0'), { mode: 0o755 });
-  const there = { binaryPath, build: `${ownVersion}-b`, spaceProblem: withFree(9) };
-  const { part, seen, order } = await node(content, undefined, there);
-
-  Object.assign(order, { to: 'old', rollbackCheck: 'c' });
-  await part.reconcile(signal);
-  assert.equal([seen.facts?.failed?.what, seen.restarts], ['stuck', 0]);
-
-  Object.assign(order, { id: 'again', force: true });
-  await part.reconcile(signal);
-  assert.is(seen.restarts, 1);
-  assert.equal([withFree(11)('1.2.0'), withFree(1)(ownVersion)], [undefined, undefined]);
-});
-
-test('overcommitted volumes on a copy-on-write disk speak against 1.2.0', () => {
-  const dataDir = mkdtempSync(join(dir, 'data-'));
-  const held = join(dataDir, 'agent', 'volumes.held');
-  const roomy = () => ({ capacityBytes: 2 ** 40, availableBytes: 2 ** 39 });
-  const problemOf = (release: string, isCow: boolean) =>
-    spaceProblemOf({ ...installedConfig(), dataDir }, roomy, () => isCow)(release);
-  assert.is(problemOf('1.2.0', true), undefined);
-
-  mkdirSync(held, { recursive: true });
-  for (const name of ['pvc-large.ext4', 'pvc-small.ext4']) writeFileSync(join(held, name), '');
-  chmodSync(join(held, 'pvc-large.ext4'), 0o1600);
-  assert.equal(problemOf('1.2.0', true)?.match(/pvc-\w+/g), ['pvc-large']);
-  assert.equal([problemOf('1.2.0', false), problemOf('1.3.0', true)], [undefined, undefined]);
 });
 
 test.run();

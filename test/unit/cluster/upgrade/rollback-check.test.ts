@@ -1,13 +1,11 @@
 /** `upgrade rollback` asks the nodes first. */
 
 import * as assert from 'uvu/assert';
-import { catalogPrefix } from '../../../../src/api/imported-images/catalog-store.ts';
 import { upgradeHandlers, upgradeReport } from '../../../../src/cluster/upgrade/calls.ts';
 import { upgradeRecord } from '../../../../src/cluster/upgrade/record.ts';
 import { errorMessage } from '../../../../src/lib/errors.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
 import { type Clock, systemClock } from '../../../../src/lib/time/clock.ts';
-import { backupVerified } from '../../../../src/machinery/volumes/backups.ts';
 import { memberRecords, type ProgramFacts } from '../../../../src/records/cluster-records.ts';
 import { suite } from '../../../support/uvu.ts';
 import { storeOfOne } from '../state/single-node-store.ts';
@@ -17,7 +15,7 @@ const { signal } = new AbortController();
 
 /** One upgraded node. It gives `answer` while the check waits, and each wait takes ten seconds. */
 async function cluster(answer: { version: string; problem?: string } | 'silent' | 'dead') {
-  const { store, put } = await storeOfOne();
+  const { store } = await storeOfOne();
   const report = (facts: Partial<ProgramFacts>) => {
     const program: ProgramFacts = { owner: 'kontiki', architecture: 'amd64', build: 'new', ...facts };
     return memberRecords.at('a').write(store, { id: 'a', nodeName: 'a', addresses: [], apiAddress: '', apiPort: 1, program });
@@ -46,11 +44,11 @@ async function cluster(answer: { version: string; problem?: string } | 'silent' 
     handlers['POST /upgrade/change']({ undo: true, force }, signal).then(({ upgrade }) => String(upgrade?.to), errorMessage);
   const start = (version: string, force = false) =>
     handlers['POST /upgrade']({ files: [version], force }, signal).then(() => 'started', errorMessage);
-  return { store, put, report, rollBack, start };
+  return { store, report, rollBack, start };
 }
 
 test('a node that objects or stays silent stops it, unless it is forced', async () => {
-  for (const answer of [{ version: '1.0.0', problem: 'backup.keepYearly' }, 'silent'] as const) {
+  for (const answer of [{ version: '1.3.0', problem: 'backup.keepYearly' }, 'silent'] as const) {
     const { store, rollBack } = await cluster(answer);
     const before = upgradeRecord.get(store);
 
@@ -65,22 +63,8 @@ test('a dead node does not stop it', async () => {
   assert.is(await (await cluster('dead')).rollBack(), 'old');
 });
 
-test('stored formats stop it only if the previous version lacks them', async () => {
-  for (const [version, outcome] of [
-    ['0.2.0-20261230122248.g9fdb4c3e', /pv-1.*shop/s],
-    ['1.0.0', /^old$/],
-  ] as const) {
-    const { put, rollBack } = await cluster({ version });
-    const volume = { metadata: { name: 'pv-1', annotations: { [backupVerified]: '2027-01-01T00:00:00Z' } } };
-    await put('/registry/core/persistentvolumes/pv-1', Buffer.from(JSON.stringify(volume)));
-    await put(`${catalogPrefix}shop`, Buffer.from('{}'));
-
-    assert.match(await rollBack(), outcome);
-  }
-});
-
 test('a node that could not roll back is reported, and gets another turn', async () => {
-  const { store, report, rollBack } = await cluster({ version: '1.0.0' });
+  const { store, report, rollBack } = await cluster({ version: '1.3.0' });
   await rollBack();
   await report({ failed: { order: 'o', what: 'stuck', detail: 'a key' } });
   assert.equal(upgradeReport(store)?.failure, { node: 'a', what: 'stuck', detail: 'a key' });
@@ -89,14 +73,13 @@ test('a node that could not roll back is reported, and gets another turn', async
   assert.is.not(upgradeRecord.get(store)?.id, 'o');
 });
 
-test('stored formats also stop the start of an older binary, unless it is forced', async () => {
-  const { store, put, start, rollBack } = await cluster('dead');
-  await put(`${catalogPrefix}shop`, Buffer.from('{}'));
+test('a downgrade goes at most to 1.3.0, also by force', async () => {
+  const { store, start, rollBack } = await cluster('dead');
 
-  assert.match(await start('0.2.0'), 'shop');
+  assert.is.not(await start('1.2.0', true), 'started');
   assert.is(upgradeRecord.get(store)?.id, 'o');
 
-  assert.equal([await start('0.2.0', true), upgradeRecord.get(store)?.force], ['started', true]);
+  assert.equal([await start('1.3.0', true), upgradeRecord.get(store)?.force], ['started', true]);
   assert.equal([await rollBack(), upgradeRecord.get(store)?.force], ['old', undefined]);
 });
 

@@ -1,7 +1,6 @@
 /** Requested and shared pool addresses, of Services and of IngressClasses. */
 import * as assert from 'uvu/assert';
 import { addressDetector } from '../../../../src/cluster/problems/detectors/addresses.ts';
-import { formatProblems } from '../../../../src/cluster/upgrade/rollback-check.ts';
 import { allocate } from '../../../../src/controllers/service-load-balancer/allocation.ts';
 import type { Service } from '../../../../src/machinery/kinds/types.ts';
 import { AddressPool } from '../../../../src/machinery/network/address-pool.ts';
@@ -109,9 +108,9 @@ const nodeOf = (version: string) => ({
 });
 
 for (const pool of [[first], []]) {
-  test(`an Ingress has only its class's address, with a pool of ${pool.length}; that blocks a rollback`, () =>
+  test(`an Ingress has only its class's address, with a pool of ${pool.length}`, () =>
     withControllers(
-      async ({ client, make, check, store }) => {
+      async ({ client, make, check }) => {
         const addresses = async () =>
           addressesOf((await client.get(r.ingresses, 'web', { namespace: 'default' })) as Service).join();
         await make('Node', nodeOf('1.1.0'));
@@ -121,11 +120,10 @@ for (const pool of [[first], []]) {
         await check(async () => (await addresses()) === '192.0.2.1', "the node's address");
 
         await client.patch(r.ingressClasses, 'internal', 'merge', internal);
-        await check(async () => formatProblems(store, '1.0.0').length === 1, 'the refused rollback');
         await check(async () => (await addresses()) === pool.join(), "the class's address");
 
         await client.patch(r.ingressClasses, 'internal', 'merge', { metadata: { annotations: null } });
-        await check(async () => formatProblems(store, '1.0.0').length === 0, 'the release');
+        await check(async () => (await addresses()) === '192.0.2.1', "the node's address again");
       },
       { balancerAddresses: pool },
     ));
