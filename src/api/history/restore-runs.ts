@@ -2,10 +2,12 @@
  * The restores that this node runs. They continue after the client disconnects. Each has a record in the store, so any node can
  * report its progress. A request with a known id only reads the status, so clients can retry safely.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { DryRunResult } from '../../history/client/responses.ts';
 import type { Restoration } from '../../history/client/restore-plan.ts';
 import { clashText, type RestorationRun } from '../../history/client/restore-text.ts';
+import { builtInKind } from '../../history/restore/restored-object.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { decodeJson } from '../../lib/text/bytes.ts';
@@ -17,6 +19,8 @@ import { badRequest, failure, unauthorized } from '../../machinery/values/status
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { callerClient, callerHeaders } from '../clients/caller-client.ts';
 import type { Authenticate } from '../http/handler.ts';
+import { updateCatalog } from '../imported-images/catalog-store.ts';
+import { withRestored } from '../imported-images/former-images.ts';
 import { historyPath, restorationPath } from '../requests/authorization.ts';
 import { Exchange } from '../requests/exchange.ts';
 import type { OwnPath, OwnPaths, PostHandler } from '../requests/types.ts';
@@ -169,8 +173,13 @@ export class RestoreRuns {
       signal,
       plan: async () => (await plan()).steps,
       hasAccount: (namespace, name) => store.get(`/registry/core/serviceaccounts/${namespace}/${name}`) !== undefined,
-      onWritten: async ({ verb, title }, uid, count) => {
+      onWritten: async ({ verb, title, formerUid, object: written }, uid, count) => {
         run.written = count;
+        if (verb === 'create' && formerUid && builtInKind(written) === 'Namespace')
+          await updateCatalog({ store, clock, namespace: written.metadata.name, signal }, (catalog) =>
+            withRestored(catalog, formerUid),
+          );
+
         if (verb !== 'create' || title !== object) return;
         run.createdUid = uid;
         await this.#write(run, signal);

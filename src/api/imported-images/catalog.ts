@@ -26,7 +26,13 @@ export interface Version {
   build?: (BuiltFor & { atMs: number; isReleased?: boolean }) | undefined;
 }
 
+/** The images of a namespace that was deleted. Only its restore gets them, not another namespace of its name. */
+export type FormerImages = Pick<Catalog, 'versions' | 'blobs'> & { namespaceUids: string[] };
+
 export interface Catalog {
+  /** The UIDs that the owner of `versions` has had; a restore gives it a new one. Unset until its first update records one. */
+  namespaceUids?: string[] | undefined;
+  former?: FormerImages[] | undefined;
   /** In the order of their last import. */
   versions: Version[];
   /** Includes those of unfinished imports. */
@@ -50,12 +56,16 @@ export const findBlob = ({ blobs }: Catalog, digest: string): StoredBlob | undef
   blobs.find((blob) => blob.digest === digest);
 
 /** Each blob once. */
-export function blobsUsedBy({ blobs }: Catalog, versions: readonly Version[]): StoredBlob[] {
+export function blobsUsedBy({ blobs }: Pick<Catalog, 'blobs'>, versions: readonly Version[]): StoredBlob[] {
   const used = new Set(versions.flatMap(blobsOf).map(({ digest }) => digest));
   return blobs.filter(({ digest }) => used.has(digest));
 }
 
-export function findVersion({ versions }: Catalog, repository: string, tagOrDigest: string): Version | undefined {
+export function findVersion(
+  { versions }: Pick<Catalog, 'versions'>,
+  repository: string,
+  tagOrDigest: string,
+): Version | undefined {
   return versions.find((one) => one.repository === repository && (one.digest === tagOrDigest || one.tags.includes(tagOrDigest)));
 }
 

@@ -33,7 +33,7 @@ export function configurationOf(store: StoreReader, namespace: string): KubeObje
 export function usersOf(
   store: StoreReader,
   namespace: string,
-  catalog: Catalog,
+  catalog: Pick<Catalog, 'versions'>,
   others: KubeObject[] = [],
 ): Map<Version, string[]> {
   const names = new RegExp(`${importedDomain}/${namespace}/([\\w./-]+)(?::([\\w.-]+))?(?:@(sha256:[a-f0-9]{64}))?`, 'g');
@@ -64,7 +64,7 @@ export const referenceOf = (namespace: string, { repository, digest }: Pick<Vers
 export function describeVersions(
   store: StoreReader,
   namespace: string,
-  catalog: Catalog,
+  catalog: Pick<Catalog, 'versions' | 'blobs'>,
   inventories: Inventories,
 ): ImageVersion[] {
   const users = usersOf(store, namespace, catalog);

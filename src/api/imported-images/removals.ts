@@ -6,6 +6,7 @@ import { supersededBuilds, withReleased } from './builds.ts';
 import { type Catalog, findVersion, totalBytes, withoutBlobs, withoutTag, withoutVersions } from './catalog.ts';
 import { updateCatalog } from './catalog-store.ts';
 import type { NamespaceContext } from './context.ts';
+import { allImagesOf, withoutFormer } from './former-images.ts';
 import { parseBuildPruning } from './inputs.ts';
 import { configurationOf, referenceOf, usersOf } from './listing.ts';
 
@@ -42,13 +43,18 @@ export function removeImage(context: NamespaceContext, query: URLSearchParams): 
   });
 }
 
-/** Removes unfinished imports and unused versions: those without a tag, or with `all` every one. */
-export function pruneImages(context: NamespaceContext, query: URLSearchParams): Promise<Removal> {
+/**
+ * Removes unfinished imports and unused versions: those without a tag, or with `all` every one. That includes those of deleted
+ * namespaces of this name, if the caller may remove images in all namespaces.
+ */
+export function pruneImages(context: NamespaceContext, query: URLSearchParams, isClusterWide: boolean): Promise<Removal> {
   const { store, clock, namespace } = context;
+  const isAll = query.get('all') === 'true';
   return removeWith(context, (catalog) => {
     const users = usersOf(store, namespace, catalog);
-    const versions = catalog.versions.filter((one) => users.has(one) || (one.tags.length > 0 && query.get('all') !== 'true'));
-    return withoutBlobs({ ...catalog, versions }, catalog.blobs, clock.wallMs());
+    const versions = catalog.versions.filter((one) => users.has(one) || (one.tags.length > 0 && !isAll));
+    const pruned = withoutBlobs({ ...catalog, versions }, catalog.blobs, clock.wallMs());
+    return isAll && isClusterWide ? withoutFormer(pruned, clock.wallMs()) : pruned;
   });
 }
 
@@ -70,15 +76,21 @@ export function pruneBuilds(context: NamespaceContext, body: unknown): Promise<R
   });
 }
 
-async function removeWith(
-  { store, namespace, signal }: NamespaceContext,
-  change: (catalog: Catalog) => Catalog,
-): Promise<Removal> {
-  let before!: Catalog;
-  const after = await updateCatalog(store, namespace, signal, (catalog) => {
-    before = catalog;
+async function removeWith(context: NamespaceContext, change: (catalog: Catalog) => Catalog): Promise<Removal> {
+  const { namespace } = context;
+  let previous!: Catalog;
+  const next = await updateCatalog(context, (catalog) => {
+    previous = catalog;
     return change(catalog);
   });
+
+  // A caller who cannot remove former images sees no change in them, and so learns nothing of them.
+  const hasPrunedFormer = previous.former !== next.former;
+  const imagesIn = (catalog: Catalog) => {
+    const all = hasPrunedFormer ? allImagesOf(catalog) : [catalog];
+    return { versions: all.flatMap(({ versions }) => versions), blobs: all.flatMap(({ blobs }) => blobs) };
+  };
+  const [before, after] = [imagesIn(previous), imagesIn(next)];
 
   const untagged = before.versions.flatMap(({ repository, tags }) =>
     tags

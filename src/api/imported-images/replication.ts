@@ -1,9 +1,11 @@
 /** On the leader: replaces lost replicas of blobs, and deletes those of removed images and abandoned imports. */
+
 import { errorMessage } from '../../lib/errors.ts';
 import { delay } from '../../lib/time/clock.ts';
 import { blobsUsedBy, type Catalog, findVersion, type StoredBlob, withoutBlobs } from './catalog.ts';
-import { catalogPrefix, readCatalog, updateCatalog } from './catalog-store.ts';
+import { catalogPrefix, namespaceUidOf, readCatalog, updateCatalog } from './catalog-store.ts';
 import type { ImagesContext, NamespaceContext } from './context.ts';
+import { allImagesOf } from './former-images.ts';
 import { referenceOf } from './listing.ts';
 import { candidatesFor, holdersOf, type Inventories, wantedReplicas } from './placement.ts';
 
@@ -26,9 +28,11 @@ export async function replicateImages(context: ImagesContext, signal: AbortSigna
     if (records.length === 0) continue;
 
     const situation = `${Math.floor(clock.monotonicMs() / recheckMs)} ${nodes.ready()}`;
-    const inputs = records.map(({ key, modRevision }) => ({ key, input: `${key} ${modRevision} ${situation}` }));
-    for (const { key } of inputs.filter(({ input }) => !reconciled.has(input))) {
+    const inputs = records.map(({ key, modRevision }) => {
       const namespace = key.slice(catalogPrefix.length);
+      return { namespace, input: `${key} ${modRevision} ${namespaceUidOf(store, namespace)} ${situation}` };
+    });
+    for (const { namespace } of inputs.filter(({ input }) => !reconciled.has(input))) {
       await reconcileImages({ ...context, namespace, signal }).catch((error: unknown) => {
         signal.throwIfAborted();
         logger.warn({ namespace, error }, 'failed to check the imported images of a namespace; retrying');
@@ -41,12 +45,13 @@ export async function replicateImages(context: ImagesContext, signal: AbortSigna
 export async function reconcileImages(context: NamespaceContext): Promise<void> {
   const { store, nodes, clock, namespace, signal } = context;
   const catalog = readCatalog(store, namespace);
-  const inventories = await nodes.inventories([...catalog.blobs, ...catalog.removed], signal);
+  const all = allImagesOf(catalog);
+  const inventories = await nodes.inventories([...all.flatMap(({ blobs }) => blobs), ...catalog.removed], signal);
 
-  for (const blob of blobsUsedBy(catalog, catalog.versions)) await replicate(context, blob, inventories);
+  for (const blob of all.flatMap((one) => blobsUsedBy(one, one.versions))) await replicate(context, blob, inventories);
   const settled = await deleteRemoved(context, catalog, inventories);
 
-  await updateCatalog(store, namespace, signal, (current) => {
+  await updateCatalog(context, (current) => {
     const nowMs = clock.wallMs();
     const old = current.blobs.filter(({ reservedAtMs }) => nowMs - reservedAtMs > abandonedMs);
     return withoutBlobs({ ...current, removed: current.removed.filter(({ id }) => !settled.has(id)) }, old, nowMs);
@@ -55,7 +60,8 @@ export async function reconcileImages(context: NamespaceContext): Promise<void> 
 }
 
 /** A pruned build is remembered until every node has removed it, or it is imported again. */
-async function removePrunedBuilds({ store, nodes, clock, namespace, signal }: NamespaceContext): Promise<void> {
+async function removePrunedBuilds(context: NamespaceContext): Promise<void> {
+  const { store, nodes, clock, namespace, signal } = context;
   const catalog = readCatalog(store, namespace);
   const { pruned = [] } = catalog;
   if (pruned.length === 0) return;
@@ -68,7 +74,7 @@ async function removePrunedBuilds({ store, nodes, clock, namespace, signal }: Na
   const kept = await nodes.removePulled(references, signal);
 
   const settled = new Set(pruned.map((one) => referenceOf(namespace, one)).filter((reference) => !kept.has(reference)));
-  await updateCatalog(store, namespace, signal, (current) => ({
+  await updateCatalog(context, (current) => ({
     ...current,
     pruned: current.pruned?.filter((one) => !settled.has(referenceOf(namespace, one))),
   }));

@@ -1,26 +1,29 @@
 /** The paths for imported images. Every user reaches them, so each handler authorizes the request for its namespace. */
+
 import { type ImageVersion, importedImagesResource, importPaths } from '../../machinery/pods/imported-images.ts';
 import { type NamedImage, namedImagePath } from '../../machinery/pods/tag-digests.ts';
 import { failure } from '../../machinery/values/status.ts';
-import { type Authorizer, nodeNameOf, requireAccess } from '../requests/authorization.ts';
+import { type Authorizer, accessRefusal, nodeNameOf, requireAccess } from '../requests/authorization.ts';
 import type { GetHandler, OwnPath, OwnPaths, PostHandler } from '../requests/types.ts';
 import type { User } from '../requests/user.ts';
-import { namespacesWithImages, readCatalog } from './catalog-store.ts';
+import { namespacesWithImages, namespaceUidOf, readCatalog } from './catalog-store.ts';
 import { imageContent } from './content.ts';
 import type { ImagesContext, NamespaceContext } from './context.ts';
+import { allImagesOf } from './former-images.ts';
 import { checked } from './inputs.ts';
 import { describeVersions } from './listing.ts';
 import { isImageNamed } from './named-images.ts';
 import { pruneBuilds, pruneImages, removeImage } from './removals.ts';
 import { beginImport, commitImport, receiveChunk } from './uploads.ts';
 
-type Action = (context: NamespaceContext, body: unknown, query: URLSearchParams) => Promise<object>;
+type Action = (context: NamespaceContext, body: unknown, query: URLSearchParams, user: User) => Promise<object>;
 
 export function importedImageRoutes(context: ImagesContext, authorizer: Authorizer): OwnPaths {
   const { store, nodes } = context;
   const namespaceIn = (query: URLSearchParams) => checked('namespace', query.get('namespace'));
   const authorize = (user: User, verb: string, namespace: string | undefined) =>
     requireAccess(authorizer, { ...importedImagesResource, user, verb, namespace });
+  const isClusterWide = (user: User) => !accessRefusal(authorizer, { ...importedImagesResource, user, verb: 'delete' });
 
   const post =
     (verb: string, action: Action): PostHandler =>
@@ -28,7 +31,7 @@ export function importedImageRoutes(context: ImagesContext, authorizer: Authoriz
       const namespace = namespaceIn(query);
       authorize(user, verb, namespace);
       await store.barrier(signal);
-      return action({ ...context, namespace, signal }, body, query);
+      return action({ ...context, namespace, signal }, body, query, user);
     };
 
   const list: GetHandler = async (user, query, signal) => {
@@ -39,7 +42,10 @@ export function importedImageRoutes(context: ImagesContext, authorizer: Authoriz
     const versions: ImageVersion[] = [];
     for (const namespace of namespacesWithImages(store).filter((name) => name === (only ?? name))) {
       const catalog = readCatalog(store, namespace);
-      versions.push(...describeVersions(store, namespace, catalog, await nodes.inventories(catalog.blobs, signal)));
+      // In both cases, only a cluster-wide permission has allowed the request.
+      const showsFormer = only === undefined || namespaceUidOf(store, namespace) === undefined;
+      for (const images of showsFormer ? allImagesOf(catalog) : [catalog])
+        versions.push(...describeVersions(store, namespace, images, await nodes.inventories(images.blobs, signal)));
     }
     return versions;
   };
@@ -71,7 +77,7 @@ export function importedImageRoutes(context: ImagesContext, authorizer: Authoriz
     [importPaths.chunk, { takesBytes: true, post: post('create', (of, body, query) => receiveChunk(of, query, body as Buffer)) }],
     [importPaths.commit, { post: post('create', commitImport) }],
     [importPaths.remove, { post: post('delete', (of, _body, query) => removeImage(of, query)) }],
-    [importPaths.prune, { post: post('delete', (of, _body, query) => pruneImages(of, query)) }],
+    [importPaths.prune, { post: post('delete', (of, _body, query, user) => pruneImages(of, query, isClusterWide(user))) }],
     [importPaths.pruneBuilds, { post: post('delete', pruneBuilds) }],
   ]);
 }

@@ -40,7 +40,7 @@ export async function beginImport(context: NamespaceContext, body: unknown): Pro
   const quotaBytes = quotaOf(context);
   const inventories = await nodes.inventories(readCatalog(store, namespace).blobs, signal);
 
-  const catalog = await updateCatalog(store, namespace, signal, (before) => {
+  const catalog = await updateCatalog(context, (before) => {
     const nowMs = clock.wallMs();
     // A corrupt archive may have announced the wrong size.
     const sizes = new Map(wanted.map(({ digest, sizeBytes }) => [digest, sizeBytes]));
@@ -110,7 +110,7 @@ export async function commitImport(context: NamespaceContext, body: unknown): Pr
   const importedAtMs = clock.wallMs();
   const build = builtFor && { ...builtFor, atMs: importedAtMs };
   const version = { repository, digest: digestOf(indexOf(images)), tags: [tag], images, importedAtMs, build };
-  const catalog = await updateCatalog(store, namespace, signal, (current) => {
+  const catalog = await updateCatalog(context, (current) => {
     // A blob may have been removed meanwhile.
     for (const { digest } of blobsOf(version)) uploaded(current, digest, inventories);
     return withVersion(current, version);
