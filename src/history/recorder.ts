@@ -11,6 +11,7 @@ import type { Condition, StoreEvent, StoreRecord, StoreRecorder } from '../store
 import type { Archive } from './archive.ts';
 import { batchBytesMax, ChangeBatch, type HistoryChange } from './changes.ts';
 import { coverage, isCheckpoint, totalBytes } from './files.ts';
+import { segmentMsMax } from './retention.ts';
 import { saveValues } from './values.ts';
 
 /** While disk writes fail or hang, this many batches wait. Then they are dropped, and the history has a gap. */
@@ -20,7 +21,6 @@ const replacedBytesMax = 128 << 20;
 /** A segment is thinned or deleted only as a whole. It ends after this many files, this part of the size limit, or this time. */
 const segmentFilesMax = 128;
 const segmentPartMax = 1 / 16;
-const segmentMsMax = 86_400_000;
 /** But its size does not end it before it is this many times as large as its checkpoint. */
 const segmentToIndexMin = 4;
 /** A state up to this size is copied with its checkpoint. The compactor copies a larger one, so that changes need not wait. */

@@ -10,6 +10,24 @@ export interface RetentionLimits {
   bytesMax: number;
 }
 
+/** A running node begins a segment at least this often. */
+export const segmentMsMax = 86_400_000;
+
+/**
+ * The time before which the history has expired. A longer pause between two files counts as one segment: the node was off or idle, or
+ * its clock has jumped ahead, which must not erase everything.
+ */
+export function expiryMs(files: readonly HistoryFile[], nowMs: number, keepMs: number): number {
+  const times = files.filter((file) => (isChanges(file) || isCheckpoint(file)) && file.toMs < nowMs).map(({ toMs }) => toMs);
+  let [atMs, leftMs] = [nowMs, keepMs];
+  for (const earlierMs of times.sort((a, b) => b - a)) {
+    const countedMs = Math.min(atMs - earlierMs, segmentMsMax);
+    if (countedMs >= leftMs) return earlierMs + countedMs - leftMs;
+    [atMs, leftMs] = [earlierMs, leftMs - countedMs];
+  }
+  return atMs - leftMs;
+}
+
 const isChanges = ({ kind }: HistoryFile) => kind === 'changes';
 
 /** What goes if the history begins at this checkpoint. */

@@ -12,7 +12,7 @@ import { Compactor } from '../../history/compactor.ts';
 import { type HistoryFile, isCheckpoint } from '../../history/files.ts';
 import { HistoryReader } from '../../history/reader.ts';
 import { Recorder } from '../../history/recorder.ts';
-import type { RetentionLimits } from '../../history/retention.ts';
+import { expiryMs, type RetentionLimits } from '../../history/retention.ts';
 import { unsaved } from '../../history/values.ts';
 import { abortable } from '../../lib/async/deferred.ts';
 import { mutex } from '../../lib/async/keyed-mutex.ts';
@@ -236,7 +236,10 @@ export class HistoryReconciler {
     const { keepMs, bytesMax: most } = this.#settings;
     const bytesMax = Math.min(most, shareDisk(totalBytes).historyBytesMax, (freeBytes + archive.bytes) * freePart);
     const settledMs = this.#settled.wallMs();
-    return { sinceMs: hasWrongClock(this.#options.store) ? Number.NEGATIVE_INFINITY : settledMs - keepMs, bytesMax };
+    return {
+      sinceMs: hasWrongClock(this.#options.store) ? Number.NEGATIVE_INFINITY : expiryMs(archive.files, settledMs, keepMs),
+      bytesMax,
+    };
   }
 
   /** What no node can provide now is requested again, and is missing until then. */

@@ -101,10 +101,36 @@ test('locally corrupt history is fetched from another node during a read', async
   assert.equal(await values(), ['missing']);
 });
 
+const day = 86_400_000;
+
+/** Returns their names, oldest first. The last is a day old. */
+async function addDailyStates(archive: Archive, nowMs: number, count: number): Promise<string[]> {
+  const names = Array.from({ length: count }, (_, index) => {
+    const atMs = nowMs - (count - index) * day;
+    return `state-${index + 1}-${index + 1}-${atMs}-${atMs}`;
+  });
+  for (const name of names) await archive.add(name, [Buffer.from('a state')]);
+  return names;
+}
+
+test('a clock that stays far ahead costs a day of the history at most', async () => {
+  const { archive, clock, reconciler } = await node('a', noOther);
+  const names = await addDailyStates(archive, clock.wallMs(), 7);
+  clock.offMs = 365 * day;
+  for (let hours = 0; hours < 3; hours++) {
+    await clock.advance(3_600_000);
+    reconciler.start();
+    await reconciler.close();
+  }
+  assert.equal(
+    names.slice(1).filter((name) => !archive.files.some((file) => file.name === name)),
+    [],
+  );
+});
+
 test("nothing is dropped by its age while the nodes' clocks differ", async () => {
   const { store, archive, clock, reconciler } = await node('a', noOther);
-  const oldest = `state-1-1-${clock.wallMs()}-${clock.wallMs()}`;
-  for (const name of [oldest, oldest.replace('1-1', '2-2')]) await archive.add(name, [Buffer.from('a state')]);
+  const [oldest] = await addDailyStates(archive, clock.wallMs(), 9);
   const hasOldest = async (endedMs?: number) => {
     for (let hours = 0; hours < 3; hours++) {
       write(store, [put('/kontiki/alerts', JSON.stringify({ alerts: [{ name: 'ClockWrong', endedMs }], receivers: [] }))]);
@@ -115,13 +141,11 @@ test("nothing is dropped by its age while the nodes' clocks differ", async () =>
     return archive.files.some(({ name }) => name === oldest);
   };
 
-  clock.offMs = 30 * 86_400_000;
   assert.equal([await hasOldest(), await hasOldest(1)], [true, false]);
 });
 
 test('a clock that is ahead for some seconds drops nothing; what is old goes', async () => {
   const { archive, clock, reconciler } = await node('a', noOther);
-  const day = 86_400_000;
   /** The node polls once after this time. */
   const pollAfter = async (ms: number) => {
     await clock.advance(ms);
@@ -129,10 +153,7 @@ test('a clock that is ahead for some seconds drops nothing; what is old goes', a
     await reconciler.close();
     return archive.files.length;
   };
-  for (let revision = 1; revision <= 6; revision++) {
-    const atMs = clock.wallMs() - (7 - revision) * day;
-    await archive.add(`state-${revision}-${revision}-${atMs}-${atMs}`, [Buffer.from('a state')]);
-  }
+  await addDailyStates(archive, clock.wallMs(), 6);
   const count = await pollAfter(0);
   assert.equal([await pollAfter(day / 48), await pollAfter(day / 48)], [count, count]);
   const right = clock.wallMs.bind(clock);
