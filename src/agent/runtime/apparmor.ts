@@ -13,6 +13,7 @@ import type { Executor } from '../../host/executor.ts';
 import { kernelSecurity } from '../../host/kernel-security.ts';
 import { execFile } from '../../host/linux/processes/spawn.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { AgentError } from '../errors.ts';
 
 const profileName = 'kontiki-default';
 const defaultParser = '/sbin/apparmor_parser';
@@ -60,7 +61,8 @@ profile ${name} flags=(attach_disconnected, mediate_deleted) {
 
 export const profileText = profileNamed(profileName);
 
-const loadedProfiles = '/sys/kernel/security/apparmor/profiles';
+const securityDir = '/sys/kernel/security/apparmor';
+const loadedProfiles = `${securityDir}/profiles`;
 
 export interface AppArmorOptions {
   executor: Executor;
@@ -68,6 +70,8 @@ export interface AppArmorOptions {
   enabled?: boolean;
   /** The program that loads profiles. */
   parser?: string;
+  /** The kernel's interface, which a container does not see. */
+  securityDir?: string;
 }
 
 export class AppArmor {
@@ -78,12 +82,12 @@ export class AppArmor {
   #warned = false;
 
   constructor(options: AppArmorOptions) {
-    this.#options = { enabled: kernelSecurity.apparmor, parser: defaultParser, ...options };
+    this.#options = { enabled: kernelSecurity.apparmor, parser: defaultParser, securityDir, ...options };
   }
 
   /**
-   * Loads the default profile and returns its name. Undefined if AppArmor is off, the parser is missing or the host refuses the
-   * profile, which is logged once. Rejects if the parser gives no answer, as after a timeout.
+   * Loads the default profile and returns its name. Undefined if AppArmor is off, or its parser or interface is missing, which is
+   * logged once. AgentError 'ContainerConfig' if the profile fails to load.
    */
   async defaultProfile(): Promise<string | undefined> {
     if (!this.#options.enabled) return undefined;
@@ -104,15 +108,22 @@ export class AppArmor {
   }
 
   async #load(): Promise<boolean> {
-    const { executor, parser } = this.#options;
+    const { executor, parser, securityDir } = this.#options;
     if (!existsSync(parser)) return this.#goWithout(new Error(`${parser} is missing: apt install apparmor`));
+    if (!existsSync(securityDir)) return this.#goWithout(new Error(`${securityDir} is missing: mount securityfs`));
 
     try {
       await executor.check(parser, ['--replace', '--skip-cache', '--quiet'], { stdin: profileText });
     } catch (error) {
       const isRefused = isHostError(error, 'CommandFailed') && error.fields.exitCode !== undefined && !error.fields.signal;
       if (!isRefused) throw error;
-      return this.#goWithout(error);
+      const fix = 'repair AppArmor on the node, or set appArmorProfile.type: Unconfined';
+      throw new AgentError(
+        'ContainerConfig',
+        `the node refuses the default AppArmor profile: ${error.message}; ${fix}`,
+        {},
+        error,
+      );
     }
 
     this.#replaced = true;
@@ -129,7 +140,7 @@ export class AppArmor {
 
 /**
  * Runs `use` with the name of a temporary copy of the default profile, so that running containers keep theirs. It gets no name
- * where pods would run unconfined too. `scratchDir` takes a file, and determines the name.
+ * where the default profile is not loaded either. `scratchDir` takes a file, and determines the name.
  */
 export async function withProfileCopy<T>(scratchDir: string, timeoutMs: number, use: (name?: string) => Promise<T>): Promise<T> {
   if (!kernelSecurity.apparmor || !existsSync(defaultParser)) return use();

@@ -195,6 +195,15 @@ function securityLabels(input: SpecInput): Pick<OciProcess, 'apparmorProfile' | 
   return { ...(apparmorProfile ? { apparmorProfile } : {}), ...(selinuxLabel ? { selinuxLabel } : {}) };
 }
 
+/** The other containers also start on a host that refuses the default profile. */
+export function wantsDefaultAppArmor(pod: Pod, container: Container): boolean {
+  const { appArmorProfile, privileged } = container.securityContext ?? {};
+  const { type } = appArmorProfile ?? pod.spec?.securityContext?.appArmorProfile ?? {};
+  if (privileged) return false;
+  if (type) return type === 'RuntimeDefault';
+  return pod.metadata.annotations?.[appArmorPrefix + container.name] !== 'unconfined';
+}
+
 /** Undefined: unconfined. */
 function apparmorProfileOf({ pod, container, defaultAppArmorProfile }: SpecInput): string | undefined {
   const { appArmorProfile, privileged } = container.securityContext ?? {};
@@ -203,8 +212,7 @@ function apparmorProfileOf({ pod, container, defaultAppArmorProfile }: SpecInput
     const fix = 'install the package apparmor on the node, or remove appArmorProfile';
     throw new AgentError('ContainerConfig', `the default AppArmor profile is not loaded: ${fix}`);
   }
-  if (type !== 'Localhost' && (privileged || type === 'Unconfined' || !defaultAppArmorProfile)) return undefined;
-  if (!type && pod.metadata.annotations?.[appArmorPrefix + container.name] === 'unconfined') return undefined;
+  if (type !== 'Localhost' && !(defaultAppArmorProfile && wantsDefaultAppArmor(pod, container))) return undefined;
 
   const local = localProfileOf(pod, container);
   if (!confinesNothing(local)) return local ?? defaultAppArmorProfile;

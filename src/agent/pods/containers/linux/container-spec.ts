@@ -24,7 +24,7 @@ import { lxcfsMounts } from '../../../runtime/lxcfs.ts';
 import { hasRawText, withStarter } from '../../../runtime/raw-text.ts';
 import { readInRoot } from '../../../runtime/root-path.ts';
 import { namespacesOf } from '../../../runtime/sandboxes.ts';
-import { bindMount, buildSpec, type OciSpec } from '../../../runtime/spec.ts';
+import { bindMount, buildSpec, type OciSpec, wantsDefaultAppArmor } from '../../../runtime/spec.ts';
 import { startProgram } from '../../../runtime/start-program.ts';
 import { kernelHostnameOf, podMounts } from '../../pod-files.ts';
 import { fieldPathOf, type LaunchContext, podLabel } from '../container-launch.ts';
@@ -133,7 +133,7 @@ export async function prepareSpec(
   const capabilities = new Set(containerCapabilities(capabilityRequest(pod, container), parts.bounding));
   const wanted = security.seccompProfile ?? podSecurity.seccompProfile;
   const seccomp = privileged ? undefined : await parts.seccomp.filter(wanted, capabilities);
-  const defaultAppArmorProfile = await parts.appArmor.defaultProfile();
+  const defaultAppArmorProfile = wantsDefaultAppArmor(pod, container) ? await parts.appArmor.defaultProfile() : undefined;
   const volumesDir = parts.images.volumesDir?.(id);
   const declared = volumesDir ? await declaredVolumeMounts(seeding, volumesDir, mounts) : [];
   const described = buildSpec({
