@@ -114,7 +114,7 @@ export class ContainerRoots {
   /** These mounts are on the layers' disk, so a deletion could not distinguish them from the container's own files. */
   async #unmountLayers(dir: string): Promise<void> {
     const lower = join(dir, 'lower');
-    if (await exists(lower)) await unmountBelow(lower, this.#executor);
+    if (await exists(lower)) await unmountBelow(lower, this.#executor, { isPrivate: true });
   }
 
   writableLayer(containerId: string): string {
@@ -133,7 +133,7 @@ export class ContainerRoots {
     const dir = this.#containerDir(containerId);
     const root = join(dir, 'root');
     // An outside process (a shell, a backup) that uses the mount keeps its view, and the path becomes free.
-    await unmountBelow(root, this.#executor);
+    await unmountBelow(root, this.#executor, { isPrivate: true });
     await this.#unmountLayers(dir);
     const toDelete = join(this.#dir, 'tmp', `container-${containerId}`);
     // An earlier removal was interrupted.

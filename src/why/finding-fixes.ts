@@ -26,6 +26,8 @@ export function findingFix(finding: Finding | undefined, namespace: string): Adv
       return remedy('set-user', 'set a runAsUser other than 0 in its securityContext');
     case 'driver-missing':
       return `install the CSI driver ${finding.driver}, or start its pod with node-driver-registrar on the node`;
+    case 'mount-busy':
+      return 'end the process of the host that uses that mount: lsof MOUNT names it';
     case 'runtime-away': {
       const { endpoint } = finding;
       return `start the container runtime at ${endpoint} (containerd: systemctl status containerd), or set another socket in agent.runtimeEndpoint`;

@@ -85,7 +85,7 @@ async function retire(context: RuntimeContext, endpoint: string, pods: readonly 
   } else if (all.length > 0) await endBuiltIn(context, all);
   for (const { netns, shm } of all) {
     for (const dir of [dirname(netns), shm]) {
-      await unmountBelow(dir, executor);
+      await unmountBelow(dir, executor, { isPrivate: true });
       await removeScratch(dir);
     }
   }

@@ -1,6 +1,7 @@
 /** Removes what the agent has created for a pod. Every step is idempotent, so an interrupted teardown can be repeated. */
 
 import { dirname, join } from 'node:path';
+import { isHostError } from '../../host/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { destroy, type Removal, routinely } from '../../lib/removal.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
@@ -56,7 +57,7 @@ export function teardownSteps(parts: TeardownParts, dataDir: string) {
 
 /** Removes everything but the directory with the record and logs. The pod must be fully stopped. */
 export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPaths, record: PodRecord): Promise<void> {
-  const { network, cgroups, images, unmountBelow, deleteAll } = parts;
+  const { network, cgroups, images, deleteAll } = parts;
   const uid = pod.metadata.uid!;
   for (const { name } of containersOf(pod)) {
     const state = record.containers[name];
@@ -72,9 +73,7 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
   if (record.hadSandbox && !pod.spec?.hostNetwork) await network.detach(uid);
   await parts.sandboxes.remove(pod, paths, record);
   await parts.layout.removeNetwork(uid);
-  await parts.layout.removeVolumes(uid);
-  // All mounts below the directory belong to the pod's containers and volumes, so they are unmounted together.
-  await unmountBelow(paths.dir);
+  await unmountVolumes(parts, pod, paths);
   if (containersOf(pod).some(({ volumeDevices }) => volumeDevices?.length)) await parts.localDisk.devices.release();
   await releaseIdleVolumes(parts);
   await releaseDriverVolumes(parts, pod);
@@ -85,6 +84,22 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
   parts.leaseGuard?.release(uid);
   // Last, since it may have to wait for a driver.
   await parts.claims.release(uid);
+}
+
+/** The pod cannot end while a process of the host uses one of its mounts, so its owner must learn which. */
+async function unmountVolumes({ layout, unmountBelow, events }: TeardownParts, pod: Pod, paths: PodPaths): Promise<void> {
+  try {
+    await layout.removeVolumes(paths.uid);
+    // All mounts below the directory belong to the pod's containers and volumes, so they are unmounted together.
+    await unmountBelow(paths.dir);
+  } catch (error) {
+    if (!isHostError(error, 'StillMounted')) throw error;
+
+    events.record(pod, 'Warning', 'FailedUnmount', `Unable to unmount volumes: ${error.message}`, undefined, {
+      type: 'mount-busy',
+    });
+    throw error;
+  }
 }
 
 /** The pod cannot end without its drivers, so its owner must learn which one fails. */

@@ -247,7 +247,7 @@ export class ContainerRuntime implements PodRuntime {
     await endMonitors(cgroups, (argument) => argument === id);
     await endProcesses(() => cgroups.containerProcesses(podUid, id));
     // An interrupted runtime leaves a copy of itself mounted here.
-    for (const [, { root }] of this.installed.all) await unmountBelow(join(root, id), executor);
+    for (const [, { root }] of this.installed.all) await unmountBelow(join(root, id), executor, { isPrivate: true });
     await this.delete(id);
     await cgroups.removeContainer(podUid, id);
   }

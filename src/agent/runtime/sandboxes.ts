@@ -72,7 +72,7 @@ export class NamespaceSandboxes implements Sandboxes {
     const { pid: _pid, user: _user, ...namespaces } = namespacesOf(pod, paths);
     const ownName = namespaces.uts ? hostname : undefined;
     try {
-      if (mounted.size > 0) for (const dir of dirs) await unmountBelow(dir, executor);
+      if (mounted.size > 0) for (const dir of dirs) await unmountBelow(dir, executor, { isPrivate: true });
       await mkdir(dirname(paths.netns), { recursive: true, mode: 0o700 });
       await mkdir(paths.shm, { recursive: true, mode: 0o700 });
       const owner = mapping ? [`uid=${mapping.firstId}`, `gid=${mapping.firstId}`] : [];

@@ -74,6 +74,8 @@ export type Finding =
   /** The API refused an object that a controller needs. */
   | { type: 'not-created'; why: string; check?: AdmissionCheck }
   | { type: 'port-taken'; why: string }
+  /** A process of the host uses a mount of a pod that has stopped. */
+  | { type: 'mount-busy' }
   /** No CSI driver of this name is registered on the node. */
   | { type: 'driver-missing'; driver: string }
   | { type: 'runtime-away'; endpoint: string }

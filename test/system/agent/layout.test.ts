@@ -9,6 +9,7 @@ import { removeHostEntries } from '../../../src/agent/layout/host-entries.ts';
 import { netnsName } from '../../../src/agent/layout/names.ts';
 import { rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
+import { mountsBelow } from '../../../src/host/linux/file-systems/mounts.ts';
 import type { Volume } from '../../../src/machinery/kinds/types.ts';
 import { persistentVolumeClaims, persistentVolumes, services } from '../../../src/machinery/resources/resources.ts';
 import { test } from '../../support/uvu.ts';
@@ -115,6 +116,27 @@ test('the log of a pod from an earlier release moves while it runs; a reset remo
   await lab.shell('old', 'echo later >/proc/1/fd/1');
   await until('the line', () => fs.readFileSync(join(host, 'log', old.logs[1]!), 'utf8').includes('F later'));
   await remove(old);
+});
+
+test('a subPath that a process of the host uses stays mounted, and its pod ends only after that process', async () => {
+  const path = fs.mkdtempSync(join(host, 'share-'));
+  const volumeMounts = [{ name: 'share', mountPath: '/share', subPath: 'data' }];
+  const containers = [{ name: 'main', image, command: ['sleep', '1000'], volumeMounts }];
+  await lab.createPod('busy', { containers, volumes: [{ name: 'share', hostPath: { path } }] });
+  const paths = podPaths(lab.dataDir, (await lab.running('busy')).metadata.uid!);
+  const point = join(paths.subPathsOf('main', 0), '0');
+
+  const held = fs.openSync(join(point, 'file'), 'w');
+  try {
+    await lab.deletePod('busy');
+    const isReported = () => lab.events.some(({ pod, reason }) => pod === 'busy' && reason === 'FailedUnmount');
+    await until('the end of the first attempt', () => isReported() || !fs.existsSync(paths.dir));
+    assert.equal(await mountsBelow(paths.dir), [point]);
+  } finally {
+    fs.closeSync(held);
+  }
+  await until('the pod is removed', () => !fs.existsSync(paths.dir));
+  assert.ok(fs.existsSync(join(path, 'data/file')));
 });
 
 test('pods start although /var/log is read-only, and /var/log/pods can still be mounted', async () => {

@@ -6,13 +6,13 @@
 import { readdirSync } from 'node:fs';
 import { lstat, rmdir, unlink } from 'node:fs/promises';
 import { basename, dirname, resolve } from 'node:path';
-import { ignoring, tolerating } from '../../../lib/errors.ts';
-import { mountEntries, mountsAt, unescaped } from '../../../lib/files/mount-table.ts';
+import { errorCode, ignoring, tolerating } from '../../../lib/errors.ts';
+import { type Mount, mountEntries, mountsAt, unescaped } from '../../../lib/files/mount-table.ts';
 import { HostError, isHostError } from '../../errors.ts';
 import type { Executor } from '../../executor.ts';
 import { callNumbers } from '../perl/system-call-table.ts';
 import { deleteAll } from './deletion.ts';
-import { fileCalls } from './user-files.ts';
+import { fileCalls, userFiles } from './user-files.ts';
 
 /** Asks the parent directory, since the path may be the mount point of a file system that hangs. */
 export function hasEntry(path: string): boolean {
@@ -84,33 +84,66 @@ const umountMsMax = 20_000;
 const MNT_DETACH = 2;
 
 interface UnmountOptions {
-  /** Whether a busy or hung mount may be detached. Its file system then stays active, unseen. Default: true. */
+  /** Whether a hung mount may be detached. Its file system then stays active, unseen. Default: true. */
   mayDetach?: boolean;
+  /** No other node can mount these files, so a busy mount is detached too. */
+  isPrivate?: boolean;
 }
 
-/** HostError 'StillMounted' when something below `dir` cannot be unmounted. */
-export async function unmountBelow(dir: string, executor: Executor, { mayDetach = true }: UnmountOptions = {}): Promise<void> {
-  const found = hasEntry(dir) ? mountsAt(dir) : [];
+/**
+ * HostError 'StillMounted' when something below `dir` cannot be unmounted. A busy mount stays, and the caller retries: its user
+ * could still write through it after a detach, while the volume's next pod runs elsewhere.
+ */
+export async function unmountBelow(dir: string, executor: Executor, options: UnmountOptions = {}): Promise<void> {
+  const { mayDetach = true, isPrivate = false } = options;
+  const mounts = () => (hasEntry(dir) ? mountsAt(dir) : []);
+  const found = mounts();
   if (found.length === 0) return;
 
-  const run = (command: string, args: string[]) =>
-    executor.run(command, args, { timeoutMs: umountMsMax }).catch((error) => {
-      // An unresponsive file server blocks the unmount. The mount table shows what is left.
-      if (!isHostError(error, 'CommandFailed')) throw error;
-    });
-  const unmount = (flags: number, points: string[]) => run('+unmount', [...callNumbers('umount2'), String(flags), ...points]);
+  await unmount(executor, found);
+  let left = mounts();
 
-  const responsive = found.filter(({ point }) => !fileCalls.isOverdue(point));
-  const points = responsive.map(({ point }) => point);
-  if (responsive.every(({ type }) => plainTypes.has(type))) await unmount(0, points);
-  else await run('umount', points);
+  const mayGo = async ({ point, type }: Mount) => isPrivate || type === 'nsfs' || (await isDead(point));
+  const verdicts = mayDetach ? await Promise.all(left.map(mayGo)) : [];
+  const detached = left.filter((_, at) => verdicts[at]);
+  if (detached.length > 0) {
+    // It disappears with its last user, and nothing below it can be reached through the path.
+    await callUnmount(executor, MNT_DETACH, detached);
+    // Those kept their parents busy, or blocked the command before it had reached the others.
+    await unmount(executor, mounts());
+    left = mounts();
+  }
+  if (left.length === 0) return;
 
-  const busy = await mountsBelow(dir);
-  if (busy.length === 0) return;
-  // A busy or hung mount is detached: it disappears with its last user, and nothing below it can be reached through the path.
-  if (mayDetach) await unmount(MNT_DETACH, busy);
-  const left = await mountsBelow(dir);
-  if (left.length) throw new HostError('StillMounted', `still mounted: ${left.join(', ')}`, { mounts: left });
+  const points = left.map(({ point }) => point);
+  throw new HostError('StillMounted', `still mounted: ${points.join(', ')}`, { mounts: points });
+}
+
+/** A server that does not answer, an export that is gone, a FUSE daemon that has exited, a device that has failed. */
+const deadCodes = new Set(['MountUnresponsive', 'ESTALE', 'EHOSTDOWN', 'ENOTCONN', 'EIO']);
+
+const isDead = (point: string): Promise<boolean> =>
+  userFiles.statfs(point).then(
+    () => false,
+    (error: unknown) => deadCodes.has(errorCode(error) ?? ''),
+  );
+
+async function unmount(executor: Executor, mounts: readonly Mount[]): Promise<void> {
+  const responsive = mounts.filter(({ point }) => !fileCalls.isOverdue(point));
+  if (responsive.length === 0) return;
+
+  if (responsive.every(({ type }) => plainTypes.has(type))) await callUnmount(executor, 0, responsive);
+  else await runOn(executor, 'umount', [], responsive);
+}
+
+const callUnmount = (executor: Executor, flags: number, mounts: readonly Mount[]) =>
+  runOn(executor, '+unmount', [...callNumbers('umount2'), String(flags)], mounts);
+
+async function runOn(executor: Executor, command: string, args: string[], mounts: readonly Mount[]): Promise<void> {
+  await executor.run(command, [...args, ...mounts.map(({ point }) => point)], { timeoutMs: umountMsMax }).catch((error) => {
+    // An unresponsive file server blocks the unmount. The mount table shows what is left.
+    if (!isHostError(error, 'CommandFailed')) throw error;
+  });
 }
 
 /**
