@@ -1,6 +1,7 @@
 /** Asks the API server what the cluster knows about an image. */
 import { text as textOf } from 'node:stream/consumers';
 import { socketGet } from '../machinery/client/socket-get.ts';
+import type { StandIn } from '../machinery/pods/stored-images.ts';
 import {
   type CachedTag,
   cachedTagPath,
@@ -18,6 +19,16 @@ export const tagReader =
   async (image, signal) => {
     const answer = await socketGet(apiSocket, `${cachedTagPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
     return (JSON.parse(await textOf(answer)) as CachedTag).digest;
+  };
+
+/** `pod` is NAMESPACE/NAME. An API server of 1.3.0 allows any stored image. */
+export type ReadStandIn = (query: { pod: string; container: string }, signal: AbortSignal) => Promise<StandIn>;
+
+export const standInReader =
+  (apiSocket: string): ReadStandIn =>
+  async (query, signal) => {
+    const answer = await socketGet(apiSocket, `${cachedTagPath}?${new URLSearchParams(query)}`, 'the API server', signal);
+    return JSON.parse(await textOf(answer)) as StandIn;
   };
 
 /** The nodes whose Node objects list the image. Takes normalized names. */

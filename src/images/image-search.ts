@@ -105,7 +105,8 @@ export class ImageSearch {
         (await this.#withoutRegistry({ ...wanted, pointsTo }, isUnavailable(error), signal));
       if (!found) throw error;
       const isUnconfirmed = pointsTo !== confirmed;
-      return { ...found, ...(isUnconfirmed && { isUnconfirmed }), ...(isUnavailable(error) && { away: errorMessage(error) }) };
+      const isUnchecked = isUnavailable(error) && confirmed === undefined;
+      return { ...found, ...(isUnconfirmed && { isUnconfirmed }), ...(isUnchecked && { away: errorMessage(error) }) };
     }
   }
 

@@ -2,6 +2,7 @@
 
 // The built-in store, and the parts that src/agent/parts.ts lists.
 
+export { type ReadStandIn, standInReader } from './cluster-queries.ts';
 export type { ImageCollector } from './image-collector.ts';
 export { type ImageSpace, imagesAreApart } from './image-space.ts';
 export { imageCollectorPart, imageSharingPart, type NodeImages, openImages, type SharedImages } from './parts.ts';

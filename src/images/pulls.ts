@@ -130,11 +130,16 @@ export class Pulls {
     const found = await this.#search
       .find({ reference, registry, credentials, pointsTo }, signal)
       .finally(() => this.#resolving.delete(registry));
-    const { away } = found;
+    const outage = (id: string) =>
+      found.away !== undefined && {
+        away: found.away,
+        ...(openTo(id, this.#options) === 'imported' && { isImported: true as const }),
+      };
     if ('present' in found) {
       const { present } = found;
       if (found.marks) await marks.pulledBy(present.id, found.marks, false);
-      return { ...admission.imageOf(present), ...(away !== undefined && { origin: { nodes: [], away } }) };
+      const unchecked = outage(present.id);
+      return { ...admission.imageOf(present), ...(unchecked && { origin: { nodes: [], ...unchecked } }) };
     }
 
     const { config, known } = found;
@@ -169,7 +174,7 @@ export class Pulls {
       if (nodes.length === 0) return image;
 
       const fromRegistry = found.by === undefined || pulled.usedRegistry;
-      return { ...image, origin: { nodes, fromRegistry, ...(away !== undefined && { away }) } };
+      return { ...image, origin: { nodes, fromRegistry, ...outage(image.id) } };
     } finally {
       this.#current.delete(pulled);
     }

@@ -43,6 +43,8 @@ export interface PulledImage extends Image {
     fromRegistry?: boolean;
     /** Why the registry could not resolve the name, with each endpoint that failed. */
     away?: string;
+    /** With `away`: it was imported on a node, so no registry knows a newer one. */
+    isImported?: true;
   };
 }
 

@@ -1,5 +1,6 @@
 /** The containers of a pod: starts, observes, probes and stops their runs. */
 
+import { standInReader } from '../../images/index.ts';
 import { allOrFirstError } from '../../lib/async/promises.ts';
 import type { Finding } from '../../machinery/diagnosis/findings.ts';
 import type { Container, Probe } from '../../machinery/kinds/types.ts';
@@ -76,7 +77,8 @@ export class ContainerRuns {
     const { images, events, clock } = parts;
     this.waits = new StartWaits(options.context, parts);
     this.#observer = new RunObserver(parts, paths);
-    this.#puller = new ImagePuller({ images, events, clock, secret: options.objects.secret });
+    const readStandIn = standInReader(parts.options.apiSocket);
+    this.#puller = new ImagePuller({ images, readStandIn, events, clock, secret: options.objects.secret });
     this.probes = new PodProbes({
       parts,
       paths,

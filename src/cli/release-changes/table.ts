@@ -9,6 +9,7 @@ import { unavailableApiServices } from './api-services.ts';
 import { lackingHostKeys } from './git-host-keys.ts';
 import { writingToHostPaths } from './host-paths.ts';
 import type { Finder } from './survey.ts';
+import { withUncheckedTags } from './unchecked-tags.ts';
 
 export interface ReleaseChange {
   /** In kebab-case. */
@@ -39,5 +40,11 @@ export const releaseChanges: readonly ReleaseChange[] = [
     change: 'as in Kubernetes, a deleted namespace waits while an extension API server is unavailable',
     fix: 'repair or delete these APIServices',
     affected: unavailableApiServices,
+  },
+  {
+    name: 'unchecked-tags',
+    change: 'with imagePullPolicy Always, the pods of a new revision or Job wait while their registry is unreachable',
+    fix: 'make the registry reachable, set imagePullPolicy: IfNotPresent, or import the image on the nodes',
+    affected: withUncheckedTags,
   },
 ];

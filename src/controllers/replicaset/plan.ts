@@ -7,6 +7,7 @@ import type { ReplicationController } from '../../machinery/kinds/kind-types.ts'
 import type { Pod, ReplicaSet } from '../../machinery/kinds/types.ts';
 import { isReady, withCondition, withoutCondition } from '../../machinery/objects/conditions.ts';
 import { composeServiceLabel } from '../../machinery/pods/anonymous-volumes.ts';
+import { checksTags } from '../../machinery/pods/stored-images.ts';
 import type { WriteFailure } from '../owned-pods.ts';
 import { isActive, isAvailable, readySinceMs, timeMs } from '../pod-state.ts';
 
@@ -17,7 +18,7 @@ export type ReplicasStatus = NonNullable<ReplicaSet['status']>;
 const burstMax = 500;
 const deletionCostAnnotation = 'controller.kubernetes.io/pod-deletion-cost';
 
-/** Stays on the ReplicaSet of a Compose service once one of its pods was ready. */
+/** Stays once one of the pods was ready. Only where it is read: for a Compose service, and for pods that check their images' tags. */
 export const wasReadyCondition = 'WasReady';
 const wasReady = { type: wasReadyCondition, status: 'True', reason: 'PodReady', message: 'this version has had a ready pod' };
 
@@ -95,7 +96,8 @@ export function planStatus(
   let conditions = failure
     ? withCondition(status?.conditions, { type: 'ReplicaFailure', status: 'True', ...failure }, nowMs)
     : withoutCondition(status?.conditions, 'ReplicaFailure');
-  if (metadata.labels?.[composeServiceLabel] && active.some(isReady)) conditions = withCondition(conditions, wasReady, nowMs);
+  const isMarked = metadata.labels?.[composeServiceLabel] || checksTags(spec?.template?.spec);
+  if (isMarked && active.some(isReady)) conditions = withCondition(conditions, wasReady, nowMs);
 
   return {
     replicas: active.length,

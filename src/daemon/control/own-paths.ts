@@ -23,6 +23,7 @@ import { keptTag } from '../../records/tag-record.ts';
 import { authorize } from '../../rpc/authorize.ts';
 import type { ControlPlaneHandlers } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
+import { answerStandIn } from './stand-in.ts';
 
 const retryAfterSeconds = 10;
 
@@ -69,7 +70,12 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
     [whatIfPath, whatIf],
     ['/kontiki/access', { get: async () => certificateCodec.encode(await people().list()) }],
     [upgradePath, { get: async () => upgradeResponseCodec.encode({ upgrade: upgradeReport(store) ?? null }) }],
-    [cachedTagPath, { get: async (_user, query) => keptTag(store, query.get('image') ?? '') }],
+    [
+      cachedTagPath,
+      {
+        get: async (_user, query) => (query.has('pod') ? answerStandIn(store, query) : keptTag(store, query.get('image') ?? '')),
+      },
+    ],
     [imageNodesPath, { get: async (_user, query) => imageNodes(store, query.get('image') ?? '') }],
   ]);
   const access = accessHandlers(people, server);

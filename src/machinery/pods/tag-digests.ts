@@ -1,7 +1,7 @@
 /** The cluster caches tag-to-digest resolutions for when a registry is unreachable. */
 import type { Secret } from '../kinds/types.ts';
 
-/** The API path for agents, with the normalized name as `image`. Returns a CachedTag. */
+/** The API path for agents, with the normalized name as `image`. Returns a CachedTag; for a `pod`, a StandIn. */
 export const cachedTagPath = '/kontiki/tag-digest';
 
 export interface CachedTag {

@@ -9,7 +9,7 @@ import { bridgeAddress, LabNetwork } from '../../../src/cli/lab/network.ts';
 import { peerOf, peerPort } from '../../../src/cli/lab-state/state.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import type { KubeObject, Pod } from '../../../src/machinery/kinds/types.ts';
-import { daemonSets, pods } from '../../../src/machinery/resources/resources.ts';
+import { daemonSets, deployments, nodes, pods } from '../../../src/machinery/resources/resources.ts';
 import type { Member } from '../../../src/peer/peer-protocol.ts';
 import { meshMax } from '../../../src/records/links.ts';
 import { create, endPods, isReady, podsReady, when } from '../../support/api-objects.ts';
@@ -50,8 +50,8 @@ test('a registry that dies during a roll-out stops no pod', async () => {
         const isSeen = observedGeneration >= (found?.metadata.generation ?? 0);
         return isSeen && updatedNumberScheduled >= wanted && numberReady >= wanted;
       });
-    const nodes = lab.state.peers.length;
-    await updated(nodes);
+    const count = lab.state.peers.length;
+    await updated(count);
     const image = `${sharedHost}/team/app:2`;
     const patch = { spec: { template: { spec: { containers: [{ name: 'main', image }] } } } };
     await lab.ask((client) => client.patch(daemonSets, 'rolled', 'strategic', patch, { namespace: 'default' }));
@@ -60,12 +60,53 @@ test('a registry that dies during a roll-out stops no pod', async () => {
     await lab.eventually('the first new pod', async () => ((await list()).items.some(isNew) ? true : undefined));
     await registry.stop();
     isRunning = false;
-    await lab.eventually('all new pods', async () => ((await list()).items.filter(isNew).length === nodes ? true : undefined));
+    await lab.eventually('all new pods', async () => ((await list()).items.filter(isNew).length === count ? true : undefined));
     await reportsOrigin('rolled-', /Pulled from peer-\d.*\. Could not check for a newer image: .*ECONNREFUSED/);
     await lab.ask((client) => client.delete(daemonSets, 'rolled', { namespace: 'default' }));
   } finally {
     if (isRunning) await registry.stop();
   }
+});
+
+test('without a registry a restarted Deployment waits, while its old revision gets a pod on another node', async () => {
+  const inDefault = { namespace: 'default' };
+  const labels = { app: 'waits' };
+  const container = { name: 'main', image: `${sharedHost}/team/waits:latest`, command: ['sleep', '1000'] };
+  const podThat = (what: string, matches: (pod: Pod) => unknown) =>
+    lab.eventually(what, async () =>
+      (await lab.ask((client) => client.list(pods, { ...inDefault, labelSelector: 'app=waits' }))).items.find(matches),
+    );
+
+  const registry = await start(sharedHost, 'restart-registry');
+  let first: Pod;
+  try {
+    await push(registry, 'team/waits:latest');
+    await create(lab, {
+      ...{ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'waits' } },
+      spec: {
+        selector: { matchLabels: labels },
+        template: { metadata: { labels }, spec: { terminationGracePeriodSeconds: 0, containers: [container] } },
+      },
+    } as KubeObject);
+    await when(lab, deployments, 'waits', (found) => found?.status?.availableReplicas === 1);
+    first = await podThat('the first pod', isReady);
+  } finally {
+    await registry.stop();
+  }
+
+  const restart = { spec: { template: { metadata: { annotations: { 'kubectl.kubernetes.io/restartedAt': 'now' } } } } };
+  await lab.ask((client) => client.patch(deployments, 'waits', 'merge', restart, inDefault));
+  const isNew = ({ metadata }: Pod) => metadata.ownerReferences?.[0]?.uid !== first.metadata.ownerReferences?.[0]?.uid;
+  const isPulling = ({ status }: Pod) => /Pull/.test(status?.containerStatuses?.[0]?.state?.waiting?.reason ?? '');
+  assert.not.ok(isReady(await podThat('the new pod', (pod) => isNew(pod) && (isReady(pod) || isPulling(pod)))));
+
+  const cordon = (unschedulable: boolean) =>
+    lab.ask((client) => client.patch(nodes, first.spec!.nodeName!, 'merge', { spec: { unschedulable } }));
+  await cordon(true);
+  await endPods(lab, first.metadata.name);
+  await podThat('its replacement', (pod) => !isNew(pod) && isReady(pod) && pod.metadata.uid !== first.metadata.uid);
+  await cordon(false);
+  await lab.ask((client) => client.delete(deployments, 'waits', inDefault));
 });
 
 /** Leaves the last two nodes as workers, and adds offline members so that these two have no direct link. */

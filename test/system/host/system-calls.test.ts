@@ -58,7 +58,7 @@ test('namespaces are made and bound, and the executor is back in its own, also a
   }
 });
 
-test('all container mounts below a directory are removed, also stacked and busy ones; others stay', async () => {
+test('all container mounts below a directory are removed, also stacked ones, and busy ones if they are private', async () => {
   for (const name of ['pod/memory', 'pod/files', 'pod-2']) mkdirSync(join(dir, name), { recursive: true });
   const tmpfs = (name: string) =>
     mountFileSystem(executor, { type: 'tmpfs', source: 'tmpfs', target: join(dir, name), options: [] });
@@ -68,7 +68,8 @@ test('all container mounts below a directory are removed, also stacked and busy 
   const user = spawn('sleep', ['1000'], { cwd: join(dir, 'pod/memory'), stdio: 'ignore' });
   try {
     await once(user, 'spawn');
-    await unmountBelow(join(dir, 'pod'), executor);
+    assert.match(await refusal(unmountBelow(join(dir, 'pod'), executor)), join(dir, 'pod/memory'));
+    await unmountBelow(join(dir, 'pod'), executor, { isPrivate: true });
     assert.equal(await mountsBelow(join(dir, 'pod'), join(dir, 'pod-2')), [join(dir, 'pod-2')]);
     // Anything else is left to `umount`.
     await executor.check('mount', ['--bind', dir, join(dir, 'pod/files')]);

@@ -74,7 +74,7 @@ async function setUp() {
     const containers = [{ name: 'app', image, imagePullPolicy: 'Always' }];
     const spec = { containers, imagePullSecrets: secretNames.map((name) => ({ name })) };
     const pod = { metadata: { name: 'app', namespace: 'default' }, spec } as Pod;
-    const puller = new ImagePuller({ images, secret, events: { record }, clock });
+    const puller = new ImagePuller({ readStandIn: async () => ({}), images, secret, events: { record }, clock });
     const waiting = await puller.ensure(pod, { reference: image, policy: 'Always' }, signal).then(
       () => undefined,
       ({ reason, message }) => ({ reason, message }),

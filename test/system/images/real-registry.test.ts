@@ -80,7 +80,13 @@ test('a short name is pulled through the mirror of Docker Hub, and the policy Al
     const events = {
       record: (_pod: unknown, _type: string, reason: string, text: string) => reported.push(`${reason}: ${text}`),
     };
-    const puller = new ImagePuller({ images: store, secret: () => undefined, events, clock: systemClock });
+    const puller = new ImagePuller({
+      readStandIn: async () => ({}),
+      images: store,
+      secret: () => undefined,
+      events,
+      clock: systemClock,
+    });
     const pod = { metadata: { name: 'p', namespace: 'default' } } as Pod;
     const wanted = { reference: 'busybox', policy: 'Always' };
     for (const greeting of ['ahoy', 'again']) {

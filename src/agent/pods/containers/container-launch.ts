@@ -6,7 +6,7 @@
 import { isExecutorUnavailable } from '../../../host/errors.ts';
 import type { Executor } from '../../../host/executor.ts';
 import type { Image, ImageStore } from '../../../images/index.ts';
-import { errorMessage } from '../../../lib/errors.ts';
+import { errorMessage, ignoring } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { Container, Pod } from '../../../machinery/kinds/types.ts';
@@ -52,7 +52,7 @@ export interface LaunchParts extends ReleaseParts {
   prepareSpec(context: LaunchContext, container: Container, attempt: number, image: Image, id: string): Promise<OciSpec>;
   removeOldRun(paths: PodPaths, container: string, attempt: number): Promise<void>;
   layout: Pick<NodeLayout, 'addContainer' | 'addRun'>;
-  options: Pick<AgentOptions, 'nodeName' | 'lxcfs'>;
+  options: Pick<AgentOptions, 'nodeName' | 'lxcfs' | 'apiSocket'>;
   clock: Clock;
   events: PodEvents;
   logger: Logger;
@@ -109,12 +109,13 @@ export async function launchContainer(context: LaunchContext, container: Contain
   const record: OwnRecord = context.record;
   const { events, clock, runtime } = parts;
   const fieldPath = fieldPathOf(pod, container.name);
-  const wanted = { reference: container.image ?? '', policy: container.imagePullPolicy, fieldPath };
+  const firstRunOf = record.containers[container.name]?.current ? undefined : container.name;
+  const wanted = { reference: container.image ?? '', policy: container.imagePullPolicy, fieldPath, firstRunOf };
   awaitDependencies(composeOptionsOf(pod, container.name), container.name, record, clock.wallMs());
   const image = await context.puller.ensure(pod, wanted, signal);
   answerInspection(pod, image, clock.wallMs());
   const mapping = mappingOf(pod, record, context.paths);
-  await mountImageVolumes({ pod, images: parts.images, puller: context.puller, mapping, signal }, container);
+  await mountImageVolumes({ pod, images: parts.images, puller: context.puller, firstRunOf, mapping, signal }, container);
   const id = containerId(pod.metadata.uid!, container.name, attempt);
   const bundle = context.paths.bundle(container.name, attempt);
   const begun = record.containers[container.name]?.current;
@@ -219,7 +220,8 @@ export async function releaseRun(
   if (run.state === 'creating') await runtime.abandon(context.paths.uid, run.id);
   else await runtimeOperation('remove_container', () => runtime.delete(run.id, context.paths.uid));
   await images.removeRoot(run.id);
-  await context.parts.unmountBelow(context.paths.subPathsOf(container, run.attempt));
+  // A busy one does not hold up the next run, which has its own. The pod's teardown waits for it.
+  await context.parts.unmountBelow(context.paths.subPathsOf(container, run.attempt)).catch(ignoring('StillMounted'));
   // An interrupted run is created again under the same id.
   if (run.state === 'exited') run.released = true;
 }

@@ -12,6 +12,7 @@ import {
   type PulledImage,
   parseReference,
   pullProgressText,
+  type ReadStandIn,
 } from '../../../images/index.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
@@ -21,6 +22,7 @@ import { runtimeOperation } from '../../../machinery/metrics/agent-metrics.ts';
 import { requiredDigests } from '../../../machinery/pods/image-digests.ts';
 import { namespaceOfImage } from '../../../machinery/pods/imported-images.ts';
 import type { PodEvents } from '../../../machinery/pods/pod-events.ts';
+import { revisionOwnerOf } from '../../../machinery/pods/stored-images.ts';
 import { listed, withoutPeriod } from '../../../machinery/values/words.ts';
 import { type BackOff, backOffMaxMs, backOffRemainingMs, raiseBackOff } from '../../pod-facts/back-off.ts';
 import { ContainerWaiting } from './container-waiting.ts';
@@ -29,6 +31,7 @@ import { pullCredentials } from './pull-secrets.ts';
 
 export interface ImagePullerOptions {
   images: ImageStore;
+  readStandIn: ReadStandIn;
   /** A Secret from the pod's namespace. */
   secret: (name: string) => Secret | undefined;
   events: PodEvents;
@@ -42,6 +45,8 @@ export interface WantedImage {
   policy: string | undefined;
   /** The part of the pod that needs it, for events. Default: the whole pod. */
   fieldPath?: string;
+  /** The container that needs it, unless that only restarts. */
+  firstRunOf?: string | undefined;
 }
 
 interface Failure extends BackOff {
@@ -70,11 +75,12 @@ export class ImagePuller {
   }
 
   /** Rejects with ContainerWaiting when the image is not available now. */
-  async ensure(pod: Pod, { reference, policy: wanted, fieldPath }: WantedImage, signal: AbortSignal): Promise<Image> {
+  async ensure(pod: Pod, wanted: WantedImage, signal: AbortSignal): Promise<Image> {
+    const { reference, fieldPath } = wanted;
     const { images, events, clock } = this.#options;
     const secretNames = secretNamesOf(pod);
     const keyring = keyringOf(secretNames.map(this.#options.secret), reference);
-    const policy = pullPolicyOf(reference, wanted);
+    const policy = pullPolicyOf(reference, wanted.policy);
     const refusal = foreignImageError(pod, reference);
     const found = policy === 'Always' || refusal ? undefined : await this.#find(reference, pod, fieldPath);
     // The pod was created because the tag has moved, so the previous digest does not satisfy it.
@@ -101,12 +107,19 @@ export class ImagePuller {
     const startMs = clock.monotonicMs();
     events.record(pod, 'Normal', 'Pulling', `Pulling image "${reference}"`, fieldPath);
     try {
-      const pull = () => images.pull(reference, keyring, signal, trackedDigest ? { pointsTo: trackedDigest } : {});
-      const image = await this.#withProgress(pod, reference, fieldPath, runtimeOperation('pull_image', pull));
+      const pull = (pointsTo: string | undefined) => {
+        const pulling = runtimeOperation('pull_image', () =>
+          images.pull(reference, keyring, signal, pointsTo ? { pointsTo } : {}),
+        );
+        return this.#withProgress(pod, reference, fieldPath, pulling);
+      };
+      let image = await pull(trackedDigest);
+      const required = policy === 'Always' ? await this.#checkStandIn(pod, wanted, image, signal) : undefined;
+      if (required && !image.digests.includes(required)) image = await pull(required);
+
       const took = goDuration(clock.monotonicMs() - startMs);
       const pulled = `Successfully pulled image "${reference}" in ${took} (${took} including waiting). Image size: ${image.sizeBytes} bytes.`;
-      // A digest cannot be outdated.
-      const why = reference.includes('@') ? undefined : image.origin?.away;
+      const why = whyUnchecked(reference, image);
       const unchecked = why === undefined ? undefined : ({ type: 'tag-unchecked', image: reference, why } as const);
       events.record(pod, 'Normal', 'Pulled', [pulled, ...originText(image)].join(' '), fieldPath, unchecked);
       this.#failures.delete(reference);
@@ -118,6 +131,24 @@ export class ImagePuller {
       const isCopyPrivate = await this.#isCopyPrivate(reference, keyring).catch(() => false);
       throw this.#failed(pod, reference, error, fieldPath, isCopyPrivate ? { isCopyPrivate } : {});
     }
+  }
+
+  /**
+   * A rollout must not complete with an image that may be outdated. Rejects if no stored image may stand in for the tag. Returns the
+   * digest if only one may.
+   */
+  async #checkStandIn(pod: Pod, wanted: WantedImage, image: PulledImage, signal: AbortSignal): Promise<string | undefined> {
+    const { reference, fieldPath, firstRunOf: container } = wanted;
+    const why = whyUnchecked(reference, image);
+    if (why === undefined || image.origin?.isImported || container === undefined || !revisionOwnerOf(pod)) return undefined;
+
+    const { namespace, name } = pod.metadata;
+    const { isRefused, required } = await this.#options.readStandIn({ pod: `${namespace}/${name}`, container }, signal);
+    // The digest is that of the container's own image, and a volume has no field path.
+    if (!isRefused) return fieldPath && required;
+
+    const message = `${withoutPeriod(why)}. The stored image may be outdated, and is used only for a revision that has run`;
+    throw new ImageError('ImagePull', message, { reference, isAway: true });
   }
 
   async #isCopyPrivate(reference: string, keyring: Keyring | undefined): Promise<boolean> {
@@ -228,6 +259,9 @@ function foreignImageError({ metadata }: Pod, reference: string): ImageError | u
   const fix = `import it with kontiki image import -n ${metadata.namespace}`;
   return new ImageError('ImagePull', `only pods in namespace ${owner} may run this image: ${fix}`, { reference });
 }
+
+/** Undefined if the registry has resolved the tag. A digest cannot be outdated. */
+const whyUnchecked = (reference: string, { origin }: PulledImage) => (reference.includes('@') ? undefined : origin?.away);
 
 /** Empty for an image that came only from its registry. */
 function originText({ origin }: PulledImage): string[] {

@@ -21,19 +21,21 @@ export interface ImageVolumesContext {
   pod: Pod;
   images: ImageStore;
   puller: ImagePuller;
+  /** See WantedImage. */
+  firstRunOf: string | undefined;
   mapping: IdMapping | undefined;
   signal: AbortSignal;
 }
 
 /** Mounts the image volumes of a container. Rejects with ContainerWaiting when an image is not available now. */
 export async function mountImageVolumes(context: ImageVolumesContext, container: Container): Promise<void> {
-  const { pod, images, puller, mapping, signal } = context;
+  const { pod, images, puller, firstRunOf, mapping, signal } = context;
   for (const { name, image: source } of imageVolumesOf(pod)) {
     if (!container.volumeMounts?.some((mount) => mount.name === name)) continue;
     const id = imageVolumeId(pod.metadata.uid!, name);
     if (await images.mountedRoot(id)) continue;
     const { reference = '', pullPolicy } = source;
-    const image = await puller.ensure(pod, { reference, policy: pullPolicy }, signal);
+    const image = await puller.ensure(pod, { reference, policy: pullPolicy, firstRunOf }, signal);
     await images.mountRoot(id, image, { readOnly: true, ...(mapping ? { mapping } : {}) });
   }
 }

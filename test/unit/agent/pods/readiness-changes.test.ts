@@ -27,6 +27,7 @@ test('readiness is published while the image of a debug container is pulled', as
       ...{ address: () => undefined, publish: () => published++ },
     },
     parts: {
+      options: {},
       ...{ clock, events: { record: () => undefined }, images: { pull: () => pulling.promise } },
       runtime: { exec: async () => ({ exitCode: 0, output: '', ran: true }) },
     },

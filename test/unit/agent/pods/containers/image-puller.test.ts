@@ -6,6 +6,7 @@ import { ImagePuller } from '../../../../../src/agent/pods/containers/image-pull
 import { ImageError } from '../../../../../src/images/errors.ts';
 import type { Image, ImageStore, Keyring, PulledImage } from '../../../../../src/images/types.ts';
 import type { Pod, Secret } from '../../../../../src/machinery/kinds/types.ts';
+import type { StandIn } from '../../../../../src/machinery/pods/stored-images.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { test } from '../../../../support/uvu.ts';
 
@@ -19,6 +20,7 @@ test('the progress of a long pull is reported', async () => {
     progress: () => ({ arrivedBytes: received, totalBytes: 2 ** 30 }),
   } as unknown as ImageStore;
   const puller = new ImagePuller({
+    readStandIn: async () => ({}),
     images,
     secret: (name) => (name === 'there' ? ({ data: {} } as unknown as Secret) : undefined),
     events: { record: (_about, type, reason, message) => reported.push(`${type} ${reason}: ${message}`) },
@@ -51,7 +53,13 @@ test("an image's source is reported, unless it came from its registry alone", as
       messages.push(String(message));
       finding = found;
     };
-    const puller = new ImagePuller({ images, secret: () => undefined, events: { record }, clock: new ManualClock() });
+    const puller = new ImagePuller({
+      readStandIn: async () => ({}),
+      images,
+      secret: () => undefined,
+      events: { record },
+      clock: new ManualClock(),
+    });
     const pod = { metadata: { name: 'p' }, spec: { containers: [] } } as unknown as Pod;
     await puller.ensure(pod, { reference: 'a', policy: 'Always' }, new AbortController().signal);
     return messages.at(-1)?.replace(/^.* bytes\./, '');
@@ -63,6 +71,37 @@ test("an image's source is reported, unless it came from its registry alone", as
   assert.is(await reported({ nodes: ['one'], away: 'it is away' }), ` Pulled from one.${unknown}`);
   assert.is(await reported({ nodes: [], away: 'it is away' }), ` The image was already on this node.${unknown}`);
   assert.equal(finding, { type: 'tag-unchecked', image: 'a', why: 'it is away' });
+});
+
+test("a stored image stands in for a workload's new container only as the API server allows", async () => {
+  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'ReplicaSet', name: 'web', controller: true }];
+  const outcome = (standIn: StandIn, { wanted = {}, origin = {}, metadata = {} } = {}) => {
+    const pull = async (...[, , , { pointsTo = 'a@old' } = {}]: Parameters<ImageStore['pull']>) => ({
+      ...{ id: pointsTo, digests: [pointsTo] },
+      origin: { nodes: [], away: 'it is away', ...origin },
+    });
+    const images = { pull, find: async () => undefined, progress: () => undefined } as unknown as ImageStore;
+    const parts = { images, secret: () => undefined, events: { record() {} }, clock: new ManualClock() };
+    const pod = { metadata: { name: 'p', ownerReferences, ...metadata }, spec: { containers: [] } } as unknown as Pod;
+    const image = { reference: 'a', policy: 'Always', fieldPath: 'spec.containers{main}', firstRunOf: 'main', ...wanted };
+    return new ImagePuller({ ...parts, readStandIn: async () => standIn }).ensure(pod, image, new AbortController().signal).then(
+      ({ id }) => id,
+      ({ reason }) => reason,
+    );
+  };
+  assert.is(await outcome({ isRefused: true }), 'ErrImagePull');
+  assert.is(await outcome({ required: 'a@new' }), 'a@new');
+  assert.is(await outcome({}), 'a@old');
+
+  const exempt = {
+    'a restart': { wanted: { firstRunOf: undefined } },
+    'another policy': { wanted: { policy: 'IfNotPresent' } },
+    'a digest': { wanted: { reference: `a@sha256:${'0'.repeat(64)}` } },
+    'a checked tag': { origin: { away: undefined } },
+    'an imported image': { origin: { isImported: true } },
+    'a bare pod': { metadata: { ownerReferences: [] } },
+  };
+  for (const [title, change] of Object.entries(exempt)) assert.is(await outcome({ isRefused: true }, change), 'a@old', title);
 });
 
 test('only those who could pull an image may run it', async () => {
@@ -79,6 +118,7 @@ test('only those who could pull an image may run it', async () => {
   const login = JSON.stringify({ auths: { 'example.com': { username: 'u', password: 'p' } } });
   const data = { '.dockerconfigjson': Buffer.from(login).toString('base64') };
   const puller = new ImagePuller({
+    readStandIn: async () => ({}),
     images,
     secret: (name) => (name === 'there' ? ({ type: 'kubernetes.io/dockerconfigjson', data } as unknown as Secret) : undefined),
     events: { record: (_about, type, reason, message) => reported.push(`${type} ${reason}: ${message}`) },
@@ -115,7 +155,13 @@ test("a registry's request to back off is honored, and its reason reported", asy
     throw new ImageError('ImagePull', 'too many requests', { retryAfterMs: asked === 1 ? 60_000 : 3_600_000 });
   };
   const events = { record: () => undefined };
-  const puller = new ImagePuller({ images: { pull } as unknown as ImageStore, secret: () => undefined, events, clock });
+  const puller = new ImagePuller({
+    readStandIn: async () => ({}),
+    images: { pull } as unknown as ImageStore,
+    secret: () => undefined,
+    events,
+    clock,
+  });
   const pod = { metadata: { name: 'p' }, spec: { containers: [] } } as unknown as Pod;
   const outcome = async () => {
     const error = await puller
@@ -147,7 +193,13 @@ test('a pod that was made because its tag has moved needs the image to which it 
     progress: () => undefined,
   } as unknown as ImageStore;
   const events = { record: () => undefined };
-  const puller = new ImagePuller({ images, secret: () => undefined, events, clock: new ManualClock() });
+  const puller = new ImagePuller({
+    readStandIn: async () => ({}),
+    images,
+    secret: () => undefined,
+    events,
+    clock: new ManualClock(),
+  });
   const idFor = async (digest: string | undefined, policy: string) => {
     const annotations = digest ? { 'kontiki.io/image-digests': JSON.stringify({ 'web:1': digest }) } : {};
     const pod = { metadata: { name: 'p', annotations }, spec: { containers: [] } } as unknown as Pod;
