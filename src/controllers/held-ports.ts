@@ -1,12 +1,13 @@
-/** Tracks the host ports that pods hold, for controllers that would expose something else on them. */
+/** Tracks the host ports that pods and Services hold, for controllers that would expose something else on them. */
 import type { Clock } from '../lib/time/clock.ts';
 import type { Informer } from '../machinery/client/informer.ts';
-import type { Pod } from '../machinery/kinds/types.ts';
-import { heldPorts, type Port, portKey } from '../machinery/network/host-ports.ts';
+import type { Pod, Service } from '../machinery/kinds/types.ts';
+import { heldPorts, type Port, portKey, servicePortKeys } from '../machinery/network/host-ports.ts';
 
 /** A replaced pod's port stays reserved for its successor this long, as on the node. */
 const keptMs = 30_000;
 const portIndex = 'host-port';
+const servicePortIndex = 'node-port-holder';
 
 export class HeldPorts {
   readonly #pods: Informer<Pod>;
@@ -34,4 +35,13 @@ export class HeldPorts {
     const key = portKey(port);
     return [...this.#pods.byIndex(portIndex, key), ...this.#left.flatMap(({ pod, ports }) => (ports.includes(key) ? pod : []))];
   }
+}
+
+/** Returns the Services that have a port on any node's address. `onChange`: that may have changed. */
+export function servicesByPort(services: Informer<Service>, onChange: () => void): (port: Port) => readonly Service[] {
+  services.addIndex(servicePortIndex, servicePortKeys);
+  services.onChange(({ object, previous = object }) => {
+    if ([object, previous].some((one) => servicePortKeys(one).length > 0)) onChange();
+  });
+  return (port) => services.byIndex(servicePortIndex, portKey(port));
 }

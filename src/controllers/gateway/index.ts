@@ -17,7 +17,7 @@ import { invalidRoute } from '../../routing/problems.ts';
 import { changesAddresses } from '../address-changes.ts';
 import { syncAddressService } from '../address-service.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { HeldPorts } from '../held-ports.ts';
+import { HeldPorts, servicesByPort } from '../held-ports.ts';
 import { addressesFor, nodesFor } from '../ingress/plan.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { sameStatus } from '../same.ts';
@@ -52,6 +52,7 @@ export function gatewayController(context: ControllerContext): Controller {
   const held = new HeldPorts(pods, clock, (afterMs) => {
     if (objects.hasGateways) queue.addAfter(onlyKey, gatherMs + afterMs);
   });
+  const servicesAt = servicesByPort(services, () => objects.hasGateways && touch());
   /** Keys of the Services that the statuses depend on, including missing ones. */
   const needed = new Set<string>();
   services.onChange(({ object }) => needed.has(keyOf(object)) && touch());
@@ -79,7 +80,7 @@ export function gatewayController(context: ControllerContext): Controller {
       taken(listener, { spec }) {
         const own = view.classes.find(({ metadata }) => metadata.name === spec.gatewayClassName)!;
         const wanted = portOf(listener);
-        return takenAt(wanted, nodesFor(own, servingNodes()) ?? [], held.at(wanted));
+        return takenAt(wanted, nodesFor(own, servingNodes()) ?? [], held.at(wanted), servicesAt(wanted));
       },
     };
     needed.clear();

@@ -33,7 +33,7 @@ import { unservedProblems } from '../../routing/unserved.ts';
 import { changesAddresses } from '../address-changes.ts';
 import { addressStatus, syncAddressService } from '../address-service.ts';
 import type { Controller, ControllerContext } from '../context.ts';
-import { HeldPorts } from '../held-ports.ts';
+import { HeldPorts, servicesByPort } from '../held-ports.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
 import { type Entries, entriesFor, portProblem, portsOf, problemsOf } from './plan.ts';
 import { SharedHostEvents } from './shared-host-events.ts';
@@ -126,13 +126,14 @@ export function ingressController(context: ControllerContext): Controller {
   const syncNodes = () => {
     const ours = classes.list().filter(({ spec }) => spec?.controller === controllerName);
     const now = Object.fromEntries(
-      ours.map((one) => [one.metadata.name, entriesFor(one, nodes.list(), (port) => held.at(port))]),
+      ours.map((one) => [one.metadata.name, entriesFor(one, nodes.list(), (port) => held.at(port), servicesAt)]),
     );
     if (sameJson(now, entries)) return;
     entries = now;
     addAll();
   };
   const held = new HeldPorts(pods, clock, (afterMs) => queue.addAfter(nodesKey, afterMs));
+  const servicesAt = servicesByPort(services, () => queue.add(nodesKey));
   classes.onChange(() => {
     queue.add(addressesKey);
     syncNodes();

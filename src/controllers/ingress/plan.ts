@@ -53,12 +53,13 @@ export function entriesFor(
   ingressClass: Pick<KubeObject, 'metadata'>,
   nodes: readonly Node[],
   held: (port: Port) => readonly Pod[],
+  servicesAt: (port: Port) => readonly Service[],
 ): Entries | undefined {
   const hosts = nodesFor(ingressClass, nodes);
   const at = (port: number): Entry => {
     const wanted = { port, protocol: 'TCP' };
     const unserved = hosts!.filter((node) => !isServed(node, wanted));
-    const taken = takenAt(wanted, unserved, held(wanted));
+    const taken = takenAt(wanted, unserved, held(wanted), servicesAt(wanted));
     const free = hosts!.filter((node) => !taken?.nodes.includes(node));
     return { addresses: publicAddresses(free), ...(taken && { taken: taken.message }) };
   };

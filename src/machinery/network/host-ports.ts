@@ -77,6 +77,9 @@ export function servicePorts({ spec, status }: Service): (Port & { addresses?: r
   ]);
 }
 
+/** For an index of Services by `portKey`. */
+export const servicePortKeys = (service: Service): string[] => servicePorts(service).map(portKey);
+
 export interface PortHolder {
   what: 'program' | 'ingress' | 'service' | 'pod';
   /** `NAMESPACE/NAME` of a service or pod. */
@@ -96,7 +99,8 @@ export function holderOf(node: Node, port: HostPort, pod: Pod, services: readonl
   return service && { what: 'service', name: `${service.metadata.namespace}/${service.metadata.name}` };
 }
 
-const hasPort = (service: Service, { port, protocol }: Port, node: Node) =>
+/** Whether the node forwards the port of one of its addresses to the Service. */
+export const hasPort = (service: Service, { port, protocol }: Port, node: Node) =>
   servicePorts(service).some(
     (one) => one.port === port && one.protocol === protocol && (one.addresses?.some((ip) => isOpen(node, ip)) ?? true),
   );
@@ -111,10 +115,15 @@ export interface TakenPort {
 }
 
 /**
- * Where a Service, Ingress or Gateway cannot have a port because host processes or pods hold it. `pods`: its holders on any node,
- * see `heldPorts`.
+ * Where a Service, Ingress or Gateway cannot have a port because host processes, pods or Services hold it. `pods`: its holders on any
+ * node, see `heldPorts`. `services` hold it where the node does not serve it already.
  */
-export function takenAt(port: Port, nodes: readonly Node[], pods: readonly Pod[] = []): TakenPort | undefined {
+export function takenAt(
+  port: Port,
+  nodes: readonly Node[],
+  pods: readonly Pod[] = [],
+  services: readonly Service[] = [],
+): TakenPort | undefined {
   const podOn = (node: Node) =>
     pods.find(
       (pod) =>
@@ -124,6 +133,8 @@ export function takenAt(port: Port, nodes: readonly Node[], pods: readonly Pod[]
   const taken = nodes.flatMap((node) => {
     const pod = podOn(node);
     if (pod) return { node, by: `The pod ${pod.metadata.namespace}/${pod.metadata.name}` };
+    // It may be another team's, so it is not named.
+    if (!isServed(node, port) && services.some((one) => hasPort(one, port, node))) return { node, by: 'A Service' };
     if (!isTaken(node, port)) return [];
     const isTunnel = port.protocol === 'UDP' && tunnelPortsOf(node).includes(port.port);
     return { node, by: isTunnel ? 'The pod network tunnel' : 'Another process' };

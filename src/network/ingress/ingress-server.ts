@@ -395,7 +395,7 @@ export class IngressServer {
     };
   }
 
-  /** Filters out ports that a host process or a pod holds. */
+  /** Filters out ports that a host process, a pod or a Service holds. */
   async #usable(ports: readonly ListeningPort[]): Promise<ListeningPort[]> {
     const { clock, logger, warn } = this.#options;
     const { usable, taken } = await this.#options.ports.claim([...new Set(ports.map(({ port }) => port))]);

@@ -13,15 +13,17 @@ import type { Client } from '../../machinery/client/client.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { Node, Pod, Service } from '../../machinery/kinds/types.ts';
 import {
+  hasPort,
   holderOf,
   hostPortsOf,
   isOpen,
+  isServed,
   type Port,
   type PortHolder,
   portKey,
   portText,
   servedPortsAnnotation,
-  servicePorts,
+  servicePortKeys,
   takenPortsAnnotation,
 } from '../../machinery/network/host-ports.ts';
 import { nodes } from '../../machinery/resources/resources.ts';
@@ -56,14 +58,15 @@ export class PortOwners {
   #programs: readonly string[] | undefined;
   #seen: readonly string[] = [];
   #seenText = '';
-  #served: readonly Port[] = [];
+  /** Undefined before the first claim. Until then the Node keeps those of the last agent, so that no waiting Service takes them. */
+  #served: readonly Port[] | undefined;
   /** Host process ports shadowed by pods that have already been reported. */
   #hidden: readonly string[] = [];
 
   constructor(options: PortOwnersOptions) {
     this.#options = options;
     const { clock, logger, services } = options;
-    services.addIndex(serviceIndex, (service) => servicePorts(service).map(portKey));
+    services.addIndex(serviceIndex, servicePortKeys);
     const onError = (error: unknown) => logger.warn({ error }, 'failed to report the ports in use on this node; retrying');
     this.#task = new RepeatingTask({
       health: new LoopHealth('host ports', logger),
@@ -112,22 +115,36 @@ export class PortOwners {
     this.#hidden = hidden;
   }
 
-  /** Reserves for the ingress server those ports that no host process or pod holds. */
+  /** Reserves for the ingress server those ports that no host process, pod or Service holds. */
   async claim(wanted: readonly number[]): Promise<{ usable: number[]; taken: number[] }> {
-    const isKnown = (port: number) => this.#served.some((one) => one.port === port);
+    const isKnown = (port: number) => this.#served?.some((one) => one.port === port);
     const listeners = wanted.every(isKnown) ? [] : await this.#foreign({ processes: true });
     const programs = listeners.filter(({ protocol }) => protocol === 'TCP');
     const pods = this.#hostPorts().filter(({ protocol }) => protocol === 'TCP');
-    const isTaken = (port: number) => [...programs, ...pods].some((one) => one.port === port);
+    const isTaken = (port: number) =>
+      [...programs, ...pods].some((one) => one.port === port) || this.#isOfService({ port, protocol: 'TCP' });
     const usable = wanted.filter((port) => !isTaken(port)).sort((a, b) => a - b);
     this.#served = usable.map((port) => ({ port, protocol: 'TCP' }));
     return { usable, taken: wanted.filter(isTaken) };
   }
 
+  /** A Service gets no port that the ingress server already has. */
+  #isOfService(port: Port): boolean {
+    const host = this.#host();
+    const services = this.#options.services.byIndex(serviceIndex, portKey(port));
+    return !isServed(host, port) && services.some((service) => hasPort(service, port, host));
+  }
+
+  /** The Node, with the ports that it is about to report. */
+  #host(): Node {
+    const node = this.#options.node();
+    return { ...node, metadata: { ...node.metadata, annotations: this.#annotations() } };
+  }
+
   /** The owner, other than a pod, that blocks a new pod's host ports. */
   holderOf(pod: Pod): PortHolder | undefined {
-    const { node, services } = this.#options;
-    const host = { ...node(), metadata: { ...node().metadata, annotations: this.#annotations() } } as Node;
+    const { services } = this.#options;
+    const host = this.#host();
     for (const port of hostPortsOf(pod)) {
       const holder = holderOf(host, port, pod, services.byIndex(serviceIndex, portKey(port)));
       if (holder) return holder;
@@ -161,7 +178,7 @@ export class PortOwners {
 
   #annotations(): Record<string, string> {
     const others = this.#options.node().metadata.annotations;
-    const served = this.#served.map(portText).join();
+    const served = this.#served?.map(portText).join() ?? others?.[servedPortsAnnotation] ?? '';
     return { ...others, [takenPortsAnnotation]: (this.#programs ?? []).join(), [servedPortsAnnotation]: served };
   }
 

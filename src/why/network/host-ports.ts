@@ -63,7 +63,8 @@ export async function ingressPortsMissing(
   sources: Sources,
 ): Promise<string[]> {
   const own = ownClassOf(ingress, classes);
-  const entries = own && entriesFor(own, (await sources.list(r.nodes)) ?? [], await podsWithPorts(sources));
+  const services = (await sources.list(r.services)) ?? [];
+  const entries = own && entriesFor(own, (await sources.list(r.nodes)) ?? [], await podsWithPorts(sources), () => services);
   return portsOf(ingress).flatMap((port) => {
     const taken = entries?.[port].taken;
     return taken ? [portProblem(taken).message] : [];
