@@ -76,8 +76,9 @@ export class DetachedProcess {
     }
 
     const started = await this.#start(command, args, key);
-    await this.#write(started);
     try {
+      // A full disk may refuse the record. The old process must end all the same.
+      await this.#write(started);
       await use(started.said);
     } finally {
       if (before) await signalProcess(before, 'SIGTERM');

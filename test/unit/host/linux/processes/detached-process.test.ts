@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
@@ -38,6 +38,16 @@ test('overlapping calls start one process', async () => {
 test('a process that is still starting is ended too', async () => {
   await Promise.all([detached.keep('guard', [], '1'), detached.end()]);
   assert.not(await detached.isAlive());
+});
+
+test('the old process is ended although the new one cannot be recorded', async () => {
+  await detached.keep('guard', [], '1');
+  const ended = once(children[0]!, 'exit');
+  mkdirSync(join(dir, 'guard.json.new'));
+
+  assert.instance(await detached.keep('guard', [], '2').catch((error) => error), Error);
+  await ended;
+  assert.is(await detached.pid(), children[1]!.pid);
 });
 
 test.run();
