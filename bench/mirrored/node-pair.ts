@@ -63,7 +63,12 @@ export class NodePair implements AsyncDisposable {
     mkdirSync(mountPoint, { recursive: true });
     // A mount allocates a quarter of the free space.
     const free = async () => 4 * spareMebibytes * mebibyte;
-    const space = new ThinProvisioner({ dir: join(this.dir, node, 'volumes'), executor: this.#executor, free });
+    const space = new ThinProvisioner({
+      dir: join(this.dir, node, 'volumes'),
+      executor: this.#executor,
+      keepFree: () => 0,
+      free,
+    });
     await space.mount(await this.nodes.serve(node, file), volumeBytes, mountPoint, []);
     return mountPoint;
   }

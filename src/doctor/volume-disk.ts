@@ -9,16 +9,9 @@ import {
   directRunner,
 } from '../host/linux/file-systems/copy-on-write.ts';
 import { errorMessage } from '../lib/errors.ts';
+import { shareDisk } from '../machinery/nodes/disk-shares.ts';
 import { formatBytes } from '../machinery/values/quantity.ts';
-import {
-  isRaw,
-  pauseBytesOf,
-  pausedVolumes,
-  resumeBytesOf,
-  type StoredVolume,
-  storedVolumes,
-  volumesDir,
-} from '../storage/index.ts';
+import { isRaw, pausedVolumes, type StoredVolume, storedVolumes, volumesDir } from '../storage/index.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
 const about = 'volume space';
@@ -44,24 +37,29 @@ const explanations: Record<Exclude<CowReason, 'file-system' | 'metadata'>, [caus
 export async function examineVolumeDisk(agentDir: string): Promise<Finding[]> {
   let directory = agentDir;
   while (!existsSync(directory)) directory = dirname(directory);
+  const pausedFiles = pausedVolumes(join(agentDir, volumesDir));
+  const paused = pausedFiles.length > 0 ? storedVolumes(agentDir).filter(({ file }) => pausedFiles.includes(basename(file))) : [];
+  const findings = await examineFileSystem(agentDir, directory);
+  if (paused.length === 0) return findings;
+
+  const fix = `free up space on the disk of ${directory}; writes then resume by themselves`;
+  return [problem(about, `writes to ${named(paused)} are paused because the disk is nearly full`, fix), ...findings];
+}
+
+async function examineFileSystem(agentDir: string, directory: string): Promise<Finding[]> {
   const fileSystem = await cowFileSystemOf(directory);
   if (!fileSystem) return [good(about, 'the file system overwrites in place, so a full disk cannot damage volumes')];
+
   const { blocks, bsize } = statfsSync(directory);
-  const volumes = storedVolumes(agentDir);
-  const pausedFiles = pausedVolumes(join(agentDir, volumesDir));
-  const paused = volumes.filter(({ file }) => pausedFiles.includes(basename(file)));
-  const findings = await examineFiles(fileSystem, volumes, blocks * bsize).catch((error) => [
+  return examineFiles(fileSystem, storedVolumes(agentDir), blocks * bsize).catch((error) => [
     warning(about, `failed to inspect the volumes on ${fileSystem}: ${errorMessage(error)}`, 'run kontiki doctor again'),
   ]);
-  if (paused.length === 0) return findings;
-  const fix = `free up space on the disk of ${directory}; writes resume when ${formatBytes(resumeBytesOf(blocks * bsize))} are free`;
-  return [problem(about, `writes to ${named(paused)} are paused because the disk is nearly full`, fix), ...findings];
 }
 
 async function examineFiles(fileSystem: CowFileSystem, volumes: readonly StoredVolume[], capacity: number): Promise<Finding[]> {
   const consequence = (affected: readonly StoredVolume[]) => {
     const raw = affected.filter(({ handle }) => isRaw(handle));
-    const pause = `Writes pause below ${formatBytes(pauseBytesOf(capacity))} of free space`;
+    const pause = `Writes pause below ${formatBytes(shareDisk(capacity).cowPause)} of free space`;
     return raw.length === 0 ? pause : `${pause}, but those to raw block volumes (${named(raw)}) fail on a full disk`;
   };
   if (fileSystem !== 'btrfs' && fileSystem !== 'XFS') {

@@ -29,7 +29,7 @@ export type { HeldLeases } from './replication/leases/held-leases.ts';
 
 // For the daemon: replication between nodes, a full disk, and `kontiki reset`.
 
-export { pauseBytesOf, pausedVolumes, resumeBytesOf, thawPausedVolumes } from './local/disk-guard.ts';
+export { pausedVolumes, thawPausedVolumes } from './local/disk-guard.ts';
 export { isReplica, type StoredVolume, storedVolumes, volumesDir } from './local/stored-volumes.ts';
 export { yieldTrashSync } from './local/trash-files.ts';
 export { overcommittedVolumes } from './local/volume-space.ts';

@@ -1,4 +1,4 @@
-/** Shares out a node's disk. Every limit on its users comes from here, so none contradicts another: see docs/adr/0109-disk-shares.md. Pure. */
+/** Shares out a node's disk. Every limit on its users comes from here, so none contradicts another: see docs/adr/0023-volume-space.md. Pure. */
 import { lowBytesOf } from '../../lib/files/low-disk.ts';
 import { defaultThresholdBytes, type EvictionSettings, relievedUnits } from '../settings/eviction.ts';
 
@@ -39,6 +39,12 @@ export interface DiskFloors {
 export interface DiskShares extends DiskFloors {
   volumeBytesMax: number;
   historyBytesMax: number;
+  /** The disk is low for volumes with less unwritten space above their floor. Fast writers need a moment to fill it. */
+  volumeRoom: number;
+  /** Copy-on-write volumes are paused below this much free space. It must hold what they have not flushed yet. */
+  cowPause: number;
+  /** Higher, so that a volume is not paused again at once. */
+  cowResume: number;
 }
 
 /** A disk that was low for the daemon recovers at this multiple of its floor, so that the state does not flap. */
@@ -49,6 +55,11 @@ export const marginBytesMax = 4 * 2 ** 30;
 /** The trash leaves this part of the disk on top, up to the same limit, so that nobody has to wait until it is erased. */
 const trashPart = 1 / 20;
 const historyPart = 1 / 20;
+const roomPart = 1 / 20;
+const [roomBytesMin, roomBytesMax] = [2 ** 30, 8 * 2 ** 30];
+const pausePart = 1 / 20;
+const pauseBytesMin = 128 * 2 ** 20;
+const pauseBytesMax = 4 * 2 ** 30;
 /** The inodes that are left for the daemon, whatever the thresholds: this part of all, up to a limit. */
 const daemonInodesPart = 1 / 100;
 const daemonInodesMax = 1_000;
@@ -99,5 +110,8 @@ export function shareDisk(capacityBytes: number, { eviction, imageGarbage, only 
   const volumeBytesMax = capacityBytes - relievedUnits(limits, 'nodefs.available', capacityBytes);
 
   const floors = { trash, imageCache, volumes: above(1), replicas: above(0.75), pulls: above(0.25), pressure, daemon };
-  return { ...floors, volumeBytesMax, historyBytesMax: capacityBytes * historyPart };
+  const volumeRoom = Math.min(roomBytesMax, Math.max(roomBytesMin, capacityBytes * roomPart));
+  const cowPause = Math.floor(Math.min(pauseBytesMax, capacityBytes / 4, Math.max(pauseBytesMin, capacityBytes * pausePart)));
+  const ofVolumes = { volumeBytesMax, volumeRoom, cowPause, cowResume: Math.floor(cowPause * 1.5) };
+  return { ...floors, ...ofVolumes, historyBytesMax: capacityBytes * historyPart };
 }

@@ -1,5 +1,7 @@
 /** Freezes mounted volumes together. A helper process holds each freeze, and thaws when this process dies or hangs. */
 import { directRunner, type Runner } from '../../host/linux/file-systems/copy-on-write.ts';
+import { poll } from '../../lib/async/poll.ts';
+import { systemClock } from '../../lib/time/clock.ts';
 import { devicesOf } from './devices.ts';
 import { CaptureError } from './errors.ts';
 import { ImageFile } from './image-file.ts';
@@ -14,6 +16,8 @@ export interface MountedVolume {
 const heartbeatMs = 1_000;
 /** A freeze in which nothing is read for this long gets no more heartbeats, as when another volume of the pod hangs. */
 const stallMs = 20_000;
+/** The guard pauses a volume whose lock an attempt holds, and then resumes it. After this time, the attempt fails. */
+const pausedMsMax = 10_000;
 
 /** Ends the freeze of a killed helper. Does nothing for a volume that is not frozen. */
 export async function thawAbandoned(runner: Runner, file: string): Promise<void> {
@@ -31,8 +35,11 @@ export class Freezer implements AsyncDisposable {
 
   /** Excludes mounts, resizes and other freezes. */
   async lock(volumes: readonly MountedVolume[]): Promise<void> {
+    const noneIsPaused = () => !volumes.some(({ file }) => isPaused(file));
+    if (!(await poll({ clock: systemClock, intervalMs: 100, timeoutMs: pausedMsMax }, noneIsPaused)))
+      throw new CaptureError('Disturbed', 'its writes are paused, because the disk is nearly full');
+
     for (const { file, device } of volumes) {
-      if (isPaused(file)) throw new CaptureError('Disturbed', 'its writes are paused, because the disk is nearly full');
       const helper = new ScriptProcess('freeze', file, `/dev/${device}`, pauseMarkerOf(file));
       this.#helpers.set(file, helper);
       await helper.reply();

@@ -1,20 +1,19 @@
-/**
- * Protects the volumes whose writes need free space from a full disk, with or without an agent. Copy-on-write files are overwritten in
- * place where the file system allows it, and disk-guard.pl pauses the others before the disk is full. It also ends overcommitment.
- */
+/** Runs disk-guard.pl, which protects volumes from a full disk with or without an agent. README.md has their states. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { mkdir, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
-import { cowArguments, cowFileSystemOf, setNocow, unshare } from '../../host/linux/file-systems/copy-on-write.ts';
+import { cowFileSystemOf, cowProgram, setNocow, unshare } from '../../host/linux/file-systems/copy-on-write.ts';
 import { readLoopDevices } from '../../host/linux/file-systems/loop-devices.ts';
 import { loopMounts } from '../../host/linux/file-systems/mounts.ts';
 import { perlProgram } from '../../host/linux/perl/programs.ts';
+import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
 import { DetachedProcess, versionOf } from '../../host/linux/processes/detached-process.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
+import { shareDisk } from '../../machinery/nodes/disk-shares.ts';
 import { isPaused } from '../capture/pause-marker.ts';
 import { guardBytesOf } from './overcommitment.ts';
 import { replicasDir, storedVolumes } from './stored-volumes.ts';
@@ -25,7 +24,7 @@ export interface DiskGuardOptions {
   executor: Executor;
   logger: Logger;
   /** How many bytes of a disk with this capacity volumes leave free. */
-  keepFree?: (capacity: number) => number;
+  keepFree: (capacity: number) => number;
 }
 
 /** The script is next to this file in the sources, and next to the bundle in a build. */
@@ -33,15 +32,6 @@ const program = perlProgram('disk-guard.pl');
 const spaceProgram = perlProgram('volume-space.pl');
 /** How soon a guard that has died is replaced, and a pause is logged. */
 const superviseEveryMs = 5_000;
-const [pauseBytesMin, pauseBytesMax] = [128 * 2 ** 20, 4 * 2 ** 30];
-
-/** Volumes are paused below this much free space. It must hold what they have not flushed yet. */
-export const pauseBytesOf = (capacity: number): number =>
-  Math.floor(Math.min(pauseBytesMax, capacity / 4, Math.max(pauseBytesMin, capacity / 20)));
-/** The margin keeps a volume from being paused again at once. */
-export const resumeBytesOf = (capacity: number): number => Math.floor(pauseBytesOf(capacity) * 1.5);
-
-export { isPaused };
 
 /** The file names of the volumes in this directory that the guard has frozen. */
 export const pausedVolumes = (dir: string): string[] => (existsSync(`${dir}.paused`) ? readdirSync(`${dir}.paused`) : []);
@@ -74,18 +64,40 @@ export class DiskGuard {
     if (await cowFileSystemOf(this.#options.dir)) await this.start();
   }
 
-  /** Starts the guard's process unless it runs. */
-  async start(): Promise<void> {
+  /** Starts the guard's process unless it runs. Returns the free bytes below which it ends overcommitment. */
+  start(): Promise<number> {
     const { dir, keepFree } = this.#options;
-    await this.#serial.run('start', async () => {
+    return this.#serial.run('start', async () => {
       const { blocks, bsize } = await statfs(dir);
       this.#capacity ??= blocks * bsize;
-      const capacity = this.#capacity;
-      const forCow = (await cowFileSystemOf(dir)) ? [pauseBytesOf(capacity), resumeBytesOf(capacity)] : [0, 0];
-      const { withhold, resume } = guardBytesOf(capacity, keepFree?.(capacity) ?? 0);
-      const args = [program, dir, this.#replicas, ...forCow, ...cowArguments(), withhold, resume, spaceProgram];
-      await this.#process.keep('perl', args.map(String), versionOf(program));
+      const floor = Math.ceil(keepFree(this.#capacity));
+      const { withhold, resume } = guardBytesOf(this.#capacity, floor);
+      const { cowPause, cowResume } = (await cowFileSystemOf(dir)) ? shareDisk(this.#capacity) : { cowPause: 0, cowResume: 0 };
+
+      const [statfsNumber, fallocate] = callNumbers('statfs', 'fallocate');
+      const options = {
+        volumes: dir,
+        replicas: this.#replicas,
+        floor,
+        withhold,
+        resume,
+        cow_pause: cowPause,
+        cow_resume: cowResume,
+        space_program: spaceProgram,
+        cow_program: cowProgram,
+        statfs: statfsNumber,
+        fallocate,
+      };
+      const args = Object.entries(options).map(([name, value]) => `${name}=${value}`);
+      await this.#process.keep('perl', [program, ...args], versionOf(program) + versionOf(spaceProgram));
+      return withhold;
     });
+  }
+
+  /** Makes the guard end the overcommitment of all volumes. Repeat it while any is overcommitted. */
+  async signalLowDisk(): Promise<void> {
+    await this.start();
+    await this.#process.signal('SIGUSR1');
   }
 
   /** Prepares the directories, and keeps the process running while volumes need it. Resolves after the signal was aborted. */
@@ -126,7 +138,7 @@ export class DiskGuard {
     await setNocow(this.#options.executor, directories);
   }
 
-  /** Releases up to 0.2.0 left volumes that share blocks with their snapshots, clones and blank file systems. */
+  /** Overwriting a block that a reflink shares needs free space. */
   async #unshareAll(signal: AbortSignal): Promise<void> {
     const { dir, executor, logger } = this.#options;
     for (const { file } of storedVolumes(dirname(dir))) {

@@ -1,7 +1,8 @@
 /**
  * Decides which volumes are overcommitted: their pods see free space that is not allocated on the disk. That holds while the disk has
- * room, for volumes that are larger than their share. docs/adr/0119-overcommitted-volumes.md gives the reasons. Pure.
+ * room, for volumes that are larger than their share. README.md has the states. Pure.
  */
+import { shareDisk } from '../../machinery/nodes/disk-shares.ts';
 import { changeMin, fairShare, nextPollMs, type SpaceConsumer, spaceShares, unwrittenBytes } from './space-shares.ts';
 
 export interface DiskSpace {
@@ -30,25 +31,22 @@ export interface Adjustment {
 
 export interface VolumePlan<Volume> {
   volume: Volume;
+  /** Without it, an overcommitted volume is left to the guard. */
   hasRoom: boolean;
   /** The most that the writers of an overcommitted volume may take. */
   limit: number | undefined;
   adjustment: Adjustment | undefined;
 }
 
-const gibibyte = 2 ** 30;
 /** As a target: all free bytes, however many files are deleted meanwhile. */
 const everything = 2 ** 48;
 
-/** A disk is low with less unwritten space above the floor of volumes. Fast writers need a moment to fill it. */
-export const roomMinOf = (capacity: number): number => Math.min(8 * gibibyte, Math.max(gibibyte, capacity / 20));
-
 /** What an overcommitted volume allocates in advance, for when another program suddenly fills the disk. */
-export const spareMaxOf = (capacity: number): number => roomMinOf(capacity) / 4;
+export const spareMaxOf = (capacity: number): number => shareDisk(capacity).volumeRoom / 4;
 
-/** The free bytes at which the guard ends overcommitment, if the agent has not, and resumes a volume that it had to pause. */
+/** The free bytes at which the guard ends overcommitment without a signal, and resumes a volume that it had to pause. */
 export function guardBytesOf(capacity: number, floor: number): { withhold: number; resume: number } {
-  const low = roomMinOf(capacity);
+  const low = shareDisk(capacity).volumeRoom;
   return { withhold: Math.ceil(floor + low / 8), resume: Math.ceil(floor + low / 4) };
 }
 
@@ -58,7 +56,7 @@ export function planSpace<Volume extends PlannedVolume>(
   volumes: readonly Volume[],
   hasDeleted: (volume: Volume) => boolean = () => false,
 ): { plans: VolumePlan<Volume>[]; nextMs: number } {
-  const low = roomMinOf(disk.capacity);
+  const low = shareDisk(disk.capacity).volumeRoom;
   const unwritten = unwrittenBytes(disk.free, volumes);
   const guard = guardBytesOf(disk.capacity, 0);
   // Overcommitment begins with more room than it ends with, so that the state does not flap.
@@ -75,8 +73,8 @@ export function planSpace<Volume extends PlannedVolume>(
     const hasRoom = volume.mayOvercommit && (volume.isOvercommitted ? mayGoOn : mayBegin);
     if (!hasRoom) {
       // A disk that is short of space takes back the volume's free blocks anyway.
-      const adjustment = onLowDisk(volume, share, trims && share === undefined && disk.free > 0 && !volume.isOvercommitted);
-      return { volume, hasRoom, limit: volume.isOvercommitted ? adjustment?.spare : undefined, adjustment };
+      const adjustment = onLowDisk(volume, share, trims && share === undefined && disk.free > guard.withhold);
+      return { volume, hasRoom, limit: undefined, adjustment };
     }
 
     const fits = volume.spare + volume.held <= fair && volume.held <= available;
@@ -93,7 +91,7 @@ export function planSpace<Volume extends PlannedVolume>(
 }
 
 function onLowDisk({ spare, isOvercommitted }: PlannedVolume, share: number | undefined, trims: boolean): Adjustment | undefined {
-  if (share === undefined && !isOvercommitted && !trims) return undefined;
+  if (isOvercommitted || (share === undefined && !trims)) return undefined;
   const target = share ?? spare;
   return { command: 'lend', spare: Math.max(0, target), added: Math.max(0, target - spare), trims };
 }

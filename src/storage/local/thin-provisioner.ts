@@ -1,6 +1,6 @@
 /**
  * Thin provisioning. Volume files are sparse, and volume-space.pl controls how much of them is allocated and writable. This module
- * measures the disk and the volumes, and carries out the plan of overcommitment.ts.
+ * measures the disk and the volumes, and carries out the plan of overcommitment.ts. README.md has the states of a volume.
  */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { mkdir, rm, statfs } from 'node:fs/promises';
@@ -17,8 +17,9 @@ import { type Logger, silentLogger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import { isSparse, sparseMin } from '../../machinery/volumes/local.ts';
 import { thawAbandoned } from '../capture/freezer.ts';
+import { isPaused } from '../capture/pause-marker.ts';
 import { DeletedSpace } from './deleted-space.ts';
-import { DiskGuard, isPaused } from './disk-guard.ts';
+import { DiskGuard } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
 import { type Adjustment, type DiskSpace, planSpace, spareMaxOf, type VolumePlan } from './overcommitment.ts';
 import { isReplicated, limitPageCache, withDeviceForDisk } from './page-cache.ts';
@@ -32,7 +33,7 @@ export interface ThinProvisionerOptions {
   /** See `free` below. */
   free: () => Promise<number>;
   /** How many bytes of a disk with this capacity `free` leaves out. */
-  keepFree?: (capacity: number) => number;
+  keepFree: (capacity: number) => number;
   /** The free bytes above the point at which the node has disk pressure. */
   abovePressure?: () => Promise<number>;
   logger?: Logger;
@@ -244,13 +245,16 @@ export class ThinProvisioner {
       this.#deleted.isDue(file, used, clock.monotonicMs()) && isReplicated(file);
     const { plans, nextMs } = planSpace(disk, volumes, hasDeleted);
 
-    for (const plan of plans) {
+    const isLeftToGuard = ({ volume, hasRoom }: VolumePlan<VolumeSpace>) => volume.isOvercommitted && !hasRoom;
+    for (const plan of plans.filter((each) => !isLeftToGuard(each))) {
       const { file } = plan.volume;
       // A command that ends the overcommitment lifts the limit itself.
       if (busy.get(file) !== 'lend') limitFreeSpace(plan.volume, plan.limit);
       // A volume that is frozen for a snapshot must not block the others.
       if (!busy.has(file) && !isPaused(file)) void this.#carryOut(plan, clock, logger, signal);
     }
+    // A trim on a low disk ends its own overcommitment.
+    if (plans.some((plan) => isLeftToGuard(plan) && busy.get(plan.volume.file) !== 'lend')) await this.#guard.signalLowDisk();
     return nextMs;
   }
 
@@ -281,8 +285,8 @@ export class ThinProvisioner {
   }
 
   async #adjust(file: string, { command, spare, added, trims }: Adjustment): Promise<void> {
-    if (command === 'overcommit' || trims) await this.#guard.start();
-    const words = [...this.#program(command, file, spare), String(Math.floor(added))];
+    const low = command === 'overcommit' || trims ? await this.#guard.start() : 0;
+    const words = [...this.#program(command, file, spare), String(Math.floor(added)), String(low)];
     if (!trims) return this.#locked(file, words);
 
     // In its own session, so that it thaws the volume even if the agent is killed.

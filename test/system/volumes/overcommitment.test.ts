@@ -62,7 +62,7 @@ test('empty volumes look empty from their mount on, and take a large file at onc
     await until('the disk has the space again', () => statSync(on.fileOf('v0')).blocks * 512 < 45 * gibibyte);
   }));
 
-test('a volume that release 1.2.0 has mounted looks empty too, but no writer gets more than the disk has', () =>
+test('a volume that had only its share looks empty too, but no writer gets more than the disk has', () =>
   withDisk(4, async (on) => {
     const [point = '', other = ''] = await mountNew(on, 2, 3);
     const holder = join(on.root, 'volumes.held', 'v0.ext4');
@@ -203,7 +203,7 @@ test('a trim erases deleted files and nothing else, while a program allocates mo
       ...callNumbers('fallocate'),
     ];
     let isTrimming = true;
-    const trim = () => start('perl', [perlProgram('volume-space.pl'), ...words, '0', 'trim']);
+    const trim = () => start('perl', [perlProgram('volume-space.pl'), ...words, '0', '0', 'trim']);
     const trimmed = trim().finally(() => {
       isTrimming = false;
     });

@@ -71,9 +71,6 @@ export async function cowFileSystemOf(path: string): Promise<CowFileSystem | und
 
 export const isCowSync = (path: string): boolean => magicNumbers.has(statfsSync(path).type);
 
-/** The arguments of `perl` that come before a command of the program. */
-export const cowArguments = (): string[] => [cowProgram, ...callNumbers('statfs', 'fallocate')];
-
 /** Inspects a file on a `CowFileSystem`. Undefined when it is overwritten in place. */
 export async function cowReason(runner: Runner, file: string): Promise<CowReason | undefined> {
   const { stdout } = await call(runner, 'inspect', file);
@@ -122,7 +119,7 @@ export async function convertToNocow(runner: Runner, file: string, logger: Logge
 }
 
 async function call(runner: Runner, command: string, ...args: string[]): ReturnType<Runner['run']> {
-  const result = await runner.run('perl', [...cowArguments(), command, ...args], { timeoutMs });
+  const result = await runner.run('perl', [cowProgram, ...callNumbers('statfs', 'fallocate'), command, ...args], { timeoutMs });
   const { exitCode, stderr } = result;
   if (exitCode === 0 || exitCode === notPossible) return result;
   throw new HostError('CommandFailed', `${command} of ${args[0]} failed: ${stderr.trim()}`, { exitCode, stderr });

@@ -1,33 +1,47 @@
-# Freezes mounted volumes whose writes need free space before the disk is full, and thaws them when there is space again. Their writers wait
-# instead of losing data. It runs whether or not an agent does, and ends when VOLUMES is gone.
-#   perl disk-guard.pl VOLUMES REPLICAS PAUSE RESUME PROGRAM STATFS FALLOCATE WITHHOLD RESUME_OVERCOMMITTED SPACE_PROGRAM
-# PAUSE, RESUME: free bytes, for copy-on-write files. The next three start copy-on-write.pl. Below WITHHOLD free bytes, volume-space.pl
-# ends the overcommitment of volumes. One for which that fails is frozen too. Writes a line to descriptor 3 once it runs.
-#
-# The directory VOLUMES.paused/NAME exists while this guard, or an earlier one, has frozen the volume NAME. Nobody else thaws it then.
+# Keeps a full disk from failing writes below the file systems of volumes. It alone ends overcommitment on a low disk, pauses volumes and
+# resumes them: src/storage/local/README.md has the states. It runs whether or not an agent does, and ends when `volumes` is gone.
+# Writes a line to descriptor 3 once it runs. Its arguments are NAME=VALUE:
+#   volumes, replicas              the directories of their files
+#   floor                          the free bytes that volumes leave
+#   withhold, resume               free bytes: overcommitment ends below the first; a volume paused for it resumes at the second
+#   cow_pause, cow_resume          the same for pausing copy-on-write files
+#   space_program, cow_program     volume-space.pl, copy-on-write.pl
+#   statfs, fallocate              the numbers of these system calls
+# SIGUSR1 says that the disk is low, although it has more than `withhold`.
 use strict;
 use warnings;
 use Errno qw(EBUSY EINVAL);
-use Fcntl qw(LOCK_EX);
+use Fcntl qw(F_SETFD LOCK_EX);
 use File::Basename qw(basename dirname);
 
 my $FIFREEZE = 0xC0045877;
 my $FITHAW = 0xC0045878;
 
-my ($volumes, $replicas, $pause, $resume, @program) = @ARGV[0 .. 6];
-my ($withhold, $resume_overcommitted, $space_program) = @ARGV[7 .. 9];
-my (undef, $statfs, $fallocate) = @program;
-my $paused = "$volumes.paused";
+my %option = map { /^(\w+)=(.*)$/s } @ARGV;
+my $volumes = $option{volumes};
+my ($held, $paused) = ("$volumes.held", "$volumes.paused");
 # The next check comes before a writer at this rate, in bytes per second, can reach a threshold. One call can take all space, though.
 my $write_rate = 2 << 30;
 my ($interval_min, $interval_max) = (0.02, 0.1);
-my $threshold = $pause > $withhold ? $pause : $withhold;
 my $spare_min = 64 << 20;
+# How long a volume's lock may stay taken before it is paused, and before a paused one is thawed for the lock's holder.
+my ($running_lock_seconds, $paused_lock_seconds) = (1, 5);
+# An upgrade or a rollback may replace or remove the file.
+my $space_program = do { local (@ARGV, $/) = $option{space_program}; <> } // die "$option{space_program}: $!\n";
+
+sub min { $_[0] < $_[1] ? $_[0] : $_[1] }
+sub max { $_[0] > $_[1] ? $_[0] : $_[1] }
+
+# The block size, and all, the free and the available blocks. Empty if the path is gone.
+sub blocks_of {
+  my ($path) = @_;
+  my $answer = "\0" x 120;
+  syscall($option{statfs} + 0, $path, $answer) == 0 or return;
+  return unpack('x8 Q4', $answer);
+}
 
 sub free_bytes {
-  my $answer = "\0" x 120;
-  syscall($statfs + 0, $volumes, $answer) == 0 or return;
-  my ($block, $available) = unpack('x8 Q x16 Q', $answer);
+  my ($block, undef, undef, $available) = blocks_of($volumes) or return;
   return $available * $block;
 }
 
@@ -63,84 +77,146 @@ sub open_on {
   return;
 }
 
+# Puts the markers on a tmpfs, so that a pause needs no block of the disk. Takes over those that a guard of 1.3.0 has left on the disk.
+sub mount_markers {
+  mkdir $paused, 0700;
+  chdir $paused or die "$paused: $!\n";
+  if ((stat '.')[0] == (stat '..')[0]) {
+    system('mount', '-t', 'tmpfs', '-o', 'size=1m,mode=700,nosuid,nodev,noexec', 'tmpfs', $paused) == 0 or die "cannot mount $paused\n";
+    # The working directory is now below the mount.
+    mkdir("$paused/$_", 0700) && rmdir for names_in('.');
+  }
+  chdir '/' or die "/: $!\n";
+}
+
+sub is_overcommitted { -k "$held/$_[0]" }
+sub is_paused { -d "$paused/$_[0]" }
+
 # A file that cannot be inspected counts as unsafe.
 sub needs_free_space {
   my ($name) = @_;
-  my $file = -e "$replicas/$name" ? "$replicas/$name" : "$volumes/$name";
-  open(my $answer, '-|', 'perl', @program, 'inspect', $file) or return 1;
+  my $file = -e "$option{replicas}/$name" ? "$option{replicas}/$name" : "$volumes/$name";
+  open(my $answer, '-|', 'perl', @option{qw(cow_program statfs fallocate)}, 'inspect', $file) or return 1;
   return (<$answer> // '') ne 'none';
 }
 
-sub is_overcommitted { -k "$volumes.held/$_[0]" }
-
-sub must_pause {
-  my ($name, $free, $is_paused) = @_;
-  if (is_overcommitted($name) && $free < ($is_paused ? $resume_overcommitted : $withhold)) {
-    my @command = ('perl', $space_program, 'withhold', "$volumes/$name", "$volumes.held/$name", $spare_min, $fallocate);
-    system('flock', '--timeout', 10, "$volumes/$name", @command) unless $is_paused;
-    return 1 if is_overcommitted($name);
-  }
-  return $free < ($is_paused ? $resume : $pause) && needs_free_space($name);
-}
-
 sub pause {
-  my ($marker, $handle) = @_;
-  my $is_new = mkdir $marker, 0700;
-  # If the disk is too full for the marker, the volume would never be thawed.
-  return unless -d $marker;
-  # If a snapshot has frozen it already, the guard takes that over.
-  rmdir $marker if !ioctl($handle, $FIFREEZE, 0) && $! != EBUSY && $is_new;
+  my ($name, $device) = @_;
+  my $handle = open_on($device, mount_points($device)) or return;
+  my $is_new = mkdir "$paused/$name", 0700;
+  # If a capture or a trim has frozen it already, the guard takes that over.
+  rmdir "$paused/$name" if !ioctl($handle, $FIFREEZE, 0) && $! != EBUSY && $is_new;
 }
 
 sub resume {
-  my ($marker, $device, @points) = @_;
+  my ($name, $device) = @_;
+  my ($marker, @points) = ("$paused/$name", $device ? mount_points($device) : ());
   # A trim needs its freeze until it releases this lock.
-  my $held;
-  flock($held, LOCK_EX) if open($held, '<', "$volumes.held/" . basename($marker));
+  my $balloon;
+  flock($balloon, LOCK_EX) if open($balloon, '<', "$held/$name");
+
   # A file system stays frozen after its last unmount, and only a mount can reach it.
   my $is_mounted_here = $device && !@points && system('mount', '-t', 'ext4', $device, $marker) == 0;
   my $handle = $device && open_on($device, @points, $marker);
   my $is_thawed = !$device || ($handle && (ioctl($handle, $FITHAW, 0) || $! == EINVAL));
   close $handle if $handle;
   system('umount', $marker) if $is_mounted_here;
-  rmdir $marker if $is_thawed;
+  return $is_thawed && rmdir $marker;
 }
 
-sub update {
-  my ($name, $device, $free) = @_;
-  my $marker = "$paused/$name";
-  my @points = $device ? mount_points($device) : ();
-  # The mounts of volume-space.pl have no writers.
-  my @of_pods = grep { dirname($_) ne "$volumes.held" } @points;
-  if (@of_pods && must_pause($name, $free, -d $marker)) {
-    pause($marker, open_on($device, @of_pods) // return);
-  } elsif (-d $marker) {
-    resume($marker, $device, @points);
+# Undefined if it stays taken. Commands inherit the lock, so it outlasts this process if they do.
+sub lock_within {
+  my ($name, $seconds) = @_;
+  open(my $lock, '<', "$volumes/$name") or return;
+  fcntl($lock, F_SETFD, 0);
+
+  local $SIG{ALRM} = sub { };
+  alarm $seconds;
+  my $is_locked = flock($lock, LOCK_EX);
+  alarm 0;
+  return $is_locked ? $lock : undef;
+}
+
+# Whether that command of volume-space.pl has succeeded.
+sub space {
+  my ($command, $name, @rest) = @_;
+  return system('perl', '-e', $space_program, $command, "$volumes/$name", "$held/$name", $spare_min, $option{fallocate}, @rest) == 0;
+}
+
+# Works without the lock, and while the volume is frozen. A node in a container may have a read-only /sys.
+sub limit_writers {
+  my ($name, $device, $bytes) = @_;
+  my ($block, $blocks, $free) = blocks_of("$held/$name") or return;
+  my $metadata_reserve = min(int($blocks / 50), 4096);
+  open(my $setting, '>', '/sys/fs/ext4/' . basename($device) . '/reserved_clusters') or return;
+  print $setting max($metadata_reserve, $free - int($bytes / $block));
+  close $setting;
+}
+
+# Ends the overcommitment of a volume, which may be paused. `$count` volumes share what the disk has.
+sub withhold {
+  my ($name, $device, $free, $count) = @_;
+  my $above_floor = max(0, $free - $option{floor}) / $count;
+  limit_writers($name, $device, min($free / 4, max($spare_min, $above_floor / 2)));
+
+  # To end a pause, it may go below the floor.
+  my $added_max = int(is_paused($name) ? max($above_floor, $free / 2 / $count) : $above_floor);
+  my $lock = lock_within($name, is_paused($name) ? $paused_lock_seconds : $running_lock_seconds);
+  if (is_paused($name)) {
+    my $is_safe = space('prepare', $name, $added_max, $lock ? 'locked' : ()) || free_bytes() >= $option{resume};
+    return pause($name, $device) unless $is_safe;
+    resume($name, $device) && $lock or return;
   }
-  # The next inspection of this volume waits for this process.
-  sleep 1 if @of_pods;
+
+  space('withhold', $name, $added_max) if $lock;
+  pause($name, $device) if is_overcommitted($name) && free_bytes() < $option{withhold};
 }
 
-mkdir $paused, 0700;
+# One step of a volume through its states.
+sub update {
+  my ($name, $device, $free, $count) = @_;
+  # The mounts of volume-space.pl have no writers.
+  my $has_pods = $device && grep { dirname($_) ne $held } mount_points($device);
+  return is_paused($name) && resume($name, $device) unless $has_pods;
+
+  withhold($name, $device, $free, $count) if $count && is_overcommitted($name) && !is_paused($name);
+  my $is_inspected = $free < $option{ is_paused($name) ? 'cow_resume' : 'cow_pause' };
+  if ($is_inspected && needs_free_space($name)) { pause($name, $device) }
+  elsif (is_paused($name) && !is_overcommitted($name)) { resume($name, $device) }
+  elsif (is_paused($name)) { withhold($name, $device, free_bytes(), max(1, $count)) }
+
+  # The next step waits for this process.
+  sleep 1 if $is_inspected || is_paused($name) || is_overcommitted($name);
+}
+
+my $is_signalled = 0;
+$SIG{USR1} = sub { $is_signalled = 1 };
 open(my $ready, '>&=', 3) or die "descriptor 3: $!\n";
-syswrite($ready, "ready\n");
+my $is_ready = eval { mount_markers(); 1 };
+syswrite($ready, $is_ready ? "ready\n" : $@);
 close $ready;
+exit 1 unless $is_ready;
+
 # Each volume is handled by a child process, since freezing one may take long.
 my %children;
 my $no_hang = 1;
+my $threshold = max($option{cow_pause}, $option{withhold});
 while (defined(my $free = free_bytes())) {
   delete @children{grep { waitpid($children{$_}, $no_hang) != 0 } keys %children};
-  my @names = (names_in($paused), $free < $withhold ? grep { is_overcommitted($_) } names_in("$volumes.held") : ());
-  my %devices = $free < $pause || @names ? devices() : ();
-  for my $name (@names, $free < $pause ? keys %devices : ()) {
+  my $is_low = $is_signalled || $free < $option{withhold};
+  $is_signalled = 0;
+  my @overcommitted = $is_low ? grep { is_overcommitted($_) } names_in($held) : ();
+  my @names = (names_in($paused), @overcommitted);
+  my %devices = $free < $option{cow_pause} || @names ? devices() : ();
+  for my $name (@names, $free < $option{cow_pause} ? keys %devices : ()) {
     next if $children{$name};
     my $child = fork // next;
     if ($child == 0) {
-      update($name, $devices{$name}, $free);
+      update($name, $devices{$name}, $free, scalar @overcommitted);
       exit 0;
     }
     $children{$name} = $child;
   }
   my $interval = $free < $threshold ? $interval_max : ($free - $threshold) / $write_rate;
-  select(undef, undef, undef, $interval < $interval_min ? $interval_min : $interval > $interval_max ? $interval_max : $interval);
+  select(undef, undef, undef, max($interval_min, min($interval_max, $interval)));
 }

@@ -1,12 +1,14 @@
 # Controls how much of a volume is allocated on the node's disk. FILE holds the volume's ext4 and may be sparse. Run it under FILE's
-# lock.
-#   volume-space.pl mount FILE HELD BYTES FALLOCATE OPTIONS TARGET    mounts it with BYTES free
-#   volume-space.pl lend FILE HELD BYTES FALLOCATE MAX [trim]         while mounted: makes BYTES free, all of them allocated, adding at
-#                                                                    most MAX, however much is written meanwhile
-#   volume-space.pl overcommit FILE HELD BYTES FALLOCATE MAX [trim]   while mounted: makes everything free, and allocates BYTES of it
-#   volume-space.pl withhold FILE HELD BYTES FALLOCATE                ends overcommitment with the space that FILE has; BYTES at least
-#   volume-space.pl release FILE HELD BYTES FALLOCATE                 once unused; its files and BYTES stay allocated for the next mount
-# `trim` first erases the data of deleted files. FALLOCATE: the syscall number on this host.
+# lock. src/storage/local/README.md has the states.
+#   volume-space.pl COMMAND FILE HELD BYTES FALLOCATE, followed by:
+#   mount       OPTIONS TARGET    mounts it with BYTES free
+#   lend        MAX LOW [trim]    makes BYTES free, all of them allocated, adding at most MAX, however much is written meanwhile
+#   overcommit  MAX LOW [trim]    makes everything free, and allocates BYTES of it, adding at most MAX
+#   withhold    [MAX]             ends overcommitment with the space that FILE has and at most MAX more; BYTES free if that suffices
+#   prepare     MAX [locked]      while frozen, also without the lock: allocates its files. Fails if `withhold` would
+#   release                       once unused; its files and BYTES stay allocated for the next mount
+# `trim` first erases the data of deleted files. Nothing is overcommitted or trimmed with less than LOW bytes free on the disk.
+# FALLOCATE: the syscall number on this host.
 #
 # All unallocated blocks belong to HELD, a balloon file in the volume, so the kernel gives them to no writer. Whatever fills the disk
 # and whichever process dies, writers get ENOSPC and no write fails below the file system. HELD is unlinked, and its own mount keeps it
@@ -15,12 +17,13 @@
 # The exception is an overcommitted volume, which disk-guard.pl watches. HELD's sticky bit marks it, and so ends with the mount.
 use strict;
 use warnings;
-use Errno qw(EBUSY ENOSPC);
+use Errno qw(EBUSY ENOSPC EOPNOTSUPP);
 use Fcntl qw(:DEFAULT :flock S_IRUSR S_ISVTX S_IWUSR);
 use File::Basename qw(basename dirname);
 
 my $FALLOC_FL_KEEP_SIZE = 1;
 my $FALLOC_FL_PUNCH_HOLE = 2;
+my $FIEMAP_EXTENT_UNWRITTEN = 0x800;
 my $FIFREEZE = 0xC0045877;
 my $FITHAW = 0xC0045878;
 my $FMR_OF_SPECIAL_OWNER = 0x10;
@@ -30,15 +33,19 @@ my $FS_IOC_GETFSMAP = 0xC0C0583B;
 
 my ($command, $file, $held, $bytes, $fallocate, @rest) = @ARGV;
 my ($options, $target) = $command eq 'mount' ? @rest : ();
-my ($max_added, $first_step) = $command eq 'lend' || $command eq 'overcommit' ? @rest : (0);
+my ($max_added, $low) = ((grep { /^\d+$/ } @rest), 0, 0);
+my %flags = map { $_ => 1 } @rest;
 my $block = 4096;
 my $gibibyte = 1 << 30;
 # The error of computing FILE's allocated free space from totals, which include the disk's own metadata.
 my $tolerance = 16 << 20;
+# With less free space, another program is taking whatever the disk gets.
+my $full_bytes = 64 << 20;
 # A trim pauses writes for this long at a time, after the flush.
 my $freeze_seconds = 0.1;
 # Where the volume is briefly mounted, to create HELD.
 my $root = "$held.fs";
+my $paused = dirname($file) . '.paused/' . basename($file);
 
 sub run { system(@_) == 0 or exit 1 }
 
@@ -62,20 +69,20 @@ sub reserve {
   return 1;
 }
 
-# [offset in the file, offset in the volume, length] of each extent between two bytes of a file.
+# [offset in the file, offset in its file system, length, flags] of each extent between two bytes of a file.
 sub extents {
   my ($of, $from, $to) = @_;
   my ($count, @found) = (256);
   while ($from < $to) {
     my $request = pack('QQLLLL', $from, $to - $from, 0, 0, $count, 0) . "\0" x (56 * $count);
-    ioctl($of, $FS_IOC_FIEMAP, $request) or die "extents of $held: $!\n";
+    ioctl($of, $FS_IOC_FIEMAP, $request) or die "extents: $!\n";
     my $mapped = (unpack('QQLLLL', $request))[3];
     last if $mapped == 0;
     for my $each (0 .. $mapped - 1) {
-      my ($logical, $physical, $length) = unpack('QQQ', substr($request, 32 + 56 * $each, 24));
+      my ($logical, $physical, $length, $flags) = unpack('QQQ x16 L', substr($request, 32 + 56 * $each, 56));
       my $before = $logical < $from ? $from - $logical : 0;
       $length = $to - $logical if $logical + $length > $to;
-      push @found, [$logical + $before, $physical + $before, $length - $before];
+      push @found, [$logical + $before, $physical + $before, $length - $before, $flags];
       $from = $logical + $length;
     }
   }
@@ -104,6 +111,7 @@ sub space_of {
 }
 
 sub free_bytes { (space_of($held))[0] }
+sub disk_free { (space_of(dirname($file)))[1] }
 
 sub device_of { basename(readlink('/sys/dev/block/' . number_of((stat $_[0])[0]))) }
 
@@ -142,7 +150,7 @@ sub give {
     reserve($image, $physical, $length) or return 0;
     truncate($balloon, $logical) or die "truncate: $!\n";
   }
-  # An interrupted trim of release 1.2.0 leaves a hole.
+  # A hole in HELD has no extent.
   truncate($balloon, $after) or die "truncate: $!\n";
   return 1;
 }
@@ -160,6 +168,62 @@ sub return_to_disk {
   allocate($image, $FALLOC_FL_KEEP_SIZE | $FALLOC_FL_PUNCH_HOLE, $_->[1], $_->[2]) or die "punch: $!\n" for @extents;
 }
 
+# A range is [offset in the volume, length].
+sub ranges_of { map { [@$_[1, 2]] } extents($_[0], 0, -s $_[0]) }
+
+# The ranges of the volume that lie in none of these.
+sub outside {
+  my ($at, @found) = (0);
+  for (sort { $a->[0] <=> $b->[0] } @_, [volume_bytes(), 0]) {
+    push @found, [$at, $_->[0] - $at] if $_->[0] > $at;
+    $at = max($at, $_->[0] + $_->[1]);
+  }
+  return @found;
+}
+
+sub pieces {
+  my ($size, @found) = shift;
+  for (@_) {
+    for (my ($at, $end) = ($_->[0], $_->[0] + $_->[1]); $at < $end; $at += $size) { push @found, [$at, min($size, $end - $at)] }
+  }
+  return @found;
+}
+
+# The ranges that the disk has allocated. None if it does not tell, as for a replicated volume or on a tmpfs.
+sub stored_ranges {
+  my ($image, @found) = @_;
+  for my $piece (pieces($gibibyte, [0, volume_bytes()])) {
+    my @extents = eval { extents($image, $piece->[0], $piece->[0] + $piece->[1]) };
+    if ($@) { $! == EOPNOTSUPP ? return : die $@ }
+    # A file may have millions, most of them adjacent.
+    for (@extents) {
+      if (@found && $found[-1][0] + $found[-1][1] == $_->[0]) { $found[-1][1] += $_->[2] }
+      else { push @found, [@$_[0, 2]] }
+    }
+  }
+  return @found;
+}
+
+# Allocates ranges on a full disk, at the expense of allocated ranges that nothing uses. Another program may take whatever the disk gets,
+# so it gets little at a time. False when they are used up.
+sub exchange {
+  my ($image, $unused, @wanted) = @_;
+  for (pieces(1 << 20, @wanted)) {
+    until (allocate($image, $FALLOC_FL_KEEP_SIZE, @$_)) {
+      $! == ENOSPC or die "$file: $!\n";
+      return_to_disk($image, [0, @{ $unused->() // return 0 }]);
+    }
+  }
+  return 1;
+}
+
+# Returns a function that hands out the allocated parts of some ranges, piece by piece.
+sub stored_pieces {
+  my ($stored, @ranges) = @_;
+  my @pieces = pieces(2 << 20, outside(outside(@$stored), outside(@ranges)));
+  return sub { pop @pieces };
+}
+
 # Allocates everything except HELD's blocks, including the holes of a sparse copy. False when the disk is full.
 sub fill {
   my ($image, $balloon) = @_;
@@ -170,12 +234,8 @@ sub fill {
     return 0;
   }
 
-  my $at = 0;
-  for (sort { $a->[1] <=> $b->[1] } extents($balloon, 0, -s $balloon)) {
-    reserve($image, $at, $_->[1] - $at) or return 0;
-    $at = $_->[1] + $_->[2];
-  }
-  return reserve($image, $at, volume_bytes() - $at);
+  reserve($image, @$_) or return 0 for outside(ranges_of($balloon));
+  return 1;
 }
 
 # [offset, length] of the next free extents from an offset on, and the offset after the last extent seen; undefined at the end.
@@ -196,6 +256,19 @@ sub free_extents {
   return ($entries == $count ? $next : undef, @free);
 }
 
+sub free_ranges {
+  my ($balloon) = @_;
+  my ($from, @found) = (0);
+  while (defined $from && $from < volume_bytes()) {
+    ($from, my @free) = free_extents($balloon, $from);
+    push @found, @free;
+  }
+  return @found;
+}
+
+# Free blocks stay free only that long.
+sub demand_frozen { die "another program has thawed $file\n" if ioctl($_[0], $FIFREEZE, 0) || $! != EBUSY }
+
 # Erases free blocks from an offset on, until the time is up. Returns where to go on; undefined at the end. Only while frozen.
 sub erase_free {
   my ($image, $balloon, $from) = @_;
@@ -206,7 +279,7 @@ sub erase_free {
     for (@free) {
       for (my ($at, $end) = (max($from, $_->[0]), $_->[0] + $_->[1]); $at < $end;) {
         my $length = min($gibibyte, $end - $at);
-        die "another program has thawed $file\n" if ioctl($balloon, $FIFREEZE, 0) || $! != EBUSY;
+        demand_frozen($balloon);
         return_to_disk($image, [0, $at, $length]);
         $at += $length;
         return $at if $is_late->();
@@ -221,7 +294,6 @@ sub erase_free {
 # discards cannot be turned on again. Whoever thaws a volume first waits for HELD's lock.
 sub trim {
   my ($image, $balloon) = @_;
-  my $paused = dirname($file) . '.paused/' . basename($file);
   local @SIG{qw(HUP INT PIPE TERM)} = ('IGNORE') x 4;
   # Writers go on during this flush, which shortens that of the freeze.
   run('sync', '-f', $held);
@@ -237,20 +309,25 @@ sub trim {
   }
 }
 
-# Empties HELD. Allocates FILE up to a total, which an end of the overcommitment can use even on a full disk.
+# Empties HELD. Allocates FILE up to a total, which an end of the overcommitment can use even on a full disk. Preallocated files come first.
 sub overcommit {
   my ($image, $balloon, $total) = @_;
+  my @stored = stored_ranges($image);
+  my @of_files = @stored ? outside(@stored, ranges_of($balloon), free_ranges($balloon)) : ();
   truncate($balloon, 0) or die "truncate: $!\n" if -s $balloon;
-  for (my ($at, $end) = (0, volume_bytes()); $at < $end && (my $missing = $total - allocated($image)) > 0;) {
-    my $length = min($end - $at, max($tolerance, int($missing / $block) * $block));
-    reserve($image, $at, $length) or die "$file: $!\n";
-    $at += $length;
+
+  for (@of_files, [0, volume_bytes()]) {
+    for (my ($at, $end) = ($_->[0], $_->[0] + $_->[1]); $at < $end && (my $missing = $total - allocated($image)) > 0;) {
+      my $length = min($end - $at, max($tolerance, int($missing / $block) * $block));
+      reserve($image, $at, $length) or die "$file: $!\n";
+      $at += $length;
+    }
   }
 }
 
 # Moves free bytes of an overcommitted volume to HELD. Its limit is lifted step by step, so it holds for writers.
 sub take_limited {
-  my ($image, $balloon, $less) = @_;
+  my ($balloon, $less) = @_;
   my $block_bytes = (space_of($held))[2];
   my ($limit, $reserve) = ('/sys/fs/ext4/' . device_of($held) . '/reserved_clusters', metadata_reserve($block_bytes));
   for (my $excess = int($less / $block) * $block; $excess > 0;) {
@@ -260,7 +337,22 @@ sub take_limited {
     allocate($balloon, 0, -s $balloon, $step);
   }
   set($limit, $reserve / $block_bytes);
+}
+
+# Allocates everything outside HELD, and nothing inside. False when the disk has no space for that.
+sub reallocate {
+  my ($image, $balloon) = @_;
+  if (disk_free() < $full_bytes && (my @stored = stored_ranges($image))) {
+    my @held = ranges_of($balloon);
+    my @free = free_ranges($balloon);
+    # First the blocks that files have, then those that the page cache will be written to.
+    my @wanted = (outside(@stored, @held, @free), outside(@stored, @held, outside(@free)));
+    exchange($image, stored_pieces(\@stored, @held), @wanted) or return 0;
+    return_to_disk($image, extents($balloon, 0, -s $balloon));
+    return 1;
+  }
   return_to_disk($image, extents($balloon, 0, -s $balloon));
+  return fill($image, $balloon);
 }
 
 # Leaves at most some bytes free, and allocates everything outside HELD, with FILE taking at most a total.
@@ -271,14 +363,32 @@ sub end_overcommitment {
   my $held_min = volume_bytes() - ($total + $dirty + $tolerance);
 
   # Another program may take the space that the volume has just returned, so each further attempt leaves less.
-  for my $part (1, 1 / 4, 0) {
+  for my $part (disk_free() < $full_bytes ? 0 : (1, 1 / 4, 0)) {
     my $free = unlimited_free();
-    my $kept = max(0, min($wanted, $free - max(0, $held_min - (-s $balloon)))) * $part;
-    take_limited($image, $balloon, $free - $kept);
-    next if (-s $balloon) + $tolerance < $held_min;
-    return mark_overcommitted($balloon, 0) if fill($image, $balloon);
+    my $most = $free - max(0, $held_min - (-s $balloon));
+    last if $most < -$tolerance;
+
+    my $kept = max(0, min($wanted, $most));
+    take_limited($balloon, $free - $kept * $part);
+    next if (-s $balloon) + $tolerance < $held_min || !reallocate($image, $balloon);
+    # Writers get what the other program leaves.
+    give($image, $balloon, int($kept / $block) * $block) if $part == 0;
+    return mark_overcommitted($balloon, 0);
   }
   die "$file: its files have more blocks than the disk has space for\n";
+}
+
+# A thaw lets writers into the blocks of their files at once. With FILE's lock, the free blocks can make room for those.
+sub prepare {
+  my ($image, $balloon) = @_;
+  spare_bytes($image) + (-s $balloon) + $max_added >= $tolerance or die "$file: its files have more blocks than the disk has space for\n";
+  my @stored = stored_ranges($image) or return;
+
+  flock($balloon, LOCK_EX) or die "lock: $!\n";
+  demand_frozen($balloon);
+  my @unused = (ranges_of($balloon), free_ranges($balloon));
+  my $next = stored_pieces(\@stored, $flags{locked} ? @unused : ());
+  exchange($image, sub { demand_frozen($balloon); $next->() }, outside(@stored, @unused)) or die "$file: the disk is full\n";
 }
 
 sub opened {
@@ -292,6 +402,36 @@ sub leave_root {
   return unless -d $root;
   run('umount', $root) if (stat $root)[0] != (stat dirname($held))[0];
   rmdir $root;
+}
+
+sub make_root {
+  leave_root();
+  mkdir $root, 0700;
+  return $root;
+}
+
+# Also true while only a container's mount namespace has the volume.
+sub is_attached {
+  open(my $devices, '-|', 'losetup', '--associated', $file) or die "losetup: $!\n";
+  my @found = <$devices>;
+  return !close $devices || @found;
+}
+
+# Frees the blocks that files below a directory have preallocated but never written. Their content stays, if nothing else uses the volume.
+sub free_preallocated {
+  my @paths = @_;
+  while (defined(my $path = pop @paths)) {
+    my ($size, $accessed, $modified) = (lstat $path)[7, 8, 9];
+    if (-d _ && opendir(my $directory, $path)) { push @paths, map { "$path/$_" } grep { !/^\.\.?\z/ } readdir $directory }
+    # An immutable file keeps them.
+    next unless -f _ && sysopen(my $handle, $path, O_RDWR | O_NOFOLLOW);
+    my @unwritten = grep { $_->[3] & $FIEMAP_EXTENT_UNWRITTEN } extents($handle, 0, $size + volume_bytes()) or next;
+
+    allocate($handle, $FALLOC_FL_KEEP_SIZE | $FALLOC_FL_PUNCH_HOLE, @$_[0, 2]) or die "$path: $!\n" for @unwritten;
+    # That leaves those beyond its end.
+    truncate($handle, $size) or die "$path: $!\n";
+    utime($accessed, $modified, $handle);
+  }
 }
 
 # Otherwise fstrim, and zeros that ext4 writes, would deallocate space that the volume may write to.
@@ -317,10 +457,10 @@ sub hold {
   # filled.
   my $missing = (-s $image) - allocated($image);
   my $has_holes = $missing > (16 << 20) || !reserve($image, 0, -s $image);
+  my $is_unused = !$is_held && !is_attached();
   my $take_all = sub { allocate($_[0], 0, -s $_[0], -s $image) if $has_holes };
   if (!$is_held) {
-    leave_root();
-    mkdir $root, 0700;
+    make_root();
     open(my $point, '>', $held) or die "$held: $!\n";
     close $point;
     run('mount', '-t', 'ext4', '-o', $options, $file, $root);
@@ -340,6 +480,14 @@ sub hold {
   $take_all->($balloon);
   if (!(fill($image, $balloon) && give($image, $balloon, $bytes))) {
     return_to_disk($image, extents($balloon, 0, -s $balloon));
+    if (!fill($image, $balloon) && $is_unused) {
+      run('mount', '-t', 'ext4', '-o', $options, $file, make_root());
+      free_preallocated($root);
+      run('sync', '-f', $root);
+      leave_root();
+      $take_all->($balloon);
+      return_to_disk($image, extents($balloon, 0, -s $balloon));
+    }
     if (!fill($image, $balloon)) {
       my $why = $!;
       close $balloon;
@@ -371,14 +519,18 @@ sub adjust {
   my ($image, $balloon) = (opened($file), opened($held));
   my $before = allocated($image);
   if ($command eq 'withhold') {
-    end_overcommitment($image, $balloon, max($bytes, spare_bytes($image) / 2), $before) if -k $balloon;
+    end_overcommitment($image, $balloon, max($bytes, spare_bytes($image) / 2), $before + $max_added) if -k $balloon;
     return;
   }
+  return prepare($image, $balloon) if $command eq 'prepare';
 
-  my $is_trim = ($first_step // '') eq 'trim';
+  # The guard may have acted while this waited for the lock.
+  my $overcommits = $flags{trim} || $command eq 'overcommit';
+  return if $command ne 'release' && (-d $paused || ($overcommits && (space_of(dirname($file)))[0] < $low));
+
   my $added = $command eq 'overcommit' ? min($bytes - spare_bytes($image), $max_added) : $max_added;
-  mark_overcommitted($balloon, 1) if $is_trim || $command eq 'overcommit';
-  trim($image, $balloon) if $is_trim;
+  mark_overcommitted($balloon, 1) if $overcommits;
+  trim($image, $balloon) if $flags{trim};
 
   if ($command eq 'overcommit') { overcommit($image, $balloon, $before + $added) }
   elsif (!-k $balloon) { change($image, $balloon) }

@@ -4,7 +4,6 @@ import { parseConfig } from '../../../../src/config/linux/load.ts';
 import { bytesToFree } from '../../../../src/images/garbage.ts';
 import { collectionFloors, shareDisk } from '../../../../src/machinery/nodes/disk-shares.ts';
 import { relievedUnits } from '../../../../src/machinery/settings/eviction.ts';
-import { resumeBytesOf } from '../../../../src/storage/local/disk-guard.ts';
 import { firstSpare } from '../../../../src/storage/local/space-shares.ts';
 import { trashFloor } from '../../../../src/storage/local/trash-space.ts';
 import { installedAgentOptions } from '../../../support/installed-defaults.ts';
@@ -18,7 +17,7 @@ test('an installed node shares out a disk of 50 GiB as the manual says', () => {
   const percents = Object.entries(shares).map(([name, bytes]) => [name, Math.round((bytes / (50 * gib)) * 1e4) / 100]);
   assert.equal(Object.fromEntries(percents), {
     ...{ trash: 10, imageCache: 6.5, volumes: 6, replicas: 5.75, pulls: 5.25, pressure: 5, daemon: 1 },
-    ...{ volumeBytesMax: 95, historyBytesMax: 5 },
+    ...{ volumeBytesMax: 95, historyBytesMax: 5, volumeRoom: 5, cowPause: 5, cowResume: 7.5 },
   });
 });
 
@@ -63,7 +62,7 @@ test('by default, volumes can fill 90 % of every disk from 20 GiB up, and nothin
   for (const capacity of capacities(19 * gib, 2 ** 50))
     for (const only of [undefined, 'nodefs', 'imagefs'] as const) {
       const { volumeBytesMax, historyBytesMax: _, ...floors } = shareDisk(capacity, { ...options, only });
-      const stopsVolumes = Math.max(floors.volumes, floors.replicas, resumeBytesOf(capacity));
+      const stopsVolumes = Math.max(floors.volumes, floors.replicas, floors.cowResume);
       assert.ok(stopsVolumes <= capacity / 10 && volumeBytesMax >= capacity * 0.9, `${capacity}`);
 
       const collected = bytesToFree({ capacityBytes: capacity, availableBytes: 0 }, options.imageGarbage!);

@@ -1,12 +1,13 @@
 /** Which volumes are overcommitted, and what each may take. */
 import * as assert from 'uvu/assert';
-import { type PlannedVolume, planSpace, roomMinOf } from '../../../../src/storage/local/overcommitment.ts';
+import { shareDisk } from '../../../../src/machinery/nodes/disk-shares.ts';
+import { type PlannedVolume, planSpace } from '../../../../src/storage/local/overcommitment.ts';
 import { suite } from '../../../support/uvu.ts';
 
 const test = suite('overcommitment');
 const gib = 2 ** 30;
 const capacity = 200 * gib;
-const low = roomMinOf(capacity);
+const low = shareDisk(capacity).volumeRoom;
 const withheld: PlannedVolume = { spare: gib, held: 99 * gib, isOvercommitted: false, mayOvercommit: true };
 const overcommitted: PlannedVolume = { ...withheld, isOvercommitted: true };
 
@@ -29,8 +30,9 @@ test('a volume that fits into its share is fully allocated, and stays so during 
   assert.equal(planOf(100 * gib, allocated, true).adjustment, { command: 'lend', spare, added: 0, trims: true });
 });
 
-test('overcommitment ends on a low disk, and begins again only with more room', () => {
-  assert.is(planOf(low - 2 * gib, overcommitted).adjustment?.command, 'lend');
+test('on a low disk an overcommitted volume is left to the guard, and overcommitment begins again only with more room', () => {
+  const { hasRoom, adjustment } = planOf(low - 2 * gib, overcommitted);
+  assert.equal([hasRoom, adjustment], [false, undefined]);
   assert.equal([planOf(low, overcommitted).hasRoom, planOf(low, withheld).hasRoom], [true, false]);
   assert.is(planOf(2 * low, withheld).adjustment?.command, 'overcommit');
 });
