@@ -7,6 +7,7 @@ import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
 import { sync } from '../../lib/files/sync.ts';
+import { diskSectorBytes } from './page-cache.ts';
 import { ignoreMissing, sizeOf } from './volume-files.ts';
 
 export interface BlankFileSystemsOptions {
@@ -16,6 +17,8 @@ export interface BlankFileSystemsOptions {
 }
 
 const sizesMax = 16;
+/** With blocks of 4 KiB, a smaller file system would get no journal, or little besides it. */
+const largeBlocksBytesMin = 32 << 20;
 const timeoutMs = 10 * 60_000;
 /** World-writable, like an emptyDir, and without lost+found: databases refuse a non-empty directory. */
 const newRoot = 'rmdir lost+found\nset_inode_field / mode 040777\n';
@@ -43,6 +46,8 @@ export class BlankFileSystems {
     await rm(unfinished, { force: true });
     await executor.check('truncate', ['--size', String(bytes), unfinished]);
     const options = ['-q', '-F', '-m', '0', '-E', 'nodiscard,assume_storage_prezeroed=1'];
+    // Direct I/O needs blocks as large as the disk's sectors. Below 512 MiB, mkfs chooses 1 KiB.
+    if (bytes >= largeBlocksBytesMin && (await diskSectorBytes(unfinished)) === 4_096) options.push('-b', '4096');
     await executor.check('mkfs.ext4', [...options, unfinished], { timeoutMs });
     await executor.check('debugfs', ['-w', '-f', '-', unfinished], { stdin: newRoot });
     await sync(unfinished);

@@ -1,5 +1,5 @@
 /**
- * Sets up the loop devices of volumes so that their page cache gets no pod OOM-killed. docs/adr/0108-direct-io.md has the
+ * Sets up the loop devices of volumes so that their page cache gets no pod OOM-killed, and hides no failed write. docs/adr/0108-direct-io.md has the
  * experiments.
  */
 
@@ -16,6 +16,7 @@ import { mirrorSource } from '../replication/process/served-file.ts';
 import { blockBytesOf } from './file-system-check.ts';
 
 const ext4Type = 0xef53;
+const pageKiB = '4';
 
 /**
  * `mount -o loop` takes the device that the file already has. Detaching an open device only makes the kernel do so after its last
@@ -37,7 +38,7 @@ const withDeviceScript = `
  */
 export async function withDeviceForDisk(file: string): Promise<string[]> {
   if (isReplicated(file)) return [];
-  const diskBytes = Number((await diskSetting(file, 'logical_block_size')) ?? sectorBytes);
+  const diskBytes = await diskSectorBytes(file);
   const bytes = diskBytes > (await blockBytesOf(file)) ? sectorBytes : diskBytes;
   const isStable = await needsStableWrites(file);
   if (bytes === sectorBytes && !isStable) return [];
@@ -48,6 +49,21 @@ export async function withDeviceForDisk(file: string): Promise<string[]> {
 export async function limitPageCache(executor: Pick<Executor, 'check' | 'run'>, file: string, logger: Logger): Promise<void> {
   devicesOf(file).forEach(throttleWriters);
   await useDirectIo(executor, file, logger);
+
+  const isCow = !isReplicated(file) && (await cowFileSystemOf(file)) !== undefined;
+  for (const device of devicesOf(file)) limitRequests(device, isCow && attributeOf(device, 'loop/dio') !== '1');
+}
+
+/**
+ * A full copy-on-write disk can cut a buffered write short, which Linux 6.12 acknowledges as complete. A single page is written whole or
+ * not at all. A device keeps the limit for its next user. Kernels with larger pages refuse it.
+ */
+function limitRequests(device: string, toPage: boolean): void {
+  if (toPage === (attributeOf(device, 'queue/max_sectors_kb') === pageKiB)) return;
+
+  const kibibytes = toPage ? pageKiB : attributeOf(device, 'queue/max_hw_sectors_kb');
+  const setting = `/sys/block/${device}/queue/max_sectors_kb`;
+  tolerating(['EINVAL', 'EROFS', 'EACCES'], () => writeFileSync(setting, kibibytes, { flag: 'r+' }));
 }
 
 /**
@@ -85,6 +101,9 @@ const needsStableWrites = async (file: string): Promise<boolean> =>
 
 /** The page cache of a raw block volume's device ignores the setting. */
 const hasStableWrites = (device: string): boolean => isMounted(device) && attributeOf(device, 'queue/stable_writes') === '1';
+
+export const diskSectorBytes = async (file: string): Promise<number> =>
+  Number((await diskSetting(file, 'logical_block_size')) ?? sectorBytes);
 
 /** Undefined on btrfs, which has no device of its own, and accepts any sector size. A partition has its disk's queue. */
 async function diskSetting(file: string, name: string): Promise<string | undefined> {

@@ -92,6 +92,30 @@ test('on sectors of 4 KiB, a raw block volume keeps its sectors, and a volume wi
     { sectorBytes: 4_096 },
   ));
 
+test('on sectors of 4 KiB, a small volume gets direct I/O, and a buffered one that reflinks may share writes single pages', () =>
+  TestDisk.with(
+    'xfs',
+    'defaults',
+    async (on) => {
+      const writesPages = (file: string) => devicesOf(file).map((device) => attributeOf(device, 'queue/max_sectors_kb') === '4');
+      await on.disk.make('block.raw', mebibyte);
+      await on.mount('block.raw');
+      assert.equal([modesOf(on.fileOf('block.raw')), writesPages(on.fileOf('block.raw'))], [['0'], [true]]);
+      const [device] = devicesOf(on.fileOf('block.raw'));
+      await on.unmountAll();
+
+      try {
+        await on.disk.make('small', 32 * mebibyte);
+        await on.mount('small');
+        assert.equal([modesOf(on.fileOf('small')), writesPages(on.fileOf('small'))], [['1'], [false]]);
+      } finally {
+        // Another test may have got the device first.
+        writeFileSync(`/sys/block/${device}/queue/max_sectors_kb`, attributeOf(device!, 'queue/max_hw_sectors_kb'));
+      }
+    },
+    { sectorBytes: 4_096 },
+  ));
+
 test('on a disk that needs stable pages, a volume keeps its pages stable, and a raw one stays buffered', () =>
   TestDisk.with('ext4', 'defaults', async (on) => {
     const settingOf = (device: string) => `/sys/block/${basename(device)}/queue/stable_writes`;

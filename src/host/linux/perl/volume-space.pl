@@ -480,7 +480,7 @@ sub hold {
   $take_all->($balloon);
   if (!(fill($image, $balloon) && give($image, $balloon, $bytes))) {
     return_to_disk($image, extents($balloon, 0, -s $balloon));
-    if (!fill($image, $balloon) && $is_unused) {
+    if (!fill($image, $balloon) && $! == ENOSPC && $is_unused) {
       run('mount', '-t', 'ext4', '-o', $options, $file, make_root());
       free_preallocated($root);
       run('sync', '-f', $root);
