@@ -164,6 +164,10 @@ for (const type of ['ext4', 'xfs'] as const) {
         assert.is((await examineVolumeDisk(on.root))[0]?.state, 'problem');
       }
       await written;
+      await until(
+        'the tmpfs of its marker is gone',
+        () => statSync(join(on.root, 'volumes.paused')).dev === statSync(on.root).dev,
+      );
       await assertStored(on, new Map([[file, data]]));
     }),
   );
@@ -201,7 +205,6 @@ for (const type of ['ext4', 'xfs'] as const) {
       const markers = join(on.root, 'volumes.paused');
       const guard = new DetachedProcess({ executor: on.executor, file: join(on.root, 'volumes.guard.json') });
       await guard.end('SIGKILL');
-      run('umount', markers);
       mkdirSync(join(markers, 'db.ext4'));
       run('fsfreeze', '--freeze', point);
       on.fill(lowBytes);

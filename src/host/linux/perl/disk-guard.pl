@@ -10,7 +10,7 @@
 # SIGUSR1 says that the disk is low, although it has more than `withhold`.
 use strict;
 use warnings;
-use Errno qw(EBUSY EINVAL);
+use Errno qw(EBUSY EEXIST EINVAL);
 use Fcntl qw(F_SETFD LOCK_EX);
 use File::Basename qw(basename dirname);
 
@@ -77,16 +77,19 @@ sub open_on {
   return;
 }
 
+sub has_tmpfs { -d $paused && (stat _)[0] != (stat dirname($paused))[0] }
+
 # Puts the markers on a tmpfs, so that a pause needs no block of the disk. Takes over those that a guard of 1.3.0 has left on the disk.
 sub mount_markers {
-  mkdir $paused, 0700;
-  chdir $paused or die "$paused: $!\n";
-  if ((stat '.')[0] == (stat '..')[0]) {
-    system('mount', '-t', 'tmpfs', '-o', 'size=1m,mode=700,nosuid,nodev,noexec', 'tmpfs', $paused) == 0 or die "cannot mount $paused\n";
+  open(my $lock, '<', $volumes) or return;
+  flock($lock, LOCK_EX);
+  return if has_tmpfs() || !chdir $paused;
+
+  if (system('mount', '-t', 'tmpfs', '-o', 'size=1m,mode=700,nosuid,nodev,noexec', 'tmpfs', $paused) == 0) {
     # The working directory is now below the mount.
     mkdir("$paused/$_", 0700) && rmdir for names_in('.');
   }
-  chdir '/' or die "/: $!\n";
+  chdir '/';
 }
 
 sub is_overcommitted { -k "$held/$_[0]" }
@@ -103,7 +106,10 @@ sub needs_free_space {
 sub pause {
   my ($name, $device) = @_;
   my $handle = open_on($device, mount_points($device)) or return;
+  mount_markers();
   my $is_new = mkdir "$paused/$name", 0700;
+  # Without its marker, the volume would never be thawed.
+  return unless is_paused($name);
   # If a capture or a trim has frozen it already, the guard takes that over.
   rmdir "$paused/$name" if !ioctl($handle, $FIFREEZE, 0) && $! != EBUSY && $is_new;
 }
@@ -192,8 +198,10 @@ sub update {
 my $is_signalled = 0;
 $SIG{USR1} = sub { $is_signalled = 1 };
 open(my $ready, '>&=', 3) or die "descriptor 3: $!\n";
-my $is_ready = eval { mount_markers(); 1 };
-syswrite($ready, $is_ready ? "ready\n" : $@);
+my $is_ready = mkdir($paused, 0700) || $! == EEXIST;
+my $why = "$paused: $!\n";
+mount_markers() if names_in($paused);
+syswrite($ready, $is_ready ? "ready\n" : $why);
 close $ready;
 exit 1 unless $is_ready;
 
@@ -207,6 +215,8 @@ while (defined(my $free = free_bytes())) {
   $is_signalled = 0;
   my @overcommitted = $is_low ? grep { is_overcommitted($_) } names_in($held) : ();
   my @names = (names_in($paused), @overcommitted);
+  # The mount would keep the disk from being unmounted.
+  system('umount', '--lazy', $paused) if !@names && !%children && has_tmpfs();
   my %devices = $free < $option{cow_pause} || @names ? devices() : ();
   for my $name (@names, $free < $option{cow_pause} ? keys %devices : ()) {
     next if $children{$name};
