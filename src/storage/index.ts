@@ -32,7 +32,6 @@ export type { HeldLeases } from './replication/leases/held-leases.ts';
 export { pausedVolumes, thawPausedVolumes } from './local/disk-guard.ts';
 export { isReplica, type StoredVolume, storedVolumes, volumesDir } from './local/stored-volumes.ts';
 export { yieldTrashSync } from './local/trash-files.ts';
-export { overcommittedVolumes } from './local/volume-space.ts';
 export { replicationService, replicationSocketIn } from './replication/process/process-calls.ts';
 
 // For `kontiki doctor`.

@@ -1,5 +1,5 @@
 /** Measures and limits the free space of a volume that volume-space.pl has mounted. Synchronous, since the kernel has it all in memory. */
-import { readdirSync, readFileSync, readlinkSync, statfsSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, readlinkSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { majorAndMinor } from '../../host/linux/file-systems/device-number.ts';
 import { tolerating } from '../../lib/errors.ts';
@@ -29,13 +29,6 @@ const tmpfsType = 0x01021994;
 /** `holder`: the mount of its hidden file. Undefined if there is none, which may happen at any moment. */
 export const spaceOf = (file: string, holder: string): VolumeSpace | undefined =>
   tolerating(['ENOENT'], () => measure(file, holder));
-
-/** The handles of the mounted volumes that are overcommitted. `dir`: the directory of their files. */
-export function overcommittedVolumes(dir: string): string[] {
-  const isMarked = (name: string) => (statSync(join(`${dir}.held`, name), { throwIfNoEntry: false })?.mode ?? 0) & stickyBit;
-  const names = tolerating(['ENOENT'], () => readdirSync(`${dir}.held`)) ?? [];
-  return names.filter((name) => name.endsWith('.ext4') && isMarked(name)).map((name) => basename(name, '.ext4'));
-}
 
 function measure(file: string, holder: string): VolumeSpace | undefined {
   const { dev: device, blocks: taken, mode } = statSync(holder);

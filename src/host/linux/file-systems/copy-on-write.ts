@@ -3,7 +3,7 @@
  * enables that where possible (docs/adr/0023-volume-space.md). The ioctls are in copy-on-write.pl.
  */
 
-import { existsSync, statfsSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { destroy } from '../../../lib/removal.ts';
@@ -68,8 +68,6 @@ const notPossible = 3;
 export async function cowFileSystemOf(path: string): Promise<CowFileSystem | undefined> {
   return magicNumbers.get((await statfs(path)).type);
 }
-
-export const isCowSync = (path: string): boolean => magicNumbers.has(statfsSync(path).type);
 
 /** Inspects a file on a `CowFileSystem`. Undefined when it is overwritten in place. */
 export async function cowReason(runner: Runner, file: string): Promise<CowReason | undefined> {

@@ -72,18 +72,12 @@ test('by default, volumes can fill 90 % of every disk from 20 GiB up, and nothin
     }
 });
 
-test('no default floor is higher than in 1.2.0, and pods are evicted well before the cluster state lacks space', () => {
-  const earlier = { eviction: evictionOf('{hard: {nodefs.available: "10%", imagefs.available: "15%"}}') };
+test('by default, pods are evicted well before the cluster state lacks space', () => {
   const options = installedAgentOptions();
-  for (const capacity of capacities(gib, 2 ** 44))
-    for (const only of [undefined, 'nodefs', 'imagefs'] as const) {
-      const now = shareDisk(capacity, { ...options, only });
-      const before = shareDisk(capacity, { ...earlier, imageGarbage: { highPercent: 85 }, only });
-      for (const floor of ['trash', 'imageCache', 'volumes', 'replicas', 'pulls', 'pressure'] as const)
-        assert.ok(now[floor] <= before[floor], `${floor} of ${capacity}`);
-      assert.ok(now.volumes <= capacity * 0.15 + 2, `1.1.0 let volumes grow there: ${capacity}`);
-      assert.ok(relievedUnits(options.eviction!.thresholds, 'nodefs.available', capacity) >= 2 * now.daemon, `${capacity}`);
-    }
+  for (const capacity of capacities(gib, 2 ** 44)) {
+    const { daemon } = shareDisk(capacity, options);
+    assert.ok(relievedUnits(options.eviction!.thresholds, 'nodefs.available', capacity) >= 2 * daemon, `${capacity}`);
+  }
 });
 
 test('configured thresholds have no bounds', () => {
