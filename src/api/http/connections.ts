@@ -19,7 +19,7 @@ export interface ForwardedClient {
   names: readonly string[];
   /** The client's address, as reported by that node. */
   address: string;
-  /** Sets whether the connection waits for that node in an outage. Unset for a node of 1.2.0 or earlier. */
+  /** Sets whether the connection waits for that node in an outage. */
   hold?: ((isHeld: boolean) => void) | undefined;
 }
 

@@ -6,7 +6,7 @@ export interface UploadChunk {
   from: number;
   /** Base64. */
   data: string;
-  /** The size of the whole file. Releases up to 1.2.0 do not send it. */
+  /** The size of the whole file. */
   bytes?: number;
 }
 

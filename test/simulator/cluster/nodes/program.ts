@@ -27,7 +27,7 @@ class SimBinary extends InstalledBinary {
 export function launch(file: string): InstalledBinary {
   if (!existsSync(file)) {
     mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, binaryOf('1.0.0'), { flush: true });
+    writeFileSync(file, binaryOf('2.0.0'), { flush: true });
   }
   if (!headIn(file)) {
     const starts = `${readIfExists(`${file}.starts`) ?? ''}x`;
