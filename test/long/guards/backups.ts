@@ -163,7 +163,7 @@ export const backupGuards: GuardedFile[] = [
   guarded(
     'cluster/backup/node.ts',
     ['unit/cluster/backup/backups'],
-    [['a node that has lost the backup lease prunes', 'await confirm();\n    await destroy(', 'await destroy(']],
+    [['a node that has lost the backup lease prunes', 'await confirm();\n    return destroy(', 'return destroy(']],
   ),
   guarded(
     'backup/image-archive.ts',
