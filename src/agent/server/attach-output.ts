@@ -7,7 +7,7 @@ import type { FrameSocket } from './frame-socket.ts';
 import { isRunEnding, type RunningContainer } from './targets.ts';
 
 /** The output that may wait for one client, and for all. That is more than an ended container leaves. Beyond it the session fails. */
-export const unsentBytesMax = 16 * 1024 * 1024;
+const unsentBytesMax = 16 * 1024 * 1024;
 const allUnsentBytesMax = 8 * unsentBytesMax;
 const checkIntervalMs = 50;
 

@@ -17,6 +17,7 @@ import { test } from '../../support/uvu.ts';
 import { importingCluster } from '../images/importing-cluster.ts';
 import { getText, Session } from './support/agent-client.ts';
 import { AgentLab, image, until } from './support/agent-lab.ts';
+import { attachCases } from './support/attach-cases.ts';
 import { busyboxArchive, dockerArchive } from './support/busybox-archive.ts';
 import { Containerd } from './support/containerd.ts';
 
@@ -132,6 +133,8 @@ test('commands get input and its end, and a terminal', async () => {
   attached.hangUp();
   await until('the log', async () => (await logOf('io')) === 'got this\n');
 });
+
+for (const [title, run] of Object.entries(attachCases)) test(title, () => run(lab));
 
 test('probes, hooks, users, limits and files are as a pod wants them', async () => {
   const main = {

@@ -354,7 +354,9 @@ test("a connection to a pod's address ends well only if its container has not fa
     const script = `nc -l -p 8080 -e sh -c 'echo hello; sleep 1000' & read go; ${end}`;
     await startScript(lab, name, script);
     const connect = () => upgrade(socket(), `/portforward/default/${name}?port=8080&to=pod`).catch(() => undefined);
-    const stream = withExplicitEof((await until('the server', connect)).socket);
+    const { socket: carrier, head } = await until('the server', connect);
+    carrier.unshift(head);
+    const stream = withExplicitEof(carrier);
     assert.is(String(await once(stream, 'data')), 'hello\n');
 
     const ended = once(stream, 'end').then(() => 'EOF', errorCode);

@@ -89,31 +89,32 @@ function feed(input: Writable): () => string {
   };
 }
 
+/** Runs kubectl against the API of one node. */
+function startKubectl(api: number, args: string[], more = {}) {
+  const server = `--server=https://127.0.0.1:${lab.state.peers[api - 1]!.localPort}`;
+  const env = { ...withoutPrograms, ...lab.asAdministrator, HOME: lab.dir, ...more };
+  const child = spawn(kubectlFile(undefined), [server, ...args], { env });
+  const errors = textOf(child.stderr);
+  children.push(child);
+  child.once('close', (code) => failures.push(`kubectl ${args.join(' ')} through peer-${api} ended with ${code}: ${errors()}`));
+  const closed = new Promise((resolve) => child.once('close', resolve));
+  return { input: child.stdin, output: textOf(child.stdout), closed };
+}
+
+const download = (pod: string) => ['get', '--raw', `/api/v1/namespaces/default/pods/${pod}:8080/proxy/cgi-bin/count`];
+
 /** Opens each kind of stream through the API of one node to the pod on another. */
 async function openStreams(api: number, node: number) {
   const pod = `on-${node}`;
   const route = `through peer-${api} to ${pod}`;
-  function kubectl(args: string[], more = {}) {
-    const server = `--server=https://127.0.0.1:${lab.state.peers[api - 1]!.localPort}`;
-    const env = { ...withoutPrograms, ...lab.asAdministrator, HOME: lab.dir, ...more };
-    const child = spawn(kubectlFile(undefined), [server, ...args], { env });
-    const errors = textOf(child.stderr);
-    children.push(child);
-    child.once('close', (code) => failures.push(`kubectl ${args.join(' ')} ${route} ended with ${code}: ${errors()}`));
-    const closed = new Promise((resolve) => child.once('close', resolve));
-    return { input: child.stdin, output: textOf(child.stdout), closed };
-  }
+  const kubectl = (args: string[], more = {}) => startKubectl(api, args, more);
 
   const exec = (script: string, env = {}) => kubectl(['exec', '-i', pod, '-c', 'quiet', '--', 'sh', '-c', script], env);
   const busyExec = exec('cat; exit 7');
   const quietExec = exec('echo first; read line; echo $line; exit 3', { KUBECTL_REMOTE_COMMAND_WEBSOCKETS: 'false' });
   const quietLog = kubectl(['logs', '-f', pod, '-c', 'quiet']);
   const forward = kubectl(['port-forward', pod, ':9000']);
-  const counters = [
-    kubectl(['logs', '-f', pod, '-c', 'main']),
-    kubectl(['attach', pod, '-c', 'main']),
-    kubectl(['get', '--raw', `/api/v1/namespaces/default/pods/${pod}:8080/proxy/cgi-bin/count`]),
-  ];
+  const counters = [kubectl(['logs', '-f', pod, '-c', 'main']), kubectl(['attach', pod, '-c', 'main']), kubectl(download(pod))];
 
   const port = Number(await until(`a port ${route}`, () => /127\.0\.0\.1:(\d+) ->/.exec(forward.output())?.[1]));
   const echoOf = (input: Writable, output: () => string) => ({ output, end: feed(input) });
@@ -176,6 +177,16 @@ test('exec, attach, logs, port-forward and proxy lose no byte and no exit status
     if (isLong) console.log(`${fault} ${nodes}: all streams went on after ${Math.round(performance.now() - healedMs)} ms`);
   }
   await Promise.all(routes.map((route) => route.finish()));
+});
+
+test('a download without a length fails when its pod is killed, in both versions of HTTP and through a worker', async () => {
+  const downloads = [1, worker].flatMap((api) =>
+    [{}, { DISABLE_HTTP2: '1' }].map((env) => startKubectl(api, download('on-1'), env)),
+  );
+  await until('the downloads', () => downloads.every(({ output }) => output()));
+
+  await lab.ok(['delete', 'pod', 'on-1', '--now', '--wait=false']);
+  assert.equal(await Promise.all(downloads.map(({ closed }) => closed)), [1, 1, 1, 1]);
 });
 
 test.run();

@@ -36,6 +36,8 @@ export async function stuckClient(lab: AgentLab, { metadata }: Pod): Promise<Ses
   return session;
 }
 
+/** As in `kubectl run -i`. Otherwise containerd drops the last output of a container that exits. */
+const inputOnce = { stdinOnce: true };
 const longLines = `busybox yes ${'x'.repeat(999)}`;
 
 export const attachCases: Record<string, (lab: AgentLab) => Promise<void>> = {
@@ -52,7 +54,7 @@ export const attachCases: Record<string, (lab: AgentLab) => Promise<void>> = {
   },
 
   async 'a reader that is slow to the end gets the last byte'(lab) {
-    await startScript(lab, 'tail', 'read go; head -c 14000000 /dev/zero; printf end');
+    await startScript(lab, 'tail', 'read go; head -c 14000000 /dev/zero; printf end', inputOnce);
     const session = await attach(lab, 'tail');
     session.slowDown();
     session.input('go\n');
@@ -61,7 +63,10 @@ export const attachCases: Record<string, (lab: AgentLab) => Promise<void>> = {
   },
 
   async 'a stuck reader does not hide the exit, and later gets all that was written'(lab) {
-    const session = await stuckClient(lab, await startScript(lab, 'exits', `read go; ${longLines} & read stop; exit 3`));
+    const session = await stuckClient(
+      lab,
+      await startScript(lab, 'exits', `read go; ${longLines} & read stop; exit 3`, inputOnce),
+    );
     session.input('stop\n');
     assert.is(await exitCodeOf(lab, 'exits'), 3);
 
@@ -86,13 +91,13 @@ export const attachCases: Record<string, (lab: AgentLab) => Promise<void>> = {
 
   async 'a stuck reader that leaves frees the container, and ends its input'(lab) {
     const script = 'read go; head -c 30000000 /dev/zero; cat; exit 5';
-    const session = await stuckClient(lab, await startScript(lab, 'left', script, { stdinOnce: true }));
+    const session = await stuckClient(lab, await startScript(lab, 'left', script, inputOnce));
     session.hangUp();
     assert.is(await exitCodeOf(lab, 'left'), 5);
   },
 
   async 'readers without input leave the input open for another client'(lab) {
-    await startScript(lab, 'watched', 'while sleep 0.1; do echo tick; done & cat >&2', { stdinOnce: true });
+    await startScript(lab, 'watched', 'while sleep 0.1; do echo tick; done & cat >&2', inputOnce);
     for (const _ of [1, 2]) {
       const watcher = await attach(lab, 'watched', 'stdout=true');
       await until('a tick', () => watcher.stdout);

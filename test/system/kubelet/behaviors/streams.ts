@@ -1,11 +1,15 @@
 /** `kubectl exec` and `kubectl attach`: the type, end and completeness of their streams, and their exit status. */
-import { execFile } from 'node:child_process';
+import { execFile, spawn as spawnProcess } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { spawn } from '@lydell/node-pty';
 import { abridged, awaiting, type Behavior, idle, shellPod, type User, until } from './behavior.ts';
 
 const asUser = { securityContext: { runAsUser: 1000 } };
+const inputOnce = { stdin: true, stdinOnce: true };
 const manyLines = Array.from({ length: 200_000 }, (_, index) => `${index}\n`).join('');
 
 const scripts: Record<string, [script: string, input?: string]> = {
@@ -47,17 +51,55 @@ async function answerOf(user: User): Promise<unknown> {
   return [await closed, abridged(output.stdout), output.stderr];
 }
 
+const dumpBytes = 30_000_000;
+const dump = `head -c ${dumpBytes} /dev/urandom | busybox tee /reports/dump; busybox md5sum </reports/dump >&2`;
+
+/** Starts the dump, and reads nothing until that has stalled or is complete. */
+async function stuckReader(user: User, pod: string) {
+  await user.ready(pod);
+  const kubectl = spawnProcess('nsenter', [...user.node.kubectlArgs, 'attach', '--stdin', '--quiet', pod]);
+  kubectl.stdin.write('go\n');
+
+  const file = join(user.dir, 'dump');
+  const sizes: number[] = [];
+  await until('the dump to stall', () => {
+    sizes.unshift(statSync(file, { throwIfNoEntry: false })?.size ?? 0);
+    return sizes[0]! > 200_000 && sizes[0] === sizes[3];
+  });
+  return { kubectl, file, isWriterHeld: sizes[0]! < dumpBytes };
+}
+
+async function slowDumpOf(user: User): Promise<unknown> {
+  const { kubectl, file, isWriterHeld } = await stuckReader(user, 'dumping');
+  const [stdout, stderr] = [buffer(kubectl.stdout), once(kubectl.stderr, 'data')];
+  const closed = once(kubectl, 'close');
+  const [checksum] = String(await stderr).split(' ');
+  user.signal('dumped');
+
+  const received = await stdout;
+  const isWhole = received.equals(readFileSync(file)) && checksum === createHash('md5').update(received).digest('hex');
+  rmSync(file);
+  return { isWriterHeld, isWhole, end: await closed };
+}
+
+/** The container prints a line before kubectl can attach, and another after it. */
+async function earlyOutputOf(user: User): Promise<unknown> {
+  await user.ready('early');
+  await until('the early line', async () => (await user.kubectl(['logs', 'early'])).stdout);
+  return user.kubectl(['attach', '--stdin', '--quiet', 'early'], 'go\n');
+}
+
 export const streams: Behavior = {
   title: 'exec and attach',
   subjects: [
     shellPod('crun', idle, asUser),
     shellPod('runc', idle, asUser, { runtimeClassName: 'with-runc' }),
-    shellPod('input-once', 'md5sum /dev/stdin; exit 3', { ...asUser, stdin: true, stdinOnce: true }),
+    shellPod('input-once', 'md5sum /dev/stdin; exit 3', { ...asUser, ...inputOnce }),
     shellPod('input-open', 'head -n 2', { stdin: true }),
-    shellPod('answering', `read line; seq 20000; printf partial >&2; ${awaiting('answered')}; exit 3`, {
-      stdin: true,
-      stdinOnce: true,
-    }),
+    shellPod('answering', `read line; seq 20000; printf partial >&2; ${awaiting('answered')}; exit 3`, inputOnce),
+    shellPod('early', 'echo early; read go; echo late; sleep 1', inputOnce),
+    shellPod('dumping', `read go; ${dump}; ${awaiting('dumped')}`, inputOnce),
+    shellPod('abandoned', `read go; ${dump}; cat; exit 5`, inputOnce),
   ],
 
   async *run(user) {
@@ -84,6 +126,10 @@ export const streams: Behavior = {
       return user.kubectl(['attach', '--stdin', '--quiet', pod], input);
     };
     yield ['the output of attach', await answerOf(user)];
+    yield ['output from before the attach', await earlyOutputOf(user)];
+    yield ['a dump to a slow reader', await slowDumpOf(user)];
+    (await stuckReader(user, 'abandoned')).kubectl.kill('SIGKILL');
+    yield ['a container whose stuck reader was killed', await user.ended('abandoned')];
     await attach('input-once', manyLines);
     for (const line of ['first\n', 'second\n']) await attach('input-open', line);
     for (const pod of ['input-once', 'input-open']) {
