@@ -161,7 +161,8 @@ if (isLongForm) {
     withHosts('0f24e4e4', async (hosts) => {
       plantStaleData(hosts.stored);
       await hosts.startNodes();
-      await hosts.prints(/./, ['get', 'events', '-A', '--field-selector=reason=ReplicasDiffer', '-o', 'name']);
+      // The resync after the start or the scrub meets it first.
+      await hosts.prints(/ReplicaDifferencesKept|ReplicasDiffer/, ['get', 'events', '-o', 'jsonpath={.items[*].reason}']);
       await hosts.expectPods();
     }));
 }

@@ -72,8 +72,12 @@ test('pending defaults stop the upgrade, whichever release starts it', async () 
   assert.match(stdout + stderr, adoption.join(' '));
   assert.is((await upgrade('start', next, '--yes')).code, 1);
 
-  await node.kontiki('upgrade', 'start', next, '--yes');
-  assert.equal((await report())?.running ?? [], []);
+  // Its command takes the refusal for a change to confirm, so the new binary refuses its installation.
+  await succeeds(node.kontiki('upgrade', 'start', next, '--yes'));
+  await until(hasEnded);
+  const { failure, running } = (await report())!;
+  assert.equal([failure?.what, running], ['refused', []]);
+  assert.match(failure?.detail ?? '', adoption.join(' '));
 });
 
 test('once they are adopted, the node is upgraded and runs a trial pod', async () => {
