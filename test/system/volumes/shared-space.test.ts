@@ -72,7 +72,8 @@ test.after(async () => {
   await stopAgent();
   for (const name of names) await removeTree(pointOf(name), executor);
   await disk.space.release();
-  await removeTree(outside, executor);
+  // The kernel releases the disk's loop device some time after its unmount.
+  await removeTree(outside, executor, { isPrivate: true });
   await executor.close();
 });
 

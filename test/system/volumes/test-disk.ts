@@ -137,7 +137,8 @@ export class TestDisk {
     if (existsSync(this.root)) this.free();
     await this.unmountAll();
     await new DetachedProcess({ executor: this.executor, file: join(this.root, 'volumes.guard.json') }).end();
-    await removeTree(this.#outside, this.executor);
+    // The kernel releases the disk's loop device some time after its unmount.
+    await removeTree(this.#outside, this.executor, { isPrivate: true });
     await this.executor.close();
   }
 }
