@@ -157,6 +157,9 @@ test('a volume whose preallocated files the disk cannot hold is paused before th
     const [greedy = '', other = ''] = await mountNew(on, 2, 3);
     await allocate(greedy, 2 * gibibyte);
     on.fill(100 * mebibyte);
+    await until('the other has its share', () => overcommitted(on) === 1);
+    // It has returned some space.
+    on.fill(90 * mebibyte);
     const paused = () => pausedVolumes(join(on.root, 'volumes'));
     await until('only that one is paused', () => paused().join() === 'v0.ext4' && overcommitted(on) === 1);
     writeFileSync(join(other, 'small'), randomBytes(mebibyte), { flush: true });

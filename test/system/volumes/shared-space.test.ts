@@ -181,8 +181,9 @@ test('writers at full speed share the disk until none can write more', async () 
 });
 
 test('others fill the disk to the last byte while no agent runs: the volumes are not hurt', async () => {
-  rmSync(join(pointOf('one'), 'fill'));
+  // A running agent would return the file's space to the disk, perhaps only after that was filled.
   await stopAgent();
+  rmSync(join(pointOf('one'), 'fill'));
   const outputs = await Promise.all([fill(join(root, 'others')), fill(join(pointOf('one'), 'fill'), 'conv=fsync')]);
   for (const each of outputs) assert.match(each, /No space left on device/);
   assert.ok(freeOf(root) < mebibyte);
