@@ -185,8 +185,10 @@ function serve({ host }: SimProcess, context: ServingContext): ReturnType<typeof
   const server = createServer((request, response) => {
     const gone = new AbortController();
     response.on('close', () => response.writableEnded || gone.abort(new Error('the client disconnected')));
-    const send = (code: number, body: unknown) =>
-      response.writeHead(code, { 'content-type': 'application/json' }).end(JSON.stringify(body));
+    function send(code: number, body: unknown): void {
+      const text = JSON.stringify(body);
+      response.writeHead(code, { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) }).end(text);
+    }
     const { pathname, searchParams: query } = new URL(`http://agent${request.url}`);
     const path = pathname.slice(1).split('/');
     const served =
