@@ -22,4 +22,31 @@ export const differences: readonly Difference[] = [
   removedAlias('joining/public-server', 'kontiki members', 'kontiki member list'),
   removedAlias('joining/node-address', 'kontiki snapshot save', 'kontiki backup create'),
   removedAlias('joining/node-address', 'kontiki snapshot restore', 'kontiki backup restore'),
+  removedAlias('compose/volumes', '...words, file,', "'-f', file, ...words,"),
+  {
+    file: 'compose/daily-use',
+    kind: 'change',
+    reason: 'up after down isolates every project',
+    edit: { file: 'test/system/compose/daily-use.test.ts', from: 'AfterDownAndUp(), false', to: 'AfterDownAndUp(), true' },
+  },
+  {
+    file: 'compose/volumes',
+    kind: 'change',
+    reason: 'up refuses a container of 0.2.0 even if it is unchanged',
+    edit: {
+      file: 'test/system/compose/volumes.test.ts',
+      from: "await ok('up');\n  await ok('up');\n  write({ db: { image: 'db:1', environment",
+      to: "assert.is((await run('up')).code, 1);\n  write({ db: { image: 'db:1', environment",
+    },
+  },
+  {
+    file: 'compose/volumes',
+    kind: 'change',
+    reason: 'a project of 0.2.0 needs --isolate and --force-recreate once',
+    edit: {
+      file: 'test/system/compose/volumes.test.ts',
+      from: "'deployment/db']);\n  await ok('up');\n  assert.equal(await claims()",
+      to: "'deployment/db']);\n  await ok('up', '--isolate', '--force-recreate');\n  assert.equal(await claims()",
+    },
+  },
 ];

@@ -48,7 +48,9 @@ async function project(namespace: string, directory = namespace) {
     writeFileSync(file, JSON.stringify({ services: Object.fromEntries(quick), ...rest }));
   };
   const run = (...words: string[]): Promise<Outcome> =>
-    execute('./kontiki', ['compose', ...words, file, '-n', namespace, '--volume-size', '16Mi'], { env: lab.asAdministrator });
+    execute('./kontiki', ['compose', '-f', file, ...words, '-n', namespace, '--volume-size', '16Mi'], {
+      env: lab.asAdministrator,
+    });
   const ok = async (...words: string[]) => {
     const outcome = await run(...words);
     assert.is(outcome.code, 0, outcome.stderr + outcome.stdout);
