@@ -18,7 +18,7 @@ const ownCalls: Record<string, string> = {
   'agent/pods/containers/linux/compose-options.ts': 'chown',
   'agent/pods/containers/linux/compose-volumes.ts': 'lstat',
   'agent/pods/containers/linux/container-spec.ts': 'chmod chown mkdir rm writeFile',
-  'agent/pods/containers/linux/declared-volumes.ts': 'chmod chown lstat mkdir',
+  'agent/pods/containers/linux/declared-volumes.ts': 'chmod chown lstat mkdir rename',
   'agent/pods/containers/linux/mount-flags.ts': 'readFile realpath',
   'agent/runtime/cdi/cdi-devices.ts': 'access readdir stat readRegular',
   'agent/runtime/host-devices.ts': 'lstat readdir stat',

@@ -114,6 +114,7 @@ Internal annotations on workloads:
   anonymous-volumes-nocopy: [Pod, the anonymous volumes that start empty]
   compose-content: [Pod, "changes with the content that Compose copies into the cluster, which causes a rollout"]
   compose-docker-build: [workload, "its image is built from the files that Docker reads, also by Podman and Buildah"]
+  compose-kept-files: [Service, the former pods of a Compose service whose files its next pods take over]
   compose-standby:
     ["Job, StatefulSet", "the Compose project whose unfinished release keeps an earlier version in this idle workload"]
   compose-standby-of: ["Job, StatefulSet", the workload of that version]

@@ -1,11 +1,13 @@
 /** `kontiki compose stop`, `start` and `restart`. They act on what is deployed, and apply no change of the files. */
 
+import type { KubeObject } from '../machinery/kinds/types.ts';
 import * as r from '../machinery/resources/resources.ts';
 import { refuseUninspected } from './planning/data-in-containers.ts';
 import { awaitPodsGone, containersIn, type Deployed, podsOf } from './project/containers.ts';
-import { labelled, type Made, removeAll, serviceOf, servicesIn, workloadKinds } from './project/project-objects.ts';
+import { finishHandovers, keepFiles } from './project/kept-files.ts';
+import { isPodOf, labelled, type Made, removeAll, serviceOf, servicesIn, workloadKinds } from './project/project-objects.ts';
 import { dependenciesOf, inStartOrder, withRestartedDependents } from './project/start-order.ts';
-import { hasFinished, rerunJob, startWorkload, stopWorkload } from './project/workload-state.ts';
+import { hasFinished, isStopped, rerunJob, startWorkload, stopWorkload } from './project/workload-state.ts';
 import { awaitRollout } from './rollout/rollout.ts';
 import { EngineError, failed, type Session } from './session.ts';
 
@@ -48,6 +50,11 @@ async function workloadsOf(api: Session, { project, services, files }: Deployed)
 async function stopAll(api: Session, project: string, workloads: readonly Made[], limitMs: number): Promise<void> {
   const running = workloads.filter(({ object }) => !hasFinished(object));
   refuseUninspected(running);
+  await keepFiles(
+    api,
+    project,
+    running.map(({ object }) => object),
+  );
   for (const workload of running) await stopWorkload(api, workload);
 
   const services = running.map(({ object }) => serviceOf(object)!);
@@ -62,6 +69,9 @@ async function startAll(api: Session, project: string, workloads: readonly Made[
   const exited = podsBefore
     .filter((pod) => objects.some((object) => serviceOf(object) === serviceOf(pod)))
     .filter((pod) => containersIn(pod).some(({ exitCode }) => exitCode !== undefined));
+
+  const isIdle = (object: KubeObject) => hasFinished(object) || isStopped(object) || exited.some((pod) => isPodOf(pod, object));
+  await keepFiles(api, project, objects.filter(isIdle));
 
   const applied = { podsBefore, formerPods: exited };
   const waiting = { health: false, limitMs };
@@ -89,4 +99,5 @@ async function startAll(api: Session, project: string, workloads: readonly Made[
   if (failures.length > 0) throw failures[0];
 
   await awaitRollout(api, { project, objects, awaitedServices: [] }, applied, waiting);
+  await finishHandovers(api, project);
 }

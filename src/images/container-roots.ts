@@ -15,7 +15,7 @@ import { KeyedMutex } from '../lib/async/keyed-mutex.ts';
 import { ignoring } from '../lib/errors.ts';
 import * as shape from '../lib/files/shape.ts';
 import { ImageError } from './errors.ts';
-import type { RootOptions } from './types.ts';
+import type { MovableRoots, RootOptions } from './types.ts';
 
 export interface RootRecord {
   imageId: string;
@@ -26,7 +26,7 @@ const recordShape = shape.object({ imageId: shape.string, diffIds: shape.list(sh
 
 const optionsBytesMax = 4_095;
 
-export class ContainerRoots {
+export class ContainerRoots implements MovableRoots {
   readonly #dir: string;
   readonly #executor: Executor;
   readonly #records = new Map<string, RootRecord>();
@@ -79,9 +79,10 @@ export class ContainerRoots {
         const filler = readOnly || shown.length === 0 ? [mapping ? '../../empty' : 'empty'] : [];
         const lower = [...shown.toReversed(), ...filler].join(':');
         const own = mapping ? '' : `${name}/`;
+        // With an index, the kernel refuses a kept layer while another mount namespace still holds its last mount.
         const options = readOnly
           ? [`lowerdir=${lower}`, 'ro', 'noexec']
-          : [`lowerdir=${lower}`, `upperdir=${own}upper`, `workdir=${own}work`];
+          : [`lowerdir=${lower}`, `upperdir=${own}upper`, `workdir=${own}work`, 'index=off'];
         if (options.join().length > optionsBytesMax) {
           throw new ImageError('ImagePull', `the image has too many layers to be mounted (${layers.length})`, { containerId });
         }
@@ -125,16 +126,39 @@ export class ContainerRoots {
     return join(this.#containerDir(containerId), 'volumes');
   }
 
+  list(): Promise<string[]> {
+    return readdir(join(this.#dir, 'containers'));
+  }
+
+  move(from: string, to: string): Promise<boolean> {
+    return this.#serializer.run(from, async () => {
+      const dir = this.#containerDir(from);
+      if (!(await exists(dir))) return false;
+
+      await this.#unmount(dir);
+      if (await exists(this.#containerDir(to))) await this.#removeNow(to);
+      await rename(dir, this.#containerDir(to));
+      const record = this.#records.get(from);
+      if (record) this.#records.set(to, record);
+      this.#records.delete(from);
+      return true;
+    });
+  }
+
   async remove(containerId: string): Promise<void> {
     await this.#serializer.run(containerId, () => this.#removeNow(containerId));
   }
 
-  async #removeNow(containerId: string): Promise<void> {
-    const dir = this.#containerDir(containerId);
+  async #unmount(dir: string): Promise<void> {
     const root = join(dir, 'root');
     // An outside process (a shell, a backup) that uses the mount keeps its view, and the path becomes free.
     await unmountBelow(root, this.#executor, { isPrivate: true });
     await this.#unmountLayers(dir);
+  }
+
+  async #removeNow(containerId: string): Promise<void> {
+    const dir = this.#containerDir(containerId);
+    await this.#unmount(dir);
     const toDelete = join(this.#dir, 'tmp', `container-${containerId}`);
     // An earlier removal was interrupted.
     await deleteAll(this.#executor, toDelete);

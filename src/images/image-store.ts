@@ -81,7 +81,7 @@ class Store implements OwnImageStore {
   readonly #dir: string;
   readonly #layers: LayerStore;
   readonly #records: ImageRecords;
-  readonly #roots: ContainerRoots;
+  readonly roots: ContainerRoots;
   readonly #admission: Admission;
   readonly #pulls: Pulls;
   readonly #newPuller: () => Puller;
@@ -95,10 +95,10 @@ class Store implements OwnImageStore {
     this.#dir = join(options.dataDir, 'images');
     this.#layers = new LayerStore({ dir: this.#dir, executor: options.executor });
     this.#records = new ImageRecords(this.#dir, options.logger);
-    this.#roots = new ContainerRoots(this.#dir, options.executor);
+    this.roots = new ContainerRoots(this.#dir, options.executor);
     this.#marks = new ImageMarks(this.#dir, options.logger);
     const stores = { records: this.#records, layers: this.#layers, marks: this.#marks };
-    this.#keeping = new ImageRetention({ ...stores, roots: this.#roots, clock: options.clock });
+    this.#keeping = new ImageRetention({ ...stores, roots: this.roots, clock: options.clock });
     this.#newPuller = options.newPuller ?? pullerProcesses(options.logger);
     const parts = { ...stores, keeping: this.#keeping, downloads: new Downloads() };
     this.#admission = new Admission({ ...parts, space: options.space, clock: options.clock });
@@ -109,9 +109,9 @@ class Store implements OwnImageStore {
   async open(): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     const { areNamesLost } = await this.#records.open();
-    await this.#roots.open();
+    await this.roots.open();
     const known = new Map<string, number>();
-    for (const { diffIds } of this.#roots.records.values()) for (const diffId of diffIds) known.set(diffId, 0);
+    for (const { diffIds } of this.roots.records.values()) for (const diffId of diffIds) known.set(diffId, 0);
     for (const { diffIds, layerBytes } of this.#records.all()) {
       for (const [at, diffId] of diffIds.entries()) known.set(diffId, layerBytes[at] ?? 0);
     }
@@ -233,11 +233,11 @@ class Store implements OwnImageStore {
   }
 
   volumesDir(containerId: string): string {
-    return this.#roots.volumesDir(containerId);
+    return this.roots.volumesDir(containerId);
   }
 
   writableLayer(containerId: string): string {
-    return this.#roots.writableLayer(containerId);
+    return this.roots.writableLayer(containerId);
   }
 
   async mountRoot(containerId: string, image: Image, options: RootOptions = {}): Promise<string> {
@@ -248,7 +248,7 @@ class Store implements OwnImageStore {
     const layers = this.#layers.mountedPaths(diffIds);
     const unpin = this.#layers.pin(diffIds);
     try {
-      return await this.#roots.mount(containerId, { imageId: id, diffIds }, layers, options);
+      return await this.roots.mount(containerId, { imageId: id, diffIds }, layers, options);
     } finally {
       unpin();
       release();
@@ -256,14 +256,14 @@ class Store implements OwnImageStore {
   }
 
   mountedRoot(containerId: string): Promise<string | undefined> {
-    return this.#roots.mounted(containerId);
+    return this.roots.mounted(containerId);
   }
 
   async removeRootsOf(prefix: string): Promise<void> {
-    for (const id of [...this.#roots.records.keys()]) if (id.startsWith(prefix)) await this.#roots.remove(id);
+    for (const id of [...this.roots.records.keys()]) if (id.startsWith(prefix)) await this.roots.remove(id);
   }
 
   async removeRoot(containerId: string): Promise<void> {
-    await this.#roots.remove(containerId);
+    await this.roots.remove(containerId);
   }
 }

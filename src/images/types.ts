@@ -121,6 +121,15 @@ export interface RootOptions {
   mapping?: IdMapping;
 }
 
+export interface MovableRoots {
+  /** By container ID. */
+  readonly records: ReadonlyMap<string, { imageId: string }>;
+  /** All container IDs, also those whose record a power failure has lost. */
+  list(): Promise<string[]>;
+  /** Unmounts a root, and gives its files and its image to another ID, whose own root is removed. False if there is none. */
+  move(from: string, to: string): Promise<boolean>;
+}
+
 export interface ImageStore {
   list(): Promise<Image[]>;
   /** Finds an image by a reference in any form that users write (nginx, nginx:1.25, registry/x@sha256:…) or by id. */
@@ -181,6 +190,8 @@ export interface ImageStore {
   writableLayer(containerId: string): string;
   /** The directory for the image's `VOLUME`s, which is removed with the root. Missing if the runtime creates them. */
   volumesDir?(containerId: string): string;
+  /** Passes a root from one container to the next. Missing if the runtime keeps the roots. */
+  readonly roots?: MovableRoots;
   /** Unmounts the root and removes the writable layer. Idempotent. */
   removeRoot(containerId: string): Promise<void>;
   /** Calls `removeRoot` for every id with this prefix. */

@@ -30,6 +30,7 @@ export class ClusterCache {
   readonly #defaultSpread: readonly DefaultSpread[];
   readonly #servicesAt: Snapshot['servicesAt'];
   readonly #devices: Devices;
+  readonly #servicesWithFiles: Snapshot['servicesWithFiles'];
   #snapshot: Snapshot | undefined;
 
   constructor(
@@ -37,7 +38,9 @@ export class ClusterCache {
     defaultSpread: readonly DefaultSpread[] = [],
     servicesAt: Snapshot['servicesAt'] = () => [],
     devices: Devices = noDevices,
+    servicesWithFiles: Snapshot['servicesWithFiles'] = () => [],
   ) {
+    this.#servicesWithFiles = servicesWithFiles;
     this.#devices = devices;
     this.#storage = storage;
     this.#defaultSpread = defaultSpread;
@@ -142,6 +145,7 @@ export class ClusterCache {
       storage: this.#storage,
       devices: this.#devices,
       servicesAt: this.#servicesAt,
+      servicesWithFiles: this.#servicesWithFiles,
       defaultSpread: this.#defaultSpread,
       domains: new Map(),
     };

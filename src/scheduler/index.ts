@@ -20,6 +20,7 @@ import { fixText } from '../machinery/diagnosis/hints.ts';
 import type { PodDisruptionBudget } from '../machinery/kinds/kind-types.ts';
 import type { Namespace, Node, Pod, Service } from '../machinery/kinds/types.ts';
 import { type Port, portKey, servicePorts } from '../machinery/network/host-ports.ts';
+import { composeKeyOf, keptFilesOf } from '../machinery/pods/compose-kept-files.ts';
 import * as r from '../machinery/resources/resources.ts';
 import { isReason } from '../machinery/values/status.ts';
 import { fittingNodesOf } from '../machinery/volumes/replica-requests.ts';
@@ -67,6 +68,7 @@ export interface SchedulerSettings {
 }
 
 const portIndex = 'machine-port';
+const filesIndex = 'kept-files';
 const schedulerName = 'default-scheduler';
 export const loopName = 'scheduler';
 
@@ -159,7 +161,9 @@ class Scheduler {
     this.devices = new DeviceBinder(options, onChange);
     services.addIndex(portIndex, (service) => servicePorts(service).map(portKey));
     const servicesAt = (port: Port) => services.byIndex(portIndex, portKey(port));
-    this.#cache = new ClusterCache(this.volumes, options.settings?.defaultSpread, servicesAt, this.devices);
+    services.addIndex(filesIndex, (service) => (keptFilesOf(service) ? [composeKeyOf(service)] : []));
+    const servicesWithFiles = (pod: Pod) => services.byIndex(filesIndex, composeKeyOf(pod));
+    this.#cache = new ClusterCache(this.volumes, options.settings?.defaultSpread, servicesAt, this.devices, servicesWithFiles);
     this.#pending = new PendingPods(clock);
     if (options.metrics) options.metrics.queueLengths = () => this.#pending.queueLengths();
     this.#recorder = new EventRecorder({ client, component: schedulerName, clock, logger, signal });

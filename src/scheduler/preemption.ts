@@ -47,7 +47,7 @@ export function preempt(
   const failures = new Map(nodes.map(({ node, failure }) => [node, failure]));
   const ineligible = whyIneligible(needs.pod, cluster, failures);
   if (ineligible) return ineligible;
-  const open = cluster.nodes.filter(({ name }) => failures.get(name)?.unresolvable !== true);
+  const open = cluster.nodes.filter(({ name }) => failures.has(name) && failures.get(name)?.unresolvable !== true);
   const checks = prepareChecks(needs, cluster);
   const reasons: Failure[] = Array(nodes.length - open.length).fill(notHelpful);
   const candidates: Candidate[] = [];

@@ -1,5 +1,6 @@
 /** Decides on one pod: filters select nodes, scores rank them. Pure; `pick` breaks ties. */
 import { nominatedNode, prepareChecks } from './checks.ts';
+import { nodesWithFiles } from './kept-files.ts';
 import type { NodeState } from './node-state.ts';
 import type { PodNeeds } from './pod-needs.ts';
 import { scores } from './scores/index.ts';
@@ -30,7 +31,8 @@ export function schedule(needs: PodNeeds, cluster: Snapshot, pick: (count: numbe
     decision.nodes.push(failure ? { node: node.name, failure } : { node: node.name, total: 0 });
     if (!failure) passed.push(node);
   };
-  const { nodes } = cluster;
+  const homes = nodesWithFiles(needs.pod, cluster, checks);
+  const nodes = homes.length > 0 ? homes : cluster.nodes;
   const isLarge = enough < nodes.length;
   // In a large cluster the search tries the nominated node first, then starts at a random one, so that all nodes are used.
   const [first, start, step] = isLarge ? [nominatedNode(needs.pod, cluster), pick(nodes.length), stride] : [undefined, 0, 1];

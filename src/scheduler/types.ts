@@ -1,7 +1,7 @@
 /** The interfaces of filters and scores, and the form of decisions. Decisions are data; explain.ts turns them into messages. */
 
 import type { RefusalCause } from '../machinery/diagnosis/decisions.ts';
-import type { Service } from '../machinery/kinds/types.ts';
+import type { Pod, Service } from '../machinery/kinds/types.ts';
 import type { Port } from '../machinery/network/host-ports.ts';
 import type { Devices } from './devices/offers.ts';
 import type { NodeState } from './node-state.ts';
@@ -23,6 +23,8 @@ export interface Snapshot {
   devices: Devices;
   /** The Services that nodes route this port to. */
   servicesAt: (port: Port) => readonly Service[];
+  /** The Services of the pod's Compose service that list kept files. */
+  servicesWithFiles: (pod: Pod) => readonly Service[];
   /** The defaults for pods without constraints of their own. */
   defaultSpread: readonly DefaultSpread[];
   /** See `domainsOf`. */

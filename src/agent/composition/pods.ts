@@ -16,6 +16,7 @@ import { CpuLedger } from '../pod-facts/exclusive-cpus.ts';
 import { CpuManager } from '../pods/admission/cpu-manager.ts';
 import { UserNamespaceCheck } from '../pods/admission/linux/user-namespace.ts';
 import { UserRanges } from '../pods/admission/linux/user-ranges.ts';
+import { ComposeRoots } from '../pods/containers/compose-roots.ts';
 import type { ExitWatch } from '../pods/containers/linux/exit-watch.ts';
 import { nodeFacts } from '../pods/containers/linux/host-facts.ts';
 import { drainEndpoints } from '../pods/endpoint-drain.ts';
@@ -84,7 +85,12 @@ export async function podsPart(context: Needs, system = linuxPods) {
   const signing: { key?: string } = {};
   const cpuManager = new CpuManager(context, await cpuLedger(context));
 
-  const manager = new PodManager(
+  const composeRoots = new ComposeRoots({
+    ...context,
+    pods: () => manager,
+    cachedServices: (namespace) => services.list(namespace),
+  });
+  const manager: PodManager = new PodManager(
     system.withSystemParts({
       ...context,
       tokenKey: () => signing.key,
@@ -95,6 +101,7 @@ export async function podsPart(context: Needs, system = linuxPods) {
       passingStatuses: new Set(),
       portHolderOf: (pod) => later.ports.holderOf(pod),
       cpuManager,
+      composeRoots,
       userRanges: new UserRanges({ seed: dataDir }),
       userNamespaces: new UserNamespaceCheck(executor, dataDir),
       departed: (pod, signal) =>
@@ -116,6 +123,7 @@ export async function podsPart(context: Needs, system = linuxPods) {
 
   let arePodsAdopted = false;
   run(manager);
+  run(composeRoots.sweeper);
   onStart(() => {
     arePodsAdopted = true;
   });

@@ -3,6 +3,7 @@
 import type { ImageStore } from '../../images/index.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import type { Cgroups } from '../cgroups/cgroups.ts';
+import { keepsRoot, keptId } from '../pod-facts/kept-roots.ts';
 import { containersOf } from '../pod-facts/pod-context.ts';
 import type { PodPaths, PodRecord } from '../pod-facts/record.ts';
 import type { DiskMeter } from './disk-meter.ts';
@@ -87,8 +88,11 @@ export function diskDirs(
   const containers = new Map<string, string[]>();
   for (const { name } of containersOf(pod())) {
     const run = record.containers[name]?.current;
+    if (!run) continue;
+
+    const kept = keepsRoot(pod(), name) ? writableDirs(keptId(pod(), name)) : [];
     // The slash follows the symlink to the logs.
-    if (run) containers.set(name, [`${paths.dir}/${name}/`, ...(run.state === 'running' ? writableDirs(run.id) : [])]);
+    containers.set(name, [`${paths.dir}/${name}/`, ...(run.state === 'running' ? writableDirs(run.id) : kept)]);
   }
   return { volumes, containers };
 }

@@ -5,6 +5,7 @@ import { allOrFirstError } from '../../lib/async/promises.ts';
 import type { Finding } from '../../machinery/diagnosis/findings.ts';
 import type { Container, Probe } from '../../machinery/kinds/types.ts';
 import { restartPolicyOf } from '../../machinery/pods/after-exit.ts';
+import { isOfComposeService } from '../../machinery/pods/compose-kept-files.ts';
 import type { PodObjects } from '../pod-facts/objects.ts';
 import { type PodPlan, staysExited } from '../pod-facts/plan.ts';
 import { containersOf, ephemeralOf, type PodContext } from '../pod-facts/pod-context.ts';
@@ -205,6 +206,8 @@ export class ContainerRuns {
     const { images, logger } = this.#parts;
     // The ID range of such a pod is known only once the sandbox exists.
     if (hasUserNamespace(this.#context.pod())) return;
+    // Its containers may have their roots already.
+    if (isOfComposeService(this.#context.pod())) return;
     const mount = async ({ name, image = '' }: Container, attempt: number) => {
       const found = await images.find(image);
       if (found) await images.mountRoot(containerId(uid, name, attempt), found);

@@ -64,7 +64,7 @@ export async function tearDownPod(parts: TeardownParts, pod: Pod, paths: PodPath
     for (const run of [state?.last, state?.current]) if (run) await releaseRun({ parts, paths }, name, run);
     // A root may have been mounted for a run that was never recorded.
     const next = state?.current ? state.current.attempt + 1 : 0;
-    await images.removeRoot(containerId(uid, name, next));
+    await parts.composeRoots.release(uid, name, containerId(uid, name, next));
   }
   for (const { name } of imageVolumesOf(pod)) await images.removeRoot(imageVolumeId(uid, name));
   // The next agent takes these files as proof of a complete sandbox. It may restart the pod: a full disk can lose an eviction.

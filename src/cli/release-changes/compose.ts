@@ -1,5 +1,5 @@
 /** The Compose projects whose next `up` or `convert` differs from that of 1.3.0. */
-import { networkAnnotation, projectLabel } from '../../compose/names.ts';
+import { directoryAnnotation, networkAnnotation, projectLabel } from '../../compose/names.ts';
 import { isWrittenByUp, workloadKinds } from '../../compose-engine/project/project-objects.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
@@ -14,6 +14,11 @@ const composeWorkloads = (matches: (workload: KubeObject) => unknown): Finder =>
 export const convertedWorkloads = composeWorkloads((one) => !isWrittenByUp(one));
 
 export const mistypedComposeKeys = composeWorkloads((one) => annotation(one, 'kontiki.io/compose-mistyped-keys'));
+
+/** 1.3.0 gives this name to a project whose own has no ASCII letter or digit. */
+export const unnamedComposeProjects = composeWorkloads(
+  (one) => one.metadata.labels![projectLabel] === 'compose' && !/\/compose$/i.test(annotation(one, directoryAnnotation) ?? ''),
+);
 
 const isCurrent = (one: KubeObject) =>
   annotation(one, dockerBuildAnnotation) && annotation(one, networkAnnotation) === 'isolated';

@@ -6,6 +6,7 @@
  * deletes all rows and their finders.
  */
 import { unavailableApiServices } from './api-services.ts';
+import { convertedWorkloads, mistypedComposeKeys, oldComposeProjects, unnamedComposeProjects } from './compose.ts';
 import { lackingHostKeys } from './git-host-keys.ts';
 import { writingToHostPaths } from './host-paths.ts';
 import type { Finder } from './survey.ts';
@@ -46,5 +47,30 @@ export const releaseChanges: readonly ReleaseChange[] = [
     change: 'with imagePullPolicy Always, the pods of a new revision or Job wait while their registry is unreachable',
     fix: 'make the registry reachable, set imagePullPolicy: IfNotPresent, or import the image on the nodes',
     affected: withUncheckedTags,
+  },
+  {
+    name: 'compose-convert',
+    change: 'compose convert keeps the values of variables in Secrets, so its new manifests can replace pods',
+    fix: 'before you apply them, save files outside volumes, and delete the Jobs',
+    affected: convertedWorkloads,
+  },
+  {
+    name: 'compose-mistyped-keys',
+    change: 'compose up refuses a mistyped key, also in a running project',
+    fix: 'correct the keys that compose up warns of, or prefix them with x-',
+    affected: mistypedComposeKeys,
+  },
+  {
+    name: 'compose-old-projects',
+    change:
+      "a Compose project that 1.0.0 or earlier has created gets virtual IPs, its own network, and builds from Docker's files",
+    fix: "set deploy.endpoint_mode: dnsrr where a program compares a client's address with a name; compose up asks for any other step",
+    affected: oldComposeProjects,
+  },
+  {
+    name: 'compose-project-names',
+    change: 'a Compose project whose name has no ASCII letter or digit is refused, instead of being named "compose"',
+    fix: 'write name: compose into its file, or pass -p compose',
+    affected: unnamedComposeProjects,
   },
 ];

@@ -20,7 +20,7 @@ export const isUninspected = ({ metadata }: KubeObject): boolean => metadata.ann
 export function refuseUninspected(workloads: readonly Made[]): void {
   const uninspected = workloads.filter(({ object }) => isUninspected(object));
   if (uninspected.length === 0) return;
-  const why = `${keysOf(uninspected)} may have data in the container, which a new pod would not have`;
+  const why = `${keysOf(uninspected)} may have data in the container, which no volume protects`;
   throw failed(`nothing was changed: ${why}; save it (kubectl cp), delete the workload and run kontiki compose up`);
 }
 

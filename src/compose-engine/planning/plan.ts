@@ -28,6 +28,8 @@ export interface Plan extends VolumePlan {
   /** As `KIND/NAME`: the workloads that keep their template, and the content that something outside the project uses. */
   unchanged: string[];
   shared: ReadonlySet<string>;
+  /** As `KIND/NAME`: the workloads whose containers stay or only start again, and so keep their files. */
+  continued: string[];
 }
 
 /** `pinnedImages`: the built and imported ones, by service. */
@@ -54,7 +56,7 @@ export async function planDeployment(
   const latest = convert({ imageFactsOf });
   const pods = await podsOf(api, latest.project);
   const exposed = convert({ imageFactsOf, hasPlainValues: true });
-  const { found, warnings, unchanged } = await withVersions(api, latest, {
+  const { found, warnings, unchanged, continued } = await withVersions(api, latest, {
     exposed,
     deployed,
     isOutdated: (workload) =>
@@ -78,7 +80,7 @@ export async function planDeployment(
     if (isOwn || !(await ifFound(api.client.get(resourceOf(plain), plain.metadata.name, { namespace: api.namespace }))))
       found.objects.unshift(plain);
   }
-  return { ...plan, found, forced, unchanged, shared };
+  return { ...plan, found, forced, unchanged, continued, shared };
 }
 
 /** Isolation may cut off its clients, and the routes of its labels may bypass the access rules of an Ingress. */

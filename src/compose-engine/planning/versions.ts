@@ -9,6 +9,7 @@ import type { KubeObject, PodTemplateSpec, Secret } from '../../machinery/kinds/
 import { restartsWith, restartWithAnnotation, versionAnnotation } from '../../machinery/pods/start-after.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { isReason } from '../../machinery/values/status.ts';
+import { stoppedKey } from '../../machinery/workloads/compose-release.ts';
 import { freeQuota, isForbidden } from '../project/allowance.ts';
 import { counterpart, dryRun, keyOf, serviceOf, templateOf, withImages } from '../project/project-objects.ts';
 import { dependenciesOf, inStartOrder } from '../project/start-order.ts';
@@ -45,12 +46,13 @@ export async function withVersions(api: Api, found: Converted, facts: VersionFac
   const versions: Version[] = [];
   const warnings: string[] = [];
   const unchanged: string[] = [];
+  const continued: string[] = [];
   const reserve = await reservations(api, deployed, facts.exposed.objects);
 
   for (const workload of workloads) {
     const present = counterpart(deployed, workload);
     const exposed = versionOf(counterpart(facts.exposed.objects, workload)!, facts.exposed);
-    const next = immutable(versionOf(workload, found), deployed, id);
+    let next = immutable(versionOf(workload, found), deployed, id);
 
     let kept: Version | undefined;
     if (present && !facts.isOutdated(workload)) {
@@ -59,11 +61,14 @@ export async function withVersions(api: Api, found: Converted, facts: VersionFac
       const pinned = (one: Version) => ({ ...one, workload: withImages(one.workload, facts.pinsOf?.(present) ?? {}) });
       const candidates = [withId(next, idOf(present)), plain, withId(plain, idOf(present))];
       kept = await findDeployed(api, candidates.map(pinned), present, deployed);
+      if (kept) next = pinned(next);
     }
     if (present && !kept) recreated.add(workload.metadata.name);
 
     const isIdle = present && (isStopped(present) || hasFinished(present) || facts.hasExited(present));
-    if (isIdle || restartsWith(workload).some((name) => recreated.has(name))) kept = undefined;
+    const followsOthers = restartsWith(workload).some((name) => recreated.has(name));
+    if (kept && (isIdle || !followsOthers)) continued.push(keyOf(workload));
+    if (isIdle || followsOthers) kept = undefined;
     const isRefused = !kept && !(await reserve(next.content));
     if (kept && present) unchanged.push(keyOf(workload));
     versions.push(kept ?? withId(isRefused ? exposed : next, id));
@@ -88,7 +93,7 @@ export async function withVersions(api: Api, found: Converted, facts: VersionFac
   const content = new Map(versions.flatMap((version) => version.content).map((object) => [keyOf(object), object]));
   const others = found.objects.filter((object) => !replaced.has(object));
   const objects = [...content.values(), ...others, ...versions.map(({ workload }) => workload)];
-  return { found: { ...found, objects }, warnings, unchanged };
+  return { found: { ...found, objects }, warnings, unchanged, continued };
 }
 
 /** Returns a function that tells whether further content can be created. It leaves room for `plain`, which is the fallback. */
@@ -167,5 +172,11 @@ async function isUnchanged(
     const isExternal = dataIn(objects) === undefined;
     return isExternal || isDeepStrictEqual(dataIn(objects), dataIn(former));
   });
-  return hasSameSecrets && isDeepStrictEqual(applied, templateOf(present));
+  return hasSameSecrets && isDeepStrictEqual(asStarted(applied!), asStarted(templateOf(present)!));
+}
+
+/** Without the selector that stops a DaemonSet. */
+function asStarted(template: PodTemplateSpec): PodTemplateSpec {
+  const { [stoppedKey]: _, ...nodeSelector } = template.spec!.nodeSelector ?? {};
+  return { ...template, spec: { ...template.spec!, nodeSelector } };
 }

@@ -10,6 +10,7 @@ import { leftOver, otherDirectory, startedAgain } from '../planning/removal-plan
 import { isForbidden } from '../project/allowance.ts';
 import { awaitPodsGone, containersIn, podsOf } from '../project/containers.ts';
 import { movedImages } from '../project/image-inspection.ts';
+import { discardFiles, keepFiles } from '../project/kept-files.ts';
 import {
   apply,
   type Checked,
@@ -28,7 +29,7 @@ import {
   templateOf,
 } from '../project/project-objects.ts';
 import { refuseTakenPorts } from '../project/published-ports.ts';
-import { replacePods, startWorkload, stopWorkload } from '../project/workload-state.ts';
+import { isStopped, replacePods, startWorkload, stopWorkload } from '../project/workload-state.ts';
 import { judgingOf } from '../rollout/excuses.ts';
 import { awaitHealth, awaitRollout, type Waiting } from '../rollout/rollout.ts';
 import { failed, type Session } from '../session.ts';
@@ -79,12 +80,12 @@ export async function changeOf(
   );
   const retired = stale.filter(({ object }) => templateOf(object) && object.kind !== 'Job');
   const files = stale.filter(({ object }) => ['Secret', 'ConfigMap'].includes(object.kind));
-  const writes = { ...checked, project, force, workloads, outdated, retired };
+  const present = before.map(({ object }) => object);
+  const writes = { ...checked, project, force, workloads, outdated, retired, before: present, continued: plan.continued };
 
   const dropped = options.removeOrphans ? orphans : [];
   const running = podsBefore.flatMap(containersIn).flatMap(({ service, status }) => (status?.state?.running ? service : []));
   const others = checked.changed.filter((one) => !templateOf(one));
-  const present = before.map(({ object }) => object);
   const cutover = planCutover(others, present, running);
 
   const replicasOf = (workload: KubeObject | undefined) => (workload as Deployment | undefined)?.spec?.replicas ?? 1;
@@ -178,6 +179,9 @@ interface Writes extends Checked {
   force: boolean;
   /** As they were before the release. */
   workloads: readonly Made[];
+  before: readonly KubeObject[];
+  /** See Plan. */
+  continued: readonly string[];
   /** Workloads that give way to one of another kind. They only stop at first, so that the cluster can start them again. */
   retired: readonly Made[];
   outdated: ReadonlyMap<Made, Record<string, string | undefined>>;
@@ -198,15 +202,24 @@ async function writeWorkload(api: Session, workload: KubeObject, writes: Writes,
   const removed = writes.removed
     .filter(({ resource, object }) => resource.kind === 'Pod' || templateOf(object))
     .filter(({ object }) => servicesIn(wanted).includes(serviceOf(object) ?? ''));
+  const isContinued = writes.continued.includes(keyOf(wanted));
+  if (!isContinued) await discardFiles(api, writes.before, wanted);
+  else if (removed.length > 0 || isStopped(present!.object)) await keepFiles(api, writes.project, [wanted], true);
+
   for (const one of removed) {
     await preserve(one.object);
     if (writes.retired.includes(one)) await stopWorkload(api, one, (await guarded(one.object)).metadata.annotations);
     else await removeAll(api, [one]);
   }
 
-  // Their successors need the same ports.
-  const onHost = removed.filter(({ object }) => templateOf(object)?.spec?.hostNetwork).map(({ object }) => serviceOf(object)!);
-  await awaitPodsGone(api, writes.project, onHost, terminationMsMax);
+  // Their successors need the same ports, or their files.
+  const awaited = removed.filter(({ object }) => templateOf(object) && (isContinued || templateOf(object)!.spec!.hostNetwork));
+  await awaitPodsGone(
+    api,
+    writes.project,
+    awaited.map(({ object }) => serviceOf(object)!),
+    terminationMsMax,
+  );
   await apply(api, wanted, { force: writes.force });
 
   if (!present || removed.some(isSame)) return;

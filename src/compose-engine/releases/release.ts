@@ -11,6 +11,7 @@ import { isSince, runningPodsOf } from '../../machinery/workloads/compose-releas
 import { removeExposedRevisions } from '../planning/plain-values.ts';
 import { freeQuota, ifAllowed, mayWriteSecrets } from '../project/allowance.ts';
 import { podsOf } from '../project/containers.ts';
+import { finishHandovers } from '../project/kept-files.ts';
 import { isRefusal } from '../project/outage.ts';
 import {
   counterpart,
@@ -83,6 +84,7 @@ const releasesMin = 3;
 
 export async function release(options: ReleaseOptions, prepare: Prepare): Promise<void> {
   const change = await takeTurns(options, prepare);
+  await finishHandovers(options.api, options.project);
   await change.confirm?.(options.signal);
 }
 

@@ -3,6 +3,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { differInClaims } from '../../machinery/workloads/compose-standby.ts';
 import { inspectImages, inspectionMsMin, nodesRunning } from '../project/image-inspection.ts';
+import { discardFiles } from '../project/kept-files.ts';
 import { isRefusal } from '../project/outage.ts';
 import { counterpart, type Live, serviceOf, servicesIn, templateOf } from '../project/project-objects.ts';
 import { refuseTakenPorts } from '../project/published-ports.ts';
@@ -51,6 +52,8 @@ async function prepare({ api, project, limitMs, force }: RollbackOptions, target
       const present = counterpart(live.objects, next);
       if (present && (replaced.includes(next) || differInClaims(present, next))) await preserve(present, next);
     }
+
+    for (const workload of replaced) await discardFiles(api, live.objects, workload);
 
     const write: KubeObject[] = [];
     // If this is interrupted, a workload that it has brought back must stay: its successor may be gone.

@@ -5,6 +5,7 @@ import type { Job } from '../../machinery/kinds/kind-types.ts';
 import type { Deployment, KubeObject, Pod } from '../../machinery/kinds/types.ts';
 import { firstReadyAnnotation, healthGateAnnotation } from '../../machinery/network/compose-services.ts';
 import { isConditionTrue } from '../../machinery/objects/conditions.ts';
+import { keptFilesAnnotation } from '../../machinery/pods/compose-kept-files.ts';
 import { type Awaited, awaitedText, startAfter } from '../../machinery/pods/start-after.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import {
@@ -59,6 +60,7 @@ export const stateAnnotations = [
   'kontiki.io/configuration-seen',
   firstReadyAnnotation,
   healthGateAnnotation,
+  keptFilesAnnotation,
 ];
 const transientAnnotations = [fallbackAnnotation, authorAnnotation, ...stateAnnotations];
 

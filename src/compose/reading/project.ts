@@ -44,8 +44,6 @@ export interface Project {
 }
 
 const known = new Set<string>([...sections, 'include', 'name', 'version']);
-/** Compose refuses an empty project name, but releases up to 0.2.0 have deployed such projects under this one. */
-const fallbackName = 'compose';
 
 export function readProject(options: ProjectOptions, sources: Sources, report: ReportNote): Project {
   const { files, profiles = [], envFiles, services: named = [] } = options;
@@ -54,11 +52,11 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
   const given = loader.variables(root, envFiles, (name) => ownProperty(sources.environment, name) ?? options.variables?.(name));
   const [written, fromVariable] = [loader.name(files, given), given('COMPOSE_PROJECT_NAME')];
   const wantedName = options.name || fromVariable || wordOf(written) || basename(root);
-  const prefix = normalized(wantedName) || fallbackName;
+  const prefix = normalized(wantedName);
   const file = loader.shown(files[0] ?? '');
-  if (normalized(wantedName) === '') {
-    const text = `"${wantedName}" has no ASCII letter or digit, so the project is named "${fallbackName}"; choose a name with -p`;
-    report({ location: written?.location ?? { file, line: 1, dir: root }, of: 'name', text });
+  if (prefix === '') {
+    const fix = 'choose one with -p, or with name: in the file. If you have deployed it before, its name is "compose"';
+    throw new ComposeError({ file }, `"${wantedName}" is no project name, since it has no ASCII letter or digit; ${fix}`);
   }
   if (written && fromVariable && !options.name && normalized(stringOf(written)) !== prefix) {
     const text = `is overridden by COMPOSE_PROJECT_NAME; to use it: -p ${stringOf(written)}`;

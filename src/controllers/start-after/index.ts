@@ -2,6 +2,7 @@
 
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
+import { composeKeyOf, holdsRecords } from '../../machinery/pods/compose-kept-files.ts';
 import { awaitedBy, isHeldBack, restartsWith, startAfter } from '../../machinery/pods/start-after.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
@@ -9,7 +10,7 @@ import type { Controller, ControllerContext } from '../context.ts';
 import { objectController } from '../queue-controller.ts';
 import { workloadKinds } from '../workload.ts';
 import { isReached, isStarting, isUpdated } from './plan.ts';
-import { holdsRecord, recordPatch, serviceKeyOf, startedVersions, versionOf } from './started-versions.ts';
+import { recordPatch, startedVersions, versionOf } from './started-versions.ts';
 
 const heldIndex = 'held-back';
 const serviceIndex = 'start-after-service';
@@ -35,17 +36,17 @@ export function startAfterController(context: ControllerContext): Controller {
   for (const { informer } of [...kinds, { informer: jobs }])
     informer.onChange(({ object }) => enqueueWaiting(object.metadata.namespace));
 
-  pods.addIndex(serviceIndex, (pod) => (versionOf(pod) ? [serviceKeyOf(pod)] : []));
-  services.addIndex(serviceIndex, (service) => (holdsRecord(service) ? [serviceKeyOf(service)] : []));
+  pods.addIndex(serviceIndex, (pod) => (versionOf(pod) ? [composeKeyOf(pod)] : []));
+  services.addIndex(serviceIndex, (service) => (holdsRecords(service) ? [composeKeyOf(service)] : []));
   services.onChange(({ object }) => {
-    for (const pod of pods.byIndex(serviceIndex, serviceKeyOf(object))) queue.add(keyOf(pod));
+    for (const pod of pods.byIndex(serviceIndex, composeKeyOf(object))) queue.add(keyOf(pod));
   });
 
   async function reconcile(pod: Pod, signal: AbortSignal): Promise<void> {
     const { namespace = '', deletionTimestamp } = pod.metadata;
     if (deletionTimestamp || pod.status?.phase === 'Failed') return;
     const version = versionOf(pod);
-    const [service] = services.byIndex(serviceIndex, serviceKeyOf(pod));
+    const [service] = services.byIndex(serviceIndex, composeKeyOf(pod));
     const hasStarted = version && service && startedVersions(service).includes(version);
 
     if (isHeldBack(pod)) {

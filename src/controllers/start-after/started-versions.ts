@@ -2,22 +2,13 @@
  * A version of a Compose service must meet its dependencies only once. The record is on its Service: `up` may recreate the
  * workload, and `kubectl rollout undo` overwrites a Deployment's annotations. Pure.
  */
-import type { KubeObject, Pod, Service } from '../../machinery/kinds/types.ts';
-import { composeProjectLabel, composeServiceLabel } from '../../machinery/pods/anonymous-volumes.ts';
+import type { Pod, Service } from '../../machinery/kinds/types.ts';
+import { composeProjectLabel } from '../../machinery/pods/anonymous-volumes.ts';
 import { startAfter, versionAnnotation } from '../../machinery/pods/start-after.ts';
 
 const startedAnnotation = 'kontiki.io/compose-started';
 /** The oldest is dropped, and recorded again if it still has a pod. */
 const versionsMax = 100;
-
-/** Equal for the pods and Services of one Compose service. */
-export function serviceKeyOf({ metadata: { namespace, labels } }: KubeObject): string {
-  return `${namespace}/${labels?.[composeProjectLabel]}/${labels?.[composeServiceLabel]}`;
-}
-
-/** Whether it is the Service that is named after a Compose service, with or without its project's prefix. */
-export const holdsRecord = ({ metadata }: Service): boolean =>
-  metadata.name.split('--').at(-1) === metadata.labels?.[composeServiceLabel];
 
 /** Undefined for a pod that is not of a Compose service with dependencies. */
 export function versionOf({ metadata: { labels, annotations, ownerReferences } }: Pod): string | undefined {

@@ -1,6 +1,6 @@
 /** The everyday commands of `kontiki compose` on a real node, for a user who has one namespace. */
 import { createHash } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
@@ -105,24 +105,52 @@ test('run and exec pass on input, variables, a terminal and the exit code', asyn
   await ok('down');
 });
 
-test('stop, start and restart work for each kind of workload, and leave no conflict for up', async () => {
-  const others = { agent: { deploy: { mode: 'global' } }, job: { restart: 'no' }, once: { restart: 'no', command: 'true' } };
-  const { ok, pods } = project('cycle', { server: {}, ...others });
-  const running = (count: number) => becomes(`${count}`, async () => `${(await pods()).length}`);
+test('a container of each kind of workload keeps its files until it is created anew', async () => {
+  const counting = (then: string) => ({ command: ['sh', '-c', `echo >> /starts; echo start $(wc -l < /starts); ${then}`] });
+  const server = counting('until rm /crash 2>&-; do sleep 0.2; done; exit 1');
+  const services = {
+    server: { ...server, restart: 'always' },
+    pair: { ...server, scale: 2 },
+    db: { ...server, volumes: ['data:/data'] },
+    agent: { ...server, deploy: { mode: 'global', placement: { constraints: ['node.platform.os == linux'] } } },
+    job: { ...server, restart: 'no' },
+    once: { ...counting('true'), restart: 'no' },
+    exits: counting('true'),
+  };
+  const { ok } = project('cycle', services);
+  /** How often each container has started, as its files say. */
+  const haveStarted = (counts: Record<string, number>) =>
+    becomes(
+      new RegExp(`^${Object.entries(counts).flatMap(([name, count]) => Array(name === 'pair' ? 2 : 1).fill(count))}$`),
+      async () => {
+        const logs = await Promise.all(Object.keys(counts).map((name) => ok('logs', '--no-log-prefix', '--tail=1', name)));
+        return String(logs.join().match(/(?<=start )\d+/g));
+      },
+    );
+  const all = (count: number) => Object.fromEntries(Object.keys(services).map((name) => [name, count]));
+
   await ok('up');
   await lab.ok(['wait', '-n', namespace, '--for=condition=Complete', 'job/once', '--timeout=120s']);
-  const first = await pods();
   await ok('restart');
-  await running(3);
-  assert.not.ok((await pods()).some((uid) => first.includes(uid)));
-
+  await haveStarted(all(2));
   await ok('stop');
-  assert.equal(await pods(), []);
+  await ok('up');
+  await haveStarted(all(3));
+
+  await ok('exec', 'server', 'touch', '/crash');
+  await haveStarted({ server: 4 });
+  await ok('up');
+  await haveStarted({ server: 4, db: 3, once: 4, exits: 4 });
+
+  await ok('stop', 'server', 'db', 'job', 'pair');
   await ok('start', 'server');
-  await running(1);
-  await project('cycle', { server: { scale: 2 }, ...others }).ok('up');
-  await running(4);
-  await ok('down');
+  await project('cycle', { ...services, db: { ...services.db, environment: {} } }).ok('up', 'db');
+  await ok('up', '--force-recreate', 'job');
+  await haveStarted({ server: 5, db: 1, job: 1 });
+
+  await ok('down', '-v');
+  const roots = join(lab.state.peers[0]!.dataDir, 'agent/images/containers');
+  await lab.eventually('the removal of all roots', async () => readdirSync(roots).length === 0);
 });
 
 test('up replaces a container when its image was imported again or pulled, and not otherwise', async () => {
@@ -137,6 +165,10 @@ test('up replaces a container when its image was imported again or pulled, and n
       await lab.dev('image', 'import', archiveOf('localhost/built:dev', version));
       await registry.push(archiveOf('pulled:latest', `pulled ${version}`), 'pulled:latest');
       await ok('pull');
+      if (version === '2') {
+        await ok('restart', 'pulled');
+        assert.is(await ok('exec', 'pulled', 'cat', '/version'), 'pulled 1');
+      }
       await ok('up');
       assert.is(await ok('exec', 'built', 'cat', '/version'), version);
       assert.is(await ok('exec', 'pulled', 'cat', '/version'), `pulled ${version}`);

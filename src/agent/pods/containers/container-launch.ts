@@ -32,6 +32,7 @@ import type { HostDevice, OciSpec } from '../../runtime/spec.ts';
 import type { PodRuntime, SandboxRequest, StartedContainer } from '../../runtime/types.ts';
 import type { PodVolumes } from '../../volumes/pod-volumes.ts';
 import type { CpuManager } from '../admission/cpu-manager.ts';
+import type { ComposeRoots } from './compose-roots.ts';
 import { answerInspection, awaitDependencies } from './compose-waits.ts';
 import { ContainerWaiting } from './container-waiting.ts';
 import type { ImagePuller } from './image-puller.ts';
@@ -44,6 +45,7 @@ type OwnRun = RunOf<'pods/containers/container-launch.ts'>;
 export interface ReleaseParts {
   executor: Executor;
   images: ImageStore;
+  composeRoots: Pick<ComposeRoots, 'release' | 'restore'>;
   runtime: PodRuntime;
   unmountBelow(dir: string): Promise<void>;
 }
@@ -109,18 +111,19 @@ export async function launchContainer(context: LaunchContext, container: Contain
   const record: OwnRecord = context.record;
   const { events, clock, runtime } = parts;
   const fieldPath = fieldPathOf(pod, container.name);
-  const firstRunOf = record.containers[container.name]?.current ? undefined : container.name;
+  const previous = record.containers[container.name]?.current;
+  const firstRunOf = previous ? undefined : container.name;
   const wanted = { reference: container.image ?? '', policy: container.imagePullPolicy, fieldPath, firstRunOf };
   awaitDependencies(composeOptionsOf(pod, container.name), container.name, record, clock.wallMs());
-  const image = await context.puller.ensure(pod, wanted, signal);
+  const id = containerId(pod.metadata.uid!, container.name, attempt);
+  // An earlier start of this attempt was interrupted at an unknown point.
+  if (previous?.state === 'creating') await releaseRun(context, container.name, previous);
+  const pull = () => context.puller.ensure(pod, wanted, signal);
+  const image = await parts.composeRoots.restore({ pod, container, id, previous, pull, signal });
   answerInspection(pod, image, clock.wallMs());
   const mapping = mappingOf(pod, record, context.paths);
   await mountImageVolumes({ pod, images: parts.images, puller: context.puller, firstRunOf, mapping, signal }, container);
-  const id = containerId(pod.metadata.uid!, container.name, attempt);
   const bundle = context.paths.bundle(container.name, attempt);
-  const begun = record.containers[container.name]?.current;
-  // An earlier start of this attempt was interrupted at an unknown point.
-  if (begun?.state === 'creating') await releaseRun(context, container.name, begun);
   let spec: OciSpec;
   try {
     spec = await parts.prepareSpec(context, container, attempt, image, id);
@@ -137,7 +140,6 @@ export async function launchContainer(context: LaunchContext, container: Contain
   }
   signal.throwIfAborted();
   let state = record.containers[container.name] ?? {};
-  const previous = state.current;
   if (previous?.state === 'exited') {
     const isOther = previous.wantedImage !== container.image;
     if (isOther) state = { ...state, backOffMs: undefined, backOffRaisedAtMs: undefined };
@@ -215,11 +217,11 @@ export async function releaseRun(
   container: string,
   run: OwnRun,
 ): Promise<void> {
-  const { runtime, images } = context.parts;
+  const { runtime, composeRoots } = context.parts;
   if (run.released) return;
   if (run.state === 'creating') await runtime.abandon(context.paths.uid, run.id);
   else await runtimeOperation('remove_container', () => runtime.delete(run.id, context.paths.uid));
-  await images.removeRoot(run.id);
+  await composeRoots.release(context.paths.uid, container, run.id);
   // A busy one does not hold up the next run, which has its own. The pod's teardown waits for it.
   await context.parts.unmountBelow(context.paths.subPathsOf(container, run.attempt)).catch(ignoring('StillMounted'));
   // An interrupted run is created again under the same id.

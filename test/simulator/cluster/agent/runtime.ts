@@ -131,6 +131,7 @@ export function fakeImages(agent: SimProcess): ImageStore {
     setUsers: () => undefined,
     writableLayer: (id) => id,
     volumesDir: undefined,
+    roots: undefined,
     mountRoot: nothing,
     removeRoot: nothing,
     removeRootsOf: nothing,

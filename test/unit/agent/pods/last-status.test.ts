@@ -49,7 +49,7 @@ async function node() {
     departed: nothing,
     layout: { adopt: nothing, removeNetwork: nothing, removeVolumes: nothing, retireLogs: nothing },
     network,
-    images: { removeRoot: nothing },
+    composeRoots: { release: nothing },
     driverVolumes: { release: nothing, hasAttached: () => false },
     localDisk: { space: { release: nothing } },
     cgroups: { removePod: nothing },

@@ -24,7 +24,7 @@ const partsWith = (parts: object) =>
     deleteAll: nothing,
     layout: { removeNetwork: nothing, removeVolumes: nothing },
     sandboxes: { remove: nothing },
-    images: { removeRoot: nothing },
+    composeRoots: { release: nothing },
     cgroups: { removePod: nothing },
     claims: { release: nothing },
     driverVolumes: { release: nothing },

@@ -1,6 +1,11 @@
 /** Which Compose projects `upgrade check` names. */
 import * as assert from 'uvu/assert';
-import { convertedWorkloads, mistypedComposeKeys, oldComposeProjects } from '../../../../src/cli/release-changes/compose.ts';
+import {
+  convertedWorkloads,
+  mistypedComposeKeys,
+  oldComposeProjects,
+  unnamedComposeProjects,
+} from '../../../../src/cli/release-changes/compose.ts';
 import { surveyOf } from '../../../../src/cli/release-changes/survey.ts';
 import { asMade, patchUnowned } from '../../../../src/compose-engine/project/project-objects.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
@@ -19,10 +24,15 @@ test('each change names its own workloads, and none names a project that 1.3.0 h
     await annotate('current', { 'kontiki.io/compose-mistyped-keys': '' });
     await annotate('typo', { 'kontiki.io/compose-mistyped-keys': 'services.typo.port' });
     await annotate('old', { [dockerBuildAnnotation]: null });
-    await client.create(r.deployments, objectOf(converted('services: {printed: {image: a}}'), 'Deployment/printed'), here);
+    await client.create(
+      r.deployments,
+      objectOf(converted('name: compose\nservices: {printed: {image: a}}'), 'Deployment/printed'),
+      here,
+    );
 
     const survey = surveyOf(client);
     assert.equal(await convertedWorkloads(survey), ['Deployment default/printed']);
+    assert.equal(await unnamedComposeProjects(survey), ['Deployment default/printed']);
     assert.equal(await mistypedComposeKeys(survey), ['Deployment default/typo']);
     assert.equal(await oldComposeProjects(survey), ['Deployment default/old']);
   }));

@@ -1,6 +1,8 @@
 /** Several files, variables, `extends`, `include` and profiles. */
 
 import * as assert from 'uvu/assert';
+import { ComposeError } from '../../../../src/compose/errors.ts';
+import { readProject } from '../../../../src/compose/reading/project.ts';
 import type { Deployment } from '../../../../src/machinery/kinds/types.ts';
 import { test } from '../../../support/uvu.ts';
 import { converted, namesOf, notesOf, objectOf, variablesOf } from '../project-of.ts';
@@ -121,6 +123,19 @@ test('an error is one sentence with its location', () => {
   assert.throws(() => converted('services: ['), /^compose.yaml: yaml: /);
   assert.throws(() => converted('a: 1'), /^compose.yaml: no services are defined/);
   assert.throws(() => converted('services: {web: {image: a, ports: {a: 1}}}'), /^compose.yaml:1: expected a list/);
+});
+
+test('a name without an ASCII letter or digit is refused, and -p still reaches the project "compose"', () => {
+  const find = (path: string) =>
+    path.endsWith('.yaml') ? { kind: 'file' as const, bytes: Buffer.from('services: {a: {image: a}}') } : undefined;
+  const nameIn = (directory: string, name?: string) =>
+    readProject({ files: [`/${directory}/compose.yaml`], name }, { find, environment: {} }, () => {}).name;
+  for (const [directory, name] of [['商店'], ['-_'], ['shop', '博客']])
+    assert.throws(
+      () => nameIn(directory!, name),
+      (error: unknown) => error instanceof ComposeError,
+    );
+  assert.equal([nameIn('商店', 'compose'), nameIn('商店shop')], ['compose', 'shop']);
 });
 
 test.run();

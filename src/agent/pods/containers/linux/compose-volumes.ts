@@ -59,10 +59,10 @@ export async function withAnonymousVolumes(context: AnonymousVolumesContext, con
   const holder = volumes.find(({ name, persistentVolumeClaim }) => name === holderName && !persistentVolumeClaim?.readOnly);
   const declared = container.volumeMounts ?? [];
   if (!image.config.volumes)
-    warn('ImageVolumeNotKept', `${unreadable}; data in those paths may be lost when the container exits`);
+    warn('ImageVolumeNotKept', `${unreadable}; data in those paths may be lost when the container is replaced`);
   const missing = uncoveredPaths(image.config.volumes ?? [], declared, volumes, holder?.name);
   if (!holder?.persistentVolumeClaim && !holder?.emptyDir) {
-    const message = `data in ${missing.join(', ')} is lost when the container exits; run kontiki compose up to give it a volume`;
+    const message = `data in ${missing.join(', ')} is lost when the container is replaced; run kontiki compose up to give it a volume`;
     if (missing.length > 0) warn('ImageVolumeNotKept', message);
     return container;
   }

@@ -2,7 +2,7 @@
  * Mounts a directory of the node's disk at each `VOLUME` of an image, as containerd does. It starts as a copy of the image's files,
  * and is removed with the container's root. See docs/adr/0083-node-behavior.md.
  */
-import { chmod, chown, lstat, mkdir } from 'node:fs/promises';
+import { chmod, chown, lstat, mkdir, rename } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { deleteAll } from '../../../../host/linux/file-systems/deletion.ts';
 import { errorCode, ignoring } from '../../../../lib/errors.ts';
@@ -31,9 +31,7 @@ export async function declaredVolumeMounts(context: Context, dir: string, others
   const paths = [...declared].filter((path) => path !== '/' && !covering.some((other) => isWithin(other, path)));
   if (paths.length === 0) return [];
 
-  // An earlier attempt to create this container may have left a part of a copy.
-  await deleteAll(executor, dir);
-  await mkdir(dir, { mode: 0o700 });
+  await mkdir(dir, { mode: 0o700, recursive: true });
 
   const mounts: OciMount[] = [];
   for (const [index, path] of paths.sort().entries()) {
@@ -42,8 +40,14 @@ export async function declaredVolumeMounts(context: Context, dir: string, others
     const type = await typeOf(source);
     if (type === 'other') continue;
 
-    if (type === 'directory') await copy(context, source, volume, path);
-    else await createEmpty(volume, context.firstId);
+    // A Compose container keeps its root, and so finds the volume of its last run. A part of a copy never has that name.
+    if ((await typeOf(volume)) === 'missing') {
+      const unfinished = `${volume}.new`;
+      await deleteAll(executor, unfinished);
+      if (type === 'directory') await copy(context, source, unfinished, path);
+      else await createEmpty(unfinished, context.firstId);
+      await rename(unfinished, volume);
+    }
     mounts.push(bindMount(volume, path, { readOnly: false }));
   }
   return mounts;
