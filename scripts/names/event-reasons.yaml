@@ -30,7 +30,11 @@ own:
     ExclusiveCPUs: [Normal, the pod's containers got exclusive CPUs]
     ReleaseNotRolledBack: [Warning, the cluster cannot undo an interrupted Compose release]
     ReleaseRolledBack: [Warning, the cluster has undone an interrupted Compose release]
-    FailedUnmount: [Warning, "the pod cannot end, since a [CSI driver](behavior/csi.md#failures) is missing or fails, or a [mount is busy](behavior/volumes.md#a-busy-mount)"]
+    FailedUnmount:
+      [
+        Warning,
+        "the pod cannot end, since a [CSI driver](behavior/csi.md#failures) is missing or fails, or a [mount is busy](behavior/volumes.md#a-busy-mount)",
+      ]
     ImageChanged: [Normal, a moved image tag started an automatic rollout]
     ImageNotFollowed: [Warning, the check for a new image has failed]
     ImageVolumeNotKept:

@@ -9,6 +9,7 @@ import { unavailableApiServices } from './api-services.ts';
 import { convertedWorkloads, mistypedComposeKeys, oldComposeProjects, unnamedComposeProjects } from './compose.ts';
 import { lackingHostKeys } from './git-host-keys.ts';
 import { writingToHostPaths } from './host-paths.ts';
+import { lackingInBackups } from './partial-backups.ts';
 import type { Finder } from './survey.ts';
 import { withUncheckedTags } from './unchecked-tags.ts';
 
@@ -29,6 +30,12 @@ export const releaseChanges: readonly ReleaseChange[] = [
       'a pod with a writable hostPath stays on its node through a reboot, and leaves a lost node only when Kubernetes would move it',
     fix: 'for a failover in seconds, mount the path readOnly, or use a mirrored volume',
     affected: writingToHostPaths,
+  },
+  {
+    name: 'partial-backups',
+    change: 'a backup that lacks a PVC is not complete, so backup verify and backup create --volumes exit with 1',
+    fix: 'set backup.allVolumes, or give a PVC that needs no backup the annotation kontiki.io/backup: "false"',
+    affected: lackingInBackups,
   },
   {
     name: 'git-host-keys',
