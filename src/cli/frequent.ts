@@ -15,7 +15,6 @@ const groups: Record<string, () => Promise<AddCommands>> = {
   status: ofNodes,
   kubeconfig: ofNodes,
   member: ofMembers,
-  members: ofMembers,
   token: ofMembers,
   version: ofMembers,
   reset: async () => (await import('./nodes/reset-command.ts')).addResetCommand,

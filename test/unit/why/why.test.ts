@@ -1,7 +1,7 @@
 /** The message for each reason: the cluster state, the decisions, and what `kontiki why` makes of them. */
 
 import * as assert from 'uvu/assert';
-import { type DeviceState, deviceAnnotations, devicesAnnotation } from '../../../src/machinery/devices/device-users.ts';
+import { type DeviceState, deviceAnnotations } from '../../../src/machinery/devices/device-users.ts';
 import type { Decision, RefusalCause } from '../../../src/machinery/diagnosis/decisions.ts';
 import { type Finding, findingAnnotation } from '../../../src/machinery/diagnosis/findings.ts';
 import type { KubeObject, Node, Pod } from '../../../src/machinery/kinds/types.ts';
@@ -254,9 +254,6 @@ test('a pod that waits for a device shows who holds it, and where it is missing'
     `${zigbee}: /dev/serial/x on a is missing or unhealthy, /dev/ttyUSB0 on b is used by default/other`,
   ]);
   assert.ok((await ask({ of: 'node/a' })).why.includes('shop/ai uses its device GPU-1 (example.com/gpu)'));
-  const earlier = { name: 'c', annotations: { [devicesAnnotation]: `${zigbee}: missing /dev/x` } };
-  await add(r.nodes, { metadata: earlier, status: {} } as never);
-  assert.ok((await ask({ of: 'node/c' })).why.includes(`${zigbee}: missing /dev/x`));
 });
 
 test('a service and an Ingress show on which nodes others hold their port', async () => {

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
+import { endFrame, streamMagic } from '../../../../src/backup/volumes/extent-stream.ts';
 import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import { test } from '../../../support/uvu.ts';
 import { kubeconfigOf, withMockApi } from '../client/kubeconfig/mock-api.ts';
@@ -34,6 +35,7 @@ test('a change is completed, and a truncated backup is a failure', async () => {
     requests.push(request.split('?')[0] ?? '');
     if (request.startsWith('POST')) return { object: 'pvc/db', at: plan.at, state: 'done' };
     if (request.includes('/restoration')) return { ...plan, steps: [{ verb: 'create', title: 'pvc/db' }] };
+    if (request.includes('extents=true')) return Buffer.concat([streamMagic, endFrame(4_096)]);
     return request.includes('/persistentvolumeclaims/') ? claim : volume;
   };
   await withMockApi(answer, async ({ cluster, write }) => {

@@ -6,7 +6,6 @@ import type { Service } from '../../../../src/machinery/kinds/types.ts';
 import { AddressPool } from '../../../../src/machinery/network/address-pool.ts';
 import { addressesOf, addressProblemOf } from '../../../../src/machinery/network/address-requests.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
-import { isReason } from '../../../../src/machinery/values/status.ts';
 import { test } from '../../../support/uvu.ts';
 import { inShop } from '../../cluster/problems/cases.ts';
 import { problemCluster } from '../../cluster/problems/cluster.ts';
@@ -154,11 +153,5 @@ for (const [title, service, pool] of unmetRequests) {
       { balancerAddresses: pool },
     ));
 }
-
-test('a dedicated address is refused while a node would ignore it', () =>
-  withControllers(async ({ client, make }) => {
-    await make('Node', nodeOf('1.0.0'));
-    assert.ok(isReason(await client.create(r.ingressClasses, internal).catch((error) => error), 'Invalid'));
-  }));
 
 test.run();

@@ -57,7 +57,9 @@ export async function withMockApi(
     request.resume();
     const replyBody = typeof answer === 'function' ? answer(`${request.method} ${request.url}`) : answer;
     response.statusCode = 'code' in replyBody ? Number(replyBody.code) : 200;
-    response.setHeader('content-type', 'application/json').end(JSON.stringify(replyBody));
+    response
+      .setHeader('content-type', 'application/json')
+      .end(Buffer.isBuffer(replyBody) ? replyBody : JSON.stringify(replyBody));
   });
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');

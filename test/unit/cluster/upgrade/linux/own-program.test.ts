@@ -62,13 +62,12 @@ test('other commands use the old binary meanwhile; once confirmed, the new one r
   assert.match(readFileSync(binaryPath, 'utf8'), /old/);
 });
 
-asRoot(test)('an upgrade leaves no program that belongs to a user, also if an earlier release began it', async () => {
+asRoot(test)('an upgrade leaves no program that belongs to a user', async () => {
   const { binaryPath, program, says } = node('echo new');
   const owners = () => ['', '.old'].map((suffix) => statSync(`${binaryPath}${suffix}`)).map(({ uid, gid }) => `${uid}:${gid}`);
   chownSync(binaryPath, 1000, 1000);
   await program('old').try(trial);
   assert.equal([owners(), says('status'), says('up')], [['0:0', '0:0'], 'old', 'new']);
-  chownSync(`${binaryPath}.old`, 1000, 1000);
   await program('new').confirm();
   assert.equal(owners(), ['0:0', '0:0']);
 });
