@@ -16,7 +16,7 @@ import { attachOutput } from './attach-output.ts';
 import { pump } from './exec.ts';
 import { exitStatus, type FrameSocket, failureStatus } from './frame-socket.ts';
 import type { ExecRequest, Sessions, StreamFlags } from './sessions.ts';
-import type { AttachTarget } from './targets.ts';
+import { type AttachTarget, isRunEnding } from './targets.ts';
 
 const protocol = 'v4.channel.k8s.io';
 /** Timeout for connecting to the runtime's local streaming server. */
@@ -48,7 +48,19 @@ export class CriSessions implements Sessions {
       for await (const payload of source as AsyncIterable<Buffer>) await send({ channel, payload });
     };
     const input = opensGate ? Buffer.concat([encodeFrame(channels.stdin, gateByte), head]) : head;
-    await serve(() => this.#client.call('Attach', { containerId: run.id, ...flags }), { flags, socket, head: input, copy });
+    const ask = (wanted: Partial<StreamFlags>) => this.#client.call('Attach', { containerId: run.id, ...wanted });
+    const session = { flags, socket, head: input, copy };
+    if (container.stdinOnce || !(flags.stdin && flags.stdout && flags.stderr)) return serve(() => ask(flags), session);
+
+    // In such a session, containerd drops the rest of one output when the other ends. So standard error gets its own.
+    const rest = { ...flags, stderr: false };
+    let errors: Awaited<ReturnType<typeof copyStderr>> | undefined;
+    const askBoth = async () => {
+      errors = await copyStderr(await ask({ stderr: true }), copy);
+      return ask(rest);
+    };
+    const beforeEnd = async () => isRunEnding(run) && (await errors?.copied);
+    await serve(askBoth, { ...session, flags: rest, beforeEnd }).finally(() => errors?.connection.destroy());
   }
 }
 
@@ -58,6 +70,25 @@ interface Session {
   head: Buffer;
   /** Sends an output to the client. */
   copy(source: Readable, channel: number): Promise<void>;
+  /** The final status waits for this. */
+  beforeEnd?(): Promise<unknown>;
+}
+
+/** Opens a session with only standard error. `copied` rejects if that is incomplete. */
+async function copyStderr({ url = '' }: { url?: string }, copy: Session['copy']) {
+  const connection = new SpdyConnection(await upgraded(url));
+  // The connection ends with the streams, which report any error that matters.
+  connection.run().catch(() => undefined);
+  const outcome = await connection.open({ streamtype: 'error' });
+  const stderr = await connection.open({ streamtype: 'stderr' });
+
+  const copied = Promise.all([text(outcome), copy(stderr, channels.stderr)]).then(([last]) => {
+    const { status, message } = finalStatus(last);
+    if (status !== 'Success') throw new Error(message);
+  });
+  // It does not matter to a client that detaches.
+  copied.catch(() => undefined);
+  return { connection, copied };
 }
 
 /** A terminal has one output. */
@@ -71,7 +102,9 @@ async function serve(ask: () => Promise<{ url?: string }>, session: Session): Pr
     connection = new SpdyConnection(await upgraded(url));
     // The connection ends with the streams, which report any error that matters.
     const over = connection.run().catch(() => undefined);
-    socket.finish(await relay(connection, session));
+    const status = await relay(connection, session);
+    await session.beforeEnd?.();
+    socket.finish(status);
     await connection.close();
     await over;
   } catch (error) {
@@ -101,6 +134,10 @@ async function relay(connection: SpdyConnection, { flags, socket, head, copy }: 
     stdout && copy(stdout, channels.stdout),
     stderr && copy(stderr, channels.stderr),
   ]);
+  return finalStatus(last);
+}
+
+function finalStatus(last: string): Status {
   // The runtime omits the kind.
   if (last) return { ...(JSON.parse(last) as Status), kind: 'Status', apiVersion: 'v1' };
   return failureStatus('the container runtime closed the session unexpectedly');

@@ -36,7 +36,7 @@ export async function stuckClient(lab: AgentLab, { metadata }: Pod): Promise<Ses
   return session;
 }
 
-/** As in `kubectl run -i`. Otherwise containerd drops the last output of a container that exits. */
+/** As in `kubectl run -i`. */
 const inputOnce = { stdinOnce: true };
 const longLines = `busybox yes ${'x'.repeat(999)}`;
 
@@ -63,17 +63,22 @@ export const attachCases: Record<string, (lab: AgentLab) => Promise<void>> = {
   },
 
   async 'a stuck reader does not hide the exit, and later gets all that was written'(lab) {
-    const session = await stuckClient(
-      lab,
-      await startScript(lab, 'exits', `read go; ${longLines} & read stop; exit 3`, inputOnce),
-    );
-    session.input('stop\n');
-    assert.is(await exitCodeOf(lab, 'exits'), 3);
+    const variants = [
+      ['once', 'stdout', inputOnce],
+      ['open', 'stdout', {}],
+      ['errors', 'stderr', {}],
+    ] as const;
+    for (const [name, output, input] of variants) {
+      const script = `read go; ${longLines} >/dev/${output} & read stop; exit 3`;
+      const session = await stuckClient(lab, await startScript(lab, name, script, input));
+      session.input('stop\n');
+      assert.is(await exitCodeOf(lab, name), 3);
 
-    session.resume();
-    assert.is((await session.ended).status, 'Success');
-    const { text } = await getText(lab.options.agentSocket, '/logs/default/exits/main');
-    assert.ok(session.stdout.endsWith(text), `${session.stdout.length} bytes, and ${text.length} in the log`);
+      session.resume();
+      assert.is((await session.ended).status, 'Success');
+      const { text } = await getText(lab.options.agentSocket, `/logs/default/${name}/main`);
+      assert.ok(session[output].endsWith(text), `${name}: ${session[output].length} bytes, and ${text.length} in the log`);
+    }
   },
 
   async 'a stuck reader does not block a graceful stop, and fails if it has missed output'(lab) {
