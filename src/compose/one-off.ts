@@ -28,7 +28,7 @@ export function oneOffPod({ metadata = {}, spec }: PodTemplateSpec, run: OneOff)
 
   const { [startAfter]: _awaited, ...annotations } = metadata.annotations ?? {};
   const { restartsMax: _restarts, ...options } = composeOptionsOf({ metadata: { name, annotations } }, service);
-  annotations[composeOptionsAnnotation] = JSON.stringify({ [name]: options });
+  annotations[composeOptionsAnnotation] = JSON.stringify({ [name]: { ...options, awaitsAttach: run.stdin } });
 
   const holder = annotations[anonymousVolumesAnnotation];
   const isMounted = (volume: string) => containers[0]!.volumeMounts?.some((mount) => mount.name === volume);

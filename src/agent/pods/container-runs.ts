@@ -333,7 +333,8 @@ export class ContainerRuns {
       const { volumes, cgroupParent } = setup;
       const ofPod = { pod: this.#context.pod(), record, paths, volumes, objects, values: this.#context.values(), cgroupParent };
       const mayStart = () => setup.fence.mayStart;
-      await launchContainer({ ...ofPod, parts, puller: this.#puller, mayStart, save, signal }, container, attempt);
+      const awaitClient = () => this.waits.awaitClient(container.name, signal);
+      await launchContainer({ ...ofPod, parts, puller: this.#puller, mayStart, awaitClient, save, signal }, container, attempt);
     } catch (error) {
       if (!(error instanceof ContainerWaiting)) throw error;
       this.waits.delay(container.name, error);

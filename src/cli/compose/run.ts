@@ -14,7 +14,8 @@ import { serviceOf, servicesIn, templateOf } from '../../compose-engine/project/
 import { isStuck } from '../../compose-engine/rollout/readiness.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { NetworkPolicy } from '../../machinery/kinds/kind-types.ts';
-import type { Pod, Secret } from '../../machinery/kinds/types.ts';
+import type { ContainerState, Pod, Secret } from '../../machinery/kinds/types.ts';
+import { awaitsAttachReason } from '../../machinery/pods/compose-options.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
 import type { Api } from '../client/api-access.ts';
@@ -140,15 +141,17 @@ async function runToEnd(api: Api, pod: Pod, options: RunOptions): Promise<number
   process.once('SIGINT', interrupt).once('SIGTERM', interrupt);
 
   try {
-    if (!(await awaitState(api, name, 'running', timeoutMsOf(options), signal))) {
+    const state = await awaitState(api, name, isCreated, timeoutMsOf(options), signal);
+    if (!state) {
       const diagnosis = await diagnosisOf(api, `pod/${name}`);
       // It must not run later, when nobody expects it.
       await remove();
       throw commandFailed(`the container did not start\n${diagnosis.text}`);
     }
 
-    await relay(api, pod, signal);
-    const { terminated } = (await awaitState(api, name, 'terminated', timeoutMsOf(options), signal)) ?? {};
+    await (state.waiting ? attach(api, pod, signal) : relayLog(api, pod, state, signal));
+    const { terminated } =
+      (await awaitState(api, name, ({ terminated }) => Boolean(terminated), timeoutMsOf(options), signal)) ?? {};
     if (!terminated) throw commandFailed(`the connection was lost, and the pod may still run: kubectl logs -f ${name}`);
     if (terminated.message) stderr.write(`${terminated.message}\n`);
     if (options.rm === true) await remove();
@@ -162,11 +165,14 @@ async function runToEnd(api: Api, pod: Pod, options: RunOptions): Promise<number
   }
 }
 
-/** The container's state once it has reached `wanted` or has exited. Undefined if it does not get there. */
+const isCreated = ({ waiting, running, terminated }: ContainerState): boolean =>
+  waiting?.reason === awaitsAttachReason || Boolean(running ?? terminated);
+
+/** The container's state once it is the wanted one. Undefined if it does not get there. */
 async function awaitState(
   { client, namespace }: Api,
   name: string,
-  wanted: 'running' | 'terminated',
+  isWanted: (state: ContainerState) => boolean,
   limitMs: number,
   signal: AbortSignal,
 ) {
@@ -174,15 +180,26 @@ async function awaitState(
   while (performance.now() < end) {
     const pod = await client.get(r.pods, name, { namespace, signal });
     const state = pod.status?.containerStatuses?.[0]?.state;
-    if (state?.[wanted] || state?.terminated) return state;
+    if (state && isWanted(state)) return state;
     if (isStuck(pod) || pod.status?.phase === 'Failed') break;
     await delay(pollMs, undefined, { signal });
   }
   return undefined;
 }
 
-/** Input goes through attach. Output comes from the log, since attach misses what was written before it. */
-async function relay(api: Api, pod: Pod, signal: AbortSignal): Promise<void> {
+/** The container starts once this is attached. */
+async function attach(api: Api, { metadata: { name }, spec }: Pod, signal: AbortSignal): Promise<void> {
+  const { name: container, tty = false } = spec!.containers[0]!;
+  await runSession(api, { pod: name, container, tty, output: true, signal }).catch((error: unknown) => {
+    throw commandFailed(`${errorMessage(error)}\nthe pod ${name} may still run; to stop it: kubectl delete pod ${name}`, error);
+  });
+}
+
+/** A node of 1.3.0 starts the container at once. Only its log has all of the output. */
+async function relayLog(api: Api, pod: Pod, { terminated }: ContainerState, signal: AbortSignal): Promise<void> {
+  if (terminated?.reason === 'StartError') return;
+  stderr.write("the pod's node runs Kontiki 1.3.0, which mixes standard error into standard output: upgrade it for dumps\n");
+
   const { name: container, tty = false } = pod.spec!.containers[0]!;
   const ended = new AbortController();
   const session = { pod: pod.metadata.name, container, tty, output: false, signal: ended.signal };

@@ -100,6 +100,17 @@ test('run and exec pass on input, variables, a terminal and the exit code', asyn
     const inTerminal = `./kontiki compose -f ${file} ${words.join(' ')} -it ${service} sh -c 'test -t 0 && exit 8'`;
     assert.is((await execute('script', ['-qec', inTerminal, '/dev/null'], { env })).code, 8);
   }
+
+  const dump = await run([
+    'run',
+    '--rm',
+    '-T',
+    'task',
+    'sh',
+    '-c',
+    String.raw`printf 'first\r\n\0'; echo notice >&2; printf last`,
+  ]);
+  assert.equal([dump.code, dump.stdout, dump.stderr.endsWith('notice\n')], [0, 'first\r\n\0last', true], dump.stderr);
   assert.is((await pods()).length, 1);
   assert.is((await run(['exec', 'task', 'true'])).code, 1);
   await ok('down');

@@ -84,6 +84,8 @@ export interface LaunchContext extends Omit<SandboxRequest, 'hostname'> {
   values: FieldValues;
   /** False while the pod needs the node's lease, and that is not certain. */
   mayStart(): boolean;
+  /** Resolves when a client has attached to the container. */
+  awaitClient(): Promise<void>;
   /** Writes the record to disk. */
   save(): Promise<void>;
   signal: AbortSignal;
@@ -168,10 +170,12 @@ export async function launchContainer(context: LaunchContext, container: Contain
     const handler = record.runtimeHandler;
     const podUid = pod.metadata.uid!;
     const facts = { id, podUid, pod, container, attempt, image, handler };
-    const wanted = { ...facts, bundle, logFile, spec, stdin, stdinOnce };
+    const awaitsAttach = stdin && composeOptionsOf(pod, container.name).awaitsAttach;
+    const wanted = { ...facts, bundle, logFile, spec, stdin, stdinOnce, awaitsAttach };
     const created = await runtimeOperation('create_container', () => runtime.create(wanted));
     await parts.cpuManager.created(podUid, container.name, created.id);
     events.record(pod, 'Normal', 'Created', `Created container: ${container.name}`, fieldPath);
+    if (awaitsAttach) await context.awaitClient();
     // The steps before may have outlasted the lease. The next launch replaces this run.
     if (!context.mayStart()) throw new ContainerWaiting(noLease.reason, noLease.message, clock.wallMs() + leaseRetryMs);
     const started = await runtimeOperation('start_container', () => created.start());

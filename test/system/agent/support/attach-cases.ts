@@ -4,6 +4,7 @@ import { statSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { podPaths } from '../../../../src/agent/pod-facts/record.ts';
 import type { Container, Pod } from '../../../../src/machinery/kinds/types.ts';
+import { awaitsAttachReason, composeOptionsAnnotation } from '../../../../src/machinery/pods/compose-options.ts';
 import { getText, Session } from './agent-client.ts';
 import { type AgentLab, image, until } from './agent-lab.ts';
 
@@ -115,5 +116,28 @@ export const attachCases: Record<string, (lab: AgentLab) => Promise<void>> = {
     await until('the answer', () => session.stderr === 'still open');
     session.closeInput();
     assert.is(await exitCodeOf(lab, 'watched'), 0);
+  },
+
+  async 'a container that waits for its client gives it the first byte, and gets only its input'(lab) {
+    const annotations = { [composeOptionsAnnotation]: JSON.stringify({ main: { awaitsAttach: true } }) };
+    const command = ['sh', '-c', String.raw`printf '%s\r\0' "$A"; echo error >&2; read line; printf "$line"`];
+    const main = { name: 'main', image, command, env: [{ name: 'A', value: '%41' }], stdin: true, stdinOnce: true };
+    const outputs = { pipes: ['%41\r\0input', 'error\n'], terminal: ['%41\r\0error\r\ninput\r\ninput', ''] };
+
+    for (const [name, expected] of Object.entries(outputs)) {
+      const tty = name === 'terminal';
+      await lab.createPod(name, { restartPolicy: 'Never', containers: [{ ...main, tty }] }, { annotations });
+      await lab.podUntil(
+        name,
+        'waiting',
+        (status) => status.containerStatuses?.[0]?.state?.waiting?.reason === awaitsAttachReason,
+      );
+
+      const session = await attach(lab, name, `stdin=true&stdout=true&stderr=true&tty=${tty}`);
+      await until('the first output', () => `${session.stdout}${session.stderr}`.includes('error'));
+      session.input('input\n');
+      assert.is((await session.ended).status, 'Success');
+      assert.equal([session.stdout, session.stderr], expected);
+    }
   },
 };
