@@ -8,13 +8,11 @@ import { rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { endOrphans } from '../../../src/agent/runtime/exec.ts';
 import { parentOf } from '../../../src/host/linux/processes/process-identity.ts';
-import { errorCode } from '../../../src/lib/errors.ts';
 import type { Status } from '../../../src/machinery/values/status.ts';
 import { withExplicitEof } from '../../../src/protocols/streams/explicit-eof.ts';
 import { test } from '../../support/uvu.ts';
 import { getText, openStream, Session, upgrade } from './support/agent-client.ts';
 import { AgentLab, image, until } from './support/agent-lab.ts';
-import { attach, startScript } from './support/attach-cases.ts';
 
 let lab: AgentLab;
 test.before(async () => {
@@ -347,23 +345,6 @@ test('a forwarded port reaches 127.0.0.1 of the pod', async () => {
   await once(stream, 'end');
   assert.ok(text.includes('200 OK') && text.endsWith('page\n'), 'the whole page, and then the end that the server gave it');
   stream.destroy();
-});
-
-test("a connection to a pod's address ends well only if its container has not failed", async () => {
-  for (const [name, end] of Object.entries({ completes: 'exit 0', fails: 'exit 1' })) {
-    const script = `nc -l -p 8080 -e sh -c 'echo hello; sleep 1000' & read go; ${end}`;
-    await startScript(lab, name, script);
-    const connect = () => upgrade(socket(), `/portforward/default/${name}?port=8080&to=pod`).catch(() => undefined);
-    const { socket: carrier, head } = await until('the server', connect);
-    carrier.unshift(head);
-    const stream = withExplicitEof(carrier);
-    assert.is(String(await once(stream, 'data')), 'hello\n');
-
-    const ended = once(stream, 'end').then(() => 'EOF', errorCode);
-    (await attach(lab, name)).input('go\n');
-    assert.is(await ended, name === 'fails' ? 'ECONNRESET' : 'EOF');
-    stream.destroy();
-  }
 });
 
 test('the client gets an error for a port without a listener', async () => {

@@ -120,4 +120,25 @@ test('many bytes pass both ways at once, each at its reader’s speed', async ({
   await served;
 });
 
+test('the end of a connection is a reset if a container has failed, or was stopped with its pod', async ({ server }) => {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+
+  async function endAfter(code: number, terminating: boolean): Promise<unknown> {
+    const current = { state: 'running' };
+    const pod = { ...worker, terminating, record: { containers: { main: { current } } } } as unknown as PodWorker;
+    const [near, far] = duplexPair();
+    const open = () => withExplicitEof(far);
+    void servePortForward(pod, { port: portOf(server), hosts: ['127.0.0.1'], socket: far, open, failsWithPod: true });
+
+    const [peer] = (await once(server, 'connection')) as [Socket];
+    Object.assign(current, { state: 'exited', exit: { code } });
+    peer.on('error', () => {}).end('part');
+    return textOf(withExplicitEof(near).end()).catch(errorCode);
+  }
+  assert.equal(
+    [await endAfter(0, false), await endAfter(1, false), await endAfter(0, true)],
+    ['part', 'ECONNRESET', 'ECONNRESET'],
+  );
+});
+
 test.run();
