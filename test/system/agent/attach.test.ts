@@ -6,6 +6,7 @@ import * as assert from 'uvu/assert';
 import { rotateLog } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { podPaths } from '../../../src/agent/pod-facts/record.ts';
 import { parentOf } from '../../../src/host/linux/processes/process-identity.ts';
+import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import { test } from '../../support/uvu.ts';
 import { openStream } from './support/agent-client.ts';
 import { AgentLab, until } from './support/agent-lab.ts';
@@ -16,6 +17,11 @@ test.before(async () => {
   lab = await AgentLab.open();
 });
 test.after(() => lab.close());
+
+function monitorOf({ metadata }: Pod): number {
+  const pidFile = join(podPaths(lab.dataDir, metadata.uid!).bundle('main', 0), 'pidfile');
+  return parentOf(Number(readFileSync(pidFile, 'utf8')))!;
+}
 
 for (const [title, run] of Object.entries(attachCases)) test(title, () => run(lab));
 
@@ -32,10 +38,15 @@ test('a log that is rotated while conmon waits for a reader stays readable, and 
   const pod = await startScript(lab, 'rotated', 'read go; echo first; head -c 4000000 /dev/zero; echo last');
   const session = await stuckClient(lab, pod);
   const rotate = () => rotateLog(podPaths(lab.dataDir, pod.metadata.uid!), 'main', 0, 1);
-  assert.equal([await rotate(), await rotate()], [true, false]);
+  // On a busy host, the output may only seem to have stalled.
+  const monitor = monitorOf(pod);
+  process.kill(monitor, 'SIGSTOP');
+  const rotations = [await rotate(), await rotate()];
 
   const follower = await openStream(lab.options.agentSocket, '/logs/default/rotated/main?follow=true');
+  process.kill(monitor, 'SIGCONT');
   session.resume();
+  assert.equal(rotations, [true, false]);
   assert.is((await text(follower)).length, 'first\nlast\n'.length + 4_000_000);
 });
 
@@ -50,13 +61,12 @@ test('a restart of the agent frees the container of a stuck reader, whose sessio
 });
 
 test('a session fails when conmon is killed', async () => {
-  const { metadata } = await startScript(lab, 'orphan', 'cat', { stdinOnce: true });
+  const pod = await startScript(lab, 'orphan', 'cat', { stdinOnce: true });
   const session = await attach(lab, 'orphan');
   session.input('here');
   await until('the answer', () => session.stdout === 'here');
 
-  const pidFile = join(podPaths(lab.dataDir, metadata.uid!).bundle('main', 0), 'pidfile');
-  process.kill(parentOf(Number(readFileSync(pidFile, 'utf8')))!, 'SIGKILL');
+  process.kill(monitorOf(pod), 'SIGKILL');
   assert.is((await session.ended).status, 'Failure');
 });
 

@@ -70,9 +70,10 @@ export const attachCases: Record<string, (lab: AgentLab) => Promise<void>> = {
       ['errors', 'stderr', {}],
     ] as const;
     for (const [name, output, input] of variants) {
-      const script = `read go; ${longLines} >/dev/${output} & read stop; exit 3`;
+      const script = `read go; ${longLines} >/dev/${output} & until test -e /tmp/stop; do sleep 0.1; done; exit 3`;
       const session = await stuckClient(lab, await startScript(lab, name, script, input));
-      session.input('stop\n');
+      // The exit may end this command, too.
+      await Session.open(lab.options.agentSocket, `/exec/default/${name}/main?command=touch&command=/tmp/stop&stdout=true`);
       assert.is(await exitCodeOf(lab, name), 3);
 
       session.resume();
