@@ -115,6 +115,7 @@ Internal annotations on workloads:
   compose-content: [Pod, "changes with the content that Compose copies into the cluster, which causes a rollout"]
   compose-docker-build: [workload, "its image is built from the files that Docker reads, also by Podman and Buildah"]
   compose-kept-files: [Service, the former pods of a Compose service whose files its next pods take over]
+  compose-mistyped-keys: [workload, "set by `compose up` of 1.3.0 if it accepted mistyped keys; `upgrade check` reads it"]
   compose-standby:
     ["Job, StatefulSet", "the Compose project whose unfinished release keeps an earlier version in this idle workload"]
   compose-standby-of: ["Job, StatefulSet", the workload of that version]

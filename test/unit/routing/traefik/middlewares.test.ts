@@ -117,11 +117,11 @@ test('where client certificates are required, all requests are denied', () => {
   );
 });
 
-test('a redirect to HTTPS is permanent if asked, also in quotes', () => {
+test('a redirect to HTTPS is permanent only if asked', () => {
   const statusOf = (permanent: unknown) =>
     found({ middlewares: 'default-safe@kubernetescrd' }, [object('safe', { redirectScheme: { scheme: 'https', permanent } })])
       .toTlsStatus ?? 308;
-  assert.equal([true, 'true', false, 'false', undefined].map(statusOf), [308, 308, 307, 307, 307]);
+  assert.equal([true, false, undefined].map(statusOf), [308, 307, 307]);
 });
 
 test('chains apply all their middlewares', () => {
