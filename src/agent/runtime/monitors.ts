@@ -9,12 +9,6 @@ import { tryParse } from '../../lib/collections/json.ts';
 import type { Cgroups } from '../cgroups/cgroups.ts';
 import type { CreateOptions } from './types.ts';
 
-/**
- * A backstop: the agent rotates logs much earlier (pod-facts/log-rotation.ts). conmon restarts the file at this size, so a
- * program cannot fill the disk between checks or while no agent runs.
- */
-const logCeilingBytes = 100 * 1024 * 1024;
-
 /** The file in the bundle with the container's first pid. */
 export const pidFile = 'pidfile';
 
@@ -39,8 +33,8 @@ export function monitorArguments(
     ...['-p', join(bundle, pidFile)],
     ...['--exit-dir', exitDir],
     ...['-0', bundle],
+    // No --log-size-max: conmon counts across rotations, and would discard a small log each time that it reaches the limit.
     ...['-l', `k8s-file:${logFile}`],
-    ...['--log-size-max', String(logCeilingBytes)],
     '--full-attach',
     '--no-sync-log',
     ...(stdin ? ['-i'] : []),

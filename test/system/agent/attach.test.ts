@@ -1,5 +1,5 @@
 /** Attach through conmon delivers every byte or fails, and never blocks a container for good. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
@@ -18,10 +18,11 @@ test.before(async () => {
 });
 test.after(() => lab.close());
 
-function monitorOf({ metadata }: Pod): number {
-  const pidFile = join(podPaths(lab.dataDir, metadata.uid!).bundle('main', 0), 'pidfile');
-  return parentOf(Number(readFileSync(pidFile, 'utf8')))!;
+function pidOf({ metadata }: Pod): number {
+  return Number(readFileSync(join(podPaths(lab.dataDir, metadata.uid!).bundle('main', 0), 'pidfile'), 'utf8'));
 }
+
+const monitorOf = (pod: Pod): number => parentOf(pidOf(pod))!;
 
 for (const [title, run] of Object.entries(attachCases)) test(title, () => run(lab));
 
@@ -48,6 +49,19 @@ test('a log that is rotated while conmon waits for a reader stays readable, and 
   session.resume();
   assert.equal(rotations, [true, false]);
   assert.is((await text(follower)).length, 'first\nlast\n'.length + 4_000_000);
+});
+
+test('conmon discards no part of a log, however much the container has written', async () => {
+  const bytes = 120 * 2 ** 20;
+  const pod = await startScript(lab, 'talkative', `until [ -e /go ]; do sleep 0.1; done; head -c ${bytes} /dev/zero`);
+  const monitor = monitorOf(pod);
+  // Without an agent, nothing rotates the log.
+  await lab.stopAgent();
+  writeFileSync(`/proc/${pidOf(pod)}/root/go`, '');
+  await until('the monitor to exit', () => parentOf(monitor) === undefined);
+  const { size } = statSync(podPaths(lab.dataDir, pod.metadata.uid!).log('main', 0));
+  await lab.startAgent();
+  assert.ok(size > bytes, `the log has ${size} bytes`);
 });
 
 test('a restart of the agent frees the container of a stuck reader, whose session fails', async () => {

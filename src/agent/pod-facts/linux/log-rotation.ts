@@ -107,7 +107,7 @@ export async function rotateLog(
 ): Promise<boolean> {
   const file = paths.log(container, attempt);
   const found = await stat(file).catch(ignoring('ENOENT'));
-  // conmon has replaced the file at its own size limit.
+  // A conmon that 1.3.0 has started replaces the file at a size limit of its own.
   if (found && (found.mode & 0o777) === monitorMode) await chmod(file, logMode).catch(ignoring('ENOENT', 'EROFS', 'ENOSPC'));
   if (found && found.size <= bytesMax) return false;
   // Someone has deleted the directory. conmon would exit if it failed to open the file.
