@@ -17,12 +17,13 @@ const openMs = 20_000;
 export type ResponseStream = Readable & Pick<IncomingMessage, 'statusCode' | 'headers' | 'rawHeaders' | 'complete'>;
 
 export class SharedConnection {
-  readonly #connect: (signal: AbortSignal) => Promise<Duplex>;
+  /** The simulator, which has no HTTP/2, opens a connection for each read. */
+  readonly connect: (signal: AbortSignal) => Promise<Duplex>;
   readonly #clock: Clock;
   #session: Promise<ClientHttp2Session> | undefined;
 
   constructor(connect: (signal: AbortSignal) => Promise<Duplex>, clock: Clock) {
-    this.#connect = connect;
+    this.connect = connect;
     this.#clock = clock;
   }
 
@@ -57,7 +58,7 @@ export class SharedConnection {
 
   async #begin(forget: () => void): Promise<ClientHttp2Session> {
     try {
-      const socket = await this.#connect(AbortSignal.timeout(openMs));
+      const socket = await this.connect(AbortSignal.timeout(openMs));
       const session = http2.connect('http://kontiki', {
         createConnection: () => socket,
         settings: { enablePush: false, initialWindowSize: answerBytesMax },

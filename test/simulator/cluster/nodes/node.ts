@@ -1,4 +1,5 @@
 /** A host with Kontiki installed. It plays systemd, which restarts the daemon unless it was stopped or removed. */
+import './relayed-reads.ts';
 import type { Joining } from '../../../../src/cluster/membership/node.ts';
 import { configOn, type NodeConfig, pathsOf } from '../../../../src/config/config.ts';
 import { startDaemon } from '../../../../src/daemon/linux/daemon.ts';

@@ -1,7 +1,6 @@
 /** HTTP/1.1 is real, over simulated Unix sockets. */
 import { EventEmitter } from 'node:events';
 import http from 'node:http';
-import http2 from 'node:http2';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import { clearInterval } from 'node:timers';
@@ -60,12 +59,4 @@ const agents = new WeakMap<SimProcess, http.Agent>();
 replace(http.globalAgent, 'addRequest', (process, ...args) => {
   if (!agents.has(process)) agents.set(process, new http.Agent({ keepAlive: true, timeout: 5_000 }));
   Reflect.get(agents.get(process)!, 'addRequest').apply(agents.get(process), args);
-});
-
-// HTTP/2 is native code with real timers. Its refusal makes a worker's relay fall back to HTTP/1.1.
-replace(http2, 'connect', (process, _url: string, { createConnection }: { createConnection(): Duplex }) => {
-  const session = Object.assign(new EventEmitter(), { destroy: () => undefined });
-  createConnection().destroy();
-  process.post(() => session.emit('close'));
-  return session;
 });
