@@ -3,7 +3,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { callDaemon } from '../../src/cli/client/control-client.ts';
 import { type PeerRow, peerRows } from '../../src/cli/dev/dev-commands.ts';
 import { labClient } from '../../src/cli/lab/api.ts';
@@ -64,6 +64,8 @@ export function execute(
 
 export class Lab {
   readonly dir = removedOnInterrupt(mkdtempSync(join(tmpdir(), 'ktk-')));
+  /** Where pods leave notes for the test. A writable hostPath outside /dev would keep them from failing over. Create it first. */
+  readonly notesDir = join('/dev/shm', basename(this.dir));
   /** With this environment `kontiki` can change the cluster from a worker, too. */
   readonly asAdministrator = { KUBECONFIG: join(this.dir, 'kubeconfig') };
 
@@ -86,14 +88,14 @@ export class Lab {
 
   async down(): Promise<void> {
     await this.kontiki('dev', 'down');
-    rmSync(this.dir, { recursive: true, force: true });
+    for (const dir of [this.dir, this.notesDir]) rmSync(dir, { recursive: true, force: true });
   }
 
   /** Takes the cluster down; fails if anything of it remains on the host. Killed processes may take a moment to exit. */
   async vanish(): Promise<void> {
     const { stderr } = await this.#succeed(['dev', 'down']);
     requireRemovalReport(stderr, this.dir);
-    rmSync(this.dir, { recursive: true, force: true });
+    for (const dir of [this.dir, this.notesDir]) rmSync(dir, { recursive: true, force: true });
     await this.eventually('nothing left of the cluster', async () => {
       const left = remains({ id: labId(this.dir), dir: this.dir });
       if (left.length > 0) throw new Error(left.join('; '));

@@ -24,12 +24,12 @@ export class Ordinals {
 
   constructor(lab: Lab) {
     this.#lab = lab;
-    this.#dir = `${lab.dir}/lives`;
+    this.#dir = `${lab.notesDir}/lives`;
   }
 
   /** `staysAwhile`: pods leave an unreachable node after the default toleration, not immediately. */
   async start(timeoutMs: number, staysAwhile = false): Promise<void> {
-    mkdirSync(this.#dir);
+    mkdirSync(this.#dir, { recursive: true });
     const file = `${this.#lab.dir}/ordinals.tar`;
     writeImageArchive(file, busyboxImage(image, { files: programFiles('/usr/bin/flock') }));
     await this.bringImage();

@@ -20,7 +20,7 @@ const kontiki = async (...args: string[]) => {
 };
 const archive = join(lab.dir, 'image.tar');
 /** The last synced number, recorded outside the volume. */
-const saved = join(lab.dir, 'saved');
+const saved = lab.notesDir;
 const namespace = 'default';
 
 test.before(async () => {

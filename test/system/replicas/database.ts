@@ -40,14 +40,14 @@ export class Database {
     this.#cluster = cluster;
     this.#name = name;
     this.#nodes = nodes;
-    this.#notes = join(cluster.lab.dir, `notes-${name}`);
+    this.#notes = join(cluster.lab.notesDir, name);
     this.claim = `data-${name}-0`;
     this.pod = `${name}-0`;
   }
 
   async create(storage = '64Mi'): Promise<void> {
     const { lab } = this.#cluster;
-    mkdirSync(this.#notes);
+    mkdirSync(this.#notes, { recursive: true });
     writeFileSync(join(this.#notes, 'acknowledged'), '');
     await lab.ask((client) => client.create(r.statefulSets, this.#statefulSet(storage), { namespace }));
     assert.is(await this.writes(), this.#nodes[0]);
@@ -162,7 +162,7 @@ export class Database {
     const { machine, phase } = listed.find(({ volume }) => isOrphan(volume)) ?? {};
     assert.equal([machine, phase], [node, leftBehind]);
     // The last records may be only in the journal, which is replayed in a copy.
-    const copy = join(this.#notes, 'orphan');
+    const copy = join(this.#cluster.lab.dir, 'orphan');
     execFileSync('cp', [join(directory, file), copy]);
     execFileSync('e2fsck', ['-p', '-E', 'journal_only', copy]);
     return execFileSync('debugfs', ['-R', 'cat /records', copy], { encoding: 'utf8', stdio: 'pipe' }).split('\n');

@@ -21,7 +21,7 @@ const sites = new Sites();
 const [home, office, cloud] = [1, 2, 3];
 const siteOf = (node: number) => (node === home ? 'home' : 'office');
 /** The last number that the database has synced, recorded outside its volume. */
-const saved = join(sites.dir, 'saved');
+const saved = sites.notesDir;
 const namespace = 'default';
 
 test.before(async () => {
