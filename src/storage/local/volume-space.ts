@@ -11,6 +11,8 @@ import { replicasDir } from './stored-volumes.ts';
 export interface VolumeSpace extends PlannedVolume {
   handle: string;
   file: string;
+  /** The mount of its hidden file. */
+  holder: string;
   device: number;
   /** The kernel's name of its device, such as `loop3`. */
   loop: string;
@@ -26,7 +28,7 @@ export interface VolumeSpace extends PlannedVolume {
 const stickyBit = 0o1000;
 const tmpfsType = 0x01021994;
 
-/** `holder`: the mount of its hidden file. Undefined if there is none, which may happen at any moment. */
+/** Undefined if `holder` is not mounted, which may happen at any moment. */
 export const spaceOf = (file: string, holder: string): VolumeSpace | undefined =>
   tolerating(['ENOENT'], () => measure(file, holder));
 
@@ -48,6 +50,7 @@ function measure(file: string, holder: string): VolumeSpace | undefined {
   return {
     handle: basename(file, '.ext4'),
     file,
+    holder,
     device,
     loop,
     used: (blocks - bfree) * bsize - balloon,
@@ -73,11 +76,18 @@ function allocatedBytes(file: string): number | undefined {
  * Lets writers take at most `bytes` more; undefined: all. ext4 counts the rest as neither used nor available. A node in a container
  * may have a read-only /sys, and has only the guard then.
  */
-export function limitFreeSpace({ loop, blocks }: VolumeSpace, bytes: number | undefined): void {
+export function limitFreeSpace({ holder, loop, balloon, blocks }: VolumeSpace, bytes: number | undefined): void {
   const denied = bytes === undefined ? 0 : blocks.free - Math.floor(bytes / blocks.bytes);
-  const reserved = Math.max(blocks.reserve, denied);
   const setting = `/sys/fs/ext4/${loop}/reserved_clusters`;
+  function reserve(count: number): void {
+    if (Number(readFileSync(setting, 'utf8')) !== count) writeFileSync(setting, String(count), { flag: 'r+' });
+  }
+
+  // The guard may move the free blocks to the hidden file at any moment. An outdated count would then deny writers all the rest.
+  const isCurrent = () => statSync(holder).blocks * 512 === balloon;
   tolerating(['ENOENT', 'ENODEV', 'EROFS', 'EACCES'], () => {
-    if (Number(readFileSync(setting, 'utf8')) !== reserved) writeFileSync(setting, String(reserved), { flag: 'r+' });
+    if (!isCurrent()) return;
+    reserve(Math.max(blocks.reserve, denied));
+    if (!isCurrent()) reserve(blocks.reserve);
   });
 }

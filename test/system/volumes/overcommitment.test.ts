@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert';
 import { perlProgram } from '../../../src/host/linux/perl/programs.ts';
 import { callNumbers } from '../../../src/host/linux/perl/system-call-table.ts';
 import { pausedVolumes } from '../../../src/storage/local/disk-guard.ts';
+import { limitFreeSpace } from '../../../src/storage/local/volume-space.ts';
 import { isLongForm } from '../../support/long-form.ts';
 import { suite } from '../../support/uvu.ts';
 import { until } from '../agent/support/agent-lab.ts';
@@ -92,6 +93,18 @@ test('a low disk ends overcommitment without refusing a small writer, and room b
     await until('all look empty again', () => points.every((point) => fullnessOf(point) < 0.2));
     isWriting = false;
     assert.is(await writes, undefined);
+  }));
+
+test('a limit that was measured before the overcommitment ended refuses no writer', () =>
+  withDisk(4, async (on) => {
+    const [point = ''] = await mountNew(on, 2, 3);
+    const measured = on.disk.space.list().find(({ handle }) => handle === 'v0')!;
+    const withhold = ['withhold', measured.file, measured.holder, String(64 * mebibyte)];
+    run('perl', perlProgram('volume-space.pl'), ...withhold, ...callNumbers('fallocate'));
+
+    limitFreeSpace(measured, 512 * mebibyte);
+    writeFileSync(join(point, 'small'), Buffer.alloc(mebibyte), { flush: true });
+    assert.is(statSync(join(point, 'small')).size, mebibyte);
   }));
 
 for (const type of ['ext4', 'xfs'] as const) {
