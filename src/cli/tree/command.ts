@@ -1,4 +1,4 @@
-/** Commander's command, extended by suggestions for the words of other programs. */
+/** Commander's command, extended by suggestions for the words of other programs and for a command without its group. */
 import { Command } from 'commander';
 
 /** Other tools' names for Kontiki's commands. The first candidate that the group has is suggested. */
@@ -32,7 +32,9 @@ export class KontikiCommand extends Command {
   unknownCommand(): void {
     const [word = ''] = this.args;
     const names = this.commands.map((command) => command.name());
-    const meant = Object.hasOwn(synonyms, word) ? synonyms[word]?.find((name) => names.includes(name)) : undefined;
+    const synonym = Object.hasOwn(synonyms, word) ? synonyms[word]?.find((name) => names.includes(name)) : undefined;
+    const [group, ...others] = this.commands.filter((command) => commandAt(command, [word]));
+    const meant = synonym ?? (group && others.length === 0 ? `${group.name()} ${word}` : undefined);
     if (meant) this.error(`error: unknown command '${word}'\n(Did you mean ${meant}?)`, { code: 'commander.unknownCommand' });
     // It is missing in commander's types.
     (Command.prototype as unknown as KontikiCommand).unknownCommand.call(this);

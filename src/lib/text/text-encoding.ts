@@ -2,7 +2,7 @@
 import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import { tolerating } from '../errors.ts';
 
-export const encodingProblem = 'not UTF-8, or UTF-16 with a BOM; save it as UTF-8';
+export const encodingProblem = 'not UTF-8; save it as UTF-8, or as UTF-16 with a BOM';
 
 /** UTF-8, or UTF-16 with a BOM. Undefined for anything else. */
 export function strictText(bytes: Uint8Array): string | undefined {

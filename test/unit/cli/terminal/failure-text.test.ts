@@ -102,6 +102,8 @@ test('a subcommand known from other tools suggests the intended command', async 
   assert.is(await stderrOf('member', 'rm', 'a'), "error: unknown command 'rm'\n(Did you mean remove?)\n");
   assert.match(await stderrOf('token', 'rm', 'a'), /Did you mean revoke\?/);
   assert.match(await stderrOf('member', 'promot', 'a'), /Did you mean promote\?/);
+  assert.match(await stderrOf('volume', 'restore', 'a'), /Did you mean backup restore\?/);
+  assert.match(await stderrOf('recover'), /Did you mean quorum recover\?/);
 });
 
 test('a node that never reported is not shown as silent for decades', () => {
