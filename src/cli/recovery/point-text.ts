@@ -45,7 +45,7 @@ function contentCells(point: CheckedPoint): string[] {
   const leftOut = volumes.filter(({ excluded, backup }) => excluded && !backup).length;
   return [
     String(volumes.length - leftOut),
-    rebuilt ? '-' : String(leftOut),
+    rebuilt ? '-' : String(leftOut - lackingClaims(point).length),
     imagesExcluded ? 'excluded' : String(images.filter((path) => path.endsWith('.image')).length),
     keys.map((key) => key.slice(0, keyCharsShown)).join() || 'none',
     statusOf(point),

@@ -134,6 +134,7 @@ test('a point that lacks PVCs is not complete and fails verify, unless someone h
     const { json, code } = await run(dir, 'list');
     assert.equal([json[0].lacks, json[0].complete, code], [['a/NotSelected', 'a/shared'], false, 0]);
     assert.match(pointTable(json), /PARTIAL.*a\/shared/);
+    assert.match(pointTable(json), / 0 +4 +0 /, 'the lacking ones do not count as excluded');
     const verify = async () => {
       const { json, code } = await run(dir, 'verify', '--volumes');
       return [json.valid, json.points[0].complete, code];
