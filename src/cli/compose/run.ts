@@ -20,6 +20,7 @@ import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
 import type { Api } from '../client/api-access.ts';
 import { runSession } from '../client/container-session.ts';
+import { isCausedByClosedPipe } from '../terminal/closed-pipe.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { interruptedExitCode } from '../terminal/interruption.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
@@ -191,7 +192,10 @@ async function awaitState(
 async function attach(api: Api, { metadata: { name }, spec }: Pod, signal: AbortSignal): Promise<void> {
   const { name: container, tty = false } = spec!.containers[0]!;
   await runSession(api, { pod: name, container, tty, output: true, signal }).catch((error: unknown) => {
-    throw commandFailed(`${errorMessage(error)}\nthe pod ${name} may still run; to stop it: kubectl delete pod ${name}`, error);
+    const advice = `the pod ${name} may still run; to stop it: kubectl delete pod ${name}`;
+    // Such a failure is not printed.
+    if (isCausedByClosedPipe(error)) stderr.write(`${advice}\n`);
+    throw commandFailed(`${errorMessage(error)}\n${advice}`, error);
   });
 }
 

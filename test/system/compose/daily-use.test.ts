@@ -113,6 +113,10 @@ test('run and exec pass on input, variables, a terminal and the exit code', asyn
   assert.equal([dump.code, dump.stdout, dump.stderr.endsWith('notice\n')], [0, 'first\r\n\0last', true], dump.stderr);
   assert.is((await pods()).length, 1);
   assert.is((await run(['exec', 'task', 'true'])).code, 1);
+
+  const cut = await execute('sh', ['-c', `./kontiki compose -f ${file} run --rm -T task busybox seq 1000000 | head -1`], { env });
+  assert.is(cut.stdout, '1\n');
+  assert.match(cut.stderr, /kubectl delete pod task-run-\w+/);
   await ok('down');
 });
 
