@@ -171,7 +171,7 @@ sub withhold {
   if (is_paused($name)) {
     my $is_safe = space('prepare', $name, $added_max, $lock ? 'locked' : ()) || free_bytes() >= $option{resume};
     return pause($name, $device) unless $is_safe;
-    resume($name, $device) && $lock or return;
+    return unless resume($name, $device) && $lock;
   }
 
   space('withhold', $name, $added_max) if $lock;

@@ -22,7 +22,13 @@ test('a container whose image cannot be pulled is tried at once with another', a
   const record = { containers: {} };
   const runs = new ContainerRuns({
     context: { pod: () => pod, record, paths: podPaths('/nowhere', 'u'), waker: new Waker(clock), values: () => ({}) },
-    parts: { options: {}, clock, images: { pull }, events: { record: () => undefined } },
+    parts: {
+      options: {},
+      clock,
+      images: { pull },
+      composeRoots: { restore: (launch) => launch.pull() },
+      events: { record: () => undefined },
+    },
     setup: {},
     objects: { secret: () => undefined },
   } as unknown as ContainerRunsOptions);
