@@ -119,7 +119,15 @@ async function hasErrorsWhileMounted(file: string): Promise<boolean> {
 }
 
 /** Offsets in ext4's superblock, and in that of its journal. */
-const field = { logBlockSize: 0x18, magic: 0x38, state: 0x3a, journalExtents: 0x10c, errorCount: 0x194, journalErrno: 0x20 };
+const field = {
+  logBlockSize: 0x18,
+  magic: 0x38,
+  state: 0x3a,
+  journalInode: 0xe0,
+  journalExtents: 0x10c,
+  errorCount: 0x194,
+  journalErrno: 0x20,
+};
 const [ext4Magic, extentsMagic, journalMagic] = [0xef53, 0xf30a, 0xc03b3998];
 const errorFlag = 2;
 
@@ -136,6 +144,10 @@ export async function hasRecordedErrors(file: string): Promise<boolean> {
 const blockBytesIn = (superblock: Buffer): number => 1_024 * 2 ** superblock.readUInt32LE(field.logBlockSize);
 
 export const blockBytesOf = async (file: string): Promise<number> => blockBytesIn(await superblockOf(file));
+
+/** The smallest volumes have none. */
+export const hasJournal = async (file: string): Promise<boolean> =>
+  (await superblockOf(file)).readUInt32LE(field.journalInode) !== 0;
 
 async function superblockOf(file: string): Promise<Buffer> {
   await using handle = await open(file);

@@ -25,7 +25,7 @@ import { DiskSnapshots } from './disk-snapshots.ts';
 import type { FileFacts } from './disposal.ts';
 import { needsRepair } from './file-system-check.ts';
 import { isRaw, RawDevices } from './raw-devices.ts';
-import { initialAllocation, ThinProvisioner } from './thin-provisioner.ts';
+import { initialAllocation, ThinProvisioner, type ThinProvisionerOptions } from './thin-provisioner.ts';
 import {
   fullDisk,
   hasContent,
@@ -38,7 +38,7 @@ import {
 } from './volume-files.ts';
 import { type DeletedVolume, VolumeTrash, type VolumeTrashOptions } from './volume-trash.ts';
 
-export interface LocalDiskOptions {
+export interface LocalDiskOptions extends Pick<ThinProvisionerOptions, 'stallsBufferedDevices'> {
   /** The directory of the files. Must contain nothing else. */
   dir: string;
   /** The directory of the file system templates, on the same disk. */

@@ -3,7 +3,7 @@
  * experiments.
  */
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
@@ -13,7 +13,7 @@ import { tolerating } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { attributeOf, devicesOf, isMounted, sectorBytes } from '../capture/devices.ts';
 import { mirrorSource } from '../replication/process/served-file.ts';
-import { blockBytesOf } from './file-system-check.ts';
+import { blockBytesOf, hasJournal } from './file-system-check.ts';
 
 const ext4Type = 0xef53;
 const pageKiB = '4';
@@ -43,6 +43,30 @@ export async function withDeviceForDisk(file: string): Promise<string[]> {
   const isStable = await needsStableWrites(file);
   if (bytes === sectorBytes && !isStable) return [];
   return ['sh', '-c', withDeviceScript, 'sh', file, String(bytes), isStable ? '1' : '0'];
+}
+
+export const hasStrictLimit = (): boolean => globSync('/sys/devices/virtual/bdi/*/strict_limit').length > 0;
+
+/** Whether the kernel charges a loop device's cache to the pod, and has no `strict_limit` that would leave room for it. */
+export const stallsBufferedDevices = (): boolean => existsSync('/sys/fs/cgroup/cgroup.controllers') && !hasStrictLimit();
+
+/** ext4 refuses these together with `data=journal`. */
+const journalRival = /^(?:data=.*|delalloc|dioread_nolock)$/;
+
+/**
+ * The mount options that keep a volume without direct I/O from stalling on such a kernel. With `data=journal`, the kernel writes a
+ * pod's pages back in its own name, so the device's cache is not charged to the pod.
+ */
+export async function optionsAgainstStalls(
+  executor: Pick<Executor, 'run'>,
+  file: string,
+  options: readonly string[],
+): Promise<string[]> {
+  if (isReplicated(file) || options.some((option) => journalRival.test(option))) return [];
+  if ((await cowFileSystemOf(file)) === 'ZFS') return [];
+
+  const getsDirectIo = (await diskSectorBytes(file)) <= (await blockBytesOf(file)) && (await isSafe(executor, file));
+  return getsDirectIo || !(await hasJournal(file)) ? [] : ['data=journal'];
 }
 
 /** Call this while the device is held, or it may belong to another file by then. */

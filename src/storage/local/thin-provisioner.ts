@@ -22,7 +22,7 @@ import { DeletedSpace } from './deleted-space.ts';
 import { DiskGuard } from './disk-guard.ts';
 import { FileSystemCheck } from './file-system-check.ts';
 import { type Adjustment, type DiskSpace, planSpace, spareMaxOf, type VolumePlan } from './overcommitment.ts';
-import { isReplicated, limitPageCache, withDeviceForDisk } from './page-cache.ts';
+import { isReplicated, limitPageCache, optionsAgainstStalls, stallsBufferedDevices, withDeviceForDisk } from './page-cache.ts';
 import { firstSpare, pollIntervalMsMax } from './space-shares.ts';
 import { limitFreeSpace, spaceOf, type VolumeSpace } from './volume-space.ts';
 
@@ -36,6 +36,8 @@ export interface ThinProvisionerOptions {
   keepFree: (capacity: number) => number;
   /** The free bytes above the point at which the node has disk pressure. */
   abovePressure?: () => Promise<number>;
+  /** Default: as this kernel does. */
+  stallsBufferedDevices?: boolean;
   logger?: Logger;
 }
 
@@ -99,20 +101,22 @@ export class ThinProvisioner {
    * disk has no space for the initial allocation.
    */
   mount(file: string, bytes: number, target: string, options: readonly string[]): Promise<void> {
-    const flags = ['loop', ...options].join();
-    const command = ['mount', '-t', 'ext4', '-o', flags, file, target];
+    const { executor, stallsBufferedDevices: stalls = stallsBufferedDevices() } = this.#options;
+    const command = (flags: string) => ['mount', '-t', 'ext4', '-o', flags, file, target];
     // A read-only mount changes nothing, and can rescue files from a damaged volume.
-    if (options.includes('ro')) return this.#locked(file, command);
+    if (options.includes('ro')) return this.#locked(file, command(['loop', ...options].join()));
 
     const pending: Pending = { file, bytes: 0, command: 'mount' };
-    const mountPlain = () => this.#mountWith(file, command);
-    const mountSparse = () => this.#mountSparse(pending, flags, target);
     return this.#mounts.run(file, async () => {
-      await convertToNocow(this.#options.executor, file, this.#logger);
+      await convertToNocow(executor, file, this.#logger);
       await this.#guard.startIfCow();
+
+      const flags = ['loop', ...options, ...(stalls ? await optionsAgainstStalls(executor, file, options) : [])].join();
+      const mountPlain = () => this.#mountWith(file, command(flags));
+      const mountSparse = () => this.#mountSparse(pending, flags, target);
       await this.#whilePending(pending, async () => {
         await this.#check.around(file, isSparse(bytes) ? mountSparse : mountPlain);
-        await limitPageCache(this.#options.executor, file, this.#logger);
+        await limitPageCache(executor, file, this.#logger);
         if (isSparse(bytes)) await this.#adjustMounted(pending);
       });
       this.#another.abort();

@@ -1,12 +1,12 @@
 /** Volumes bypass the node's page cache, and lose no acknowledged write when their disk is full. */
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../src/lib/logging/logger.ts';
 import { attributeOf, devicesOf } from '../../../src/storage/capture/devices.ts';
-import { limitPageCache } from '../../../src/storage/local/page-cache.ts';
+import { hasStrictLimit, limitPageCache } from '../../../src/storage/local/page-cache.ts';
 import { suite } from '../../support/uvu.ts';
 import { mebibyte, run, TestDisk } from './test-disk.ts';
 
@@ -114,6 +114,36 @@ test('on sectors of 4 KiB, a small volume gets direct I/O, and a buffered one th
       }
     },
     { sectorBytes: 4_096 },
+  ));
+
+test('on a kernel that stalls buffered devices, only a buffered volume journals its data, and its snapshot has the last write', () =>
+  TestDisk.with(
+    'ext4',
+    'defaults',
+    async (on) => {
+      const journalsData = (point: string) =>
+        run('findmnt', '--noheadings', '--output', 'OPTIONS', point).includes('data=journal');
+      const sizes = { small: 16, moved: 256, tiny: 1, direct: 64, chosen: 16 };
+      for (const [name, mebibytes] of Object.entries(sizes)) await on.disk.make(name, mebibytes * mebibyte);
+      // As a disk with smaller sectors has created it.
+      run('mkfs.ext4', '-q', '-F', '-b', '1024', '-E', 'nodiscard', on.fileOf('moved'));
+
+      const journaling: string[] = [];
+      for (const name of Object.keys(sizes)) {
+        const point = await on.mount(name, name, name === 'chosen' ? ['data=ordered'] : []);
+        if (!journalsData(point)) continue;
+        journaling.push(name);
+
+        const data = randomBytes(4 * mebibyte);
+        assert.ok(write(join(point, 'table'), data, 'oflag=direct'));
+        const [snapshot, found] = [await on.disk.snapshots.take(name, signal), join(on.root, 'found')];
+        run('debugfs', '-R', `dump table ${found}`, snapshot);
+        assert.ok(readFileSync(found).equals(data));
+      }
+      assert.equal(journaling, ['small', 'moved']);
+      assert.is(hasStrictLimit(), existsSync(`/sys/block/${devicesOf(on.fileOf('small'))[0]}/bdi/strict_limit`));
+    },
+    { mebibytes: 768, sectorBytes: 4_096, stallsBufferedDevices: true },
   ));
 
 test('on a disk that needs stable pages, a volume keeps its pages stable, and a raw one stays buffered', () =>

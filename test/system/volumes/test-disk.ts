@@ -31,7 +31,7 @@ export class TestDisk {
   readonly #outside: string;
   #agent: { stop: AbortController; ended: Promise<void> } | undefined;
 
-  private constructor(outside: string, executor: Executor) {
+  private constructor(outside: string, executor: Executor, stallsBufferedDevices: boolean) {
     this.#outside = outside;
     this.root = join(outside, 'disk');
     this.executor = executor;
@@ -42,7 +42,7 @@ export class TestDisk {
       close: () => executor.close(),
     };
     const [dir, blanks] = [join(this.root, 'volumes'), join(this.root, 'blanks')];
-    this.disk = new LocalDisk({ dir, blanks, executor: recording, keepFree: () => 32 * mebibyte });
+    this.disk = new LocalDisk({ dir, blanks, executor: recording, keepFree: () => 32 * mebibyte, stallsBufferedDevices });
   }
 
   /** Runs `test` with a disk, and removes it afterwards. */
@@ -50,10 +50,10 @@ export class TestDisk {
     type: 'btrfs' | 'xfs' | 'ext4',
     options: string,
     test: (disk: TestDisk) => Promise<void>,
-    { mebibytes = 512, sectorBytes = 512 } = {},
+    { mebibytes = 512, sectorBytes = 512, stallsBufferedDevices = false } = {},
   ): Promise<void> {
     const outside = mkdtempSync(join(tmpdir(), 'kontiki-disk-'));
-    const made = new TestDisk(outside, await createExecutor({ logger: createLogger('test', 'error') }));
+    const made = new TestDisk(outside, await createExecutor({ logger: createLogger('test', 'error') }), stallsBufferedDevices);
     try {
       run('mount', '-t', 'tmpfs', '-o', `size=${mebibytes + 88}m`, 'tmpfs', outside);
       mkdirSync(made.root);
