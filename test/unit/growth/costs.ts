@@ -45,7 +45,7 @@ export async function checkGrowth(reader: Reader, growth: Growth<unknown>): Prom
 /** Throws if a mutated sample gets an error other than a refusal. */
 export async function checkMutations(reader: Reader, batch: number, count: number): Promise<void> {
   const random = seededRandom((seed << 16) + batch);
-  const samples: (string | Uint8Array)[] = reader.samples ?? [];
+  const samples = reader.samples as (string | Uint8Array)[];
   const pick = () => samples[random.int(samples.length)]!;
   for (let round = 0; round < count; round++) {
     const sample = pick();

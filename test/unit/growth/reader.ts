@@ -16,7 +16,7 @@ export interface Growth<Input> {
   sizeAtLimit?: number;
 }
 
-export interface Reader<Input = any> {
+export interface Reader<Input = unknown> {
   name: string;
   /** May return a promise. */
   read(input: Input): unknown;
