@@ -135,7 +135,7 @@ const imported = new Map<string, string[]>();
 
 /** Only this file and its parts may use a YAML parser, so that YAML means the same everywhere. */
 const yamlReader = 'src/machinery/bodies/yaml-text.ts';
-const yamlReaderParts = [yamlReader, 'src/machinery/bodies/yaml-lexemes.ts'];
+const yamlReaderParts = [yamlReader, 'src/machinery/bodies/yaml-lexemes.ts', 'src/machinery/bodies/yaml-nodes.ts'];
 
 function checkImports(file: string, text: string): void {
   const targets: string[] = [];
@@ -278,7 +278,7 @@ for (const file of ['src', 'test', 'bench', 'scripts']
 }
 
 /** Directories of test/unit that test several modules of src, scripts, or the tools of long tests. */
-const otherTests = ['test/unit/long', 'test/unit/scripts', 'test/unit/release', 'test/unit/docs'];
+const otherTests = ['test/unit/long', 'test/unit/scripts', 'test/unit/release', 'test/unit/docs', 'test/unit/growth'];
 
 for (const file of filesBelow('test/unit').filter((path) => path.endsWith('.test.ts'))) {
   const tested = dirname(file).replace('test/unit', 'src');

@@ -131,12 +131,22 @@ export class RequestAudit {
     return this.#wants(['RequestResponse']);
   }
 
-  requestBody(bytes: Uint8Array, parse: () => unknown): void {
-    if (this.wantsRequest) this.#body('requestObject', bytes, parse);
+  async requestBody(bytes: Uint8Array, parse: () => Promise<unknown>): Promise<void> {
+    if (!this.wantsRequest || !this.#isLogged(bytes)) return;
+    try {
+      this.#keep('requestObject', await parse());
+    } catch {
+      // The body is invalid. The client gets that error, and there is nothing to log.
+    }
   }
 
   responseBody(bytes: Uint8Array, parse: () => unknown): void {
-    if (this.wantsResponse) this.#body('responseObject', bytes, parse);
+    if (!this.wantsResponse || !this.#isLogged(bytes)) return;
+    try {
+      this.#keep('responseObject', parse());
+    } catch {
+      // Only objects in JSON or Protobuf are logged.
+    }
   }
 
   /** Called when the headers of a long-running response (watch, log, stream) are sent. */
@@ -179,19 +189,12 @@ export class RequestAudit {
     return confidential.includes(name) || confidential.includes(`${name}/${subresource}`);
   }
 
-  #body(field: 'requestObject' | 'responseObject', bytes: Uint8Array, parse: () => unknown): void {
-    if (bytes.length === 0) return;
-    if (bytes.length > auditBodyBytesMax) {
-      this.annotate('audit.k8s.io/truncated', 'true');
-      return;
-    }
-    let value: unknown;
-    try {
-      value = parse();
-    } catch {
-      // The body is invalid. The client gets that error, and there is nothing to log.
-      return;
-    }
+  #isLogged({ length }: Uint8Array): boolean {
+    if (length > auditBodyBytesMax) this.annotate('audit.k8s.io/truncated', 'true');
+    return length > 0 && length <= auditBodyBytesMax;
+  }
+
+  #keep(field: 'requestObject' | 'responseObject', value: unknown): void {
     this.#bodies[field] = this.#decision?.omitManagedFields ? withoutManagedFields(value) : value;
   }
 

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { asBuffer } from '../../lib/text/bytes.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import { readYaml } from '../../machinery/bodies/yaml-text.ts';
+import { readYamlAside } from '../../machinery/bodies/yaml-aside.ts';
 import { type AuditOptions, RequestAudit } from '../audit/audit.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { decodeProtobuf, protobufType } from '../protobuf/decoding.ts';
@@ -57,7 +57,7 @@ export function beginAudit(
 export function observeExchange(audit: RequestAudit, exchange: Exchange, clock: Clock): void {
   exchange.setHeader('audit-id', audit.id);
   exchange.observer = {
-    onRequestBody: (body) => audit.requestBody(body, () => parsed(body, exchange.header('content-type'))),
+    onRequestBody: (body) => audit.requestBody(body, () => parsed(body, exchange)),
     onResponseBody: (body, contentType) => audit.responseBody(body, () => parsedAnswer(asBuffer(body), contentType)),
     onOpened: (code) => audit.started(clock.wallMs(), code),
   };
@@ -70,8 +70,8 @@ function parsedAnswer(body: Buffer, contentType: string): unknown {
 }
 
 /** Parses the body, including patches. */
-function parsed(body: Buffer, contentType: string): unknown {
-  const type = mediaType(contentType);
-  if (type === 'application/apply-patch+yaml') return readYaml(body).value;
-  return type.endsWith('patch+json') ? JSON.parse(body.toString('utf8')) : decodeObject(body, contentType, 'object');
+async function parsed(body: Buffer, exchange: Exchange): Promise<unknown> {
+  const type = mediaType(exchange.header('content-type'));
+  if (type === 'application/apply-patch+yaml') return (await readYamlAside(body, { isRequest: true }, exchange.signal)).value;
+  return type.endsWith('patch+json') ? JSON.parse(body.toString('utf8')) : decodeObject(body, exchange, 'object');
 }

@@ -19,7 +19,7 @@ export async function readBody(exchange: Exchange): Promise<Buffer> {
     });
     (announced >= 0 ? readAnnounced(exchange) : readUnannounced(exchange)).then(resolve, reject);
   });
-  exchange.observer?.onRequestBody(body);
+  await exchange.observer?.onRequestBody(body);
   return body;
 }
 

@@ -4,31 +4,35 @@
  */
 
 import { isObject } from '../../lib/collections/json.ts';
+import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isDeep, jsonDepthMax } from '../../machinery/bodies/depth.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import { duplicateKeys, jsonProblem } from '../../machinery/bodies/json-text.ts';
-import { readYaml, YamlProblem } from '../../machinery/bodies/yaml-text.ts';
+import { readYamlAside } from '../../machinery/bodies/yaml-aside.ts';
+import { YamlProblem, type YamlText } from '../../machinery/bodies/yaml-text.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
 import { goShape } from '../../machinery/values/go-format.ts';
-import { badRequest, invalid } from '../../machinery/values/status.ts';
+import { badRequest, invalid, serviceUnavailable } from '../../machinery/values/status.ts';
 import { invalidValue } from '../objects/field-errors.ts';
 import { decodeProtobuf } from '../protobuf/decoding.ts';
+import type { Exchange } from '../requests/exchange.ts';
 import type { WriteOptions } from '../requests/types.ts';
 import { mediaType, unsupportedMediaType } from './body.ts';
 
 const objectTypes = ['application/json', 'application/yaml', 'application/vnd.kubernetes.protobuf'];
 const summaryMax = 30;
 
+type Request = Pick<Exchange, 'header' | 'signal'>;
 type Strictness = Pick<WriteOptions, 'fieldValidation' | 'warnings' | 'complaints'>;
 
 /**
  * Decodes an object; `kind` names the expected kind in errors. Adds duplicate keys to `options`, unless they are to be ignored. StatusError
  * 415 for unknown content types, 400 for malformed bodies.
  */
-export function decodeObject(body: Buffer, contentType: string, kind: string, options?: Strictness): unknown {
+export async function decodeObject(body: Buffer, request: Request, kind: string, options?: Strictness): Promise<unknown> {
   const unrecognized = (why: string) =>
     badRequest(`the object provided is unrecognized (must be of type ${kind}): ${why} (${summary(body)})`);
-  const type = mediaType(contentType);
+  const type = mediaType(request.header('content-type'));
   let value: unknown;
   switch (type) {
     case '':
@@ -45,7 +49,7 @@ export function decodeObject(body: Buffer, contentType: string, kind: string, op
     case 'application/yaml':
     case 'application/x-yaml':
     case 'text/yaml': {
-      const yaml = orProblem(() => readYaml(body), unrecognized);
+      const yaml = await decodeYaml(body, request, unrecognized);
       value = yaml.value;
       if (wanted(options) && yaml.duplicates.length > 0) complain(options, [yamlErrors(yaml.duplicates)]);
       break;
@@ -64,8 +68,8 @@ export function decodeObject(body: Buffer, contentType: string, kind: string, op
 /**
  * Decodes a patch. StatusError 400 when it is malformed. Duplicate keys are an error or a warning, depending on fieldValidation.
  */
-export function decodePatch(body: Buffer, type: PatchType, options: Strictness): unknown {
-  if (type === 'apply') return decodeConfiguration(body, options);
+export async function decodePatch(body: Buffer, request: Request, type: PatchType, options: Strictness): Promise<unknown> {
+  if (type === 'apply') return decodeConfiguration(body, request, options);
   const text = body.toString('utf8');
   const { parsed, complaint } = parseJson(text);
   const prefix = type === 'strategic' ? '' : 'error decoding patch: ';
@@ -88,10 +92,9 @@ export function decodePatch(body: Buffer, type: PatchType, options: Strictness):
   return parsed;
 }
 
-function decodeConfiguration(body: Buffer, options: Strictness): unknown {
-  const { value, duplicates } = orProblem(
-    () => readYaml(body),
-    (why) => badRequest(`error decoding YAML: error converting YAML to JSON: ${why}`),
+async function decodeConfiguration(body: Buffer, request: Request, options: Strictness): Promise<unknown> {
+  const { value, duplicates } = await decodeYaml(body, request, (why) =>
+    badRequest(`error decoding YAML: error converting YAML to JSON: ${why}`),
   );
   if (duplicates.length > 0 && wanted(options)) {
     const text = `error converting YAML to JSON: ${yamlErrors(duplicates)}`;
@@ -132,10 +135,11 @@ function nestedDeeply(text: string, value: unknown): boolean {
   return text.length > jsonDepthMax && isDeep(value);
 }
 
-function orProblem<T>(read: () => T, refusal: (why: string) => Error): T {
+async function decodeYaml(body: Buffer, { signal }: Request, refusal: (why: string) => Error): Promise<YamlText> {
   try {
-    return read();
+    return await readYamlAside(body, { isRequest: true }, signal);
   } catch (error) {
+    if (errorCode(error) === 'Busy') throw serviceUnavailable(errorMessage(error));
     throw error instanceof YamlProblem ? refusal(error.message) : error;
   }
 }

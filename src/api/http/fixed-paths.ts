@@ -25,7 +25,7 @@ import { metricsChunks } from './metrics/metrics.ts';
 import { acceptsOnlyProtobuf, notAcceptable, parseAccept } from './negotiation.ts';
 import { commandHeader } from './old-versions.ts';
 import { openApiV2Chunks, openApiV2Form, openApiV2Hash } from './openapi-v2.ts';
-import { encode, sendJson } from './responses.ts';
+import { encodeJson, sendJson } from './responses.ts';
 
 /** How long health checks and discovery wait for the quorum. Without it, discovery serves the kinds that this peer knows. */
 const readyTimeoutMs = 2_000;
@@ -102,7 +102,7 @@ export class FixedPaths {
         return true;
       case '/version':
         // Pretty-printed for `kubectl get --raw`.
-        await exchange.send(200, 'application/json', encode(versionInfo, { encoding: 'json', pretty: true }));
+        await exchange.send(200, 'application/json', encodeJson(versionInfo, { pretty: true }));
         return true;
       case '/metrics':
         await exchange.stream(200, metricsType, await this.#metricsChunks());

@@ -98,7 +98,7 @@ const policies = ['Foreground', 'Background', 'Orphan'];
 /** The options from the body, otherwise from the query. A negative grace period counts as one second. StatusError 400 or 422. */
 export async function deleteOptions(exchange: Exchange): Promise<DeleteOptions & { dryRun: boolean }> {
   const bytes = await readBody(exchange);
-  const body = bytes.length === 0 ? fromQuery(exchange) : fromBody(bytes, exchange.header('content-type'));
+  const body = bytes.length === 0 ? fromQuery(exchange) : await fromBody(bytes, exchange);
   const { orphanDependents: orphan, propagationPolicy: policy, gracePeriodSeconds: grace, preconditions } = body;
   const errors: FieldError[] = [];
   if (orphan !== undefined && policy !== undefined) {
@@ -129,8 +129,8 @@ function fromQuery({ query }: Exchange): DeletionBody {
   };
 }
 
-function fromBody(bytes: Buffer, contentType: string): DeletionBody {
-  const body = decodeObject(bytes, contentType, 'DeleteOptions') as Record<string, unknown>;
+async function fromBody(bytes: Buffer, exchange: Exchange): Promise<DeletionBody> {
+  const body = (await decodeObject(bytes, exchange, 'DeleteOptions')) as Record<string, unknown>;
   const { apiVersion = 'v1', kind = 'DeleteOptions' } = body;
   const version = JSON.stringify(String(apiVersion).replace(/^.*\//, ''));
   const unfit = (why: string) => badRequest(`${kind} in version ${version} cannot be handled as a DeleteOptions: ${why}`);

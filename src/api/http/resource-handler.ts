@@ -296,7 +296,7 @@ export class ResourceHandler {
     const bytes = await readBody(exchange);
     // Dozens of requests may have arrived at the same moment.
     await this.#registry.context.turns.next(lane);
-    return decodeObject(bytes, exchange.header('content-type'), kind, options);
+    return decodeObject(bytes, exchange, kind, options);
   }
 
   async #patch(
@@ -315,7 +315,7 @@ export class ResourceHandler {
     }
     const bytes = await readBody(exchange);
     await this.#registry.context.turns.next(lane);
-    return { type, body: decodePatch(bytes, type, options) };
+    return { type, body: await decodePatch(bytes, exchange, type, options) };
   }
 
   async #sendOutcome(

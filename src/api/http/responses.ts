@@ -1,10 +1,10 @@
 /** Encodes objects, lists and errors in the form that the client requested. Stored JSON is copied, not encoded again. */
 
-import { stringify as stringifyYaml } from 'yaml';
 import type { TimeSlicer } from '../../lib/async/time-slicer.ts';
 import { consumed } from '../../lib/collections/consumed.ts';
 import { asBuffer } from '../../lib/text/bytes.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
+import { yamlAside } from '../../machinery/bodies/yaml-aside.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { sortedJson } from '../../machinery/values/same-json.ts';
 import type { StatusError } from '../../machinery/values/status.ts';
@@ -41,6 +41,7 @@ export async function sendObject(
 ): Promise<void> {
   const { form, resolved, code, answer, nowMs } = options;
   const { stored } = answer;
+  const send = async (value: unknown) => exchange.send(code, form.contentType, await encode(value, form));
   if (form.view.type === 'plain' || answer.object.kind === 'Status') {
     const isCopy = stored && copiesStored(resolved, form.reader);
     const json = isCopy
@@ -50,25 +51,19 @@ export async function sendObject(
     if (isReady) return exchange.send(code, form.contentType, json);
 
     // Kubernetes sorts the keys of YAML, so equal objects have equal texts. The dashboard's diffs rely on that.
-    return exchange.send(
-      code,
-      form.contentType,
-      encode(form.encoding === 'yaml' ? sortedJson(parsed(json)) : parsed(json), form),
-    );
+    return send(form.encoding === 'yaml' ? sortedJson(parsed(json)) : parsed(json));
   }
   const { object } = answer;
   const one = object as KubeObject;
-  if (form.view.type === 'partial') return exchange.send(code, form.contentType, encode(partialObject(one), form));
-  if (form.view.type === 'network') {
-    return exchange.send(code, form.contentType, encode(networkPart(one, form.view.namesOnly), form));
-  }
+  if (form.view.type === 'partial') return send(partialObject(one));
+  if (form.view.type === 'network') return send(networkPart(one, form.view.namesOnly));
   const { resourceVersion } = one.metadata;
   const as = shownAs(resolved, one);
   // Columns read the storage version. A subresource may answer with another kind.
   const isServedForm = one.kind === resolved.kind.kind && one.apiVersion === apiVersionOf(resolved);
   const source = isServedForm ? toStorage(resolved, one) : one;
   const shown = table(as.kind, { resourceVersion }, [tableRow(as, source, form.view.include, nowMs)]);
-  return exchange.send(code, form.contentType, encode(shown, form));
+  return send(shown);
 }
 
 interface ListSending {
@@ -87,15 +82,20 @@ export async function sendList(exchange: Exchange, options: ListSending): Promis
   const first: Buffer[] = [];
   let length = 0;
   for (let next = chunks.next(); !next.done; next = chunks.next()) {
-    first.push(next.value);
-    length += next.value.length;
+    const chunk = await next.value;
+    first.push(chunk);
+    length += chunk.length;
     if (length > wholeBytesMax) return exchange.stream(200, form.contentType, withYields(first, chunks, options));
   }
   return exchange.send(200, form.contentType, first.length === 1 ? (first[0] as Buffer) : Buffer.concat(first, length));
 }
 
 /** Sends the first buffers, then the rest, and yields to other work in between. */
-async function* withYields(first: Buffer[], rest: Iterator<Buffer>, { turns, lane }: ListSending): AsyncGenerator<Buffer> {
+async function* withYields(
+  first: Buffer[],
+  rest: Iterator<Buffer | Promise<Buffer>>,
+  { turns, lane }: ListSending,
+): AsyncGenerator<Buffer> {
   yield* first;
   for (;;) {
     if (turns.over()) await turns.next(lane);
@@ -149,7 +149,7 @@ function protobufItem({ form, resolved }: ListSending, { object }: Entry): Buffe
   return encodeProtobufItem(parsed(objectJson(resolved, form.reader, fromStorage(resolved, object))));
 }
 
-function textChunks(options: ListSending): Iterator<Buffer> {
+function textChunks(options: ListSending): Iterator<Buffer | Promise<Buffer>> {
   const { form, resolved, answer } = options;
   const isTable = form.view.type === 'table';
   const { rowOrder } = resolved.kind;
@@ -175,7 +175,7 @@ function* compactChunks(options: ListSending, member: string, entries: Entry[]):
 }
 
 /** YAML or pretty JSON. Each item is encoded as a list of one, for its indentation, and cut out of that. */
-function* indentedChunks(options: ListSending, member: string, entries: Entry[]): Generator<Buffer> {
+function* indentedChunks(options: ListSending, member: string, entries: Entry[]): Generator<Promise<Buffer>> {
   const { form } = options;
   const head = listHead(options);
   if (entries.length === 0) yield encode({ ...head, [member]: [] }, form);
@@ -187,11 +187,13 @@ function* indentedChunks(options: ListSending, member: string, entries: Entry[])
   for (const entry of consumed(entries)) {
     addEntry(bytes, options, entry);
     const list = { [member]: [parsed(bytes.take())] };
-    const text = isFirst ? encode({ ...head, ...list }, form) : encode(list, form).subarray(opening.length);
+    const text = isFirst ? encode({ ...head, ...list }, form) : encode(list, form).then((all) => all.subarray(opening.length));
     isFirst = false;
 
     const isLast = entries.length === 0;
-    yield isLast ? text : Buffer.concat([text.subarray(0, text.length - closing.length), Buffer.from(separator)]);
+    yield isLast
+      ? text
+      : text.then((all) => Buffer.concat([all.subarray(0, all.length - closing.length), Buffer.from(separator)]));
   }
 }
 
@@ -249,12 +251,14 @@ function addPartial(bytes: ByteBuilder, entry: Entry): void {
   bytes.ascii('}');
 }
 
-export function encode(value: unknown, form: Pick<Form, 'encoding' | 'pretty'>): Buffer {
+export async function encode(value: unknown, form: Pick<Form, 'encoding' | 'pretty'>): Promise<Buffer> {
   if (form.encoding === 'protobuf') return encodeProtobuf(value as KubeObject);
-  // Clients read YAML 1.1, where a plain `yes` is a boolean and a plain date is not a string. So strings are quoted.
-  if (form.encoding === 'yaml') return Buffer.from(stringifyYaml(value, { aliasDuplicateObjects: false, compat: 'yaml-1.1' }));
-  return Buffer.from(`${form.pretty ? JSON.stringify(value, undefined, 2) : JSON.stringify(value)}\n`);
+  if (form.encoding === 'yaml') return Buffer.from(await yamlAside(JSON.stringify(value)));
+  return encodeJson(value, form);
 }
+
+export const encodeJson = (value: unknown, { pretty = false } = {}): Buffer =>
+  Buffer.from(`${JSON.stringify(value, undefined, pretty ? 2 : undefined)}\n`);
 
 export async function sendJson(
   exchange: Exchange,
@@ -262,7 +266,7 @@ export async function sendJson(
   value: unknown,
   contentType = 'application/json',
 ): Promise<void> {
-  await exchange.send(code, contentType, encode(value, { encoding: 'json', pretty: false }));
+  await exchange.send(code, contentType, encodeJson(value));
 }
 
 /** Errors are JSON unless the client asked for YAML, or accepts only Protobuf. */
@@ -271,5 +275,5 @@ export async function sendStatus(exchange: Exchange, { status }: StatusError): P
   if (retryAfter !== undefined) exchange.setHeader('retry-after', String(retryAfter));
   if (acceptsOnlyProtobuf(exchange)) return exchange.send(status.code, protobufType, encodeProtobuf(status));
   if (!exchange.header('accept').startsWith(yaml)) return sendJson(exchange, status.code, status);
-  await exchange.send(status.code, yaml, encode(status, { encoding: 'yaml', pretty: false }));
+  await exchange.send(status.code, yaml, await encode(status, { encoding: 'yaml', pretty: false }));
 }

@@ -53,7 +53,7 @@ export function searchOf({ url = '' }: IncomingMessage): string {
 }
 
 export interface ExchangeObserver {
-  onRequestBody(body: Buffer): void;
+  onRequestBody(body: Buffer): Promise<void>;
   onResponseBody(body: Uint8Array, contentType: string): void;
   onOpened(code: number): void;
 }

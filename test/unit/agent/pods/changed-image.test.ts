@@ -26,7 +26,7 @@ test('a container whose image cannot be pulled is tried at once with another', a
       options: {},
       clock,
       images: { pull },
-      composeRoots: { restore: (launch) => launch.pull() },
+      composeRoots: { restore: (launch: { pull: () => unknown }) => launch.pull() },
       events: { record: () => undefined },
     },
     setup: {},

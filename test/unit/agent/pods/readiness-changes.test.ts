@@ -29,7 +29,7 @@ test('readiness is published while the image of a debug container is pulled', as
     parts: {
       options: {},
       ...{ clock, events: { record: () => undefined }, images: { pull: () => pulling.promise } },
-      composeRoots: { restore: (launch) => launch.pull() },
+      composeRoots: { restore: (launch: { pull: () => unknown }) => launch.pull() },
       runtime: { exec: async () => ({ exitCode: 0, output: '', ran: true }) },
     },
     ...{ setup: {}, objects: { secret: () => undefined } },

@@ -231,7 +231,7 @@ export const strictness: BadInput[] = [
     [
       400,
       'BadRequest',
-      'the object provided is unrecognized (must be of type ConfigMap): yaml: document contains excessive aliasing (613a202661205b782c782c782c782c782c782c782c782c782c782c782c78 ...)',
+      'the object provided is unrecognized (must be of type ConfigMap): yaml: document contains excessive aliasing: aliases may add at most 4 MiB (613a202661205b782c782c782c782c782c782c782c782c782c782c782c78 ...)',
     ],
   ],
 ];

@@ -186,7 +186,7 @@ export const types: BadInput[] = [
     [
       400,
       'BadRequest',
-      'the object provided is unrecognized (must be of type ConfigMap): yaml: exceeded max depth (5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b ...)',
+      'the object provided is unrecognized (must be of type ConfigMap): yaml: exceeded max depth of 500 (5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b5b ...)',
     ],
   ],
 ];

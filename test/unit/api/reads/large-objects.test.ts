@@ -78,7 +78,7 @@ test('a large collection is streamed as Protobuf, and deleted with a bounded res
     const list = (await request(path)).json();
     const response = await open(path, { headers: { accept: 'application/vnd.kubernetes.protobuf' } });
     assert.is(response.headers['content-length'], undefined);
-    assert.ok(Buffer.concat(await response.toArray()).equals(encode(list, { encoding: 'protobuf', pretty: false })));
+    assert.ok(Buffer.concat(await response.toArray()).equals(await encode(list, { encoding: 'protobuf', pretty: false })));
 
     const { items } = (await request(path, { method: 'DELETE' })).json<{ items: Secret[] }>();
     assert.equal([items.length, items.filter((item) => item.data).length], [count, 25]);
@@ -90,9 +90,9 @@ test('YAML and pretty JSON are the same item by item as when encoded at once', a
   try {
     for (const name of ['a', 'b', 'c', 'd']) {
       const list = (await request(path)).json();
-      assert.is((await request(`${path}?pretty=true`)).text, String(encode(list, { encoding: 'json', pretty: true })));
+      assert.is((await request(`${path}?pretty=true`)).text, String(await encode(list, { encoding: 'json', pretty: true })));
       const yaml = await request(path, { headers: { accept: 'application/yaml' } });
-      assert.is(yaml.text, String(encode(list, { encoding: 'yaml', pretty: false })));
+      assert.is(yaml.text, String(await encode(list, { encoding: 'yaml', pretty: false })));
 
       await api
         .client()

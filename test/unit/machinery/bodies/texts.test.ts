@@ -84,6 +84,7 @@ test('YAML merges maps, takes the first document and the last of two keys', () =
     value: { a: 2, b: { c: 2 } },
     duplicates: ['line 4: key "c" already set in map', 'line 5: key "a" already set in map'],
     more: false,
+    aliasBytes: 0,
   });
   assert.equal(readYaml('').value, null);
   assert.equal(readYaml('{"a": "yes", "b": [1, "\\u0041"], "y": 1}').value, { a: 'yes', b: [1, 'A'], y: 1 });
@@ -182,6 +183,35 @@ test('YAML that is nested too deeply, or grows without bound, is refused', () =>
     () => readYaml(`a: &a [${'x,'.repeat(200)}]\nb: &b [${list}]\nc: [${list.replaceAll('*a', '*b')}]\n`),
     /excessive aliasing/,
   );
+});
+
+test('an anchor may be used often, and each use is a copy of the anchor before it', () => {
+  const { value, aliasBytes } = readYaml(`- &a {b: c}\n${'- *a\n'.repeat(500)}- &a 1\n- *a\n- *a : *a\n`, { isRequest: true });
+  const items = value as unknown[];
+  assert.equal(items, [...Array(501).fill({ b: 'c' }), 1, 1, { 1: 1 }]);
+  assert.is.not(items[1], items[2]);
+  assert.ok(aliasBytes > 500 * '{"b":"c"}'.length);
+});
+
+test('aliases cannot make a value circular or deep, and keys cannot nest', () => {
+  const nested = (inner: string) => `${'['.repeat(300)}${inner}${']'.repeat(300)}`;
+  for (const text of ['&a [*a]', 'a: &a {<<: *a}', `- &a ${nested('')}\n- ${nested('*a')}`, '{{{a}}}', '- &a [b]\n- *a : c']) {
+    assert.throws(
+      () => readYaml(text),
+      (error: unknown) => error instanceof YamlProblem,
+      text,
+    );
+  }
+  assert.equal(readYaml('a: {{ b }}').value, { a: { '{ b }': null } });
+});
+
+test('an alias in a list has its own line, and its members those of the anchor', () => {
+  const { location } = readYaml('- &a\n  b: !reset c\n- *a\n', { locations: true });
+  assert.equal([location!.at(1).line, location!.at(1).at('b').line, location!.at(1).at('b').tag], [3, 2, '!reset']);
+});
+
+test('a long decimal number may begin with a zero', () => {
+  assert.equal(readYaml('[09007199254740993, 0777777777777777777]').value, [9007199254740993n, 0o777777777777777777n]);
 });
 
 test('a YAML key that only looks like a number keeps its text', () => {
