@@ -1,4 +1,5 @@
 /** Named character classes: Perl's, POSIX names, Unicode categories and scripts. */
+import { countSteps } from '../step-limit.ts';
 
 /** Whether a code point is in the class. */
 export type Test = (point: number) => boolean;
@@ -18,6 +19,26 @@ const not =
 
 export const union = (tests: readonly Test[]): Test =>
   tests.length === 1 ? (tests[0] as Test) : (point) => tests.some((test) => test(point));
+
+/** The code points in any of the ranges, which include their ends. A test takes logarithmic time. */
+export function inRanges(ranges: readonly (readonly [low: number, high: number])[]): Test {
+  const sorted = ranges.toSorted(([a], [b]) => a - b);
+  const lows = sorted.map(([low]) => low);
+  let highest = -1;
+  const highestSoFar = sorted.map(([, high]) => {
+    highest = Math.max(highest, high);
+    return highest;
+  });
+  return (point) => {
+    let [from, to] = [0, lows.length];
+    while (from < to) {
+      const middle = (from + to) >> 1;
+      if ((lows[middle] as number) <= point) from = middle + 1;
+      else to = middle;
+    }
+    return from > 0 && point <= (highestSoFar[from - 1] as number);
+  };
+}
 
 const digit = within('0', '9');
 const lower = within('a', 'z');
@@ -62,12 +83,16 @@ export function namedClass(name: string, negated: boolean): Test | undefined {
   const plain = name.replace('^', '');
   if (plain === 'Any') return negated !== name.startsWith('^') ? () => false : () => true;
   const property = plain.length <= 2 ? `General_Category=${plain}` : `Script=${plain}`;
+  countSteps(20_000);
   let pattern: RegExp;
   try {
     pattern = new RegExp(`^\\p{${property}}$`, 'u');
   } catch {
     return undefined;
   }
-  const test: Test = (point) => pattern.test(String.fromCodePoint(point));
+  const test: Test = (point) => {
+    countSteps(5);
+    return pattern.test(String.fromCodePoint(point));
+  };
   return negated !== name.startsWith('^') ? not(test) : test;
 }

@@ -1,5 +1,7 @@
 /** Regular expressions with RE2's syntax, as Go has them. Matching takes linear time, so users may write the patterns. */
+
 import { ByteCache } from '../collections/byte-cache.ts';
+import { countSteps } from '../step-limit.ts';
 import { PikeVm, type Program, programOf } from './pike-vm.ts';
 import { PatternError, parsePattern } from './syntax.ts';
 
@@ -10,6 +12,7 @@ const programs = new ByteCache<string, Program>(cacheBytesMax);
 
 /** Throws PatternError for an invalid pattern. */
 export function compiled(pattern: string): Program {
+  countSteps(pattern.length / 16);
   const known = programs.get(pattern);
   if (known) return known;
   const program = programOf(parsePattern(pattern), pattern);
@@ -28,8 +31,16 @@ export function patternComplaint(pattern: string): string | undefined {
   }
 }
 
-export const codePointsOf = (text: string): Int32Array =>
-  Int32Array.from(text, (character) => character.codePointAt(0) as number);
+export function codePointsOf(text: string): Int32Array {
+  const points = new Int32Array(text.length);
+  let count = 0;
+  for (let at = 0; at < text.length; at++) {
+    const point = text.codePointAt(at) as number;
+    points[count++] = point;
+    if (point > 0xffff) at++;
+  }
+  return count === text.length ? points : points.slice(0, count);
+}
 
 /** Whether the text contains a match. Throws PatternError for an invalid pattern. */
 export function containsMatch(text: string, pattern: string): boolean {

@@ -2,6 +2,7 @@
  * Matches a pattern in time proportional to text × pattern, by following all states at once (Thompson's construction, with Pike's thread
  * priorities to select the match). Node's own RegExp backtracks, and its linear mode needs a process-wide flag.
  */
+import { countSteps } from '../step-limit.ts';
 import { type Test, word } from './classes.ts';
 import { type Assertion, type Pattern, PatternError } from './syntax.ts';
 
@@ -24,6 +25,7 @@ export function programOf(pattern: Pattern, text: string): Program {
   const steps: Step[] = [];
   const add = (step: Step) => {
     if (steps.length >= stepsMax) throw new PatternError('expression too large', text);
+    countSteps(10);
     return steps.push(step) - 1;
   };
   const here = () => steps.length;
@@ -69,7 +71,18 @@ export function programOf(pattern: Pattern, text: string): Program {
     for (const jump of ends) jump.to = here();
   };
   const repeat = ({ part, least, most, greedy }: Extract<Pattern, { kind: 'repeat' }>) => {
-    for (let count = 0; count < least; count++) emit(part);
+    // Only the first repetition walks the pattern. Parts without steps, such as `(){1000}`, could otherwise nest without a limit.
+    let first: { start: number; end: number } | undefined;
+    const emitPart = () => {
+      const start = here();
+      if (first) for (const step of steps.slice(first.start, first.end)) add(moved(step, start - first.start));
+      else {
+        emit(part);
+        first = { start, end: here() };
+      }
+      return here() > start;
+    };
+    for (let count = 0; count < least; count++) if (!emitPart()) break;
     const fork = () => {
       const made = split();
       add(made);
@@ -83,7 +96,7 @@ export function programOf(pattern: Pattern, text: string): Program {
       const start = here();
       const made = fork();
       const inside = here();
-      emit(part);
+      emitPart();
       add({ kind: 'jump', to: start });
       aim(made, inside, here());
       return;
@@ -92,13 +105,18 @@ export function programOf(pattern: Pattern, text: string): Program {
     for (let count = least; count < most; count++) {
       const made = fork();
       forks.push([made, here()]);
-      emit(part);
+      emitPart();
     }
     for (const [made, inside] of forks) aim(made, inside, here());
   };
   emit(pattern);
   add({ kind: 'match' });
   return { steps };
+}
+
+function moved(step: Step, by: number): Step {
+  if (step.kind === 'split') return { kind: 'split', first: step.first + by, second: step.second + by };
+  return step.kind === 'jump' ? { kind: 'jump', to: step.to + by } : step;
 }
 
 /** Threads by priority, with each step at most once. */
@@ -161,6 +179,7 @@ export class PikeVm {
   scanned = 0;
 
   constructor({ steps }: Program) {
+    countSteps(200 + steps.length);
     this.#steps = steps;
     this.#current = new Threads(steps.length);
     this.#next = new Threads(steps.length);
@@ -201,8 +220,10 @@ export class PikeVm {
   /** Adds all steps that can be reached without reading a character. */
   #addThreads(threads: Threads, first: number, at: number, points: Int32Array, start: number): void {
     const pending = this.#pending;
+    let visited = 0;
     pending.push(first);
     for (let number = pending.pop(); number !== undefined; number = pending.pop()) {
+      visited++;
       if (!threads.isNew(number)) continue;
       const step = this.#steps[number] as Step;
       if (step.kind === 'jump') pending.push(step.to);
@@ -214,5 +235,6 @@ export class PikeVm {
         threads.starts[threads.count++] = start;
       }
     }
+    countSteps(2 * visited);
   }
 }

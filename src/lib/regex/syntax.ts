@@ -2,7 +2,8 @@
  * Parses regular expressions with RE2's syntax. Features that RE2 omits because they have no time limit, such as backreferences and
  * look-around, are refused. Source: the RE2 page "Syntax".
  */
-import { escapedClass, namedClass, posixClass, type Test, union } from './classes.ts';
+import { countSteps } from '../step-limit.ts';
+import { escapedClass, inRanges, namedClass, posixClass, type Test, union } from './classes.ts';
 
 export type Assertion = 'textStart' | 'textEnd' | 'lineStart' | 'lineEnd' | 'wordBoundary' | 'noWordBoundary';
 
@@ -26,6 +27,10 @@ export class PatternError extends Error {
 /** RE2's limits. Patterns beyond them are refused. */
 const repeatMax = 1000;
 const depthMax = 250;
+/** Longer patterns are refused before they are read. */
+const lengthMax = 100_000;
+/** Patterns with more different classes such as `\p{Greek}` are refused, since each is slow to build. */
+const namedClassesMax = 100;
 
 interface Flags {
   /** i: ignore case. */
@@ -41,6 +46,9 @@ interface Flags {
 const controls: Record<string, number> = { a: 7, f: 12, t: 9, n: 10, r: 13, v: 11 };
 
 export function parsePattern(text: string): Pattern {
+  countSteps(1_000 + 50 * Math.min(text.length, lengthMax));
+  if (text.length > lengthMax)
+    throw new PatternError(`expression longer than ${lengthMax} characters`, `${text.slice(0, 20)}...`);
   const parser = new PatternParser(text);
   return parser.whole();
 }
@@ -48,6 +56,7 @@ export function parsePattern(text: string): Pattern {
 class PatternParser {
   readonly #text: string;
   readonly #points: string[];
+  readonly #namedClasses = new Map<string, Test | undefined>();
   #at = 0;
   #depth = 0;
   #flags: Flags = { fold: false, lines: false, dotAll: false, swapGreed: false };
@@ -206,10 +215,11 @@ class PatternParser {
   }
 
   #quoted(): Pattern {
-    const rest = this.#points.slice(this.#at + 1).join('');
-    const end = rest.indexOf('\\E');
-    const literal = [...(end < 0 ? rest : rest.slice(0, end))];
-    this.#at += 1 + literal.length + (end < 0 ? 0 : 2);
+    const points = this.#points;
+    let end = this.#at + 1;
+    while (end < points.length && !(points[end] === '\\' && points[end + 1] === 'E')) end++;
+    const literal = points.slice(this.#at + 1, end);
+    this.#at = Math.min(end + 2, points.length);
     return { kind: 'sequence', parts: literal.map((character) => this.#literal(character)) };
   }
 
@@ -225,8 +235,14 @@ class PatternParser {
     this.#at++;
     const match = /^(?:\{(\^?[A-Za-z_]+)\}|([A-Z]))/.exec(this.#points.slice(this.#at, this.#at + 48).join(''));
     this.#at += match?.[0].length ?? 1;
-    const test = match && namedClass((match[1] ?? match[2]) as string, next === 'P');
-    if (!test) throw new PatternError('invalid character class range', this.#slice(start));
+    const written = this.#slice(start);
+    const known = this.#namedClasses;
+    if (match && !known.has(written)) {
+      if (known.size === namedClassesMax) throw new PatternError(`more than ${namedClassesMax} Unicode classes`, written);
+      known.set(written, namedClass((match[1] ?? match[2]) as string, next === 'P'));
+    }
+    const test = known.get(written);
+    if (!test) throw new PatternError('invalid character class range', written);
     return test;
   }
 
@@ -251,21 +267,31 @@ class PatternParser {
 
   #class(start: number): Test {
     const negated = this.#took('^');
-    const tests: Test[] = [];
+    const ranges: [number, number][] = [];
+    // Keyed by their text, so that a repeated set is tested once.
+    const sets = new Map<string, Test>();
     let first = true;
     while (first || this.#peek() !== ']') {
       if (this.#peek() === undefined) throw new PatternError('missing closing ]', this.#points.slice(start).join(''));
       first = false;
-      tests.push(this.#classItem(start));
+      const from = this.#at;
+      const item = this.#classItem(start);
+      if (Array.isArray(item)) ranges.push(item);
+      else sets.set(this.#slice(from), item);
     }
     this.#at++;
-    const any = this.#flags.fold ? folded(union(tests)) : union(tests);
+    const test = union([inRanges(ranges), ...sets.values()]);
+    const counted: Test = (point) => {
+      countSteps(1 + 2 * sets.size);
+      return test(point);
+    };
+    const any = this.#flags.fold ? folded(counted) : counted;
     return negated ? (point) => !any(point) : any;
   }
 
-  #classItem(start: number): Test {
+  #classItem(start: number): Test | [low: number, high: number] {
     const from = this.#at;
-    const posix = /^\[:(\^?)([a-z]+):\]/.exec(this.#points.slice(this.#at, this.#at + 16).join(''));
+    const posix = this.#peek() === '[' && /^\[:(\^?)([a-z]+):\]/.exec(this.#points.slice(this.#at, this.#at + 16).join(''));
     if (posix) {
       this.#at += posix[0].length;
       const test = posixClass(posix[2] as string, posix[1] === '^');
@@ -281,12 +307,12 @@ class PatternParser {
     }
     const low = this.#classCharacter();
     if (this.#peek() !== '-' || this.#points[this.#at + 1] === ']' || this.#points[this.#at + 1] === undefined) {
-      return (point) => point === low;
+      return [low, low];
     }
     this.#at++;
     const high = this.#classCharacter();
     if (high < low) throw new PatternError('invalid character class range', this.#slice(from));
-    return (point) => point >= low && point <= high;
+    return [low, high];
   }
 
   #classCharacter(): number {
@@ -310,6 +336,7 @@ function withFlags(flags: Flags, on: string, off: string): Flags {
 function folded(test: Test): Test {
   return (point) => {
     if (test(point)) return true;
+    countSteps(8);
     const character = String.fromCodePoint(point);
     const [lower, upper] = [character.toLowerCase(), character.toUpperCase()];
     return test(lower.codePointAt(0) as number) || test(upper.codePointAt(0) as number);
