@@ -1,3 +1,4 @@
+import { withStepLimit } from '../lib/step-limit.ts';
 import { CelError, type CelErrorCode } from './errors.ts';
 
 /** Kubernetes' limits, in units of cost. */
@@ -15,6 +16,19 @@ export const celCosts = {
 } as const;
 
 export const costExceeded = 'operation cancelled: actual cost limit exceeded';
+
+/** Bounds the work that the cost units miss: of one compilation, and of one evaluation. Beyond it, the expression fails. */
+export const celStepsMax = 15_000_000;
+
+/** Runs an evaluation, or work on its result. Throws CelError `CallCost` at the step limit. */
+export function withinCelSteps<T>(work: () => T): T {
+  return withStepLimit(celStepsMax, work, () => {
+    throw new CelError(
+      'CallCost',
+      `${costExceeded}: more than ${celStepsMax} steps; simplify the expression or shorten its input`,
+    );
+  });
+}
 
 /** A cost budget shared by several expressions. */
 export class CelBudget {

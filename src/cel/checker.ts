@@ -1,5 +1,7 @@
 /** Determines the type of every part of an expression and the matching overloads of every call. Errors are reported to the source. */
+
 import { ownProperty } from '../lib/collections/own-property.ts';
+import { countSteps } from '../lib/step-limit.ts';
 import type { CallNode, CelNode, ComprehensionNode, ListNode, MapNode, SelectNode, StructNode } from './ast.ts';
 import { operatorNames } from './ast.ts';
 import { fieldNameFor } from './escaping.ts';
@@ -45,6 +47,9 @@ const typeNames: Record<string, CelType> = {
 };
 for (const type of Object.values(celTypes)) if (type.kind === 'opaque') typeNames[type.name] = type;
 
+/** Deeper trees are refused. The parser's limit is lower, but misses chains of operators within chains. */
+const depthMax = 750;
+
 export function check(source: Source, root: CelNode, declarations: Declarations): CelType {
   return new Checker(source, declarations).whole(root);
 }
@@ -55,7 +60,8 @@ class Checker {
   readonly #scopes: Map<string, CelType>[] = [];
   readonly #checked: CelNode[] = [];
   readonly #mixed = new Set<ListNode>();
-  #substitutions: Substitutions = new Map();
+  readonly #substitutions: Substitutions = new Map();
+  #depth = 0;
   #parameters = 0;
 
   constructor(source: Source, declarations: Declarations) {
@@ -71,7 +77,13 @@ class Checker {
 
   #check(node: CelNode): CelType {
     this.#checked.push(node);
+    countSteps(100 + this.#scopes.length);
+    if (++this.#depth > depthMax) {
+      this.#source.report(node.offset, `expression recursion limit exceeded: ${depthMax}`);
+      this.#source.throwIssues();
+    }
     const type = this.#typeOf(node);
+    this.#depth--;
     node.type = type;
     return type;
   }
@@ -107,9 +119,7 @@ class Checker {
   }
 
   #fits(from: CelType, to: CelType): boolean {
-    const result = assign(this.#substitutions, [from], [to]);
-    if (result) this.#substitutions = result;
-    return result !== undefined;
+    return assign(this.#substitutions, [from], [to]);
   }
 
   #mismatch(offset: number, expected: CelType, found: CelType): void {
@@ -212,9 +222,7 @@ class Checker {
     for (const overload of this.#declarations.functions.named(node.name) ?? []) {
       if (overload.member !== (node.target !== undefined)) continue;
       const fresh = this.#fresh([...overload.args, overload.result]);
-      const substitutions = assign(this.#substitutions, types, fresh.slice(0, -1));
-      if (!substitutions) continue;
-      this.#substitutions = substitutions;
+      if (!assign(this.#substitutions, types, fresh.slice(0, -1))) continue;
       fitting.push(overload.id);
       const type = this.#now(fresh.at(-1) as CelType);
       if (result === undefined) result = type;
@@ -234,6 +242,7 @@ class Checker {
 
   /** Instantiates fresh type parameters, so that calls do not share them. */
   #fresh(types: readonly CelType[]): CelType[] {
+    countSteps(40);
     const renamed = new Map<string, CelType>();
     const rename = (type: CelType): CelType => {
       if (type.kind !== 'parameter') return mapParts(type, rename);
@@ -348,6 +357,7 @@ function rewrite(node: CelNode, into: CelNode): void {
 function qualifiedName(node: CelNode): string | undefined {
   if (node.kind === 'ident') return node.name;
   if (node.kind !== 'select' || node.testOnly) return undefined;
+  countSteps(10 + node.field.length);
   const prefix = qualifiedName(node.operand);
   return prefix === undefined ? undefined : `${prefix}.${node.field}`;
 }

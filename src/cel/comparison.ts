@@ -1,4 +1,5 @@
 /** Equality and order of values. Values of different types are unequal, but numbers are compared by value. */
+import { countSteps } from '../lib/step-limit.ts';
 import { evaluationError, noSuchOverload } from './errors.ts';
 import { keyForm } from './maps.ts';
 import {
@@ -26,8 +27,11 @@ function numberOf(value: CelValue): Number_ | undefined {
   return value instanceof CelUint ? value.value : undefined;
 }
 
+const lengthOf = (value: CelValue) => (typeof value === 'string' || value instanceof Uint8Array ? value.length : 0);
+
 export function equals(a: CelValue, b: CelValue, work: Work = { parts: 0 }): boolean {
   work.parts++;
+  countSteps(4 + Math.min(lengthOf(a), lengthOf(b)) / 32);
   const [left, right] = [numberOf(a), numberOf(b)];
   // biome-ignore lint/suspicious/noDoubleEquals: an int and a double are equal when they mean the same number
   if (left !== undefined && right !== undefined) return left == right;
@@ -38,12 +42,17 @@ export function equals(a: CelValue, b: CelValue, work: Work = { parts: 0 }): boo
   if (a instanceof CelDuration && b instanceof CelDuration) return a.nanos === b.nanos;
   if (a instanceof CelTimestamp && b instanceof CelTimestamp) return a.nanos === b.nanos;
   if (a instanceof CelTypeValue && b instanceof CelTypeValue) return a.name === b.name;
-  if (a instanceof CelOpaque && b instanceof CelOpaque) return a.typeName === b.typeName && a.form === b.form;
+  if (a instanceof CelOpaque && b instanceof CelOpaque) return a.typeName === b.typeName && formOf(a) === formOf(b);
   if (a instanceof CelOptional && b instanceof CelOptional) {
     if (a.value === undefined || b.value === undefined) return a.value === b.value;
     return equals(a.value, b.value, work);
   }
   return false;
+}
+
+function formOf({ form }: CelOpaque): string {
+  countSteps(100 + form.length);
+  return form;
 }
 
 function equalLists(a: CelList, b: CelList, work: Work): boolean {
@@ -83,6 +92,13 @@ export function identityIn({ semantics }: CelList): (item: CelValue) => string {
 
 /** A canonical string: equal values have equal forms. */
 export function canonicalForm(value: CelValue): string {
+  // Counted afterwards: a form is as long as those of its parts, which were counted already.
+  const form = uncountedForm(value);
+  countSteps(20 + form.length / 2);
+  return form;
+}
+
+function uncountedForm(value: CelValue): string {
   const key = keyForm(value);
   if (key !== undefined) return JSON.stringify(key);
   if (value === null) return 'null';
@@ -97,7 +113,7 @@ export function canonicalForm(value: CelValue): string {
   if (value instanceof CelDuration) return `t${value.nanos}`;
   if (value instanceof CelTimestamp) return `@${value.nanos}`;
   if (value instanceof CelOptional) return value.value === undefined ? '?' : `?${canonicalForm(value.value)}`;
-  if (value instanceof CelOpaque) return `${value.typeName}(${JSON.stringify(value.form)})`;
+  if (value instanceof CelOpaque) return `${value.typeName}(${JSON.stringify(formOf(value))})`;
   return `type ${typeNameOf(value)} ${value instanceof CelTypeValue ? value.name : ''}`;
 }
 
@@ -105,11 +121,13 @@ const sign = (less: boolean, more: boolean) => (less ? -1 : more ? 1 : 0);
 
 /** -1, 0 or 1. Throws CelError for values without an order. */
 export function compare(a: CelValue, b: CelValue): number {
+  countSteps(3);
   const [left, right] = [numberOf(a), numberOf(b)];
   if (left !== undefined && right !== undefined) {
     if (Number.isNaN(left) || Number.isNaN(right)) throw evaluationError('NaN values cannot be ordered');
     return sign(left < right, left > right);
   }
+  countSteps(20 + (lengthOf(a) + lengthOf(b)) / 4);
   if (typeof a === 'string' && typeof b === 'string') return Buffer.compare(Buffer.from(a), Buffer.from(b));
   if (typeof a === 'boolean' && typeof b === 'boolean') return sign(!a && b, a && !b);
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b);

@@ -1,4 +1,5 @@
 /** Converts between JSON and CEL values. The declared type decides what a JSON number becomes; without one, whole numbers are ints. */
+import { countSteps } from '../lib/step-limit.ts';
 import { evaluationError } from './errors.ts';
 import { unescapeFieldName } from './escaping.ts';
 import { textOf } from './library/text-forms.ts';
@@ -39,14 +40,21 @@ export function fromJson(json: unknown, type: CelType): CelValue {
     default:
       throw evaluationError(`unsupported conversion to ref.Val: (${typeof json})`);
   }
+  countSteps(30);
   if (isValue(json)) return json;
   if (Array.isArray(json)) {
     const element = type.kind === 'list' ? type.element : celTypes.dyn;
     const semantics = type.kind === 'list' ? type.semantics : undefined;
-    return CelList.lazy(json.length, () => json.map((item) => fromJson(item, element)), semantics);
+    const items = () => {
+      countSteps(4 * json.length);
+      return json.map((item) => fromJson(item, element));
+    };
+    return CelList.lazy(json.length, items, semantics);
   }
   const record = json as Record<string, unknown>;
   const names = Object.keys(record).filter((name) => record[name] !== undefined);
+  // V8 sorts the keys of a large object each time that they are listed.
+  countSteps(names.length * (names.length > 100 ? 40 : 4));
   if (type.kind !== 'object') {
     const value = type.kind === 'map' ? type.value : celTypes.dyn;
     return new JsonMap(record, names, (member) => fromJson(member, value));
@@ -57,6 +65,7 @@ export function fromJson(json: unknown, type: CelType): CelValue {
     name: type.name,
     nameOf: (field) => (members.has(field) ? field : unescapeFieldName(field)),
     hidden() {
+      countSteps(2 * names.length);
       const rest = type.open ? [] : names.filter((name) => !members.has(name));
       return rest.length === 0 ? undefined : new JsonMap(record, rest, (member) => fromJson(member, celTypes.dyn));
     },
@@ -75,6 +84,7 @@ function membersOf(type: Extract<CelType, { kind: 'object' }>): ReadonlyMap<stri
 }
 
 function fromText(text: string, { kind }: CelType): CelValue {
+  if (kind === 'bytes' || kind === 'duration' || kind === 'timestamp') countSteps(200 + text.length / 4);
   if (kind === 'bytes') return new Uint8Array(Buffer.from(text, 'base64'));
   if (kind === 'duration') {
     const duration = parseDuration(text);
@@ -94,6 +104,8 @@ function fromText(text: string, { kind }: CelType): CelValue {
  * optionals and values without a text form become undefined. Field names are unescaped.
  */
 export function toJson(value: CelValue): unknown {
+  // Values may share their parts, which JSON repeats.
+  countSteps(typeof value === 'string' || value instanceof Uint8Array ? 20 + value.length : 20);
   if (typeof value === 'bigint') return integerJson(value);
   if (value instanceof CelUint) return integerJson(value.value);
   if (value === null || typeof value !== 'object') return value;
@@ -101,6 +113,7 @@ export function toJson(value: CelValue): unknown {
   if (value instanceof CelMap) {
     const members = value.keys().map((key) => {
       const name = textOf(key) as string;
+      countSteps(30 + name.length);
       return [value.objectName === undefined ? name : unescapeFieldName(name), toJson(value.get(key) as CelValue)] as const;
     });
     return Object.fromEntries(members.filter(([, member]) => member !== undefined));

@@ -1,6 +1,7 @@
 /** Declares variables and functions, and compiles expressions. */
+import { countSteps, withStepLimit } from '../lib/step-limit.ts';
 import type { CelNode } from './ast.ts';
-import { type CelBudget, Meter } from './budget.ts';
+import { type CelBudget, celStepsMax, Meter, withinCelSteps } from './budget.ts';
 import { check } from './checker.ts';
 import { checkLiterals, childrenOf, constantsOf } from './constants.ts';
 import { fromJson } from './convert.ts';
@@ -39,6 +40,22 @@ export class CelEnvironment {
 
   /** Throws CelError `Compilation`, or `ResultType` when the result has none of the types in `result`. */
   compile(text: string, { result }: { result?: CelType | readonly CelType[] } = {}): CelProgram {
+    const refuse = (why: string): never => {
+      throw new CelError('Compilation', `expression is too complex: ${why}; simplify it`);
+    };
+    try {
+      return withStepLimit(
+        celStepsMax,
+        () => this.#compile(text, result),
+        () => refuse(`it takes more than ${celStepsMax} steps to compile`),
+      );
+    } catch (error) {
+      if (error instanceof RangeError) refuse('its types nest too deeply');
+      throw error;
+    }
+  }
+
+  #compile(text: string, result: CelType | readonly CelType[] | undefined): CelProgram {
     const source = new Source(text);
     const root = parse(source);
     const type = check(source, root, { variables: this.#variables, functions: this.#functions, structs: this.#structs });
@@ -105,7 +122,10 @@ export class CelProgram {
       return value;
     };
     try {
-      return new Evaluation(this.#functions, this.#constants, variable, new Meter(budget)).value(this.#root);
+      countSteps(100);
+      return withinCelSteps(() =>
+        new Evaluation(this.#functions, this.#constants, variable, new Meter(budget)).value(this.#root),
+      );
     } catch (error) {
       // The values are nested too deeply for a recursive comparison or conversion.
       if (error instanceof RangeError) throw evaluationError('value nests too deeply');

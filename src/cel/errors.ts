@@ -1,5 +1,7 @@
 /** CEL errors: compilation (issues with positions), evaluation and cost limits. */
+
 import { KontikiError } from '../lib/errors.ts';
+import { countSteps } from '../lib/step-limit.ts';
 
 export type CelErrorCode =
   /** A syntax or type error. `issues` has the positions. */
@@ -25,6 +27,8 @@ export class CelError extends KontikiError<CelErrorCode> {
   readonly issues: readonly CelIssue[];
 
   constructor(code: CelErrorCode, message: string, issues: readonly CelIssue[] = []) {
+    // A loop can absorb an error for each element, and each has a stack trace.
+    if (code === 'Evaluation') countSteps(1_500);
     super(code, message);
     this.issues = issues;
   }

@@ -1,7 +1,10 @@
 /** Evaluates a checked AST. Every step is charged before it runs, so an expression stops before it exceeds its cost limit. */
+
+import { countSteps } from '../lib/step-limit.ts';
 import { accumulatorName, type CallNode, type CelNode, type ComprehensionNode, operatorNames, type SelectNode } from './ast.ts';
 import type { Meter } from './budget.ts';
 import { canonicalForm, equals } from './comparison.ts';
+import { type CallSteps, stepsOf } from './cost/call-steps.ts';
 import { type Cost, costOf, costs } from './cost/runtime-cost.ts';
 import { type CelError, evaluationError, isAbsorbable, noSuchOverload } from './errors.ts';
 import type { FunctionTable, Overload } from './functions.ts';
@@ -62,7 +65,10 @@ function fits({ args }: Overload, values: readonly CelValue[]): boolean {
 interface Candidate {
   overload: Overload;
   cost: Cost;
+  steps: CallSteps;
 }
+
+const candidatesByCall = new WeakMap<CallNode, readonly Candidate[]>();
 
 export class Evaluation {
   readonly #functions: FunctionTable;
@@ -70,7 +76,6 @@ export class Evaluation {
   readonly #variable: (name: string) => CelValue | undefined;
   readonly #meter: Meter;
   readonly #frames: Frame[] = [];
-  readonly #candidates = new Map<CallNode, readonly Candidate[]>();
 
   constructor(functions: FunctionTable, constants: Constants, variable: (name: string) => CelValue | undefined, meter: Meter) {
     this.#functions = functions;
@@ -81,6 +86,7 @@ export class Evaluation {
 
   /** Throws CelError. */
   value(node: CelNode): CelValue {
+    countSteps(3);
     const constant = this.#constants.values.get(node);
     if (constant !== undefined) return constant;
     switch (node.kind) {
@@ -117,6 +123,7 @@ export class Evaluation {
   }
 
   #frame(name: string): Frame | undefined {
+    countSteps(this.#frames.length / 4);
     for (let index = this.#frames.length - 1; index >= 0; index--) {
       const frame = this.#frames[index] as Frame;
       if (frame.name === name) return frame;
@@ -131,6 +138,7 @@ export class Evaluation {
     const inner = optional ? target.value : target;
     if (optional && inner === undefined) return testOnly ? false : CelOptional.none;
     if (!(inner instanceof CelMap)) throw noSuchOverload();
+    countSteps(field.length / 16);
     const value = inner.field(field);
     if (testOnly) return value !== undefined;
     if (optional) return value === undefined ? CelOptional.none : new CelOptional(value);
@@ -169,9 +177,11 @@ export class Evaluation {
   }
 
   #apply(node: CallNode, args: readonly CelValue[]): CelValue {
-    const candidate = this.#candidatesOf(node).find(({ overload }) => fits(overload, args));
+    const candidates = this.#candidatesOf(node);
+    const candidate = candidates.find(({ overload }) => fits(overload, args));
     if (!candidate) throw noSuchOverload();
     const { id, call } = candidate.overload;
+    countSteps(candidates.length + candidate.steps(args));
     this.#meter.spend(candidate.cost(args, id));
     if (id !== 'equals' && id !== 'not_equals') return call(...(args as never[]));
     const work = { parts: 0 };
@@ -181,13 +191,13 @@ export class Evaluation {
   }
 
   #candidatesOf(node: CallNode): readonly Candidate[] {
-    const known = this.#candidates.get(node);
+    const known = candidatesByCall.get(node);
     if (known) return known;
     const candidates = (node.overloads ?? []).map((id) => {
       const overload = this.#functions.withId(id);
-      return { overload, cost: costOf(overload.name, id) };
+      return { overload, cost: costOf(overload.name, id), steps: stepsOf(overload.name, id) };
     });
-    this.#candidates.set(node, candidates);
+    candidatesByCall.set(node, candidates);
     return candidates;
   }
 
@@ -306,6 +316,7 @@ export class Evaluation {
   }
 
   #comprehension(node: ComprehensionNode): CelValue {
+    countSteps(30);
     const range = this.value(node.range);
     const { initial } = node;
     const frame: Frame = { name: node.accumulator, value: this.value(initial) };

@@ -1,6 +1,6 @@
 /** The Common Expression Language as Kubernetes uses it: declare variables, compile, estimate, evaluate. */
 
-export { CelBudget, celCosts } from './budget.ts';
+export { CelBudget, celCosts, withinCelSteps } from './budget.ts';
 export { fromJson, toJson } from './convert.ts';
 export { compileDeviceSelector, deviceSelectorCost, deviceValue } from './devices.ts';
 export { CelEnvironment, type CelEnvironmentOptions, type CelProgram } from './environment.ts';
@@ -16,4 +16,4 @@ export { urlProblem } from './library/network.ts';
 export { withProgramCache } from './program-cache.ts';
 export { type Described, describeSchema, typeOfSchema } from './schema-types.ts';
 export { type CelType, celTypes, formatType, listOf, mapOf, type ObjectType, objectOf, optionalOf } from './types.ts';
-export { CelList, CelMap, CelOptional, type CelValue } from './values.ts';
+export { CelList, CelMap, CelOptional, type CelValue, stringSize } from './values.ts';

@@ -1,8 +1,10 @@
 /** The implementations of CelMap. Equal numbers are the same key, whether they are int, uint or double. */
+import { countSteps } from '../lib/step-limit.ts';
 import { CelMap, CelUint, type CelValue } from './values.ts';
 
 /** The canonical form of a key; undefined for values that cannot be keys. */
 export function keyForm(key: CelValue): string | undefined {
+  countSteps(typeof key === 'string' ? 30 + key.length / 4 : 30);
   if (typeof key === 'string') return `s${key}`;
   if (typeof key === 'bigint') return `n${key}`;
   if (key instanceof CelUint) return `n${key.value}`;
@@ -35,6 +37,7 @@ export class ValueMap extends CelMap {
   }
 
   keys(): CelValue[] {
+    countSteps(2 * this.size);
     return [...this.#entries.values()].map(([key]) => key);
   }
 }
@@ -88,12 +91,15 @@ export class JsonMap extends CelMap {
   }
 
   keys(): CelValue[] {
+    countSteps(this.size / 4);
     return [...this.#names];
   }
 
   #member(name: string): CelValue | undefined {
+    countSteps(name.length / 16);
     const known = this.#converted.get(name);
     if (known !== undefined) return known;
+    countSteps(20 + name.length / 4);
     if (!Object.hasOwn(this.#json, name) || this.#json[name] === undefined) return undefined;
     // A null field of an object counts as absent. Map entries can be null.
     if (this.#json[name] === null && this.#object) return undefined;

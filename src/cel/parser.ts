@@ -1,6 +1,7 @@
 /**
  * Parses tokens into a tree by recursive descent. Expressions nested deeper than 250 levels or longer than 100,000 characters are refused.
  */
+import { countSteps } from '../lib/step-limit.ts';
 import { type CallNode, type CelNode, type MapEntryNode, operatorNames } from './ast.ts';
 import { type Token, tokensOf } from './lexer.ts';
 import { expandMacro } from './macros.ts';
@@ -33,7 +34,9 @@ export function parse(source: Source): CelNode {
     source.report(0, `expression code point size exceeds limit: size: ${source.text.length}, limit ${sizeMax}`);
     source.throwIssues();
   }
+  countSteps(1_000 + 5 * source.text.length);
   const tokens = tokensOf(source);
+  countSteps(100 * tokens.length);
   try {
     const node = new Parser(source, tokens).whole();
     source.throwIssues();

@@ -2,6 +2,7 @@
  * Derives CEL types from structural OpenAPI schemas. Expressions cannot see untyped fields, lists without items or preserved
  * unknown fields. Size bounds come from the schema's limits, or else from the 3 MiB request limit.
  */
+import { countSteps } from '../lib/step-limit.ts';
 import type { JsonSchema } from '../machinery/custom/json-schema.ts';
 import { escapeFieldName } from './escaping.ts';
 import { type CelType, celTypes, listOf, mapOf, type ObjectType } from './types.ts';
@@ -39,6 +40,7 @@ const count = (bound: number) => Math.max(0, Number(bound));
 
 function describe(schema: JsonSchema, name: string, resource: boolean, depth: number): Described | undefined {
   if (depth > depthMax) return undefined;
+  countSteps(100 + (schema.enum?.length ?? 0) * 5 + (schema.required?.length ?? 0) * 5);
   if (schema['x-kubernetes-int-or-string']) {
     return { type: { kind: 'dyn', maxSize: requestSizeMax - 2 }, least: 1 };
   }
@@ -137,5 +139,5 @@ function stringSizeMax(schema: JsonSchema): number {
   // A character can take four bytes.
   if (schema.maxLength !== undefined) return count(schema.maxLength) * 4;
   if (!schema.enum?.length) return requestSizeMax - 2;
-  return Math.max(0, ...schema.enum.map((value) => (typeof value === 'string' ? Buffer.byteLength(value) : 0)));
+  return schema.enum.reduce<number>((most, value) => Math.max(most, typeof value === 'string' ? Buffer.byteLength(value) : 0), 0);
 }

@@ -1,8 +1,11 @@
 /** The text of an expression, and positions in it for error messages. */
+import { countSteps } from '../lib/step-limit.ts';
 import { CelError, type CelIssue } from './errors.ts';
 
 /** Longer lines are not shown in errors. */
 const snippetMax = 16_384;
+/** Further errors are not reported, since each repeats its line. */
+const issuesMax = 20;
 
 export class Source {
   readonly text: string;
@@ -16,12 +19,13 @@ export class Source {
 
   /** Reports an error at `offset` (in UTF-16 units). */
   report(offset: number, message: string): void {
-    this.#issues.push({ offset, message });
+    if (this.#issues.length < issuesMax) this.#issues.push({ offset, message });
   }
 
   /** Throws CelError if errors were reported, each with its line of the text. */
   throwIssues(): void {
     if (this.#issues.length === 0) return;
+    countSteps(1_000 + this.#issues.length * Math.min(this.text.length, 5 * snippetMax) * 2);
     const sorted = [...this.#issues].sort((a, b) => a.offset - b.offset);
     const issues = sorted.map(({ offset, message }) => this.#locate(offset, message));
     throw new CelError('Compilation', issues.map((issue) => this.#display(issue)).join('\n'), issues);

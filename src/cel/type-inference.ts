@@ -2,12 +2,15 @@
  * Checks whether a value of one type can be used where another is declared, and infers type parameters. dyn matches everything; its actual
  * type is checked at run time.
  */
+import { countSteps } from '../lib/step-limit.ts';
 import { type CelType, celTypes, isDyn, mapOf, optionalOf, sameType, typeOf } from './types.ts';
 
-export type Substitutions = ReadonlyMap<string, CelType>;
+export type Substitutions = Map<string, CelType>;
 
 /** The parts of a type that may contain parameters. */
 function partsOf(type: CelType): CelType[] {
+  // A type may share its parts, and so double in size with each level of an expression.
+  countSteps(8);
   if (type.kind === 'list') return [type.element];
   if (type.kind === 'map') return [type.key, type.value];
   if (type.kind === 'optional') return [type.value];
@@ -30,6 +33,7 @@ export function mapParts(type: CelType, change: (part: CelType) => CelType): Cel
 /** Replaces parameters in the type; with `toDyn`, unknown ones become dyn. */
 export function substitute(substitutions: Substitutions, type: CelType, toDyn: boolean): CelType {
   if (type.kind === 'parameter') {
+    countSteps(4);
     const known = substitutions.get(type.name);
     if (known) return substitute(substitutions, known, toDyn);
     return toDyn ? celTypes.dyn : type;
@@ -40,6 +44,7 @@ export function substitute(substitutions: Substitutions, type: CelType, toDyn: b
 /** The occurs check: no type may contain itself. */
 function free(substitutions: Substitutions, name: string, within: CelType): boolean {
   if (within.kind === 'parameter') {
+    countSteps(4);
     if (within.name === name) return false;
     const known = substitutions.get(within.name);
     return known === undefined || free(substitutions, name, known);
@@ -58,15 +63,29 @@ export const mostGeneral = (a: CelType, b: CelType) => (lessSpecific(a, b) ? a :
 
 const nullable = (type: CelType) => ['object', 'opaque', 'duration', 'timestamp', 'null', 'optional'].includes(type.kind);
 
-/** A tentative inference, discarded when the types do not match. */
+/** A tentative inference, undone when the types do not match. */
 class Attempt {
-  readonly substitutions: Map<string, CelType>;
+  readonly substitutions: Substitutions;
+  readonly #replaced: [name: string, before: CelType | undefined][] = [];
 
   constructor(substitutions: Substitutions) {
-    this.substitutions = new Map(substitutions);
+    this.substitutions = substitutions;
+  }
+
+  undo(): void {
+    for (const [name, before] of this.#replaced.toReversed()) {
+      if (before) this.substitutions.set(name, before);
+      else this.substitutions.delete(name);
+    }
+  }
+
+  #set(name: string, type: CelType): void {
+    this.#replaced.push([name, this.substitutions.get(name)]);
+    this.substitutions.set(name, type);
   }
 
   fits(from: CelType, to: CelType): boolean {
+    countSteps(10);
     if (to.kind === 'parameter') {
       const known = this.substitutions.get(to.name);
       if (known) return this.#fitsKnown(from, to.name, known);
@@ -92,24 +111,22 @@ class Attempt {
     if (sameType(type, known) || (type.kind === 'parameter' && type.name === name)) return true;
     if (!this.fits(type, known)) return false;
     const general = mostGeneral(type, known);
-    if (free(this.substitutions, name, general)) this.substitutions.set(name, general);
+    if (free(this.substitutions, name, general)) this.#set(name, general);
     return true;
   }
 
   #bind(name: string, type: CelType): boolean {
     if (!free(this.substitutions, name, type)) return false;
-    this.substitutions.set(name, type);
+    this.#set(name, type);
     return true;
   }
 }
 
-/** Infers the parameters so that every type matches; undefined when that is impossible. */
-export function assign(
-  substitutions: Substitutions,
-  from: readonly CelType[],
-  to: readonly CelType[],
-): Map<string, CelType> | undefined {
-  if (from.length !== to.length) return undefined;
+/** Adds the substitutions with which every type matches. If there are none, it returns false and changes nothing. */
+export function assign(substitutions: Substitutions, from: readonly CelType[], to: readonly CelType[]): boolean {
+  if (from.length !== to.length) return false;
   const attempt = new Attempt(substitutions);
-  return from.every((type, index) => attempt.fits(type, to[index] as CelType)) ? attempt.substitutions : undefined;
+  const fits = from.every((type, index) => attempt.fits(type, to[index] as CelType));
+  if (!fits) attempt.undo();
+  return fits;
 }

@@ -1,4 +1,5 @@
 /** The language's types, and how messages show them. */
+import { countSteps } from '../lib/step-limit.ts';
 import type { ListSemantics } from './values.ts';
 
 export interface SizeBound {
@@ -98,6 +99,7 @@ export const typeOf = (of?: CelType): TypeType => ({ kind: 'type', of });
 
 /** `map(string, list(int))`, as in the type checker's messages. */
 export function formatType(type: CelType): string {
+  countSteps('name' in type ? 20 + type.name.length : 20);
   switch (type.kind) {
     case 'list':
       return `list(${formatType(type.element)})`;
@@ -121,6 +123,7 @@ export function formatType(type: CelType): string {
 /** Whether both are the same type, ignoring size bounds. */
 export function sameType(a: CelType, b: CelType): boolean {
   if (a === b) return true;
+  countSteps(2);
   if (a.kind === 'list' && b.kind === 'list') return sameType(a.element, b.element);
   if (a.kind === 'map' && b.kind === 'map') return sameType(a.key, b.key) && sameType(a.value, b.value);
   if (a.kind === 'optional' && b.kind === 'optional') return sameType(a.value, b.value);

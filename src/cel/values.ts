@@ -2,6 +2,7 @@
  * Values at run time. int is a bigint, double a number, bytes a Uint8Array; types without a JavaScript equivalent are classes here. Sizes
  * of strings are in code points.
  */
+import { countSteps } from '../lib/step-limit.ts';
 
 export const intMax = 2n ** 63n - 1n;
 export const intMin = -(2n ** 63n);
@@ -182,6 +183,10 @@ export function typeNameOf(value: CelValue): string {
 }
 
 export function stringSize(text: string): number {
+  countSteps(text.length / 16);
+  if (!/[\ud800-\udbff]/.test(text)) return text.length;
+
+  countSteps(2 * text.length);
   let size = text.length;
   for (let index = 0; index < text.length - 1; index++) {
     const unit = text.charCodeAt(index);

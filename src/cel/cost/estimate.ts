@@ -2,6 +2,7 @@
  * Estimates an expression's worst-case cost from the schema's bounds for lists, maps and strings. Kubernetes rejects CRD rules by
  * this estimate, so it matches cel-go's, even where that is too low.
  */
+import { countSteps } from '../../lib/step-limit.ts';
 import { accumulatorName, type CallNode, type CelNode, type ComprehensionNode, operatorNames, type SelectNode } from '../ast.ts';
 import { fieldNameFor } from '../escaping.ts';
 import { FieldPath } from '../field-path.ts';
@@ -48,6 +49,7 @@ class Estimator {
   }
 
   cost(node: CelNode): Range {
+    countSteps(100);
     switch (node.kind) {
       case 'literal':
         return none;
@@ -207,7 +209,7 @@ class Estimator {
     }
     const all = (ranges: Range[]) => (ranges.length === 0 ? none : ranges.reduce(either));
     this.#entries.set(node, { list, key: list ? exactly(1) : all(sizes.key), value: all(sizes.value) });
-    return add(exactly(list ? costs.list : costs.map), ...inside);
+    return inside.reduce((sum, cost) => add(sum, cost), exactly(list ? costs.list : costs.map));
   }
 
   #copySizes(to: CelNode, from: CelNode): void {

@@ -4,6 +4,7 @@
  * runtime cost and Kubernetes' cost of its libraries, as measured.
  */
 
+import { countSteps } from '../../lib/step-limit.ts';
 import { CelFormat } from '../library/formats.ts';
 import { programSize } from '../regex/index.ts';
 import { CelList, CelMap, CelOpaque, type CelValue, sizeOf, stringSize } from '../values.ts';
@@ -28,6 +29,7 @@ const scan = (size: number, times = 1) => Math.ceil(size * times * costs.travers
 
 /** Visits every element once. */
 function traversal(value: CelValue): number {
+  countSteps(4);
   if (typeof value === 'string') return Math.floor(stringSize(value) * costs.traversal);
   if (value instanceof Uint8Array) return Math.floor(value.length * costs.traversal);
   if (value instanceof CelList) return value.items.reduce<number>((sum, item) => sum + traversal(item), 0);
@@ -61,7 +63,14 @@ const scanTwice: Cost = (args) => scan(sizeAt(args, 0), 2);
 const traverseFirst: Cost = (args) => traversal(argument(args, 0));
 const product: Cost = (args) => 1 + sizeAt(args, 0) * sizeAt(args, 1);
 /** A comparison costs up to the length of the shorter operand. */
-const compared: Cost = (args) => (argument(args, 0) instanceof CelOpaque ? 1 : scan(Math.min(sizeAt(args, 0), sizeAt(args, 1))));
+const compared: Cost = (args) => {
+  const [a, b] = args as [CelValue, CelValue];
+  if (a instanceof CelOpaque) return 1;
+  // A code point has at most two units, so the rest of a longer string need not be measured.
+  if (typeof a === 'string' && typeof b === 'string')
+    return scan(Math.min(sizeOf(a.slice(0, 2 * b.length)), sizeOf(b.slice(0, 2 * a.length))));
+  return scan(Math.min(sizeOf(a), sizeOf(b)));
+};
 const allocated: Cost = (args) => costs.list + 1 + sizeAt(args, 0);
 
 const byName: Record<string, Cost> = {

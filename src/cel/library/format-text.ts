@@ -1,4 +1,5 @@
 /** `"%s has %d".format([name, count])`, with the clauses s, d, f, e, b, x, X and o. */
+import { countSteps } from '../../lib/step-limit.ts';
 import { costExceeded } from '../budget.ts';
 import { CelError, evaluationError } from '../errors.ts';
 import {
@@ -50,7 +51,9 @@ export function formatted(format: string, values: readonly CelValue[]): string {
         `could not parse formatting clause: error while parsing precision: precision ${precision} exceeds maximum allowed precision ${precisionMax}`,
       );
     }
-    text = bounded(text + clauseText(letter, precision, values[index++] as CelValue));
+    const added = clauseText(letter, precision, values[index++] as CelValue);
+    countSteps(200 + added.length);
+    text = bounded(text + added);
     at = percent + 1 + (clause?.[0].length ?? 1);
   }
   return bounded(text);
@@ -131,6 +134,7 @@ function plain(value: CelValue): string {
 /** A value inside a list or map. */
 function literal(value: CelValue): string {
   const text = plain(value);
+  countSteps(50 + text.length);
   if (typeof value === 'string') return JSON.stringify(text);
   if (typeof value === 'number') return Number.isFinite(value) ? value.toFixed(precisionUsual) : JSON.stringify(text);
   if (value instanceof Uint8Array) return `b${JSON.stringify(text)}`;

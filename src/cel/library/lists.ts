@@ -1,5 +1,6 @@
 /** List functions: Kubernetes' own (isSorted, sum, min, max, indexOf), the general library (slice, sort …), and sets. */
 
+import { countSteps } from '../../lib/step-limit.ts';
 import { canonicalForm, compare, equals } from '../comparison.ts';
 import { evaluationError, noSuchOverload } from '../errors.ts';
 import { type Overload, type OverloadCall, overload } from '../functions.ts';
@@ -38,7 +39,16 @@ function slice({ items, semantics }: CelList, start: bigint, end: bigint): CelLi
 
 function flatten(list: CelList, depth: bigint): CelValue[] {
   if (depth < 0n) throw evaluationError('level must be non-negative');
-  return list.items.flatMap((item) => (item instanceof CelList && depth > 0n ? flatten(item, depth - 1n) : [item]));
+  const flat: CelValue[] = [];
+  const add = ({ items }: CelList, levels: number): void => {
+    countSteps(3 * items.length);
+    for (const item of items) {
+      if (item instanceof CelList && levels > 0) add(item, levels - 1);
+      else flat.push(item);
+    }
+  };
+  add(list, Number(depth));
+  return flat;
 }
 
 function distinct({ items }: CelList): CelList {
@@ -59,7 +69,9 @@ function sortedBy({ items }: CelList, keys: CelList): CelList {
 
 function range(size: bigint): CelList {
   if (size > sizeMax) throw evaluationError(`range of ${size} elements is too large`);
-  return CelList.of(Array.from({ length: Math.max(0, Number(size)) }, (_, index) => BigInt(index)));
+  const length = Math.max(0, Number(size));
+  countSteps(10 * length);
+  return CelList.of(Array.from({ length }, (_, index) => BigInt(index)));
 }
 
 function contains(list: CelList, part: CelList): boolean {
@@ -88,7 +100,7 @@ export const lists: readonly Overload[] = [
       // A list of dyn matches all overloads. Its elements decide how they are added.
       const [first] = list.items;
       const fitting = first === undefined ? sum : sums.find(([name]) => name === kindOf(first))?.[1];
-      if (!fitting) throw noSuchOverload();
+      if (!fitting || list.items.some((item) => kindOf(item) !== kindOf(first as CelValue))) throw noSuchOverload();
       return fitting(list as never);
     }),
   ),

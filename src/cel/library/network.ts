@@ -56,6 +56,7 @@ export class CelCidr extends CelOpaque {
 
 const maskByte = (bits: number) => (bits >= 8 ? 255 : bits <= 0 ? 0 : (255 << (8 - bits)) & 255);
 
+const addressLengthMax = 45;
 const decimalByte = '(?:0|[1-9]\\d?|1\\d\\d|2[0-4]\\d|25[0-5])';
 const ipv4 = new RegExp(`^${decimalByte}(?:\\.${decimalByte}){3}$`);
 
@@ -63,14 +64,17 @@ const ipv4 = new RegExp(`^${decimalByte}(?:\\.${decimalByte}){3}$`);
 function parseAddress(text: string): CelIp | string {
   if (ipv4.test(text)) return new CelIp(ipaddr.IPv4.parse(text));
   if (text.includes('%')) return `IP address "${text}" with zone value is not allowed`;
-  if (text.length > 45 || !text.includes(':') || !ipaddr.IPv6.isValid(text)) {
+  if (text.length > addressLengthMax || !text.includes(':') || !ipaddr.IPv6.isValid(text)) {
     return `IP Address "${text}" parse error during conversion from string: ParseAddr("${text}"): unable to parse IP`;
   }
   return isMapped(text) ? mapped(text) : new CelIp(ipaddr.IPv6.parse(text));
 }
 
 const isMapped = (text: string) =>
-  !text.includes('%') && ipaddr.IPv6.isValid(text) && ipaddr.IPv6.parse(text).isIPv4MappedAddress();
+  text.length <= addressLengthMax &&
+  !text.includes('%') &&
+  ipaddr.IPv6.isValid(text) &&
+  ipaddr.IPv6.parse(text).isIPv4MappedAddress();
 const mapped = (text: string) => `IPv4-mapped IPv6 address "${text}" is not allowed`;
 
 function parseCidr(text: string): CelCidr | string {

@@ -1,5 +1,5 @@
 /** Optional values. `.?field` and `[?key]` are operators. */
-import { evaluationError } from '../errors.ts';
+import { evaluationError, noSuchOverload } from '../errors.ts';
 import { type Overload, overload } from '../functions.ts';
 import { CelDuration, CelList, CelMap, CelOptional, CelUint, type CelValue } from '../values.ts';
 
@@ -19,8 +19,10 @@ function dereferenced({ value }: CelOptional): CelValue {
   return value;
 }
 
-const present = (list: CelList) =>
-  CelList.of((list.items as readonly CelOptional[]).flatMap(({ value }) => (value === undefined ? [] : [value])));
+function present({ items }: CelList): CelList {
+  if (!items.every((item) => item instanceof CelOptional)) throw noSuchOverload();
+  return CelList.of(items.map(({ value }) => value).filter((value) => value !== undefined));
+}
 
 export const optionals: readonly Overload[] = [
   overload('optional_of', 'optional.of(T): optional(T)', (value: CelValue) => new CelOptional(value)),

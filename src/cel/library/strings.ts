@@ -1,4 +1,5 @@
 /** The strings extension library, version 2. Positions are in code points. */
+import { countSteps } from '../../lib/step-limit.ts';
 import { evaluationError } from '../errors.ts';
 import { type Overload, overload } from '../functions.ts';
 import { find, findAll } from '../regex/index.ts';
@@ -59,6 +60,7 @@ function replace(text: string, old: string, replacement: string, limit = -1n): s
   const pieces = old === '' ? ['', ...[...text], ''] : text.split(old);
   const count = limit < 0n ? pieces.length - 1 : Math.min(Number(limit), pieces.length - 1);
   if (text.length + count * replacement.length > textSizeMax) throw tooLarge();
+  countSteps((count * replacement.length) / 4);
   const kept = pieces.slice(count).join(old);
   return [...pieces.slice(0, count), kept].join(replacement);
 }

@@ -1,6 +1,8 @@
 /** CEL's functions for regular expressions: matches, find, findAll. */
+
 import { codePointsOf, compiled, patternComplaint } from '../../lib/regex/index.ts';
 import { PikeVm } from '../../lib/regex/pike-vm.ts';
+import { countSteps } from '../../lib/step-limit.ts';
 import { costExceeded } from '../budget.ts';
 import { CelError, evaluationError } from '../errors.ts';
 
@@ -18,6 +20,7 @@ function matcherFor(pattern: string, prefix: string): PikeVm {
 }
 
 const textOf = (points: Int32Array, start: number, end: number) => {
+  countSteps(10 + 3 * (end - start));
   let text = '';
   for (let at = start; at < end; at++) text += String.fromCodePoint(points[at] as number);
   return text;

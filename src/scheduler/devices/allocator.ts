@@ -3,6 +3,7 @@
  * for these requests. Pure: trial allocations are undone before it returns.
  */
 
+import { withStepLimit } from '../../lib/step-limit.ts';
 import { type DevicePool, factOf, isUsableOn, type OfferedDevice } from '../../machinery/devices/pools.ts';
 import type { DeviceUsage, DeviceUse } from '../../machinery/devices/usage.ts';
 import type { DeviceShortage } from '../../machinery/diagnosis/decisions.ts';
@@ -14,6 +15,8 @@ import { isSelected, SelectorError } from './selectors.ts';
 
 /** The node counts as unsuitable after this many trials. */
 const trialsMax = 20_000;
+/** Bounds the selectors of all requests for the devices of one node. Beyond it, the allocation fails. */
+const selectorStepsMax = 20_000_000;
 /** Device limit per claim. */
 const resultsMax = 32;
 
@@ -74,6 +77,15 @@ class Search {
     this.#requests = claims.flatMap((claim) =>
       (claim.spec.devices?.requests ?? []).map((request) => this.#optionsOf(claim, request)),
     );
+    const options = this.#requests.flat();
+    const message = `the selectors take more than ${selectorStepsMax} steps for the devices of a node; use fewer or simpler ones`;
+    withStepLimit(
+      selectorStepsMax,
+      () => this.#findCandidates(options),
+      () => {
+        this.#error ??= { option: options[0] as Option, message };
+      },
+    );
   }
 
   run(): Choice[] | DeviceShortage {
@@ -91,15 +103,19 @@ class Search {
         ({ requests }) => !requests?.length || requests.includes(name) || requests.includes(request),
       );
       const deviceClass = this.#offer.deviceClass(details.deviceClassName) as DeviceClass;
-      const option: Option = { claim, request, details, deviceClass, constraints, candidates: [] };
+      return { claim, request, details, deviceClass, constraints, candidates: [] };
+    });
+  }
+
+  #findCandidates(options: readonly Option[]): void {
+    for (const option of options) {
       try {
         option.candidates = this.#devices.filter((device) => matches(device, option));
       } catch (error) {
         if (!(error instanceof SelectorError)) throw error;
         this.#error ??= { option, message: error.message };
       }
-      return option;
-    });
+    }
   }
 
   #next(at: number): boolean {

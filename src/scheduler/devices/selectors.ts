@@ -2,6 +2,7 @@
 
 import { CelBudget, CelError, celCosts, compileDeviceSelector, deviceValue, withProgramCache } from '../../cel/index.ts';
 import { BoundedMap } from '../../lib/collections/bounded-map.ts';
+import { countSteps } from '../../lib/step-limit.ts';
 import type { OfferedDevice } from '../../machinery/devices/pools.ts';
 import type { Device, DeviceSelector } from '../../machinery/kinds/device-types.ts';
 
@@ -24,6 +25,7 @@ export function isSelected(offered: OfferedDevice, selectors: readonly DeviceSel
 function evaluated(offered: OfferedDevice, expression: string): boolean {
   const known = results.get(offered.device) ?? new BoundedMap<string, boolean | SelectorError>('selector results', resultsMax);
   results.set(offered.device, known);
+  countSteps(10 + expression.length / 64);
   let result = known.get(expression);
   if (result === undefined) {
     result = evaluate(offered, expression);
@@ -34,6 +36,7 @@ function evaluated(offered: OfferedDevice, expression: string): boolean {
 }
 
 function evaluate({ device, driver, id }: OfferedDevice, expression: string): boolean | SelectorError {
+  countSteps(500);
   try {
     const { attributes, capacity, allowMultipleAllocations } = device;
     const facts = { driver, attributes, capacity, allowMultipleAllocations };

@@ -159,6 +159,41 @@ test('doubling ends before the memory does', () => {
   );
 });
 
+test('work that the cost units miss ends at the step limit', () => {
+  const input = { list: Array.from({ length: 20_000 }, (_, index) => index), text: '😀'.repeat(100_000) };
+  const rows = [
+    'list.exists(x, 1 / 0 > 0)',
+    'list.all(x, size(text) > 0)',
+    'list.all(x, timestamp(x).getHours("Europe/Berlin") >= 0)',
+    `[dyn(1)]${'.map(x, dyn([x, x]))'.repeat(60)}.flatten(100)`,
+  ];
+  for (const text of rows)
+    assert.is(
+      codeOf(() => run(text, input)),
+      'CallCost',
+      text,
+    );
+  assert.is(
+    codeOf(() => unbounded.compile(`list${'.map(x, {x: x})'.repeat(60)}`)),
+    'Compilation',
+  );
+});
+
+test('the step limit leaves room for an ordinary expression that uses all its units', () => {
+  const budget = new CelBudget(10_000_000);
+  assert.is(run('list.all(x, x >= 0)', { list: Array(199_999).fill(1) }, budget), true);
+  assert.is(budget.used, 999_997);
+});
+
+test('lists of mixed types give errors of the language', () => {
+  for (const text of ['[dyn(1), dyn(1.5)].sum()', 'dyn([null]).unwrapOpt()'])
+    assert.is(
+      codeOf(() => run(text, {})),
+      'Evaluation',
+      text,
+    );
+});
+
 test('no pattern takes more than linear time', () => {
   const text = `${'a'.repeat(5000)}!`;
   for (const pattern of ['^(a+)+$', '^(a|aa)+$', '(a*)*b', '^(a?){50}a{50}$|b', '(.*)*x'])

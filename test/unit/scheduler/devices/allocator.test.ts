@@ -211,4 +211,10 @@ test('an allocation names its node, and the configuration of class and claim', (
   ]);
 });
 
+test('the selectors for one node have a common limit', () => {
+  const selectors = [{ cel: { expression: 'lists.range(20000).all(i, i >= 0)' } }];
+  assert.match(outcome([sliceOf(gpus(2))], [claimOf('claim', asking({ selectors }))]), /^gpu=gpu-0$/);
+  assert.match(outcome([sliceOf(gpus(100))], [claimOf('claim', asking({ selectors }))]), /^gpu: 0 of 0, /);
+});
+
 test.run();
