@@ -1,5 +1,8 @@
-/** Evaluates the expressions of a policy for one write. Pure. */
+/** Evaluates the expressions of a policy for one write. */
+
 import { CelBudget, CelError, CelMap, type CelProgram, type CelValue, celCosts } from '../../cel/index.ts';
+import type { TimeSlicer } from '../../lib/async/time-slicer.ts';
+import { withStepLimit } from '../../lib/step-limit.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { PolicyExpressions, PolicySpec } from '../expressions/expressions.ts';
 
@@ -23,6 +26,7 @@ export interface PolicyInput {
   values: Readonly<Record<string, unknown>>;
   namespace: KubeObject | undefined;
   params: KubeObject | null;
+  slicer: TimeSlicer;
 }
 
 export interface PolicyVerdict {
@@ -32,10 +36,19 @@ export interface PolicyVerdict {
 
 /** If an expression yields a longer message, the policy's static message is used. */
 const messageBytesMax = 5 * 1024;
+/** The match conditions of one policy or webhook run without yielding, and fail beyond this. */
+const conditionStepsMax = 25_000_000;
 const outOfBudget = 'validation failed due to running out of cost budget, no further validation rules will be run';
 
-/** Errors are ignored with failurePolicy Ignore. */
-export function evaluatePolicy({ spec, expressions, values, namespace, params }: PolicyInput): PolicyVerdict {
+/** Errors are ignored with failurePolicy Ignore. Yields between expressions. */
+export async function evaluatePolicy({
+  spec,
+  expressions,
+  values,
+  namespace,
+  params,
+  slicer,
+}: PolicyInput): Promise<PolicyVerdict> {
   const verdict: PolicyVerdict = { denials: [], auditAnnotations: [] };
   const fail = (message: string, of: Partial<Denial> = {}) => {
     if (spec.failurePolicy !== 'Ignore') verdict.denials.push({ message, reason: 'Invalid', failed: true, index: 0, ...of });
@@ -46,6 +59,7 @@ export function evaluatePolicy({ spec, expressions, values, namespace, params }:
     return verdict;
   }
   const given = { ...values, params, namespaceObject: namespaceValue(namespace) };
+  if (slicer.over()) await slicer.next();
   const conditions = conditionsHold(expressions.matchConditions, given);
   if (typeof conditions === 'string') fail(conditions);
   if (conditions !== true) return verdict;
@@ -53,6 +67,7 @@ export function evaluatePolicy({ spec, expressions, values, namespace, params }:
   const budget = new CelBudget(celCosts.perObject);
   const all = { ...given, variables: new Variables(expressions.variables, given, budget) };
   for (const [index, { program, message }] of expressions.validations.entries()) {
+    if (slicer.over()) await slicer.next();
     const { message: text, reason } = spec.validations?.[index] ?? {};
     try {
       if (program.evaluate(all, budget) === true) continue;
@@ -67,6 +82,7 @@ export function evaluatePolicy({ spec, expressions, values, namespace, params }:
   const annotationBudget = new CelBudget(celCosts.perObject);
   const annotated = { ...given, variables: new Variables(expressions.variables, given, annotationBudget) };
   for (const { key, program } of expressions.auditAnnotations) {
+    if (slicer.over()) await slicer.next();
     try {
       const value = program.evaluate(annotated, annotationBudget);
       if (typeof value === 'string' && value.trim() !== '') verdict.auditAnnotations.push({ key, value: value.trim() });
@@ -83,15 +99,22 @@ export function conditionsHold(
   values: Readonly<Record<string, unknown>>,
 ): boolean | string {
   const budget = new CelBudget(celCosts.perMatchConditions);
-  let failure: string | undefined;
-  for (const { program } of conditions) {
-    try {
-      if (program.evaluate(values, budget) !== true) return false;
-    } catch (error) {
-      failure ??= failureText(program, error);
+  const hold = () => {
+    let failure: string | undefined;
+    for (const { program } of conditions) {
+      try {
+        if (program.evaluate(values, budget) !== true) return false;
+      } catch (error) {
+        failure ??= failureText(program, error);
+      }
     }
-  }
-  return failure ?? true;
+    return failure ?? true;
+  };
+  return withStepLimit(
+    conditionStepsMax,
+    hold,
+    () => `the match conditions take more than ${conditionStepsMax} steps; simplify them`,
+  );
 }
 
 const isOutOfBudget = (error: unknown) => error instanceof CelError && error.code === 'Budget';

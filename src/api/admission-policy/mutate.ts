@@ -1,5 +1,5 @@
 /** Evaluates and applies a policy's mutations to one object. Pure. */
-import { CelBudget, CelList, CelMap, type CelProgram, type CelValue, celCosts, toJson } from '../../cel/index.ts';
+import { CelBudget, CelList, CelMap, type CelProgram, type CelValue, celCosts, toJson, withinCelSteps } from '../../cel/index.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { atomicPathsOf } from '../../machinery/patches/apply/atomic-paths.ts';
 import { problemsOf } from '../../machinery/patches/apply/configuration.ts';
@@ -31,15 +31,17 @@ export interface MutationInput {
 /** The object after the mutation; never changes the given one. Throws MutationFailure. */
 export function mutated({ mutation, program, variables, values, object, version }: MutationInput): KubeObject {
   const budget = new CelBudget(celCosts.perObject);
-  let made: CelValue;
+  let json: unknown;
   try {
-    made = program.evaluate({ ...values, variables: new Variables(variables, values, budget) }, budget);
+    const made = program.evaluate({ ...values, variables: new Variables(variables, values, budget) }, budget);
+    // The result may repeat a part any number of times. Once it fits into the limit as JSON, it is safe to walk.
+    json = withinCelSteps(() => toJson(made));
+    checkTypeNames(made);
   } catch (error) {
     throw new MutationFailure(failureText(program, error));
   }
-  checkTypeNames(made);
-  if (mutation.patchType === 'JSONPatch') return patched(object, toJson(made));
-  return configured(object, toJson(made) as object, version);
+  if (mutation.patchType === 'JSONPatch') return patched(object, json);
+  return configured(object, json as object, version);
 }
 
 function patched(object: KubeObject, patch: unknown): KubeObject {

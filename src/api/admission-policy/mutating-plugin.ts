@@ -1,4 +1,5 @@
 /** The admission plugin MutatingAdmissionPolicy: every bound policy that matches the write changes its object. */
+
 import { CelError } from '../../cel/index.ts';
 import type {
   MutatingAdmissionPolicyBinding as Binding,
@@ -20,6 +21,7 @@ import { isExempt, matchedVersion } from './matching.ts';
 import { MutationFailure, mutated } from './mutate.ts';
 import { ConfigurationProblem, parametersOf } from './parameters.ts';
 import { objectsIn, requestValues } from './request-variables.ts';
+import { slicerOf } from './slicer.ts';
 
 /** One policy with one binding and one parameter object. */
 interface Invocation {
@@ -108,6 +110,8 @@ async function invoke({ found, params, version }: Invocation, { request, context
     fail(`compilation error: ${broken.detail}`);
     return false;
   }
+  const slicer = slicerOf(context);
+  if (slicer.over()) await slicer.next();
   const shown = await requestIn(request, version);
   const given = {
     ...requestValues({ request: shown, version, authorizer: context.access.authorizer }),
@@ -122,6 +126,7 @@ async function invoke({ found, params, version }: Invocation, { request, context
   for (const [index, mutation] of (spec?.mutations ?? []).entries()) {
     const program = expressions.mutations[index];
     if (!program) continue;
+    if (slicer.over()) await slicer.next();
     try {
       const values = { ...given, object };
       object = mutated({ mutation, program, variables: expressions.variables, values, object, version });

@@ -2,12 +2,14 @@
  * Checks a policy's expressions against the kinds it matches. Problems are reported in the policy's status and do not prevent the write,
  * since a kind may be defined later. Pure. Source: Kubernetes documentation, "Validating Admission Policy", type checking.
  */
+
 import { CelEnvironment, CelError, type CelType, celTypes, objectOf } from '../../cel/index.ts';
+import { countSteps } from '../../lib/step-limit.ts';
 import { groupOf } from '../../machinery/resources/kind.ts';
 import { compiledOrError } from '../custom-resources/rules.ts';
 import { authorizerVariables, namespaceVariables, requestVariables } from '../expressions/declarations.ts';
 import type { PolicySpec } from '../expressions/expressions.ts';
-import { variablesName } from '../expressions/policy-compiler.ts';
+import { variablesName, withinPolicySteps } from '../expressions/policy-compiler.ts';
 import type { KindTable, ResolvedKind } from '../objects/kind-table.ts';
 import { objectType } from './object-types.ts';
 import { findByKind } from './parameters.ts';
@@ -30,6 +32,13 @@ interface Checked {
 type Rule = NonNullable<NonNullable<PolicySpec['matchConstraints']>['resourceRules']>[number];
 
 export function typeWarnings(spec: PolicySpec, table: KindTable): ExpressionWarning[] {
+  return withinPolicySteps(
+    () => allWarnings(spec, table),
+    (errors) => errors.map(({ field, detail }) => ({ fieldRef: field, warning: `types are not checked: ${detail}` })),
+  );
+}
+
+function allWarnings(spec: PolicySpec, table: KindTable): ExpressionWarning[] {
   const params = paramsType(spec, table);
   const checked = kindsOf(spec, table).flatMap((resolved) => {
     const object = objectType(resolved.version, resolved.kind.kind);
@@ -63,7 +72,7 @@ function environmentOf({ variables = [] }: PolicySpec, object: CelType, params: 
     ...(params ? { params } : {}),
   };
   const known: Record<string, CelType> = {};
-  const environment = () => new CelEnvironment({ variables: { ...given, variables: objectOf(variablesName, { ...known }) } });
+  const environment = () => new CelEnvironment({ variables: { ...given, variables: objectOf(variablesName, known) } });
   for (const { name, expression } of variables) {
     // A variable with an error is reported where it is used.
     const program = compiledOrError(() => environment().compile(expression));
@@ -100,6 +109,7 @@ function* named({ apiGroups = [], apiVersions = [], resources = [] }: Rule, tabl
   for (const group of [...apiGroups].sort()) {
     for (const version of [...apiVersions].sort()) {
       for (const resource of whole) {
+        countSteps(30);
         const resolved = table.find(group, version, resource);
         if (resolved) yield resolved;
       }

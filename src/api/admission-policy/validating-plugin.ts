@@ -1,4 +1,5 @@
 /** The admission plugin ValidatingAdmissionPolicy: evaluates every bound policy that matches the write. */
+
 import type {
   ValidatingAdmissionPolicyBinding as Binding,
   ValidatingAdmissionPolicy as Policy,
@@ -14,6 +15,7 @@ import { type Denial, evaluatePolicy, type PolicyVerdict } from './evaluate.ts';
 import { isExempt, matchedVersion } from './matching.ts';
 import { ConfigurationProblem, parametersOf } from './parameters.ts';
 import { requestValues } from './request-variables.ts';
+import { slicerOf } from './slicer.ts';
 
 type Actions = readonly string[];
 
@@ -90,7 +92,9 @@ async function judge(
   }
   const values = requestValues({ request: await requestIn(request, version), version, authorizer: context.access.authorizer });
   const expressions = expressionsOf(record, policy);
-  const results = parameters.map((params) => evaluatePolicy({ spec, expressions, values, namespace, params }));
+  const results: PolicyVerdict[] = [];
+  for (const params of parameters)
+    results.push(await evaluatePolicy({ spec, expressions, values, namespace, params, slicer: slicerOf(context) }));
   return {
     verdicts: results
       .flatMap(({ denials }) => denials)

@@ -3,7 +3,7 @@ import { type CelProgram, celTypes } from '../../cel/index.ts';
 import type { ValidatingAdmissionPolicy } from '../../machinery/kinds/kind-types.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
 import type { StoreRecord } from '../../store/types.ts';
-import { PolicyCompiler } from './policy-compiler.ts';
+import { PolicyCompiler, withinPolicySteps } from './policy-compiler.ts';
 
 export type PolicySpec = NonNullable<ValidatingAdmissionPolicy['spec']>;
 
@@ -17,6 +17,13 @@ export interface PolicyExpressions {
 }
 
 export function compilePolicy(spec: PolicySpec): PolicyExpressions {
+  return withinPolicySteps(
+    () => compileAll(spec),
+    (errors) => ({ ...compileAll({}), errors }),
+  );
+}
+
+function compileAll(spec: PolicySpec): PolicyExpressions {
   const compiler = new PolicyCompiler(spec);
   const full = compiler.environment();
   const withoutAuthorizer = compiler.environment({ authorizer: false });
@@ -41,7 +48,8 @@ const compiled = new WeakMap<StoreRecord, PolicyExpressions>();
 export function expressionsOf(record: StoreRecord, { spec = {} }: ValidatingAdmissionPolicy): PolicyExpressions {
   let expressions = compiled.get(record);
   if (!expressions) {
-    expressions = compilePolicy(spec);
+    // A stored policy may be older than the limit.
+    expressions = compileAll(spec);
     compiled.set(record, expressions);
   }
   return expressions;

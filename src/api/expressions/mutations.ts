@@ -3,7 +3,7 @@ import { type CelProgram, celTypes, listOf, type ObjectType, objectOf } from '..
 import type { MutatingAdmissionPolicy } from '../../machinery/kinds/kind-types.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
 import type { StoreRecord } from '../../store/types.ts';
-import { PolicyCompiler } from './policy-compiler.ts';
+import { PolicyCompiler, withinPolicySteps } from './policy-compiler.ts';
 
 export type MutationSpec = NonNullable<MutatingAdmissionPolicy['spec']>;
 
@@ -28,6 +28,13 @@ const patching = {
 };
 
 export function compileMutations(spec: MutationSpec): MutationExpressions {
+  return withinPolicySteps(
+    () => compileAll(spec),
+    (errors) => ({ ...compileAll({} as MutationSpec), errors }),
+  );
+}
+
+function compileAll(spec: MutationSpec): MutationExpressions {
   const compiler = new PolicyCompiler(spec);
   const environment = compiler.environment(patching);
   const mutations = (spec.mutations ?? []).flatMap(({ patchType: type, applyConfiguration, jsonPatch }, index) => {
@@ -50,7 +57,8 @@ const compiled = new WeakMap<StoreRecord, MutationExpressions>();
 export function mutationsOf(record: StoreRecord, { spec }: MutatingAdmissionPolicy): MutationExpressions {
   let expressions = compiled.get(record);
   if (!expressions) {
-    expressions = compileMutations(spec ?? ({} as MutationSpec));
+    // A stored policy may be older than the limit.
+    expressions = compileAll(spec ?? ({} as MutationSpec));
     compiled.set(record, expressions);
   }
   return expressions;

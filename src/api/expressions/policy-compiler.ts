@@ -1,4 +1,5 @@
 /** Compiles what all admission policies have: match conditions and variables, which their other expressions use. */
+
 import {
   CelEnvironment,
   type CelEnvironmentOptions,
@@ -8,6 +9,7 @@ import {
   celTypes,
   objectOf,
 } from '../../cel/index.ts';
+import { withStepLimit } from '../../lib/step-limit.ts';
 import type { ValidatingAdmissionPolicy } from '../../machinery/kinds/kind-types.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
 import { authorizerVariables, namespaceVariables, requestVariables } from './declarations.ts';
@@ -25,6 +27,15 @@ export function conditionEnvironment({ params = false } = {}): CelEnvironment {
 export function compileProblem(error: unknown): string {
   if (!(error instanceof CelError)) throw error;
   return error.issues.length > 0 ? `compilation failed: ${error.message}` : error.message;
+}
+
+/** Bounds the compilation of all expressions of a policy that is being written. Beyond it, the policy is refused. */
+const stepsMax = 30_000_000;
+
+/** The result of `compile`, or what `refused` makes of the error at the limit. */
+export function withinPolicySteps<T>(compile: () => T, refused: (errors: FieldError[]) => T): T {
+  const detail = `compiling the expressions takes more than ${stepsMax} steps; split the policy`;
+  return withStepLimit(stepsMax, compile, () => refused([{ type: 'Forbidden', field: 'spec', detail }]));
 }
 
 /** Compiles everything, and collects errors with their fields. */
@@ -50,7 +61,7 @@ export class PolicyCompiler {
     }
   }
 
-  /** The environment of expressions that can use the variables compiled so far. */
+  /** The environment of expressions that can use the variables compiled before them. */
   environment({
     authorizer = true,
     ...more
@@ -62,7 +73,7 @@ export class PolicyCompiler {
         ...namespaceVariables,
         ...(authorizer ? authorizerVariables : {}),
         ...(this.#hasParams ? { params: celTypes.dyn } : {}),
-        variables: objectOf(variablesName, { ...this.#types }),
+        variables: objectOf(variablesName, this.#types),
       },
     });
   }

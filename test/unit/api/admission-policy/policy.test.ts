@@ -356,4 +356,19 @@ test('the match conditions of webhooks are the same language', async () => {
   assert.throws(() => hold('object.nope == 1', 'true'), /expression 'object.nope == 1' resulted in error: no such key: nope/);
 });
 
+test('other work runs between the validations of a long policy', async () => {
+  let rounds = 0;
+  let isCounting = true;
+  const count = () => {
+    rounds++;
+    if (isCounting) setImmediate(count);
+  };
+  const { put, widget } = await cluster({ validations: Array(5_000).fill({ expression: 'true' }) });
+  await put();
+  count();
+  await widget(1);
+  isCounting = false;
+  assert.ok(rounds > 4, `${rounds} rounds`);
+});
+
 test.run();

@@ -158,4 +158,10 @@ test('what a policy cannot mean is refused when it is written', async () => {
   );
 });
 
+test('a result that repeats its parts fails before it is expanded', async () => {
+  const value = `[dyn(1)]${'.map(x, dyn([x, x]))'.repeat(60)}`;
+  const { widget } = await cluster({ mutations: [patch(`[JSONPatch{op: 'add', path: '/spec/a', value: ${value}}]`)] } as Spec);
+  assert.is((await failureOf(widget(1))).reason, 'Invalid');
+});
+
 test.run();

@@ -1,0 +1,12 @@
+/** Policies may be many and slow, so their evaluation yields to the event loop. */
+import { TimeSlicer } from '../../lib/async/time-slicer.ts';
+import type { AdmissionContext } from '../admission/types.ts';
+
+const slicers = new WeakMap<AdmissionContext['clock'], TimeSlicer>();
+
+/** All writes of a server share one. */
+export function slicerOf({ clock }: AdmissionContext): TimeSlicer {
+  const slicer = slicers.get(clock) ?? new TimeSlicer(clock, { keepsUp: true });
+  slicers.set(clock, slicer);
+  return slicer;
+}
