@@ -19,7 +19,7 @@ import type { Cell, Column, KindDefinition, KindVersion, ScaleMapping, StoredFor
 import { checkObject, pruneUnknown } from '../../machinery/schemas/schemas.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
 import { ageOf } from '../../machinery/values/duration.ts';
-import type { FieldError } from '../../machinery/values/status.ts';
+import { type FieldError, isReason } from '../../machinery/values/status.ts';
 import { defaultCustom } from '../custom-schemas/defaulting.ts';
 import { parseJsonPath, simplePath } from '../custom-schemas/json-path.ts';
 import { pruneCustom } from '../custom-schemas/pruning.ts';
@@ -129,8 +129,8 @@ function replicasCheck({ specReplicasPath, statusReplicasPath }: ScalePaths) {
 
 /** Names without a slash are accepted, but may clash with others. */
 function finalizerWarnings({ metadata }: KubeObject, previous?: KubeObject): string[] {
-  const added = (metadata.finalizers ?? []).filter((name) => !previous?.metadata.finalizers?.includes(name));
-  return [...new Set(added)]
+  const added = new Set(metadata.finalizers).difference(new Set(previous?.metadata.finalizers));
+  return [...added]
     .filter(isShortFinalizer)
     .sort()
     .map((name) => {
@@ -201,7 +201,13 @@ function storedForm(
     complete(object) {
       const copy = copyJson(object);
       const pruned = pruneCustom(copy as unknown as JsonObject, schema.structure).length > 0;
-      return defaultCustom(copy, schema.structure) || pruned ? copy : object;
+      try {
+        return defaultCustom(copy, schema.structure) || pruned ? copy : object;
+      } catch (error) {
+        if (!isReason(error, 'RequestEntityTooLarge')) throw error;
+        // The defaults are newer than the object, which must stay readable.
+        return object;
+      }
     },
   };
 }

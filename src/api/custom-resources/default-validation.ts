@@ -3,11 +3,12 @@
 import { type JsonSchema, parts } from '../../machinery/custom/json-schema.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
 import { identicalJson } from '../../machinery/values/same-json.ts';
-import type { FieldError } from '../../machinery/values/status.ts';
+import { type FieldError, isReason } from '../../machinery/values/status.ts';
 import { defaultCustom } from '../custom-schemas/defaulting.ts';
 import { pruneCustom } from '../custom-schemas/pruning.ts';
 import { invalidValue } from '../objects/field-errors.ts';
 import { embeddedErrorsAt } from './embedded.ts';
+import { addErrors } from './error-lists.ts';
 import { compileValueRules } from './rules.ts';
 import { validateCustom } from './value-validation.ts';
 
@@ -28,7 +29,7 @@ export function defaultErrors(schema: JsonSchema, path: string, { isRoot = true,
   }
   for (const [step, part] of checkedParts(schema)) {
     const startsMetadata = schema['x-kubernetes-embedded-resource'] === true && step === 'properties[metadata]';
-    errors.push(...defaultErrors(part, `${path}.${step}`, { isRoot: false, isMetadata: isMetadata || startsMetadata }));
+    addErrors(errors, defaultErrors(part, `${path}.${step}`, { isRoot: false, isMetadata: isMetadata || startsMetadata }));
   }
   return errors;
 }
@@ -46,7 +47,7 @@ export function defaultRuleErrors(schema: JsonSchema, path: string, isResource: 
       errors.push({ ...error, field: fieldInDefault(error.field, `${path}.default`) });
   }
   for (const [step, part] of checkedParts(schema)) {
-    errors.push(...defaultRuleErrors(part, `${path}.${step}`, part['x-kubernetes-embedded-resource'] === true));
+    addErrors(errors, defaultRuleErrors(part, `${path}.${step}`, part['x-kubernetes-embedded-resource'] === true));
   }
   return errors;
 }
@@ -55,7 +56,12 @@ export function defaultRuleErrors(schema: JsonSchema, path: string, isResource: 
 function inEitherForm(schema: JsonSchema, check: (value: unknown) => FieldError[]): FieldError[] {
   const value = copyJson(schema.default);
   if (check(value).length === 0) return [];
-  defaultCustom(value, schema);
+  try {
+    defaultCustom(value, schema);
+  } catch (error) {
+    if (!isReason(error, 'RequestEntityTooLarge')) throw error;
+    return [{ type: 'TooLong', field: '<nil>', detail: error.message }];
+  }
   return check(value);
 }
 

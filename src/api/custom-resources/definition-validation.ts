@@ -3,6 +3,7 @@
  * reported once, under their names in the oldest API version.
  */
 
+import { withStepLimit } from '../../lib/step-limit.ts';
 import {
   approvalAnnotation,
   approvalOf,
@@ -30,6 +31,7 @@ import {
   required,
 } from '../objects/field-errors.ts';
 import { validateClient, validateReviewVersions } from '../objects/webhook-client.ts';
+import { addErrors } from './error-lists.ts';
 import { fieldOf, type SchemaContext, schemaErrors } from './schema-validation.ts';
 
 const columnTypes = ['boolean', 'date', 'integer', 'number', 'string'];
@@ -37,6 +39,10 @@ const columnFormats = ['byte', 'date', 'date-time', 'double', 'float', 'int32', 
 /** Kubernetes' limit for one version. A definition with more is refused. */
 const selectableMax = 8;
 const warningLengthMax = 256;
+/** A definition with more is refused, unless it had as many before. Each version is a kind that lists all others. */
+const versionsMax = 100;
+/** Bounds the work of compiling rules and patterns and of checking defaults, for all versions. Beyond it, the CRD is refused. */
+const stepsMax = 50_000_000;
 
 export const definitionNameProblems = (name: string, { spec }: CustomResourceDefinition): string[] =>
   name === `${spec.names?.plural ?? ''}.${spec.group ?? ''}`
@@ -46,10 +52,18 @@ export const definitionNameProblems = (name: string, { spec }: CustomResourceDef
 /** `previous` is the definition before the update. Rules accepted earlier stay valid, whatever their estimated cost is now. */
 export function validateDefinition(definition: CustomResourceDefinition, previous?: CustomResourceDefinition): FieldError[] {
   const { spec } = definition;
+  const [versions, before] = [spec.versions ?? [], previous?.spec.versions ?? []];
+  if (versions.length > Math.max(versionsMax, before.length)) return checkCount('spec.versions', versions.length, versionsMax);
+  const tooComplex = `checking the schemas takes more than ${stepsMax} steps; use fewer or simpler rules, patterns and defaults`;
   return [
     ...groupErrors(spec.group),
     ...checkOneOf('spec.scope', spec.scope, ['Cluster', 'Namespaced']),
-    ...versionsErrors(spec.versions ?? [], previous?.spec.versions ?? []),
+    ...withStepLimit(
+      stepsMax,
+      () => versionsErrors(versions, before),
+      // A stored definition must stay updatable.
+      () => (identicalJson(versions, before) ? [] : [notPermitted('spec.versions', tooComplex)]),
+    ),
     ...nameErrors(spec.names ?? { plural: '', kind: '' }),
     ...conversionErrors(spec.conversion),
     ...storedVersionErrors(definition),
@@ -101,14 +115,14 @@ function versionsErrors(versions: readonly DefinitionVersion[], before: readonly
     const path = `spec.versions[${index}]`;
     const problems = isDns1035Label(version.name ?? '');
     if (problems.length > 0) errors.push(invalidValue(`${path}.name`, version.name ?? '', problems.join(',')));
-    errors.push(...warningErrors(version, path));
+    addErrors(errors, warningErrors(version, path));
     if (!version.schema?.openAPIV3Schema) errors.push(required(`${path}.schema.openAPIV3Schema`));
     const pathOfPart = (part: keyof typeof shared) => (hoisted.has(part) ? shared[part] : `${path}.${part}`);
     const wanted = (part: keyof typeof shared) => index === 0 || !hoisted.has(part);
     const known = before.some(({ name, schema }) => name === version.name && identicalJson(schema, version.schema));
     const sharing = hoisted.has('schema') ? versions : [version];
     const hasStatus = sharing.some(({ subresources }) => subresources?.status !== undefined);
-    errors.push(...partErrors(version, { hasStatus, rulesAreKnown: known }, pathOfPart, wanted));
+    addErrors(errors, partErrors(version, { hasStatus, rulesAreKnown: known }, pathOfPart, wanted));
   }
   const names = versions.map(({ name }) => name);
   if (new Set(names).size < names.length) {
@@ -128,14 +142,14 @@ function partErrors(
 ): FieldError[] {
   const errors: FieldError[] = [];
   const schema = version.schema?.openAPIV3Schema;
-  if (schema && wanted('schema')) errors.push(...schemaErrors(schema, `${pathOfPart('schema')}.openAPIV3Schema`, context));
+  if (schema && wanted('schema')) addErrors(errors, schemaErrors(schema, `${pathOfPart('schema')}.openAPIV3Schema`, context));
   const { scale } = version.subresources ?? {};
-  if (scale && wanted('subresources')) errors.push(...scaleErrors(scale, `${pathOfPart('subresources')}.scale`));
+  if (scale && wanted('subresources')) addErrors(errors, scaleErrors(scale, `${pathOfPart('subresources')}.scale`));
   if (wanted('additionalPrinterColumns')) {
-    errors.push(...checkEach(version.additionalPrinterColumns, pathOfPart('additionalPrinterColumns'), columnErrors));
+    addErrors(errors, checkEach(version.additionalPrinterColumns, pathOfPart('additionalPrinterColumns'), columnErrors));
   }
   if (wanted('selectableFields')) {
-    errors.push(...selectableErrors(version.selectableFields ?? [], schema, pathOfPart('selectableFields')));
+    addErrors(errors, selectableErrors(version.selectableFields ?? [], schema, pathOfPart('selectableFields')));
   }
   return errors;
 }
@@ -197,7 +211,7 @@ function columnErrors(column: PrinterColumn, path: string): FieldError[] {
     errors.push(invalidValue(`${path}.format`, column.format, list(columnFormats)));
   }
   if (!column.jsonPath) errors.push(required(`${path}.JSONPath`));
-  else errors.push(...pathErrors(column.jsonPath, `${path}.JSONPath`));
+  else addErrors(errors, pathErrors(column.jsonPath, `${path}.JSONPath`));
   return errors;
 }
 
@@ -212,7 +226,7 @@ function scaleErrors(scale: ScalePaths, path: string): FieldError[] {
     const at = `${path}.${name}`;
     if (!text) return needed ? void errors.push(required(at)) : undefined;
     const wrong = pathErrors(text, at);
-    if (wrong.length > 0) errors.push(...wrong);
+    if (wrong.length > 0) addErrors(errors, wrong);
     else if (!roots.some((root) => text.startsWith(root))) errors.push(invalidValue(at, text, words));
   };
   check('specReplicasPath', ['.spec.'], 'should be a json path under .spec', true);
@@ -264,7 +278,7 @@ function conversionErrors(conversion: CustomResourceDefinition['spec']['conversi
     return errors;
   }
   if (!webhook?.clientConfig) errors.push(required(client, 'required when strategy is set to Webhook'));
-  else errors.push(...validateClient(webhook.clientConfig, client));
+  else addErrors(errors, validateClient(webhook.clientConfig, client));
   return [...errors, ...validateReviewVersions(versions, `${path}.conversionReviewVersions`)];
 }
 

@@ -2,8 +2,9 @@
  * Validates resources embedded in custom resources (`x-kubernetes-embedded-resource`): they have a kind, a version and metadata like any
  * other.
  */
+
 import { isObject, type JsonObject } from '../../lib/collections/json.ts';
-import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
+import { itemSchema, type JsonSchema, memberSchema, parts, propertyOf } from '../../machinery/custom/json-schema.ts';
 import type { ObjectMeta } from '../../machinery/kinds/types.ts';
 import { checkObject } from '../../machinery/schemas/schemas.ts';
 import { isDns1035Label } from '../../machinery/values/names.ts';
@@ -11,27 +12,48 @@ import type { FieldError } from '../../machinery/values/status.ts';
 import { invalidValue, required } from '../objects/field-errors.ts';
 import { validateMetadata } from '../objects/metadata-validation.ts';
 import { badName } from '../objects/refused-object.ts';
+import { addErrors, errorsMax, firstErrors } from './error-lists.ts';
 
 export function embeddedErrors(object: JsonObject, schema: JsonSchema): FieldError[] {
-  return visit(object, schema, '');
-}
-
-function visit(value: unknown, schema: JsonSchema, path: string): FieldError[] {
-  if (Array.isArray(value)) {
-    const item = itemSchema(schema);
-    return item ? value.flatMap((member, index) => embeddedErrorsAt(member, item, `${path}[${index}]`)) : [];
-  }
-  if (!isObject(value)) return [];
-  return Object.entries(value).flatMap(([name, member]) => {
-    const known = propertyOf(schema, name) ?? memberSchema(schema);
-    return known ? embeddedErrorsAt(member, known, path === '' ? name : `${path}.${name}`) : [];
-  });
+  const errors: FieldError[] = [];
+  visitParts(object, schema, '', errors);
+  return firstErrors(errors);
 }
 
 /** Also checks `value` itself, if its schema makes it a resource. */
 export function embeddedErrorsAt(value: unknown, schema: JsonSchema, path: string): FieldError[] {
-  const errors = schema['x-kubernetes-embedded-resource'] && isObject(value) ? resourceErrors(value, path) : [];
-  return [...errors, ...visit(value, schema, path)];
+  const errors: FieldError[] = [];
+  visit(value, schema, path, errors);
+  return errors;
+}
+
+function visit(value: unknown, schema: JsonSchema, path: string, errors: FieldError[]): void {
+  if (errors.length >= errorsMax || !embeds(schema)) return;
+  if (schema['x-kubernetes-embedded-resource'] && isObject(value)) addErrors(errors, resourceErrors(value, path));
+  visitParts(value, schema, path, errors);
+}
+
+function visitParts(value: unknown, schema: JsonSchema, path: string, errors: FieldError[]): void {
+  const item = itemSchema(schema);
+  if (Array.isArray(value) && item)
+    for (const [index, member] of value.entries()) visit(member, item, `${path}[${index}]`, errors);
+  if (!isObject(value)) return;
+  for (const name of Object.keys(value)) {
+    const known = propertyOf(schema, name) ?? memberSchema(schema);
+    if (known) visit(value[name], known, path === '' ? name : `${path}.${name}`, errors);
+  }
+}
+
+const embedding = new WeakMap<JsonSchema, boolean>();
+
+/** Whether the schema or a part of it describes a resource. Most do not, and their values need no walk. */
+function embeds(schema: JsonSchema): boolean {
+  let found = embedding.get(schema);
+  if (found === undefined) {
+    found = schema['x-kubernetes-embedded-resource'] === true || parts(schema).some(([, part]) => embeds(part));
+    embedding.set(schema, found);
+  }
+  return found;
 }
 
 function resourceErrors({ apiVersion, kind, metadata }: JsonObject, path: string): FieldError[] {

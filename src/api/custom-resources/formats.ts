@@ -39,6 +39,8 @@ export function isCidr(value: string): boolean {
   return more.length === 0 && family !== 0 && /^\d{1,3}$/.test(bits) && Number(bits) <= (family === 4 ? 32 : 128);
 }
 
+/** Longer durations are invalid: megabytes would overflow the stack of these expressions. */
+const durationLengthMax = 10_000;
 const goDuration = /^[-+]?(0|((\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h))+)$/;
 /** A duration such as `1 day 12 hours`, without fractions. */
 const durationInWords = /^\s*(\d+\s*(ns|us|µs|ms|[smhdw]|hr|wk|(nano|micro|milli|sec|min|hour|day|week)[a-zµ]*)(?![a-zµ])\s*)+$/i;
@@ -69,7 +71,7 @@ const checks: Record<string, (value: string) => boolean> = {
   ssn: shape(/^\d{3}[- ]?\d{2}[- ]?\d{4}$/),
   byte: (text) => text !== '' && isBase64(text),
   date: isDate,
-  duration: (value) => goDuration.test(value) || durationInWords.test(value),
+  duration: (value) => value.length <= durationLengthMax && (goDuration.test(value) || durationInWords.test(value)),
   datetime: isDateTime,
   'k8s-short-name': (value) => isDns1123Label(value).length === 0,
   'k8s-long-name': (value) => isDns1123Subdomain(value).length === 0,

@@ -2,7 +2,9 @@
  * Checks that a schema's rules (`x-kubernetes-validations`) compile, and estimates their highest cost. The cost of messages is not
  * estimated: it is charged to the object's budget when a rule fails.
  */
+
 import { CelError, celCosts } from '../../cel/index.ts';
+import { countSteps } from '../../lib/step-limit.ts';
 import { itemSchema, type JsonSchema, memberSchema } from '../../machinery/custom/json-schema.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
 import { invalidValue, notPermitted } from '../objects/field-errors.ts';
@@ -41,6 +43,7 @@ class RuleCheck {
   }
 
   visit(schema: JsonSchema, path: string, isResource: boolean, position: SchemaPosition): void {
+    countSteps(50);
     for (const [index, rule] of compileAt(schema, isResource).entries()) {
       this.#rule(rule, `${path}.x-kubernetes-validations[${index}]`, position);
     }

@@ -19,16 +19,20 @@ import {
   optionalOf,
 } from '../../cel/index.ts';
 import { isObject, type JsonObject } from '../../lib/collections/json.ts';
+import { countSteps, withStepLimit } from '../../lib/step-limit.ts';
 import { itemSchema, type JsonSchema, memberSchema, type ValidationRule } from '../../machinery/custom/json-schema.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
-import { identicalJson } from '../../machinery/values/same-json.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
+import { errorsMax, firstErrors } from './error-lists.ts';
+import { unchangedDetector } from './unchanged.ts';
 
 /** Call it only when the object matches its schema's types and sizes. */
 export type RuleCheck = (object: KubeObject, previous?: KubeObject) => FieldError[];
 type ValueCheck = (value: unknown, previous?: unknown) => FieldError[];
 
 const messageLengthMax = 5 * 1024;
+/** Bounds the work for one object that the cost units miss. It leaves room for the whole budget of ordinary rules. */
+const stepsMax = 100_000_000;
 const outOfBudget = 'validation failed due to running out of cost budget, no further validation rules will be run';
 
 export interface CompiledRule {
@@ -81,6 +85,7 @@ interface Node {
 }
 
 function nodeOf(schema: JsonSchema, isResource: boolean): Node | undefined {
+  countSteps(50);
   const inner = (part: JsonSchema | undefined) => part && nodeOf(part, part['x-kubernetes-embedded-resource'] === true);
   const properties = new Map<string, Node>();
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
@@ -98,6 +103,7 @@ function nodeOf(schema: JsonSchema, isResource: boolean): Node | undefined {
 
 /** A schema inside allOf has no types: they come from the outer schema. */
 export function typed(part: JsonSchema, outer: JsonSchema): JsonSchema {
+  countSteps(200);
   const { properties, ...rest } = part;
   const inherited: JsonSchema = {
     ...outer,
@@ -118,6 +124,7 @@ function bare(properties: Record<string, JsonSchema> | undefined): Record<string
 }
 
 function withoutRules(schema: JsonSchema): JsonSchema {
+  countSteps(150);
   const { 'x-kubernetes-validations': _rules, allOf: _allOf, ...rest } = schema;
   const item = itemSchema(schema);
   const member = memberSchema(schema);
@@ -150,22 +157,30 @@ const checkOf =
 class Run {
   readonly #budget = new CelBudget(celCosts.perObject);
   readonly #errors: FieldError[] = [];
+  readonly #isUnchanged = unchangedDetector();
   #over = false;
 
   check(object: unknown, previous: unknown, root: Node): FieldError[] {
-    this.#visit(object, previous, root, '', false);
-    return this.#errors;
+    const detail = `${outOfBudget}: more than ${stepsMax} steps; make the object smaller or the rules simpler`;
+    withStepLimit(
+      stepsMax,
+      () => this.#visit(object, previous, root, '', false),
+      () => void this.#errors.unshift({ type: 'Invalid', field: '<nil>', value: root.schema.type ?? '', detail }),
+    );
+    return firstErrors(this.#errors);
   }
 
   /** `same`: an enclosing value is unchanged. */
   #visit(value: unknown, previous: unknown, node: Node, path: string, same: boolean): void {
     if (this.#over || value === null || value === undefined) return;
-    const unchanged = same || (previous !== undefined && identicalJson(value, previous));
+    const unchanged = same || (previous !== undefined && this.#isUnchanged(value, previous));
+    countSteps(10 + node.rules.length);
     for (const rule of node.rules) {
       if (this.#over) return;
       this.#apply(rule, { value, previous, node, path, unchanged });
+      if (this.#errors.length >= errorsMax) this.#over = true;
     }
-    for (const part of node.allOf) this.#visit(value, previous, part, path, same);
+    for (const part of node.allOf) this.#visit(value, previous, part, path, unchanged);
     if (Array.isArray(value)) this.#visitItems(value, previous, node, path, unchanged);
     else if (isObject(value)) this.#visitMembers(value, previous, node, path, unchanged);
   }
@@ -174,6 +189,7 @@ class Run {
     if (!item) return;
     const keys = schema['x-kubernetes-list-type'] === 'map' ? schema['x-kubernetes-list-map-keys'] : undefined;
     const keyOf = (one: unknown) => JSON.stringify((keys ?? []).map((key) => (isObject(one) ? one[key] : undefined)));
+    countSteps(value.length * (keys ? 50 + 10 * keys.length : 2));
     const before = new Map(keys && Array.isArray(previous) ? previous.map((one) => [keyOf(one), one]) : []);
     for (const [index, one] of value.entries()) {
       this.#visit(one, keys ? before.get(keyOf(one)) : undefined, item, `${path}[${index}]`, unchanged);
@@ -181,12 +197,14 @@ class Run {
   }
 
   #visitMembers(value: JsonObject, previous: unknown, node: Node, path: string, unchanged: boolean): void {
-    for (const [name, member] of Object.entries(value)) {
+    if (node.properties.size === 0 && !node.member) return;
+    for (const name of Object.keys(value)) {
+      countSteps(20);
       const inner = node.properties.get(name) ?? (Object.hasOwn(node.schema.properties ?? {}, name) ? undefined : node.member);
       if (!inner) continue;
       const before = isObject(previous) && Object.hasOwn(previous, name) ? previous[name] : undefined;
       const at = node.member ? `${path}[${name}]` : path === '' ? name : `${path}.${name}`;
-      this.#visit(member, before, inner, at, unchanged);
+      this.#visit(value[name], before, inner, at, unchanged);
     }
   }
 

@@ -7,6 +7,7 @@ import { checkObject } from '../../machinery/schemas/schemas.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
 import { externalOnly, invalidValue, notPermitted, required, unsupported } from '../objects/field-errors.ts';
 import { defaultErrors, defaultRuleErrors } from './default-validation.ts';
+import { addErrors, firstErrors } from './error-lists.ts';
 import { ruleErrors } from './rule-validation.ts';
 import { structuralErrors } from './structural.ts';
 
@@ -58,7 +59,7 @@ const validDigests = new BoundedMap<string, true>('valid schemas', 1_000);
 export function schemaErrors(schema: JsonSchema, path: string, context: SchemaContext = {}): FieldError[] {
   const digest = digestOf(schema, context.hasStatus);
   if (validDigests.has(digest)) return [];
-  const errors = findErrors(schema, path, context);
+  const errors = firstErrors(findErrors(schema, path, context));
   if (errors.length === 0 && !context.rulesAreKnown) validDigests.set(digest, true);
   return errors;
 }
@@ -81,10 +82,10 @@ function findErrors(schema: JsonSchema, path: string, { hasStatus, rulesAreKnown
   if (schema.nullable) errors.push(notPermitted(`${path}.nullable`, 'nullable cannot be true at the root'));
   const structure = structuralErrors(schema, path);
   const own = keywordErrors(schema, path, { root: true });
-  errors.push(...(structure.length > 0 ? structure : defaultErrors(schema, path)), ...own);
-  if (errors.length === 0 && !rulesAreKnown) errors.push(...ruleErrors(schema, path));
+  addErrors(errors, structure.length > 0 ? structure : defaultErrors(schema, path), own);
+  if (errors.length === 0 && !rulesAreKnown) addErrors(errors, ruleErrors(schema, path));
   // Rules that do not compile cannot check defaults.
-  if (errors.length === 0) errors.push(...defaultRuleErrors(schema, path, true));
+  if (errors.length === 0) addErrors(errors, defaultRuleErrors(schema, path, true));
   return errors;
 }
 
@@ -103,7 +104,7 @@ function malformedErrors(schema: JsonSchema, path: string, depth: number): Field
   if (additionalProperties !== undefined && typeof additionalProperties !== 'boolean' && !isObject(additionalProperties)) {
     errors.push(invalidValue(`${path}.additionalProperties`, additionalProperties, 'must be a schema or a boolean'));
   }
-  for (const [step, part] of allParts(schema)) errors.push(...malformedErrors(part, `${path}.${step}`, depth + 1));
+  for (const [step, part] of allParts(schema)) addErrors(errors, malformedErrors(part, `${path}.${step}`, depth + 1));
   return errors;
 }
 
@@ -139,7 +140,7 @@ interface SchemaPosition {
 /** Checks single keywords, at every level. */
 function keywordErrors(schema: JsonSchema, path: string, position: SchemaPosition): FieldError[] {
   const errors = forbiddenWords(schema, path, position);
-  errors.push(...mapErrors(schema, path), ...listErrors(schema, path), ...validationErrors(schema, path));
+  addErrors(errors, mapErrors(schema, path), listErrors(schema, path), validationErrors(schema, path));
   const resource = position.root || schema['x-kubernetes-embedded-resource'];
   for (const [step, part] of allParts(schema)) {
     const name = /^properties\[(.*)\]$/s.exec(step)?.[1];
@@ -149,7 +150,7 @@ function keywordErrors(schema: JsonSchema, path: string, position: SchemaPositio
     if (step === 'additionalProperties' && position.meta) {
       inherited.noDefault = 'inside additionalProperties applying to object metadata';
     }
-    errors.push(...keywordErrors(part, `${path}.${step}`, inherited));
+    addErrors(errors, keywordErrors(part, `${path}.${step}`, inherited));
   }
   return errors;
 }
@@ -221,8 +222,8 @@ function listErrors(schema: JsonSchema, path: string): FieldError[] {
     const why = `cannot be nullable when x-kubernetes-list-type is ${listType}`;
     errors.push(notPermitted(`${path}.items.nullable`, why));
   }
-  if (listType === 'set' && item) errors.push(...setErrors(item, path));
-  if (listType === 'map') errors.push(...keyErrors(item, keys, path));
+  if (listType === 'set' && item) addErrors(errors, setErrors(item, path));
+  if (listType === 'map') addErrors(errors, keyErrors(item, keys, path));
   return errors;
 }
 
@@ -249,19 +250,22 @@ function keyErrors(item: JsonSchema | undefined, keys: readonly string[], path: 
     return [...errors, invalidValue(`${path}.items.type`, item.type ?? '', why)];
   }
   if (new Set(keys).size < keys.length) errors.push(invalidValue(at, keys, 'must not contain duplicate entries'));
+  if (keys.some((key) => !propertyOf(item, key)))
+    errors.push(invalidValue(at, keys, 'entries must all be names of item properties'));
+  const requiredNames = new Set(item.required);
   for (const key of keys) {
     const property = propertyOf(item, key);
+    if (!property) continue;
     const of = `${path}.items.properties[${key}]`;
-    if (!property) errors.push(invalidValue(at, keys, 'entries must all be names of item properties'));
-    else if (property.type === 'array' || property.type === 'object') {
+    if (property.type === 'array' || property.type === 'object') {
       const why = "must be a scalar type if parent array's x-kubernetes-list-type is map";
       errors.push(invalidValue(`${of}.type`, property.type, why));
     }
-    if (property && property.default === undefined && !item.required?.includes(key)) {
+    if (property.default === undefined && !requiredNames.has(key)) {
       const why = 'this property is in x-kubernetes-list-map-keys, so it must have a default or be a required property';
       errors.push(required(`${of}.default`, why));
     }
-    if (property?.nullable) {
+    if (property.nullable) {
       errors.push(notPermitted(`${of}.nullable`, 'this property is in x-kubernetes-list-map-keys, so it cannot be nullable'));
     }
   }
@@ -292,7 +296,7 @@ function validationErrors(schema: JsonSchema, path: string): FieldError[] {
       errors.push(invalidValue(`${at}.fieldPath`, fieldPath, 'must not contain line breaks'));
     }
     if (fieldPath && !leadsToField(fieldPath, schema)) {
-      errors.push(...externalOnly([invalidValue(`${at}.fieldPath`, fieldPath, 'must be a valid path')]));
+      addErrors(errors, externalOnly([invalidValue(`${at}.fieldPath`, fieldPath, 'must be a valid path')]));
     }
     return errors;
   });

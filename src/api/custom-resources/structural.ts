@@ -10,6 +10,7 @@ import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../mac
 import { identicalJson } from '../../machinery/values/same-json.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
 import { externalOnly, invalidValue, notPermitted, required } from '../objects/field-errors.ts';
+import { addErrors } from './error-lists.ts';
 
 type Level = 'root' | 'field' | 'item';
 
@@ -30,21 +31,21 @@ function invariants(schema: JsonSchema, level: Level, path: string): FieldError[
   const errors: FieldError[] = [];
   const item = itemSchema(schema);
   if (schema.type === 'array' && !item) errors.push(required(`${path}.items`, 'must be specified'));
-  if (item) errors.push(...invariants(item, 'item', `${path}.items`));
+  if (item) addErrors(errors, invariants(item, 'item', `${path}.items`));
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
-    errors.push(...invariants(property, 'field', `${path}.properties[${name}]`));
+    addErrors(errors, invariants(property, 'field', `${path}.properties[${name}]`));
   }
   if (schema.additionalProperties !== undefined && level === 'root') {
     errors.push(notPermitted(`${path}.additionalProperties`, 'must not be used at the root'));
   }
   const member = memberSchema(schema);
-  if (member) errors.push(...invariants(member, 'field', `${path}.additionalProperties`));
+  if (member) addErrors(errors, invariants(member, 'field', `${path}.additionalProperties`));
   const skip = {
     anyOf: identicalJson(schema.anyOf, intOrString),
     allOf: identicalJson(schema.allOf?.[0]?.anyOf, intOrString),
   };
-  errors.push(...extensionErrors(schema, path), ...restrictions(schema, skip, path), ...typeErrors(schema, level, path));
-  if (level === 'root' || schema['x-kubernetes-embedded-resource']) errors.push(...resourceErrors(schema, level, path));
+  addErrors(errors, extensionErrors(schema, path), restrictions(schema, skip, path), typeErrors(schema, level, path));
+  if (level === 'root' || schema['x-kubernetes-embedded-resource']) addErrors(errors, resourceErrors(schema, level, path));
   return errors;
 }
 
@@ -61,10 +62,10 @@ function undeclaredWithin(check: JsonSchema, schema: JsonSchema | undefined, che
   if (!schema) return [required(path, `because it is defined in ${checkPath}`)];
   const errors = undeclared(check, schema, checkPath, path);
   const item = itemSchema(check);
-  if (item) errors.push(...undeclaredWithin(item, itemSchema(schema), `${checkPath}.items`, `${path}.items`));
+  if (item) addErrors(errors, undeclaredWithin(item, itemSchema(schema), `${checkPath}.items`, `${path}.items`));
   for (const [name, property] of Object.entries(check.properties ?? {})) {
     const step = `.properties[${name}]`;
-    errors.push(...undeclaredWithin(property, propertyOf(schema, name), checkPath + step, path + step));
+    addErrors(errors, undeclaredWithin(property, propertyOf(schema, name), checkPath + step, path + step));
   }
   return errors;
 }
@@ -104,7 +105,7 @@ function resourceErrors(schema: JsonSchema, level: Level, path: string): FieldEr
     }
   }
   const metadata = propertyOf(schema, 'metadata');
-  if (metadata) errors.push(...metadataErrors(metadata, level, `${path}.properties[metadata]`));
+  if (metadata) addErrors(errors, metadataErrors(metadata, level, `${path}.properties[metadata]`));
   const empty = Object.keys(schema.properties ?? {}).length === 0;
   if (embedded && !schema['x-kubernetes-preserve-unknown-fields'] && empty) {
     const why = 'must not be empty if x-kubernetes-embedded-resource is true without x-kubernetes-preserve-unknown-fields';
@@ -139,10 +140,10 @@ function restrictions(schema: JsonSchema, skip: Skipped, path: string): FieldErr
     if (word === 'anyOf' && skip.anyOf) continue;
     for (const [index, one] of (schema[word] ?? []).entries()) {
       const first = word === 'allOf' && index === 0 && skip.allOf === true;
-      errors.push(...restriction(one, { anyOf: first }, `${path}.${word}[${index}]`, word === 'allOf'));
+      addErrors(errors, restriction(one, { anyOf: first }, `${path}.${word}[${index}]`, word === 'allOf'));
     }
   }
-  if (isObject(schema.not)) errors.push(...restriction(schema.not, {}, `${path}.not`, false));
+  if (isObject(schema.not)) addErrors(errors, restriction(schema.not, {}, `${path}.not`, false));
   if (schema.pattern) {
     const problem = patternComplaint(schema.pattern);
     if (problem !== undefined) {
@@ -173,9 +174,9 @@ const forbiddenInside: [word: keyof JsonSchema, detail: string][] = [
 function restriction(schema: JsonSchema, skip: Skipped, path: string, rules: boolean): FieldError[] {
   const errors = restrictions(schema, skip, path);
   const item = itemSchema(schema);
-  if (item) errors.push(...restriction(item, {}, `${path}.items`, rules));
+  if (item) addErrors(errors, restriction(item, {}, `${path}.items`, rules));
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
-    errors.push(...restriction(property, {}, `${path}.properties[${name}]`, rules));
+    addErrors(errors, restriction(property, {}, `${path}.properties[${name}]`, rules));
   }
   for (const [word, detail] of forbiddenInside) {
     const value = schema[word];

@@ -3,36 +3,56 @@
  * ("ratcheting"), so a stricter schema does not block other changes to old objects.
  */
 
+import { stringSize } from '../../cel/index.ts';
 import { matches } from '../../cel/regex/index.ts';
 import { isObject, type JsonObject } from '../../lib/collections/json.ts';
+import { ownProperty } from '../../lib/collections/own-property.ts';
+import { countSteps, withStepLimit } from '../../lib/step-limit.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
-import { identicalJson, sortedJson } from '../../machinery/values/same-json.ts';
+import { sortedJson } from '../../machinery/values/same-json.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
 import { duplicate, duplicateDetector, invalidValue } from '../objects/field-errors.ts';
+import { addErrors, errorsMax, firstErrors } from './error-lists.ts';
 import { fitsFormat, fitsNumberFormat } from './formats.ts';
+import { type IsUnchanged, unchangedDetector } from './unchanged.ts';
 
-/** Maximum number of errors per response. */
-const errorsMax = 100;
+/** Validation fails beyond this many steps. They depend on the product of the object and the schema. */
+const stepsMax = 30_000_000;
 /** The path of a failed anyOf, oneOf or not, for which the reference implementation has none. */
 const nowhere = '<nil>';
 
 /** `previous` is the object before the update. Returns at most 100 errors. */
 export function validateCustom(object: unknown, schema: JsonSchema, previous?: unknown, path = ''): FieldError[] {
-  return check(object, schema, path, previous).slice(0, errorsMax);
+  const detail = `validation against the schema takes more than ${stepsMax} steps; make the object smaller or the schema simpler`;
+  const before = previous === undefined ? undefined : { value: previous, isUnchanged: unchangedDetector() };
+  return withStepLimit(
+    stepsMax,
+    () => firstErrors(check(object, schema, path, before)),
+    () => [{ type: 'TooLong', field: path || nowhere, detail }],
+  );
+}
+
+/** A part of the object before the update. */
+interface Previous {
+  value: unknown;
+  isUnchanged: IsUnchanged;
 }
 
 const child = (path: string, name: string) => (path === '' ? name : `${path}.${name}`);
 
-function check(value: unknown, schema: JsonSchema, path: string, previous: unknown): FieldError[] {
-  if (previous !== undefined && identicalJson(value, previous)) return [];
+function check(value: unknown, schema: JsonSchema, path: string, previous: Previous | undefined): FieldError[] {
+  if (previous?.isUnchanged(value, previous.value)) return [];
+  countSteps(15);
   const errors = checkType(value, schema, path);
   // For null only `nullable` applies, not allOf, anyOf, oneOf or not.
-  if (value !== null) errors.push(...checkCombinations(value, schema, path));
+  if (value !== null && (schema.anyOf || schema.oneOf || schema.allOf || schema.not))
+    errors.push(...checkCombinations(value, schema, path));
   if (typeof value === 'string') errors.push(...checkText(value, schema, path));
   else if (typeof value === 'number' || typeof value === 'bigint') errors.push(...checkNumber(value, schema, path));
   else if (Array.isArray(value)) errors.push(...checkItems(value, schema, path, previous));
   if (schema.enum && !(value === null && schema.nullable)) errors.push(...checkEnum(value, schema.enum, path));
   if (isObject(value)) errors.push(...checkMembers(value, schema, path, previous));
+  countSteps(20 * errors.length);
   return errors;
 }
 
@@ -53,6 +73,7 @@ function checkType(value: unknown, schema: JsonSchema, path: string): FieldError
 }
 
 function typeError(path: string, wanted: string, given: string): FieldError {
+  countSteps(given.length);
   const detail = `${path} in body must be of type ${wanted}: ${JSON.stringify(given)}`;
   return { type: 'TypeInvalid', field: path || nowhere, value: given, detail };
 }
@@ -65,21 +86,34 @@ function tooMany(path: string, value: number, most: number): FieldError {
   return { type: 'TooMany', field: path || nowhere, value, detail: `must have at most ${most} ${most === 1 ? 'item' : 'items'}` };
 }
 
+/** Equal values have the same text. */
+function canonicalText(value: unknown): string {
+  const isScalar = typeof value !== 'object';
+  const text = JSON.stringify(isScalar ? value : sortedJson(value)) ?? '';
+  countSteps(20 + text.length * (isScalar ? 0.5 : 10));
+  return text;
+}
+
+const enums = new WeakMap<readonly unknown[], { texts: ReadonlySet<string>; detail?: string }>();
+
 function checkEnum(value: unknown, allowed: readonly unknown[], path: string): FieldError[] {
-  if (allowed.some((one) => identicalJson(one, value))) return [];
-  const list = allowed.map((one) => JSON.stringify(typeof one === 'string' ? one : JSON.stringify(one)));
-  return [{ type: 'NotSupported', field: path || nowhere, value, detail: `supported values: ${list.join(', ')}` }];
+  const known = enums.get(allowed) ?? { texts: new Set(allowed.map(canonicalText)) };
+  enums.set(allowed, known);
+  if (known.texts.has(canonicalText(value))) return [];
+  known.detail ??= `supported values: ${allowed.map((one) => JSON.stringify(typeof one === 'string' ? one : JSON.stringify(one))).join(', ')}`;
+  return [{ type: 'NotSupported', field: path || nowhere, value, detail: known.detail }];
 }
 
 function checkText(value: string, schema: JsonSchema, path: string): FieldError[] {
   const errors = checkLetters(value, schema, path);
   const { format } = schema;
+  if (format !== undefined) countSteps(50 + value.length + format.length);
   return format === undefined || fitsFormat(value, format) ? errors : [...errors, typeError(path, format, value)];
 }
 
 /** Reports only the first error. */
 function checkLetters(value: string, { maxLength, minLength, pattern }: JsonSchema, path: string): FieldError[] {
-  const length = maxLength !== undefined || minLength !== undefined ? [...value].length : 0;
+  const length = maxLength !== undefined || minLength !== undefined ? stringSize(value) : 0;
   if (maxLength !== undefined && length > maxLength) {
     const detail = `may not be more than ${maxLength} ${maxLength === 1 ? 'byte' : 'bytes'}`;
     return [{ type: 'TooLong', field: path || nowhere, detail }];
@@ -114,7 +148,7 @@ function isMultiple(value: number | bigint, of: number): boolean {
   return Math.abs(quotient - Math.round(quotient)) <= Number.EPSILON * Math.max(1, Math.abs(quotient)) * 4;
 }
 
-function checkItems(value: unknown[], schema: JsonSchema, path: string, previous: unknown): FieldError[] {
+function checkItems(value: unknown[], schema: JsonSchema, path: string, previous: Previous | undefined): FieldError[] {
   const errors: FieldError[] = [];
   const { maxItems, minItems, uniqueItems } = schema;
   const item = itemSchema(schema);
@@ -129,17 +163,24 @@ function checkItems(value: unknown[], schema: JsonSchema, path: string, previous
     errors.push(wrong(path, value.length, `should have at least ${minItems} items`));
   }
   if (maxItems !== undefined && value.length > maxItems) errors.push(tooMany(path, value.length, maxItems));
-  if (uniqueItems && repeated(value).length > 0) errors.push(wrong(path, '', "shouldn't contain duplicates"));
+  if (uniqueItems && repeated(value, canonicalText).length > 0) errors.push(wrong(path, '', "shouldn't contain duplicates"));
   errors.push(...checkListType(value, schema, path));
   return errors;
 }
 
 /** Only items with keys can be matched with their old values. */
-function earlierItems(previous: unknown, schema: JsonSchema): ((item: unknown) => unknown) | undefined {
+function earlierItems(previous: Previous | undefined, schema: JsonSchema): ((item: unknown) => Previous | undefined) | undefined {
   const keys = schema['x-kubernetes-list-map-keys'];
-  if (!Array.isArray(previous) || schema['x-kubernetes-list-type'] !== 'map' || !keys) return undefined;
-  const known = new Map(previous.map((item) => [JSON.stringify(keyOf(item, keys)), item]));
-  return (item) => known.get(JSON.stringify(keyOf(item, keys)));
+  if (!Array.isArray(previous?.value) || schema['x-kubernetes-list-type'] !== 'map' || !keys) return undefined;
+  const known = new Map(previous.value.map((item) => [keyText(item, keys), item]));
+  return (item) => partOf(previous, known.get(keyText(item, keys)));
+}
+
+const partOf = ({ isUnchanged }: Previous, value: unknown) => (value === undefined ? undefined : { value, isUnchanged });
+
+function keyText(item: unknown, keys: readonly string[]): string {
+  countSteps(20 + 10 * keys.length);
+  return JSON.stringify(keyOf(item, keys));
 }
 
 function keyOf(item: unknown, keys: readonly string[]): JsonObject {
@@ -153,32 +194,40 @@ function checkListType(value: unknown[], schema: JsonSchema, path: string): Fiel
   const type = schema['x-kubernetes-list-type'];
   if (type !== 'set' && type !== 'map') return [];
   const keys = schema['x-kubernetes-list-map-keys'] ?? [];
-  const names = type === 'set' ? value : value.map((item) => keyOf(item, keys));
-  return repeated(names).map((index) => duplicate(`${path}[${index}]`, names[index]));
+  const indexes = repeated(value, type === 'set' ? canonicalText : (item) => keyText(item, keys));
+  return indexes.map((index) => duplicate(`${path}[${index}]`, type === 'set' ? value[index] : keyOf(value[index], keys)));
 }
 
-/** Indexes of duplicate items. */
-function repeated(items: readonly unknown[]): number[] {
+/** Indexes of the first duplicate items. */
+function repeated(items: readonly unknown[], textOf: (item: unknown) => string): number[] {
   const isRepeated = duplicateDetector<string>();
-  return items.flatMap((item, index) => (isRepeated(JSON.stringify(sortedJson(item))) ? [index] : []));
+  const indexes: number[] = [];
+  for (let index = 0; index < items.length && indexes.length < errorsMax; index++) {
+    countSteps(20);
+    if (isRepeated(textOf(items[index]))) indexes.push(index);
+  }
+  return indexes;
 }
 
-function checkMembers(value: JsonObject, schema: JsonSchema, path: string, previous: unknown): FieldError[] {
+function checkMembers(value: JsonObject, schema: JsonSchema, path: string, previous: Previous | undefined): FieldError[] {
   const errors: FieldError[] = [];
   const { maxProperties, minProperties, required } = schema;
-  const before = isObject(previous) ? previous : {};
-  const count = Object.keys(value).length;
+  const before = isObject(previous?.value) ? previous.value : {};
+  const names = Object.keys(value);
+  const count = names.length;
+  countSteps(count * (count > 100 ? 40 : 5) + 5 * (required?.length ?? 0));
   if (minProperties !== undefined && count < minProperties) {
     errors.push(wrong(path, count, `should have at least ${minProperties} properties`));
   }
   if (maxProperties !== undefined && count > maxProperties) errors.push(tooMany(path, count, maxProperties));
   for (const name of required ?? []) {
     if (!Object.hasOwn(value, name)) errors.push({ type: 'Required', field: child(path, name), detail: '' });
+    if (errors.length >= errorsMax) return errors;
   }
-  for (const [name, member] of Object.entries(value)) {
+  for (const name of names) {
     const at = child(path, name);
     const known = propertyOf(schema, name) ?? memberSchema(schema);
-    if (known) errors.push(...check(member, known, at, Object.hasOwn(before, name) ? before[name] : undefined));
+    if (known) errors.push(...check(value[name], known, at, previous && partOf(previous, ownProperty(before, name))));
     else if (schema.additionalProperties === false)
       errors.push(invalidValue(path || nowhere, '', `${at} in body is a forbidden property`));
     if (errors.length >= errorsMax) return errors;
@@ -190,7 +239,10 @@ function checkCombinations(value: unknown, schema: JsonSchema, path: string): Fi
   const errors: FieldError[] = [];
   const { anyOf, oneOf, allOf, not } = schema;
   const tryAll = (schemas: readonly JsonSchema[]) => schemas.map((one) => check(value, one, path, undefined));
-  const failed = (words: string) => invalidValue(nowhere, '', `${JSON.stringify(path)} must ${words}`);
+  const failed = (words: string) => {
+    countSteps(20 + path.length);
+    return invalidValue(nowhere, '', `${JSON.stringify(path)} must ${words}`);
+  };
   if (anyOf && anyOf.length > 0) {
     const results = tryAll(anyOf);
     if (!results.some(({ length }) => length === 0)) {
@@ -206,7 +258,7 @@ function checkCombinations(value: unknown, schema: JsonSchema, path: string): Fi
   if (allOf && allOf.length > 0) {
     const results = tryAll(allOf);
     const fits = results.filter(({ length }) => length === 0).length;
-    errors.push(...results.flat());
+    for (const result of results) addErrors(errors, result);
     if (fits < allOf.length) errors.push(failed(`validate all the schemas (allOf)${fits === 0 ? '. None validated' : ''}`));
   }
   if (not && check(value, not, path, undefined).length === 0) errors.push(failed('not validate the schema (not)'));

@@ -4,48 +4,86 @@
  */
 import { isObject, type JsonObject } from '../../lib/collections/json.ts';
 import { setOwnProperty } from '../../lib/collections/own-property.ts';
+import { countSteps } from '../../lib/step-limit.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
+import { failure } from '../../machinery/values/status.ts';
 
-/** True when something changed. */
+/** Defaults within lists multiply. The store would refuse an object to which they add more than this. */
+const addedBytesMax = 4 << 20;
+
+/** True when something changed. Throws StatusError `RequestEntityTooLarge` at the limit, and leaves `value` partly defaulted. */
 export function defaultCustom(value: unknown, schema: JsonSchema): boolean {
-  if (Array.isArray(value)) return defaultItems(value, schema);
-  return isObject(value) ? defaultMembers(value, schema) : false;
+  const defaulter = new Defaulter();
+  defaulter.visit(value, schema);
+  return defaulter.hasChanged;
 }
 
-function defaultItems(value: unknown[], schema: JsonSchema): boolean {
-  const item = itemSchema(schema);
-  if (!item) return false;
-  let changed = false;
-  for (const [index, member] of value.entries()) {
-    if (isWrongNull(member, item) && item.default !== undefined) {
-      value[index] = copyJson(item.default);
-      changed = true;
-    }
-    changed = defaultCustom(value[index], item) || changed;
-  }
-  return changed;
+interface Defaults {
+  /** The size of the schema's own default. */
+  bytes: number;
+  /** Its properties that have a default. */
+  properties: [name: string, schema: JsonSchema][];
 }
 
-function defaultMembers(value: JsonObject, schema: JsonSchema): boolean {
-  let changed = false;
-  for (const [name, property] of Object.entries(schema.properties ?? {})) {
-    if (property.default === undefined) continue;
-    if (Object.hasOwn(value, name) && !isWrongNull(value[name], property)) continue;
-    setOwnProperty(value, name, copyJson(property.default));
-    changed = true;
+const known = new WeakMap<JsonSchema, Defaults>();
+
+function defaultsOf(schema: JsonSchema): Defaults {
+  let defaults = known.get(schema);
+  if (!defaults) {
+    const properties = Object.entries(schema.properties ?? {}).filter(([, property]) => property.default !== undefined);
+    defaults = { bytes: JSON.stringify(schema.default)?.length ?? 0, properties };
+    known.set(schema, defaults);
   }
-  for (const [name, member] of Object.entries(value)) {
-    const known = propertyOf(schema, name) ?? memberSchema(schema);
-    if (!known) continue;
-    if (isWrongNull(member, known)) {
-      if (known.default === undefined) delete value[name];
-      else value[name] = copyJson(known.default);
-      changed = true;
+  return defaults;
+}
+
+class Defaulter {
+  hasChanged = false;
+  #addedBytes = 0;
+
+  visit(value: unknown, schema: JsonSchema): void {
+    if (Array.isArray(value)) this.#items(value, schema);
+    else if (isObject(value)) this.#members(value, schema);
+  }
+
+  #items(value: unknown[], schema: JsonSchema): void {
+    const item = itemSchema(schema);
+    if (!item) return;
+    for (let index = 0; index < value.length; index++) {
+      if (isWrongNull(value[index], item) && item.default !== undefined) value[index] = this.#default('', item);
+      this.visit(value[index], item);
     }
-    changed = defaultCustom(value[name], known) || changed;
   }
-  return changed;
+
+  #members(value: JsonObject, schema: JsonSchema): void {
+    for (const [name, property] of defaultsOf(schema).properties) {
+      if (!Object.hasOwn(value, name)) setOwnProperty(value, name, this.#default(name, property));
+    }
+    for (const name of Object.keys(value)) {
+      const member = propertyOf(schema, name) ?? memberSchema(schema);
+      if (!member) continue;
+      if (isWrongNull(value[name], member)) {
+        if (member.default === undefined) delete value[name];
+        else setOwnProperty(value, name, this.#default(name, member));
+        this.hasChanged = true;
+      }
+      this.visit(value[name], member);
+    }
+  }
+
+  #default(name: string, schema: JsonSchema): unknown {
+    // A member also has two quotes and a colon.
+    const bytes = defaultsOf(schema).bytes + (name === '' ? 0 : name.length + 3);
+    countSteps(10 * bytes);
+    this.#addedBytes += bytes;
+    if (this.#addedBytes > addedBytesMax) {
+      const message = `the defaults of the CRD add more than ${addedBytesMax >> 20} MiB to the object; use fewer items or smaller defaults`;
+      throw failure(413, 'RequestEntityTooLarge', message);
+    }
+    this.hasChanged = true;
+    return copyJson(schema.default);
+  }
 }
 
 function isWrongNull(value: unknown, schema: JsonSchema): boolean {

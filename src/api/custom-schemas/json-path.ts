@@ -2,7 +2,9 @@
  * JSON paths for printer columns, scales and selectable fields: `.spec.replicas`, `.items[0].name`, `.a\.b`, `['x']`, `[*]`, and filters
  * such as `.conditions[?(@.type=="Ready")].status`. Parsed once; only comparisons are evaluated.
  */
+
 import { isObject } from '../../lib/collections/json.ts';
+import { countSteps, withStepLimit } from '../../lib/step-limit.ts';
 
 type Step =
   | { type: 'member'; name: string }
@@ -14,13 +16,23 @@ type Step =
 
 /** A table cell needs no more results. */
 const resultsMax = 100;
+/** A search that takes more steps finds nothing. Each `..name` can multiply the work. */
+const stepsMax = 5_000_000;
 
 /** Returns what the path finds in a value, in order, at most 100 results. */
 export type JsonPath = (value: unknown) => unknown[];
 
 export function parseJsonPath(text: string): JsonPath | undefined {
   const steps = stepsOf(text);
-  return steps && ((value) => applySteps([value], steps));
+  return (
+    steps &&
+    ((value) =>
+      withStepLimit(
+        stepsMax,
+        () => applySteps([value], steps),
+        () => [],
+      ))
+  );
 }
 
 /** The names in a path that consists only of names, such as `.spec.replicas`. */
@@ -80,39 +92,51 @@ const unescaped = (name: string) => name.replace(/\\(.)/g, '$1');
 
 function applySteps(values: unknown[], steps: readonly Step[]): unknown[] {
   let found = values;
-  for (const step of steps) found = found.flatMap((value) => [...stepInto(value, step)]).slice(0, resultsMax);
+  for (const step of steps) {
+    countSteps(10);
+    const next: unknown[] = [];
+    for (const value of found) if (next.length < resultsMax) stepInto(value, step, next);
+    found = next;
+  }
   return found;
 }
 
-function* stepInto(value: unknown, step: Step): Generator<unknown> {
+/** Adds to `found`, up to the limit. */
+function stepInto(value: unknown, step: Step, found: unknown[]): void {
+  if (typeof value !== 'object' || value === null) return;
+  const room = resultsMax - found.length;
+  const items: unknown[] = Array.isArray(value) ? value : [];
   switch (step.type) {
     case 'member':
-      if (isObject(value) && Object.hasOwn(value, step.name)) yield value[step.name];
+      if (isObject(value) && Object.hasOwn(value, step.name)) found.push(value[step.name]);
       return;
     case 'index':
-      if (Array.isArray(value) && step.at < value.length && step.at >= -value.length) yield value.at(step.at);
+      if (step.at < items.length && step.at >= -items.length) found.push(items.at(step.at));
       return;
     case 'slice':
-      if (Array.isArray(value)) yield* value.slice(step.from, step.to);
+      countSteps(items.length);
+      found.push(...items.slice(step.from, step.to).slice(0, room));
       return;
     case 'all':
-      if (typeof value === 'object' && value !== null) yield* Object.values(value);
+      found.push(...membersOf(value).slice(0, room));
       return;
     case 'deep':
-      yield* deep(value, step.name);
+      if (isObject(value) && Object.hasOwn(value, step.name)) found.push(value[step.name]);
+      for (const member of membersOf(value)) if (found.length < resultsMax) stepInto(member, step, found);
       return;
     case 'filter':
-      if (Array.isArray(value)) yield* value.filter((item) => passes(item, step));
+      for (const item of items) if (found.length < resultsMax && passes(item, step)) found.push(item);
   }
 }
 
-function* deep(value: unknown, name: string): Generator<unknown> {
-  if (typeof value !== 'object' || value === null) return;
-  if (isObject(value) && Object.hasOwn(value, name)) yield value[name];
-  for (const member of Object.values(value)) yield* deep(member, name);
+function membersOf(value: object): unknown[] {
+  const members = Array.isArray(value) ? value : Object.values(value);
+  countSteps(10 + members.length * (members === value ? 2 : 30));
+  return members;
 }
 
 function passes(item: unknown, { path, operator, literal }: Extract<Step, { type: 'filter' }>): boolean {
+  countSteps(10);
   const [left] = applySteps([item], path);
   if (operator === undefined) return left !== undefined;
   if (left === undefined) return false;

@@ -25,7 +25,9 @@ function prune(value: unknown, schema: JsonSchema | undefined, path: string, isR
     const item = schema && itemSchema(schema);
     const keeps = schema?.['x-kubernetes-preserve-unknown-fields'];
     if (!item && keeps) return;
-    for (const [index, member] of value.entries()) {
+    for (let index = 0; index < value.length; index++) {
+      const member: unknown = value[index];
+      if (typeof member !== 'object') continue;
       prune(member, item, `${path}[${index}]`, item?.['x-kubernetes-embedded-resource'] ?? false, removed);
     }
   } else if (isObject(value)) pruneMembers(value, schema, path, isResource, removed);
@@ -39,7 +41,8 @@ function pruneMembers(
   removed: string[],
 ): void {
   const keeps = schema?.['x-kubernetes-preserve-unknown-fields'];
-  for (const [name, member] of Object.entries(value)) {
+  for (const name of Object.keys(value)) {
+    const member = value[name];
     const at = path === '' ? name : `${path}.${name}`;
     if (isResource && name === 'metadata' && path !== '') pruneMetadata(member, at, removed);
     if (isResource && ofEveryObject.has(name)) continue;

@@ -49,8 +49,8 @@ export function planStatus(definition: CustomResourceDefinition, taken: TakenNam
   };
   accept('plural', 'PluralConflict', taken.resources);
   accept('singular', 'SingularConflict', taken.resources);
-  const own = acceptedNames.shortNames ?? [];
-  const clashes = (wanted.shortNames ?? []).filter((name) => !own.includes(name) && taken.resources.has(name));
+  const own = new Set(acceptedNames.shortNames);
+  const clashes = (wanted.shortNames ?? []).filter((name) => !own.has(name) && taken.resources.has(name));
   if (clashes.length > 0) conflicts.push({ reason: 'ShortNamesConflict', message: shortNamesInUse(clashes) });
   else setList(acceptedNames, 'shortNames', wanted.shortNames);
   accept('kind', 'KindConflict', taken.kinds);
