@@ -1,6 +1,7 @@
 /** Composes the API endpoint of a peer from the registry, the internal clients and the listeners. */
 
 import { alertsPath } from '../machinery/diagnosis/active-alerts.ts';
+import { pacerOf } from '../machinery/manifests/pacer.ts';
 import { parseManifestsPath } from '../machinery/manifests/pasted.ts';
 import { serviceUnavailable } from '../machinery/values/status.ts';
 import { volumesPath } from '../machinery/volumes/volume-report.ts';
@@ -226,7 +227,10 @@ export function createApi(options: ApiOptions): Api {
       new Map<string, OwnPath>([[usagePath, { get: usage }], ...(explain ? [[explainPath, whyPath(explain)] as const] : [])]),
       new Map<string, OwnPath>([
         [volumesPath, volumesRoute(client)],
-        [parseManifestsPath, { takesBytes: true, post: async (text) => pastedObjects(text as Buffer, table) }],
+        [
+          parseManifestsPath,
+          { takesBytes: true, post: (text, signal) => pastedObjects(text as Buffer, table, pacerOf(clock, signal)) },
+        ],
       ]),
       dataRoutes(client, table),
       retainedLogs.routes(),

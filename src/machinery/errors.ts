@@ -22,3 +22,6 @@ export class ManifestError extends KontikiError<'BadManifest'> {
     this.why = why;
   }
 }
+
+/** Manifests were not read to their end, so they may be valid and hold any object. */
+export class ManifestLimitError extends ManifestError {}

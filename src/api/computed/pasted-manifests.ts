@@ -1,11 +1,13 @@
-/** Splits pasted YAML into objects, which the dashboard then applies through the regular API. Pure. */
+/** Splits pasted YAML into objects, which the dashboard then applies through the regular API. */
+import { errorCode } from '../../lib/errors.ts';
 import { lookalikeSpaces } from '../../lib/text/lookalike-spaces.ts';
 import { nearest } from '../../lib/text/nearest.ts';
-import { checkDepth } from '../../machinery/bodies/depth.ts';
-import { ManifestError } from '../../machinery/errors.ts';
+import { ManifestError, ManifestLimitError } from '../../machinery/errors.ts';
+import { ManifestReader } from '../../machinery/manifests/manifest-reader.ts';
 import { inOrder } from '../../machinery/manifests/order.ts';
+import type { Pacer } from '../../machinery/manifests/pacer.ts';
 import type { PastedObject, PastedObjects } from '../../machinery/manifests/pasted.ts';
-import { type Manifest, manifestsIn } from '../../machinery/manifests/reading.ts';
+import { type Manifest, manifestText } from '../../machinery/manifests/reading.ts';
 import { checkObject, schema } from '../../machinery/schemas/schemas.ts';
 import { badRequest } from '../../machinery/values/status.ts';
 import type { KindTable } from '../objects/kind-table.ts';
@@ -14,14 +16,15 @@ import type { KindTable } from '../objects/kind-table.ts';
 const bytesMax = 1024 * 1024;
 /** More are refused: nobody reviews their differences. */
 const objectsMax = 200;
+/** No field has a longer name, and comparing one takes long. */
+const fieldNameMax = 200;
+
+const tooLarge = () => badRequest(`at most ${objectsMax} objects and ${bytesMax >> 20} MiB can be pasted: use kubectl apply`);
 
 /** StatusError 400 names the first mistake and its line. */
-export function pastedObjects(text: Uint8Array, table: KindTable): PastedObjects {
-  const tooLarge = () => badRequest(`at most ${objectsMax} objects and ${bytesMax >> 20} MiB can be pasted: use kubectl apply`);
+export async function pastedObjects(text: Uint8Array, table: KindTable, pacer: Pacer): Promise<PastedObjects> {
   if (text.length > bytesMax) throw tooLarge();
-
-  const manifests = parsed(text);
-  if (manifests.length > objectsMax) throw tooLarge();
+  const manifests = await parsed(text, pacer);
 
   let bytes = 0;
   const items = inOrder(manifests).map((manifest) => {
@@ -36,10 +39,11 @@ export function pastedObjects(text: Uint8Array, table: KindTable): PastedObjects
   return { items };
 }
 
-function parsed(text: Uint8Array): Manifest[] {
+async function parsed(text: Uint8Array, pacer: Pacer): Promise<Manifest[]> {
   try {
-    return manifestsIn(text, 'YAML', { isRequest: true });
+    return await new ManifestReader(pacer, objectsMax).manifests(manifestText(text, 'YAML'), 'YAML');
   } catch (error) {
+    if (error instanceof ManifestLimitError || errorCode(error) === 'ParseTooCostly') throw tooLarge();
     if (!(error instanceof ManifestError)) throw error;
     const fence = Buffer.from(text)
       .toString()
@@ -58,8 +62,6 @@ function pasted({ object, line }: Manifest): PastedObject {
   if (typeof name !== 'string') throw badRequest(`line ${line}: this ${kind} needs a string in metadata.name to be applied`);
   if (typeof (namespace ?? '') !== 'string') throw badRequest(`line ${line}: metadata.namespace must be a string`);
 
-  // An alias may be circular.
-  checkDepth(object);
   return { apiVersion, kind, name, ...(namespace && { namespace }), json: JSON.stringify(object) };
 }
 
@@ -78,7 +80,7 @@ function fieldMistake({ object, line, lineOf }: Manifest, { apiVersion, kind, js
 
   const names = path.replace(/\[\d+\]/g, '').split('.');
   const parent = names.slice(0, -1).reduce((of, name) => schema(of?.fields[name]?.ref ?? ''), schema(served.schema));
-  const meant = nearest(names.at(-1) ?? '', Object.keys(parent?.fields ?? {}));
+  const meant = nearest((names.at(-1) ?? '').slice(0, fieldNameMax), Object.keys(parent?.fields ?? {}));
   const fix = meant ? `did you mean ${meant}?` : 'check its spelling and indentation';
   return `line ${lineOf?.(path)}: ${kind} has no field ${path}; ${fix}`;
 }

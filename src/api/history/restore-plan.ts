@@ -16,6 +16,7 @@ import {
   withNewOwners,
 } from '../../history/restore/restored-object.ts';
 import { skipReason } from '../../history/restore/skipped-objects.ts';
+import { withRecordedObjects } from '../../machinery/helm/recorded-objects.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kinds/kind-types.ts';
 import type { Deployment, KubeObject, Pod, ReplicaSet, Service } from '../../machinery/kinds/types.ts';
 import { badRequest, failure } from '../../machinery/values/status.ts';
@@ -67,7 +68,8 @@ export async function planRestore(
   }
 
   const states = { table, earlier, present, mayRead };
-  const scope = new RestoreScope(states, { kind: resolved.kind, object: objectOf(record) });
+  const target = { kind: resolved.kind, object: objectOf(record) };
+  const scope = await withRecordedObjects((recorded) => new RestoreScope(states, target, recorded));
   const remarks: Remarks = { notes: [...notes, ...scope.notes], clashes: [], withoutData: [], backups: [], skipped: [] };
   const wanted = selected(scope.members, except, remarks);
   const formerData = await findData(wanted.filter(isClaim).map(({ object }) => object as PersistentVolumeClaim));

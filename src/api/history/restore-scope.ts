@@ -3,6 +3,7 @@ import type { RestoreStep } from '../../history/client/restore-plan.ts';
 import { builtInKind } from '../../history/restore/restored-object.ts';
 import { asBuffer } from '../../lib/text/bytes.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
+import { ManifestLimitError } from '../../machinery/errors.ts';
 import {
   type HelmChart,
   helmChartConfigs,
@@ -12,7 +13,8 @@ import {
   targetNamespaceOf,
   untrustedWriter,
 } from '../../machinery/helm/helm-charts.ts';
-import { decodeRelease, manifestObjects, releaseStorageOf } from '../../machinery/helm/helm-releases.ts';
+import { releaseStorageOf } from '../../machinery/helm/helm-releases.ts';
+import type { RecordedObjects } from '../../machinery/helm/recorded-objects.ts';
 import type { ApiService } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../machinery/resources/kind.ts';
@@ -59,15 +61,17 @@ export class RestoreScope {
   /** What cannot be selected, and why. */
   readonly notes = new Set<string>();
   readonly #context: ScopeContext;
+  readonly #recorded: RecordedObjects;
   readonly #namespace: string | undefined;
   readonly #members = new Map<string, Member>();
   /** By namespace and owner uid. The namespace `undefined` stands for the whole cluster. */
   readonly #dependents = new Map<string | undefined, Map<string, (() => Found)[]>>();
 
-  constructor(context: ScopeContext, target: Found) {
+  constructor(context: ScopeContext, target: Found, recorded: RecordedObjects) {
     const { name, namespace } = target.object.metadata;
     const isNamespace = builtInKind(target.object) === 'Namespace';
     this.#context = context;
+    this.#recorded = recorded;
     this.#namespace = isNamespace ? name : namespace;
     this.#insert(target, true);
 
@@ -220,11 +224,20 @@ export class RestoreScope {
 
   #addReleased(chart: HelmChart, record: KubeObject): void {
     const { name, namespace, annotations = {} } = record.metadata;
-    const content = untrustedWriter in annotations ? undefined : decodeRelease(chart, record);
-    if (!content)
+    const objects = untrustedWriter in annotations ? undefined : this.#releasedBy(chart, record);
+    if (!objects)
       this.notes.add(`the objects of the release record ${name} are skipped: it is unreadable, or no cluster-admin wrote it`);
-    for (const object of manifestObjects(content?.manifest ?? ''))
+    for (const object of objects ?? [])
       this.#add(this.#find(object, object.metadata.namespace || namespace, object.metadata.name));
+  }
+
+  #releasedBy(chart: HelmChart, record: KubeObject): KubeObject[] | undefined {
+    try {
+      return this.#recorded.of(chart, record);
+    } catch (error) {
+      if (!(error instanceof ManifestLimitError)) throw error;
+      return undefined;
+    }
   }
 
   #addInputs({ apiVersion, metadata, spec }: HelmChart, isReverted: boolean): void {

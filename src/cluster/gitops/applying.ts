@@ -12,6 +12,7 @@ import { ManifestError } from '../../machinery/errors.ts';
 import { isHelmChart, targetNamespaceOf } from '../../machinery/helm/helm-charts.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { inOrder, resourceOf } from '../../machinery/manifests/order.ts';
+import { type Pacer, pacerOf } from '../../machinery/manifests/pacer.ts';
 import type { Manifest } from '../../machinery/manifests/reading.ts';
 import type { KindDefinition } from '../../machinery/resources/kind.ts';
 import { namespaces } from '../../machinery/resources/resources.ts';
@@ -20,6 +21,7 @@ import { withoutPeriod } from '../../machinery/values/words.ts';
 import type { StoreRecord } from '../../store/types.ts';
 import { type Copy, orRecreate, tryManifest } from '../../why/what-if/tried-manifests.ts';
 import { type AppliedSource, type InventoryObject, keyOf, nameOf, type Provenance, sourceName } from './applied-sources.ts';
+import { dependents } from './dependents.ts';
 import { fieldManager, isAutoscaled, ownedBy } from './field-owners.ts';
 import { dropping, type Lineages, pruneRiskBetween } from './inventory.ts';
 import type { Files } from './manifests/files.ts';
@@ -28,8 +30,9 @@ import { type Contents, ifManifestError, otherToolProblem } from './manifests/so
 import { hashOf } from './saved-files.ts';
 
 const defaultNamespace = 'default';
-const objectsMax = 2_000;
 const problemsMax = 10;
+/** A problem may quote a large value, and must fit into the inventory. */
+const problemLengthMax = 4_000;
 /** The limit on listed non-manifest files. */
 const ignoredMax = 100;
 /** The timeout for a new CRD to be established. */
@@ -137,10 +140,12 @@ interface Written {
 export class SourceSync {
   readonly #wanted: WantedSource;
   readonly #options: ApplyOptions;
+  readonly #pacer: Pacer;
 
   constructor(wanted: WantedSource, options: ApplyOptions) {
     this.#wanted = wanted;
     this.#options = options;
+    this.#pacer = pacerOf(options.clock, options.signal);
   }
 
   /** Returns the new inventory; undefined when another node is the leader now. `summary` is undefined if the source is unreadable. */
@@ -179,17 +184,18 @@ export class SourceSync {
 
   async #applyVersion(step: SyncStep, pending: AppliedSource, provenance: Provenance): Promise<AppliedSource | undefined> {
     const contents = await this.#options.read().catch(ifManifestError);
-    if (contents instanceof ManifestError) return { ...pending, problems: this.#otherToolProblems() ?? [contents.message] };
+    if (contents instanceof ManifestError)
+      return { ...pending, problems: (await this.#otherToolProblems()) ?? [contents.message] };
 
     const { manifests, secrets } = contents;
-    const shown = (all: readonly string[]) => all.slice(0, problemsMax).map((problem) => redacted(problem, secrets));
-    const { accepted, problems } = await this.#validate(manifests);
-    if (!accepted) return { ...pending, problems: this.#otherToolProblems() ?? shown(problems) };
+    const shown = (all: readonly string[]) =>
+      all.slice(0, problemsMax).map((problem) => redacted(problem, secrets).slice(0, problemLengthMax));
+    const inventory = step === 'apply-keeping-drift' ? this.#keepingDrift(pending, manifests) : pending;
+    const changed = await this.#changed(manifests, inventory);
+    const { accepted, problems } = await this.#validate(manifests, changed);
+    if (!accepted) return { ...pending, problems: (await this.#otherToolProblems()) ?? shown(problems) };
 
-    const written = await this.#write(
-      accepted,
-      step === 'apply-keeping-drift' ? this.#keepingDrift(pending, manifests) : pending,
-    );
+    const written = await this.#write(accepted, changed, inventory);
     if (!written) return undefined;
     problems.push(...written.problems);
     if (problems.length > 0) return { ...pending, objects: written.objects, problems: shown(problems) };
@@ -208,45 +214,62 @@ export class SourceSync {
     return { ...source, objects: source.objects.map((one) => (one.changed ? { ...one, manifest: hash(keyOf(one)) } : one)) };
   }
 
+  /** The manifests that are not applied in this form. */
+  async #changed(manifests: readonly Manifest[], { objects }: AppliedSource): Promise<Set<Manifest>> {
+    const applied = new Map(objects.map((object) => [keyOf(object), object.manifest]));
+    const changed = new Set<Manifest>();
+    for (const manifest of manifests) {
+      await this.#pacer.pause();
+      const entry = this.#entryOf(manifest);
+      const isServed = entry.resource.resource !== '';
+      if (!isServed || applied.get(keyOf(entry)) !== hashOfObject(manifest.object)) changed.add(manifest);
+    }
+    return changed;
+  }
+
   /** One rejected manifest rejects the source, unless it may only be waiting for a HelmChart. */
-  async #validate(manifests: readonly Manifest[]): Promise<Validation> {
+  async #validate(manifests: readonly Manifest[], changed: ReadonlySet<Manifest>): Promise<Validation> {
     const inventoryProblems = this.#inventoryProblems(manifests);
     if (inventoryProblems.length > 0) return { problems: inventoryProblems };
 
-    const refusals = await this.#dryRun(manifests);
+    // An unchanged object that was deleted is not written again, so the dry run must not create it either.
+    const isDependent = dependents([...changed].map(({ object }) => object));
+    const isAffected = (entry: InventoryObject) => isDependent(entry) && this.#options.cluster.record(entry) !== undefined;
+    const refusals = await this.#dryRun(manifests.filter((one) => changed.has(one) || isAffected(this.#entryOf(one))));
     const problems = [...refusals.values()];
-    if (refusals.keys().some((one) => !this.#mayAwaitChart(one, manifests))) return { problems };
+    if (!refusals.keys().every(this.#mayAwaitChart(manifests))) return { problems };
     return { accepted: manifests.filter((one) => !refusals.has(one)), problems };
   }
 
-  /** Whether a HelmChart of the same source may create the object's CRD or namespace. The chart must then go first, as in k3s. */
-  #mayAwaitChart(manifest: Manifest, all: readonly Manifest[]): boolean {
+  /** Whether a HelmChart of the same source may create an object's CRD or namespace. The chart must then go first, as in k3s. */
+  #mayAwaitChart(all: readonly Manifest[]): (manifest: Manifest) => boolean {
     const { kinds, record } = this.#options.cluster;
-    const charts = all.map(({ object }) => object).filter(isHelmChart);
-    const { resource, namespace = '' } = this.#entryOf(manifest);
-    const lacksCrd = resource.group.includes('.') && !kinds().some(({ group }) => group === resource.group);
-    if (lacksCrd) return charts.length > 0;
+    const objects = all.map(({ object }) => object);
+    const charts = objects.filter(isHelmChart);
+    const created = new Set(charts.filter(({ spec }) => spec?.createNamespace).map(targetNamespaceOf));
+    const declared = new Set(objects.filter(({ kind }) => kind === 'Namespace').map(({ metadata }) => metadata.name));
 
-    const isCreated = charts.some((chart) => chart.spec?.createNamespace && targetNamespaceOf(chart) === namespace);
-    const isDeclared = all.some(({ object }) => object.kind === 'Namespace' && object.metadata.name === namespace);
-    return isCreated && !isDeclared && !record({ resource: namespaces, name: namespace });
+    return (manifest) => {
+      const { resource, namespace = '' } = this.#entryOf(manifest);
+      const lacksCrd = resource.group.includes('.') && !kinds().some(({ group }) => group === resource.group);
+      if (lacksCrd) return charts.length > 0;
+      return created.has(namespace) && !declared.has(namespace) && !record({ resource: namespaces, name: namespace });
+    };
   }
 
   /** Replaces the many errors of a source that is written for a tool which the cluster does not have. */
-  #otherToolProblems(): string[] | undefined {
+  async #otherToolProblems(): Promise<string[] | undefined> {
     try {
       const { files, path } = this.#wanted.open();
-      const problem = otherToolProblem(files, path, this.#options.cluster.kinds());
+      const problem = await otherToolProblem(files, path, this.#options.cluster.kinds(), this.#pacer);
       return problem === undefined ? undefined : [problem];
     } catch (error) {
       return void ifManifestError(error);
     }
   }
 
-  /** An inventory has a limited size, and each object in it needs a name and exactly one manifest. */
+  /** Each object in an inventory needs a name and exactly one manifest. */
   #inventoryProblems(manifests: readonly Manifest[]): string[] {
-    if (manifests.length > objectsMax) return [`too many objects (${manifests.length}): at most ${objectsMax} can be synced`];
-
     const seen = new Map<string, Manifest>();
     return manifests.flatMap((manifest) => {
       const entry = this.#entryOf(manifest);
@@ -265,12 +288,15 @@ export class SourceSync {
 
   /** The errors that the cluster would return for each manifest, after those before it. */
   async #dryRun(manifests: readonly Manifest[]): Promise<Map<Manifest, string>> {
+    if (manifests.length === 0) return new Map();
+
     const { cluster, clock, signal } = this.#options;
     const copy = await cluster.openSandbox(signal);
     try {
       const refusals = new Map<Manifest, string>();
       const trial = { copy, namespace: defaultNamespace, fieldManager, replacesJobs: true, clock, signal };
       for (const manifest of inOrder(manifests)) {
+        await this.#pacer.pause();
         const tried = await tryManifest(manifest, trial);
         if (tried.change === 'refused') refusals.set(manifest, `${locationOf(tried)}: ${tried.object}: ${tried.why}`);
       }
@@ -281,7 +307,11 @@ export class SourceSync {
   }
 
   /** Applies the manifests that have changed. Undefined when another node is the leader now. */
-  async #write(manifests: readonly Manifest[], inventory: AppliedSource): Promise<Written | undefined> {
+  async #write(
+    manifests: readonly Manifest[],
+    changed: ReadonlySet<Manifest>,
+    inventory: AppliedSource,
+  ): Promise<Written | undefined> {
     const { cluster, lineages, saveInventory } = this.#options;
     const known = new Map(inventory.objects.map((object) => [keyOf(object), object]));
     const added = manifests
@@ -294,12 +324,13 @@ export class SourceSync {
     const problems: string[] = [];
     const keys = new Set<string>();
     for (const manifest of inOrder(manifests)) {
+      await this.#pacer.pause();
       try {
         await this.#untilServed(manifest.object);
         const entry = this.#entryOf(manifest);
         const key = keyOf(entry);
         keys.add(key);
-        if (known.get(key)?.manifest !== hashOfObject(manifest.object)) known.set(key, await this.#apply(entry, manifest.object));
+        if (changed.has(manifest) || !known.has(key)) known.set(key, await this.#apply(entry, manifest.object));
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
         problems.push(`${locationOf(manifest)}: ${nameOf(this.#entryOf(manifest))}: ${withoutPeriod(error.message)}`);
@@ -343,6 +374,7 @@ export class SourceSync {
     let wanted: Map<string, KubeObject> | undefined;
     const checked: InventoryObject[] = [];
     for (const entry of objects) {
+      await this.#pacer.pause();
       const key = keyOf(entry);
       const record = cluster.record(entry);
       let next: InventoryObject | undefined = entry;

@@ -58,7 +58,7 @@ export async function scanDirectory(fs: DirectoryFs, root: string): Promise<Dire
       const isHidden = entry.startsWith('.');
       if (found?.isDirectory()) {
         if (isHidden) continue;
-        if (depth < depthMax) await scan(name, depth + 1, isOpen, isInChart || isChartPart(entry, [...entries]));
+        if (depth < depthMax) await scan(name, depth + 1, isOpen, isInChart || isChartPart(entry, entries));
         else problems.add(`${name} is more than ${depthMax} directories deep`);
         continue;
       }

@@ -80,7 +80,7 @@ export function gitopsPart(
     const manifests = new ManifestsReconciler({
       store,
       cluster: clusterOf({ api, store }),
-      tools: (signal) => toolsOf(gitops, api.client(user), signal),
+      tools: (signal) => toolsOf(gitops, api.client(user), clock, signal),
       repositories,
       watch: [(listener) => repositories.onChange(listener), (listener) => shared.onChange(listener)],
       settings: () => shared.now.manifests,

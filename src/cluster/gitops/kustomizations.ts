@@ -2,9 +2,9 @@
 import { basename, join } from 'node:path';
 import { tryParse } from '../../lib/collections/json.ts';
 import { KontikiError } from '../../lib/errors.ts';
+import type { Pacer } from '../../machinery/manifests/pacer.ts';
 import type { DirectoryFs, DirectoryScan, FoundFile } from './directory.ts';
-import type { Files } from './manifests/files.ts';
-import { inputsOf, kustomizationNames } from './manifests/kustomization.ts';
+import { InputSearch, type Inputs, kustomizationNames } from './manifests/kustomization.ts';
 
 /** Of the files of all kustomizations together. With more, the directory counts as unreadable. */
 const inputBytesMax = 256 << 20;
@@ -18,38 +18,48 @@ export const hasLeftFiles = (name: string, { files }: DirectoryScan): boolean =>
   isKustomization(name) && files.keys().some((other) => isIn(other, name));
 
 /** Returns the inputs of each kustomization that is built by itself: it is neither below another one nor the base of one. */
-export async function findKustomizations(fs: DirectoryFs, root: string, dirScan: DirectoryScan, bytesMax: number) {
+export async function findKustomizations(
+  fs: DirectoryFs,
+  root: string,
+  dirScan: DirectoryScan,
+  bytesMax: number,
+  pacer: Pacer,
+): Promise<Map<string, string[]>> {
   const foundAt = (path: string) => dirScan.files.get(path) ?? dirScan.ignored.get(path);
-  const contents = new Map<string, Buffer>();
-  const unread = new Set<string>();
-  const files: Files = {
-    list: (path) => dirScan.dirs.get(path)?.entries.values().toArray(),
-    read(path) {
-      const found = foundAt(path);
-      if (found?.stamp && found.bytes <= bytesMax && !contents.has(path)) unread.add(path);
-      return contents.get(path);
-    },
-    gap: (path) => foundAt(path) && { why: 'is not read', mayBeDirectory: false },
-  };
-
-  // The search is synchronous, so it is repeated until it has had all the files that it asks for.
-  for (;;) {
-    const inputs = inputsByKustomization(files, dirScan);
-    if (unread.size === 0) return inputs;
-
-    const bytes = [...contents.keys(), ...unread].reduce((sum, path) => sum + foundAt(path)!.bytes, 0);
+  const used = new Set<string>();
+  let bytes = 0;
+  /** Returns whether the file can be read. */
+  const use = (path: string): boolean => {
+    const found = foundAt(path);
+    if (!found?.stamp || found.bytes > bytesMax) return false;
+    if (!used.has(path)) bytes += found.bytes;
+    used.add(path);
     if (bytes > inputBytesMax) throw new KontikiError('EFBIG', `its kustomizations use more than ${inputBytesMax >> 20} MiB`);
-    for (const path of unread) contents.set(path, await fs.readFile(join(root, path), bytesMax));
-    unread.clear();
-  }
-}
+    return true;
+  };
+  const search = new InputSearch(
+    {
+      list: (path) => dirScan.dirs.get(path)?.entries,
+      has: (path) => foundAt(path) !== undefined,
+      read: async (path) => (use(path) ? fs.readFile(join(root, path), bytesMax) : undefined),
+    },
+    pacer,
+  );
 
-function inputsByKustomization(files: Files, dirScan: DirectoryScan): Map<string, string[]> {
   const all = [...dirScan.files.keys()].filter(isKustomization);
-  const outer = all.filter((name) => !all.some((other) => isIn(name, other) && (!isIn(other, name) || other < name)));
-  const inputs = new Map(outer.map((name) => [name, [...inputsOf(files, directoryOf(name)).files.keys()]]));
-  const uses = (one: string, other: string) => inputs.get(one)!.includes(other);
-  return new Map([...inputs].filter(([name]) => !outer.some((other) => uses(other, name) && !uses(name, other))));
+  const inputs = new Map<string, Inputs['files']>();
+  for (const name of all) {
+    await pacer.pause();
+    if (all.some((other) => isIn(name, other) && (!isIn(other, name) || other < name))) continue;
+    const { files } = await search.inputsOf(directoryOf(name));
+    for (const path of files.keys()) use(path);
+    inputs.set(name, files);
+  }
+
+  const outer = [...inputs.keys()];
+  const uses = (one: string, other: string) => inputs.get(one)!.has(other);
+  const built = outer.filter((name) => !outer.some((other) => uses(other, name) && !uses(name, other)));
+  return new Map(built.map((name) => [name, [...inputs.get(name)!.keys()]]));
 }
 
 /** Replaces the files of the kustomizations in the scan by one entry for each. */

@@ -8,6 +8,7 @@ import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
+import { pacerOf } from '../../machinery/manifests/pacer.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import type { Pause } from '../../rpc/messages/gitops.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
@@ -141,7 +142,7 @@ export class DirectorySync {
     const idle: SavedDirectory = { nodeName, isChanging: false, problems: [], renamed: [] };
     const before = savedDirectories(store.local).find((one) => one.nodeName === nodeName) ?? idle;
 
-    const changes = await abortable(this.#scan(before.renamed), signal).catch(async (error: unknown) => {
+    const changes = await abortable(this.#scan(before.renamed, signal), signal).catch(async (error: unknown) => {
       signal.throwIfAborted();
       await this.#save([], before, unreadable(before, error), signal);
       throw error;
@@ -161,10 +162,10 @@ export class DirectorySync {
     for (const batch of batches) await this.#options.store.write({ conditions: [], operations: batch }, signal);
   }
 
-  async #scan(renamedBefore: readonly string[]): Promise<Changes> {
+  async #scan(renamedBefore: readonly string[], signal: AbortSignal): Promise<Changes> {
     const { fs, dir, store, nodeName } = this.#options;
     const dirScan = await scanDirectory(fs, dir);
-    if (dirScan?.files.keys().some(isKustomization)) await this.#joinKustomizations(dirScan);
+    if (dirScan?.files.keys().some(isKustomization)) await this.#joinKustomizations(dirScan, signal);
 
     this.#scannedBefore = this.#scanned;
     this.#scanned = new Map();
@@ -232,12 +233,13 @@ export class DirectorySync {
     }
   }
 
-  async #joinKustomizations(dirScan: DirectoryScan): Promise<void> {
+  async #joinKustomizations(dirScan: DirectoryScan, signal: AbortSignal): Promise<void> {
+    const { fs, dir, clock } = this.#options;
     const stamps = JSON.stringify([...dirScan.files, ...dirScan.ignored]);
     if (stamps !== this.#kustomizations.stamps)
       this.#kustomizations = {
         stamps,
-        inputs: await findKustomizations(this.#options.fs, this.#options.dir, dirScan, fileBytesMax),
+        inputs: await findKustomizations(fs, dir, dirScan, fileBytesMax, pacerOf(clock, signal)),
       };
     joinKustomizations(dirScan, this.#kustomizations.inputs);
   }
@@ -248,7 +250,7 @@ export class DirectorySync {
     if (body === 'changed') return body;
 
     // A file that cannot be used or trusted keeps its last good content.
-    const lastGood = { hash: stored?.hash ?? '', content: stored?.content ?? packed(Buffer.alloc(0)) };
+    const lastGood = { hash: stored?.hash ?? '', content: stored?.content ?? (await packed(Buffer.alloc(0))) };
     const { hash, content } = typeof body === 'string' || found.isOpen ? lastGood : body;
     const { nodeName } = this.#options;
     return { nodeName, name, mtimeMs: found.mtimeMs, folders: dirsTo(name, dirScan), pause: pauseOf(found, body), hash, content };
@@ -260,7 +262,7 @@ export class DirectorySync {
 
     const source = await this.#read(name, found);
     if (!Buffer.isBuffer(source)) return source;
-    const content = packed(source);
+    const content = await packed(source);
     return content.length > contentBytesMax ? 'large' : { hash: hashOf(source), content };
   }
 

@@ -3,7 +3,8 @@
  * down. Values are encrypted, since files may contain Secrets.
  */
 import { hash } from 'node:crypto';
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { promisify } from 'node:util';
+import { gunzipSync, gzip } from 'node:zlib';
 import { manifestsPrefix } from '../../records/cluster-records.ts';
 import { json, RecordSet } from '../../records/record.ts';
 import type { Pause } from '../../rpc/messages/gitops.ts';
@@ -29,7 +30,7 @@ export interface SavedFile {
 }
 
 export const hashOf = (source: Uint8Array | string): string => hash('sha256', source).slice(0, 32);
-export const packed = (source: Uint8Array): string => gzipSync(source).toString('base64');
+export const packed = async (source: Uint8Array): Promise<string> => (await promisify(gzip)(source)).toString('base64');
 
 /** Bounds memory use; a file that claims to be larger is rejected. */
 const sourceBytesMax = 32 << 20;

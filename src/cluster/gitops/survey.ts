@@ -1,6 +1,9 @@
 /** Gathers what is known of all files and repositories, for applying and for pruning. */
+
+import { ByteCache } from '../../lib/collections/byte-cache.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { ManifestError } from '../../machinery/errors.ts';
+import { ManifestError, ManifestLimitError } from '../../machinery/errors.ts';
+import { bytesOf, ManifestReader, type ParsedDocuments } from '../../machinery/manifests/manifest-reader.ts';
 import type { PruneMode } from '../../machinery/settings/repositories.ts';
 import { holdsState, settingsRecord } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
@@ -11,7 +14,7 @@ import { type Cluster, inventoryObjectOf, type Summary, type WantedSource } from
 import { type FileSource, fileSources } from './file-sources.ts';
 import { directoryOf, isKustomization, unbundled } from './kustomizations.ts';
 import { filesOf } from './manifests/files.ts';
-import { type Contents, contentsAt, type Tools } from './manifests/source-tree.ts';
+import { type Contents, contentsAt, objectsMax, type Tools } from './manifests/source-tree.ts';
 import { savedDirectories, savedFiles, sourceOf } from './saved-files.ts';
 
 export interface RepositoryState {
@@ -47,29 +50,48 @@ export const wantedFile = ({ name, file, on }: FileSource): WantedSource => ({
   },
 });
 
-/** Reads each version of a source once. */
+/** For the parsed documents of all sources. Those of the source that was read longest ago are parsed again when it changes. */
+const documentBytesMax = 64 << 20;
+
+interface CachedDocuments {
+  /** Those of the last version that was read to its end. They are needed again once a mistake is fixed. */
+  complete: ParsedDocuments;
+  /** Also those of a later version that has a mistake. */
+  all: ParsedDocuments;
+}
+
+/** Reads each version of a source once, and parses only the documents that have changed. */
 export class Summaries {
   readonly #known = new Map<string, { version: string; summary?: Summary; contents?: Contents; mistake?: ManifestError }>();
+  readonly #documents = new ByteCache<string, CachedDocuments>(documentBytesMax);
 
   has = ({ id, version }: WantedSource): boolean => this.#known.get(id)?.version === version;
 
   /** Undefined: the source is not loaded, or cannot be read. */
   of = (source: WantedSource): Summary | undefined => (this.has(source) ? this.#known.get(source.id)?.summary : undefined);
 
+  /** Why a source that may be valid was not read to its end. */
+  limitOf(source: WantedSource): string | undefined {
+    const mistake = this.has(source) ? this.#known.get(source.id)?.mistake : undefined;
+    return mistake instanceof ManifestLimitError ? mistake.message : undefined;
+  }
+
   /** `retry` rereads a version that has failed: a key, a binary or a chart may be available by now. */
   async load(source: WantedSource, tools: Tools, kinds: Cluster['kinds'], retry: boolean): Promise<void> {
     if (this.has(source) && (!retry || this.of(source))) return;
     const { id, version } = source;
     try {
-      const contents = await read(source, tools);
+      const contents = await this.#read(source, tools);
       const { manifests, skipped, secrets, ...rest } = contents;
       const entries = (all: typeof manifests) => all.map((one) => inventoryObjectOf(one, kinds()));
       const summary = { ...rest, objects: entries(manifests), skipped: entries(skipped) };
-      // A second build or decryption may fail, or give another result. Plain files are parsed again, which saves memory.
+      // A second build or decryption may fail, or give another result. Plain files are read again from the cache.
       this.#known.set(id, { version, summary, ...((rest.isBuilt || secrets.size > 0) && { contents }) });
     } catch (error) {
-      // One source's failure must not block the others.
-      const mistake = error instanceof ManifestError ? error : new ManifestError({ file: sourceName(id) }, errorMessage(error));
+      // This rejects if the read was cancelled. Otherwise, one source's failure must not block the others.
+      await tools.pacer.pause();
+      const mistake =
+        error instanceof ManifestError ? error : new ManifestLimitError({ file: sourceName(id) }, errorMessage(error));
       this.#known.set(id, { version, mistake });
     }
   }
@@ -78,17 +100,31 @@ export class Summaries {
   async contents(source: WantedSource, tools: Tools): Promise<Contents> {
     const { contents, mistake } = this.#known.get(source.id) ?? {};
     if (mistake) throw mistake;
-    return contents ?? read(source, tools);
+    return contents ?? this.#read(source, tools);
   }
 
   keepOnly(ids: ReadonlySet<string>): void {
-    for (const id of this.#known.keys()) if (!ids.has(id)) this.#known.delete(id);
+    for (const id of this.#known.keys()) {
+      if (ids.has(id)) continue;
+      this.#known.delete(id);
+      this.#documents.delete(id);
+    }
   }
-}
 
-function read(source: WantedSource, tools: Tools): Promise<Contents> {
-  const { files, path } = source.open();
-  return contentsAt(files, path, tools);
+  async #read(source: WantedSource, tools: Tools): Promise<Contents> {
+    const { files, path } = source.open();
+    const earlier = this.#documents.get(source.id);
+    const reader = new ManifestReader(tools.pacer, objectsMax, earlier?.all);
+    let complete: ParsedDocuments = earlier?.complete ?? new Map();
+    try {
+      const contents = await contentsAt(files, path, tools, reader);
+      complete = reader.documents;
+      return contents;
+    } finally {
+      const all = complete === reader.documents ? complete : new Map([...complete, ...reader.documents]);
+      this.#documents.set(source.id, { complete, all }, bytesOf(all));
+    }
+  }
 }
 
 const pauses: Record<Exclude<Pause, 'skip'>, string> = {
@@ -151,6 +187,8 @@ export function survey(store: StoreReader, repositories: RepositoryState[], mode
 
     if (file?.pause === 'skip') {
       if (!summaries.has(wanted!)) busy.push(`${name} is not read yet`);
+      const limit = summaries.limitOf(wanted!);
+      if (limit !== undefined) blockers.push(`the objects of a skipped file are unknown: ${limit}`);
       return { ...facts, state: 'skipped', skipped: summary?.objects ?? [] };
     }
 

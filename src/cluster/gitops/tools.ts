@@ -2,7 +2,9 @@
 
 import { secretsIn } from '../../backup/encryption.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
+import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
+import { pacerOf } from '../../machinery/manifests/pacer.ts';
 import { secrets } from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
 import type { Sandbox } from './linux/sandbox.ts';
@@ -18,7 +20,13 @@ export interface Programs {
   kustomizeCommand(directory: string, usesHelm: boolean): string[];
 }
 
-export const toolsOf = ({ sandbox, kustomizeCommand }: Programs, client: Pick<Client, 'get'>, signal: AbortSignal): Tools => ({
+export const toolsOf = (
+  { sandbox, kustomizeCommand }: Programs,
+  client: Pick<Client, 'get'>,
+  clock: Clock,
+  signal: AbortSignal,
+): Tools => ({
+  pacer: pacerOf(clock, signal),
   async kustomize({ directory, files, usesHelm }) {
     const job = {
       commands: [kustomizeCommand(root + directory, usesHelm)],

@@ -92,7 +92,7 @@ function readDocument(text: string, { unquoted = false, locations, isRequest, fi
   };
 }
 
-export { isMap, isScalar, isSeq, type ParsedNode } from 'yaml';
+export { isMap, isScalar, isSeq, LineCounter, type ParsedNode } from 'yaml';
 export { Unquoted, YamlProblem } from './yaml-nodes.ts';
 
 export type YamlComment = Pick<CST.SourceToken, 'offset' | 'source'>;

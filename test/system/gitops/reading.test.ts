@@ -18,6 +18,7 @@ import { toolsOf } from '../../../src/cluster/gitops/tools.ts';
 import { errorCode, errorMessage } from '../../../src/lib/errors.ts';
 import { trustSystemCas } from '../../../src/lib/net/system-trust.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
+import { pacerOf } from '../../../src/machinery/manifests/pacer.ts';
 import { manifestsIn } from '../../../src/machinery/manifests/reading.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
@@ -32,7 +33,7 @@ test.after(() => rmSync(scratch, { recursive: true }));
 
 async function read(tree: Tree, path = '', keys = [otherKey.secret, key.secret]) {
   const files = filesOf(new Map(Object.entries(tree).map(([name, content]) => [name, Buffer.from(content)])));
-  const tools = { ...toolsOf(linuxGitops(systemClock), undefined as never, signal), ageKeys: async () => keys };
+  const tools = { ...toolsOf(linuxGitops(systemClock), undefined as never, systemClock, signal), ageKeys: async () => keys };
   return (await contentsAt(files, path, tools)).manifests.map(({ object }) => object as typeof object & Record<string, unknown>);
 }
 
@@ -238,7 +239,12 @@ test('kustomize gets env files, binary files and patches decrypted', async () =>
   assert.equal(await read({ ...rest, ...hidden }), await read({ ...rest, ...plain }));
   assert.match(await refusal(read({ ...rest, ...hidden }, '', [])), 'kubectl create secret generic sops-age');
   const changed = hidden['a.env']!.replace(/^A=.*\n/m, '');
-  assert.match(await refusal(new Sops(async () => [key.secret]).decrypted(Buffer.from(changed), 'a.env')), 'MAC mismatch');
+  assert.match(
+    await refusal(
+      new Sops({ ageKeys: async () => [key.secret], pacer: pacerOf(systemClock) }).decrypted(Buffer.from(changed), 'a.env'),
+    ),
+    'MAC mismatch',
+  );
 });
 
 test('a SOPS file that was changed or has no key is refused, and no error shows a value', async () => {

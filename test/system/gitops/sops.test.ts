@@ -9,6 +9,7 @@ import { parseAllDocuments } from 'yaml';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { Sops } from '../../../src/cluster/gitops/manifests/sops/index.ts';
 import { ifManifestError } from '../../../src/cluster/gitops/manifests/source-tree.ts';
+import { inlinePacer } from '../../support/inline-pacer.ts';
 import { test } from '../../support/uvu.ts';
 import { encrypted, installPrograms, writeTree } from './programs.ts';
 
@@ -16,7 +17,7 @@ const seed = Number(process.env.SOPS_SEED ?? 1);
 const numRuns = Number(process.env.SOPS_FILES ?? 15);
 const scratch = mkdtempSync(join(tmpdir(), 'kontiki-sops-'));
 const key = await newRecoveryKey();
-const ours = new Sops(async () => [key.secret]);
+const ours = new Sops({ ageKeys: async () => [key.secret], pacer: inlinePacer });
 await installPrograms();
 test.after(() => rmSync(scratch, { recursive: true }));
 

@@ -11,7 +11,7 @@ export interface Referenced {
   /** The values files, lowest precedence first. */
   values: readonly string[];
   /** What no message may show. */
-  secretTexts(): string[];
+  secretTexts(): Promise<string[]>;
   /** The data of `authSecret`. */
   auth: Readonly<Record<string, string>>;
   dockerConfig: string | undefined;

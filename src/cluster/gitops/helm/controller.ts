@@ -123,7 +123,7 @@ export class HelmController extends Reconciler {
           (config.failurePolicy ?? chart.spec?.failurePolicy) === 'abort' &&
           (await release.history())[0]?.revision !== history[0]?.revision;
         // Users who may not read Secrets can read Events.
-        const message = redacted(errorMessage(error), referenced.secretTexts());
+        const message = redacted(errorMessage(error), await referenced.secretTexts());
         if (!isAborted) throw new NodeError('ProgramFailed', message);
         return this.#report(chart, 'Aborted', message, configHash, signal);
       }

@@ -3,11 +3,14 @@ import { errorCode } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { destroy } from '../../../lib/removal.ts';
+import type { Clock } from '../../../lib/time/clock.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { EventRecorder } from '../../../machinery/client/events.ts';
 import { type HelmChart, helmCharts, targetNamespaceOf } from '../../../machinery/helm/helm-charts.ts';
-import { manifestObjects } from '../../../machinery/helm/helm-releases.ts';
+import { withRecordedObjects } from '../../../machinery/helm/recorded-objects.ts';
+import { manifestOutliner, type Outline, outlinesIn, resourcePolicy } from '../../../machinery/helm/release-outlines.ts';
 import type { KubeObject } from '../../../machinery/kinds/types.ts';
+import { type Pacer, pacerOf } from '../../../machinery/manifests/pacer.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { persistentVolumeClaims } from '../../../machinery/resources/resources.ts';
 import { ifFound, isReason } from '../../../machinery/values/status.ts';
@@ -16,7 +19,7 @@ import type { Sandbox } from '../linux/sandbox.ts';
 import { chartJob, type Referenced, uninstallJob } from './commands.ts';
 import { isManaged, isSameRelease, remainingBeside } from './ownership.ts';
 import { referencesOf } from './references.ts';
-import { kindOf, liveObjects, recordedObjects, resourcePolicy, storedCharts } from './release-objects.ts';
+import { kindOf, liveObjects, recordedObjects, storedCharts } from './release-objects.ts';
 import {
   forgetObjects,
   historyOf,
@@ -41,6 +44,7 @@ export interface HelmContext {
   /** Returns an administrator's kubeconfig for this node's API server. */
   kubeconfig(): Promise<string>;
   events: Pick<EventRecorder, 'record'>;
+  clock: Clock;
   logger: Logger;
 }
 
@@ -53,11 +57,13 @@ export class ReleaseOperations {
   readonly #context: HelmContext;
   readonly #chart: HelmChart;
   readonly #signal: AbortSignal;
+  readonly #pacer: Pacer;
 
   constructor(context: HelmContext, chart: HelmChart, signal: AbortSignal) {
     this.#context = context;
     this.#chart = chart;
     this.#signal = signal;
+    this.#pacer = pacerOf(context.clock, signal);
   }
 
   /** The latest revision first. */
@@ -70,7 +76,7 @@ export class ReleaseOperations {
     const chart = this.#chart;
     const [latest] = history;
     requireTrustedRecords(chart, history);
-    if (latest?.isInterrupted) await markFailed(client, chart, latest, this.#signal);
+    if (latest?.isInterrupted) await markFailed(client, chart, latest, this.#pacer, this.#signal);
 
     const verb = isFailedInstall(history) ? 'install' : 'upgrade';
     const job = chartJob(verb, chart, referenced, await kubeconfig(), nextLabels(chart, latest));
@@ -102,7 +108,8 @@ export class ReleaseOperations {
     for (const one of shared) await this.#handOver(one);
     // An uninstall ignores the resource policy of live objects.
     const isShared = (object: KubeObject) => shared.some(({ live }) => describes(chart, object, live));
-    if (shared.length > 0) await forgetObjects(client, chart, latest, isShared, this.#signal);
+    const kept = shared.length > 0 ? (await this.#recorded(chart, [latest])).filter(isShared) : [];
+    if (shared.length > 0) await forgetObjects(client, chart, latest, kept, this.#pacer, this.#signal);
 
     const job = uninstallJob(chart, await kubeconfig());
     const reason = { type: 'object-deleted', kind: helmCharts.kind, name: `${namespace}/${name}` } as const;
@@ -119,7 +126,7 @@ export class ReleaseOperations {
     try {
       await run();
     } finally {
-      const objects = shared.length > 0 ? recordedObjects(chart, await this.history()) : [];
+      const objects = shared.length > 0 ? await this.#recorded(chart, await this.history()) : [];
       for (const one of shared) {
         const own = objects.find((object) => describes(chart, object, one.live));
         const policy = own?.metadata.annotations?.[resourcePolicy] ?? null;
@@ -140,21 +147,29 @@ export class ReleaseOperations {
   async #shared(history: readonly Release[]): Promise<Shared[]> {
     const { store, kinds } = this.#context;
     const chart = this.#chart;
-    const data = liveObjects(store, kinds(), chart, recordedObjects(chart, history).filter(takesData));
+    const own = await this.#recorded(chart, history);
+    const data = liveObjects(store, kinds(), chart, own.filter(takesData));
     if (data.length === 0) return [];
 
     const others: Wants[] = [];
     for (const other of remainingBeside(chart, storedCharts(store))) others.push(await this.#wantsOf(other));
-    return data.flatMap((live) => {
+    const shared: Shared[] = [];
+    for (const live of data) {
+      await this.#pacer.pause();
       const by = others.find((wants) => declares(wants, live)) ?? others.find((wants) => needs(wants, live));
-      return by ? { live, by } : [];
-    });
+      if (by) shared.push({ live, by });
+    }
+    return shared;
+  }
+
+  #recorded(chart: HelmChart, history: readonly Release[]): Promise<Outline[]> {
+    return withRecordedObjects((recorded) => recordedObjects(chart, history, recorded), this.#signal);
   }
 
   /** A chart that waits for one of our objects has no record of it, so it is rendered. */
   async #wantsOf(chart: HelmChart): Promise<Wants> {
     const { client, sandbox, kubeconfig } = this.#context;
-    const objects = recordedObjects(chart, await historyOf(client, chart, this.#signal));
+    const objects = await this.#recorded(chart, await historyOf(client, chart, this.#signal));
     if (!isManaged(chart)) return { chart, objects, isComplete: true };
 
     try {
@@ -164,7 +179,8 @@ export class ReleaseOperations {
         return { chart, objects, isComplete: true };
 
       const rendered = await sandbox(chartJob('template', chart, referenced, await kubeconfig()), this.#signal);
-      return { chart, objects: [...objects, ...manifestObjects(rendered.toString())], isComplete: true };
+      const outlines = await this.#pacer.run(manifestOutliner, { text: rendered.toString() });
+      return { chart, objects: [...objects, ...outlinesIn(outlines, `the HelmChart ${chart.metadata.name}`)!], isComplete: true };
     } catch (error) {
       // That chart's own status shows the error.
       const isBroken =

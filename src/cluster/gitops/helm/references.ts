@@ -1,7 +1,8 @@
 /** Reads the HelmChartConfig, Secrets and ConfigMap of a HelmChart. */
 
 import { NodeError } from '../../../lib/node-error.ts';
-import { readYaml, YamlProblem } from '../../../machinery/bodies/yaml-text.ts';
+import { readYamlAside } from '../../../machinery/bodies/yaml-aside.ts';
+import { YamlProblem } from '../../../machinery/bodies/yaml-text.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { type HelmChart, type HelmValues, helmChartConfigs } from '../../../machinery/helm/helm-charts.ts';
 import { configMaps, secrets } from '../../../machinery/resources/resources.ts';
@@ -9,21 +10,29 @@ import { ifFound } from '../../../machinery/values/status.ts';
 import { hashOf } from '../saved-files.ts';
 import { credentialsIn, type Referenced } from './commands.ts';
 
-function scalarsOf(value: unknown): string[] {
-  if (value === null || typeof value === 'boolean') return [];
-  return typeof value === 'object' ? Object.values(value).flatMap(scalarsOf) : [String(value)];
+/** Of all values from Secrets. With more, the HelmChart fails. */
+const secretBytesMax = 8 << 20;
+
+function addScalars(value: unknown, found: Set<string>): void {
+  if (value === null || typeof value === 'boolean') return;
+  if (typeof value === 'object') for (const member of Object.values(value)) addScalars(member, found);
+  else found.add(String(value));
 }
 
-/** The values of a YAML text. If we cannot read all of it, every word counts as one. */
-function scalarsIn(text: string): string[] {
-  const words = text.split(/[\s"']+/);
-  try {
-    const { value, more } = readYaml(text);
-    return [...scalarsOf(value), ...(more ? words : [])];
-  } catch (error) {
-    if (error instanceof YamlProblem) return words;
-    throw error;
+/** The values of YAML texts. If we cannot read all of one, every word counts as a value. */
+async function scalarsIn(texts: readonly string[], signal: AbortSignal): Promise<Set<string>> {
+  const found = new Set<string>();
+  for (const text of new Set(texts)) {
+    try {
+      const { value, more } = await readYamlAside(text, {}, signal);
+      addScalars(value, found);
+      if (!more) continue;
+    } catch (error) {
+      if (!(error instanceof YamlProblem)) throw error;
+    }
+    addScalars(text.split(/[\s"']+/), found);
   }
+  return found;
 }
 
 /** Rejects if something is missing. */
@@ -37,6 +46,7 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
   const values: string[] = [];
   const secretValues: string[] = [];
   const watched: string[] = [];
+  let secretBytes = 0;
   for (const { valuesContent, values: structured, valuesSecrets = [] } of [spec, config] as HelmValues[]) {
     values.push(valuesContent ?? '', JSON.stringify(structured ?? {}));
     for (const { name, keys = [], ignoreUpdates } of valuesSecrets.filter((one) => one.keys?.length)) {
@@ -44,6 +54,9 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
       for (const key of keys) {
         const text = data?.[key];
         if (text === undefined && !ignoreUpdates) throw new NodeError('InvalidConfig', `the Secret ${name} has no key ${key}`);
+        secretBytes += text?.length ?? 0;
+        if (secretBytes > secretBytesMax)
+          throw new NodeError('InvalidConfig', `its valuesSecrets have more than ${secretBytesMax >> 20} MiB: name fewer keys`);
         values.push(text ?? '');
         secretValues.push(text ?? '');
         if (!ignoreUpdates) watched.push(text ?? '');
@@ -55,7 +68,7 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
   return {
     config,
     values,
-    secretTexts: () => [...secretValues.flatMap(scalarsIn), ...[spec.repo, spec.chart].flatMap(credentialsIn)],
+    secretTexts: async () => [...(await scalarsIn(secretValues, signal)), ...[spec.repo, spec.chart].flatMap(credentialsIn)],
     auth: await secret(spec.authSecret?.name),
     dockerConfig: (await secret(spec.dockerRegistrySecret?.name))['.dockerconfigjson'],
     caCertificates: [spec.repoCA ?? '', ...Object.values(cas)].filter(Boolean),

@@ -4,7 +4,9 @@ import { storedList } from '../../../api/objects/lookups.ts';
 import { outlineOf } from '../../../api/objects/outlines.ts';
 import { keyOf, objectOf } from '../../../api/objects/stored-objects.ts';
 import { type HelmChart, helmCharts, helmGroup, releaseNameOf, targetNamespaceOf } from '../../../machinery/helm/helm-charts.ts';
-import { decodeRelease, manifestObjects, releaseStorageOf } from '../../../machinery/helm/helm-releases.ts';
+import { releaseStorageOf } from '../../../machinery/helm/helm-releases.ts';
+import type { RecordedObjects } from '../../../machinery/helm/recorded-objects.ts';
+import { type Outline, resourcePolicy } from '../../../machinery/helm/release-outlines.ts';
 import type { KubeObject } from '../../../machinery/kinds/types.ts';
 import { groupOf, type KindDefinition } from '../../../machinery/resources/kind.ts';
 import type { StoreReader } from '../../../store/types.ts';
@@ -12,8 +14,6 @@ import { objectName } from '../protection.ts';
 import { isManaged, isSameRelease } from './ownership.ts';
 import { historyFrom, type Release } from './releases.ts';
 import { needs, takesData } from './shared-data.ts';
-
-export const resourcePolicy = 'helm.sh/resource-policy';
 
 export const storedCharts = (store: StoreReader): HelmChart[] => storedList(store, `${helmGroup}/${helmCharts.resource}`);
 
@@ -37,10 +37,10 @@ export function liveObjects(
 }
 
 /** The objects of the latest revision and of the deployed one, which differ after a failure. */
-export const recordedObjects = (chart: HelmChart, history: readonly Release[]): KubeObject[] =>
+export const recordedObjects = (chart: HelmChart, history: readonly Release[], recorded: RecordedObjects): Outline[] =>
   history
     .filter(({ status }, index) => index === 0 || status === 'deployed')
-    .flatMap(({ stored }) => manifestObjects(decodeRelease(chart, stored)?.manifest ?? ''));
+    .flatMap(({ stored }) => recorded.of(chart, stored) ?? []);
 
 function storedHistory(store: StoreReader, chart: HelmChart): Release[] {
   const { records } = store.list(`/registry/core/${releaseStorageOf(chart).resource}/${targetNamespaceOf(chart)}/`);
@@ -57,18 +57,21 @@ export function uninstalledWith(
   kinds: readonly KindDefinition[],
   chart: HelmChart,
   remaining: readonly HelmChart[],
+  recorded: RecordedObjects,
 ): KubeObject[] {
   const [latest] = storedHistory(store, chart);
   if (!latest || latest.owner !== chart.metadata.uid || !isManaged(chart)) return [];
   if (remaining.some((other) => isSameRelease(other, chart))) return [];
 
-  const objects = recordedObjects(chart, [latest]).filter(({ metadata }) => metadata.annotations?.[resourcePolicy] !== 'keep');
+  const objects = recordedObjects(chart, [latest], recorded).filter(
+    ({ metadata }) => metadata.annotations?.[resourcePolicy] !== 'keep',
+  );
   const live = liveObjects(store, kinds, chart, objects);
   if (!live.some(takesData)) return live;
 
   const others = remaining.map((one) => ({
     chart: one,
-    objects: recordedObjects(one, storedHistory(store, one)),
+    objects: recordedObjects(one, storedHistory(store, one), recorded),
     isComplete: true,
   }));
   return live.filter((one) => !takesData(one) || !others.some((wants) => needs(wants, one)));

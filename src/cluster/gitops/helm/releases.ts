@@ -1,18 +1,11 @@
 /** Reads and repairs Helm's records of a release. */
-import { stringify } from 'yaml';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import { type HelmChart, targetNamespaceOf, untrustedWriter } from '../../../machinery/helm/helm-charts.ts';
-import {
-  decodeRelease,
-  encodeRelease,
-  manifestDocuments,
-  manifestObjects,
-  type ReleaseContent,
-  type ReleaseRecord,
-  releaseStorageOf,
-} from '../../../machinery/helm/helm-releases.ts';
+import { packedRelease, type ReleaseRecord, releaseStorageOf, storedRelease } from '../../../machinery/helm/helm-releases.ts';
+import { manifestKey, type ReleaseEdit, releaseEditor } from '../../../machinery/helm/release-edits.ts';
 import type { KubeObject } from '../../../machinery/kinds/types.ts';
+import type { Pacer } from '../../../machinery/manifests/pacer.ts';
 import { ifFound } from '../../../machinery/values/status.ts';
 
 const ownerLabel = 'kontiki.io/helm-chart';
@@ -71,17 +64,24 @@ export function requireTrustedRecords(chart: HelmChart, history: readonly Releas
   }
 }
 
-function contentOf(chart: HelmChart, stored: ReleaseRecord): ReleaseContent {
-  const content = decodeRelease(chart, stored);
-  if (!content) throw new NodeError('InvalidConfig', `the release record ${stored.metadata.name} is damaged: delete it`);
-  return content;
+/** The new value of `data.release`. */
+async function editedRelease(chart: HelmChart, { stored }: Release, edit: ReleaseEdit, pacer: Pacer): Promise<string> {
+  const packed = await pacer.run(releaseEditor, { ...edit, text: packedRelease(chart, stored) });
+  if (packed === undefined)
+    throw new NodeError('InvalidConfig', `the release record ${stored.metadata.name} is damaged: delete it`);
+  return storedRelease(chart, packed);
 }
 
 /** An install or upgrade can follow a failed revision. Helm has no command for this. */
-export async function markFailed(client: Client, chart: HelmChart, { stored }: Release, signal: AbortSignal): Promise<void> {
-  const content = contentOf(chart, stored);
-  const release = encodeRelease(chart, { ...content, info: { ...content.info, status: 'failed', description: 'Interrupted' } });
-  const { name, namespace, resourceVersion } = stored.metadata;
+export async function markFailed(
+  client: Client,
+  chart: HelmChart,
+  latest: Release,
+  pacer: Pacer,
+  signal: AbortSignal,
+): Promise<void> {
+  const release = await editedRelease(chart, latest, { info: { status: 'failed', description: 'Interrupted' } }, pacer);
+  const { name, namespace, resourceVersion } = latest.stored.metadata;
   const patch = { metadata: { resourceVersion, labels: { status: 'failed' } }, data: { release } };
   await client.patch(releaseStorageOf(chart), name, 'merge', patch, { namespace, signal });
 }
@@ -90,20 +90,13 @@ export async function markFailed(client: Client, chart: HelmChart, { stored }: R
 export async function forgetObjects(
   client: Client,
   chart: HelmChart,
-  { stored }: Release,
-  isForgotten: (object: KubeObject) => boolean,
+  latest: Release,
+  objects: readonly KubeObject[],
+  pacer: Pacer,
   signal: AbortSignal,
 ): Promise<void> {
-  const content = contentOf(chart, stored);
-  const documents = manifestDocuments(content.manifest ?? '').flatMap((text) => {
-    const objects = manifestObjects(text);
-    if (!objects.some(isForgotten)) return text;
-    // The document may be a List.
-    return objects.filter((object) => !isForgotten(object)).map((object) => `---\n${stringify(object, { version: '1.1' })}`);
-  });
-
-  const { name, namespace, resourceVersion } = stored.metadata;
-  const release = encodeRelease(chart, { ...content, manifest: documents.join('') });
+  const release = await editedRelease(chart, latest, { forgotten: new Set(objects.map(manifestKey)) }, pacer);
+  const { name, namespace, resourceVersion } = latest.stored.metadata;
   const patch = { metadata: { resourceVersion }, data: { release } };
   await client.patch(releaseStorageOf(chart), name, 'merge', patch, { namespace, signal });
 }

@@ -1,12 +1,13 @@
 /** Finds the PVCs and other data of a release that another HelmChart wants. Pure. */
-import { isObject } from '../../../lib/collections/json.ts';
+
 import { type HelmChart, targetNamespaceOf } from '../../../machinery/helm/helm-charts.ts';
+import type { Outline } from '../../../machinery/helm/release-outlines.ts';
 import type { KubeObject } from '../../../machinery/kinds/types.ts';
 import { deletesClaims, holdsData, isClaimOf, typeOf } from '../protection.ts';
 
 export interface Wants {
   chart: HelmChart;
-  objects: readonly KubeObject[];
+  objects: readonly Outline[];
   /** False if the chart cannot be rendered. It may then want anything in its target namespace. */
   isComplete: boolean;
 }
@@ -29,12 +30,12 @@ export function needs(wants: Wants, live: KubeObject): boolean {
   const { namespace, name } = live.metadata;
   if (declares(wants, live) || (!isComplete && namespace === targetNamespaceOf(chart))) return true;
 
-  const mounted = objects.filter((one) => namespaceOf(one, chart) === namespace).flatMap((one) => valuesOf('claimName', one));
+  const mounted = objects.filter((one) => namespaceOf(one, chart) === namespace).flatMap(({ uses }) => uses.claimName);
   switch (typeOf(live)) {
     case 'Namespace':
       return name === targetNamespaceOf(chart) || [chart, ...objects].some(({ metadata }) => metadata.namespace === name);
     case 'PersistentVolume':
-      return valuesOf('volumeName', objects).includes(name);
+      return objects.some(({ uses }) => uses.volumeName.includes(name));
     case 'PersistentVolumeClaim': {
       const placed = objects.map((one) => ({ ...one, metadata: { ...one.metadata, namespace: namespaceOf(one, chart) } }));
       return mounted.includes(name) || placed.some((set) => isClaimOf(live, set));
@@ -42,12 +43,4 @@ export function needs(wants: Wants, live: KubeObject): boolean {
     default:
       return mounted.some((claim) => isClaimOf({ ...live, metadata: { namespace, name: claim } }, live));
   }
-}
-
-/** Searches at any depth, since custom resources have pod templates too. */
-function valuesOf(field: string, value: unknown): string[] {
-  if (!isObject(value) && !Array.isArray(value)) return [];
-  return Object.entries(value).flatMap(([key, member]) =>
-    key === field && typeof member === 'string' ? member : valuesOf(field, member),
-  );
 }

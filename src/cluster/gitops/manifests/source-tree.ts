@@ -1,8 +1,10 @@
 /** Reads a source: a single file, or a directory with its kustomization or else all manifests below it. */
 
 import { decodeText } from '../../../lib/text/text-encoding.ts';
-import { ManifestError } from '../../../machinery/errors.ts';
-import { isChartPart, isManifestFile, isOtherFile, type Manifest, manifestsIn } from '../../../machinery/manifests/reading.ts';
+import { ManifestError, ManifestLimitError } from '../../../machinery/errors.ts';
+import { ManifestReader } from '../../../machinery/manifests/manifest-reader.ts';
+import type { Pacer } from '../../../machinery/manifests/pacer.ts';
+import { isChartPart, isManifestFile, type Manifest, manifestText } from '../../../machinery/manifests/reading.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { type Files, filesBelow } from './files.ts';
 import { inputsOf, kustomizationIn } from './kustomization.ts';
@@ -34,6 +36,7 @@ export interface Contents {
 
 /** The external dependencies of reading a source. */
 export interface Tools {
+  pacer: Pacer;
   /** Returns the output of `kustomize build`, or why it has failed. */
   kustomize(build: {
     directory: string;
@@ -43,6 +46,8 @@ export interface Tools {
   ageKeys(): Promise<readonly string[]>;
 }
 
+/** An inventory has a limited size. A source with more is refused. */
+export const objectsMax = 2_000;
 const failureLengthMax = 1_000;
 
 /** A `catch` handler that rethrows all other errors. */
@@ -52,13 +57,22 @@ export function ifManifestError(error: unknown): ManifestError {
 }
 
 /** Reads the file or directory at `path`. Names below it that begin with a dot are ignored. Throws ManifestError. */
-export async function contentsAt(files: Files, path: string, tools: Tools): Promise<Contents> {
-  const reader = new Reader(files, tools);
+export async function contentsAt(
+  files: Files,
+  path: string,
+  tools: Tools,
+  manifests = new ManifestReader(tools.pacer, objectsMax),
+): Promise<Contents> {
+  const reader = new Reader(files, tools, manifests);
   const { contents } = reader;
   try {
     await (files.list(path) || !files.read(path) ? reader.directory(path) : reader.file(path));
-    for (const manifest of contents.manifests) refuseCiphertext(manifest);
+    for (const manifest of contents.manifests) {
+      await tools.pacer.pause();
+      refuseCiphertext(manifest);
+    }
   } catch (error) {
+    if (error instanceof ManifestLimitError) throw error;
     const { location, why } = ifManifestError(error);
     throw new ManifestError(location, redacted(why, contents.secrets).slice(0, failureLengthMax));
   }
@@ -69,12 +83,14 @@ class Reader {
   readonly contents: Contents;
   readonly #files: Files;
   readonly #tools: Tools;
+  readonly #reader: ManifestReader;
   readonly #sops: Sops;
 
-  constructor(files: Files, tools: Tools) {
+  constructor(files: Files, tools: Tools, reader: ManifestReader) {
     this.#files = files;
     this.#tools = tools;
-    this.#sops = new Sops(tools.ageKeys);
+    this.#reader = reader;
+    this.#sops = new Sops(tools);
     const { secrets } = this.#sops;
     const none = { manifests: [], unread: [], suspects: [], skipped: [], ignored: [] };
     this.contents = { ...none, hasUnknownSkipped: false, isBuilt: false, secrets };
@@ -86,18 +102,19 @@ class Reader {
     if (!names) throw new ManifestError({ file: directory || 'the root directory' }, 'no such directory');
     const kustomization = kustomizationIn(files, directory);
     if (kustomization !== undefined) return this.#build(directory, kustomization);
-    for (const name of names.toSorted()) {
+    for (const name of [...names].sort()) {
+      await this.#tools.pacer.pause();
       const path = directory === '' ? name : `${directory}/${name}`;
       const isHidden = name.startsWith('.');
       const gap = files.gap(path);
       if ((isHidden || !isManifestFile(name)) && looksLikeManifest(files.read(path)))
         contents.suspects.push({ file: path, doubt: 'renamed' });
       if (isHidden || isChartPart(name, names)) {
-        contents.ignored = contents.ignored.concat(filesBelow(files, path).filter(isManifestFile));
+        for (const file of filesBelow(files, path).filter(isManifestFile)) contents.ignored.push(file);
         if (!isHidden) contents.suspects.push({ file: path, doubt: 'not-manifest' });
       } else if (files.list(path)) await this.directory(path);
-      else if (names.includes(`${name}.skip`)) {
-        if (isManifestFile(name)) this.#skipped(path);
+      else if (names.has(`${name}.skip`)) {
+        if (isManifestFile(name)) await this.#skipped(path);
       } else if (gap) {
         if (gap.mayBeDirectory || isManifestFile(name)) contents.unread.push(`${path} ${gap.why}`);
       } else if (isManifestFile(name)) await this.file(path);
@@ -107,39 +124,59 @@ class Reader {
   async file(path: string): Promise<void> {
     const { contents } = this;
     const content = this.#files.read(path)!;
-    if (isOtherFile(content)) {
+    const text = manifestText(content, path);
+    if (await this.#reader.isOtherFile(text, path)) {
       contents.ignored.push(path);
       contents.suspects.push({ file: path, doubt: 'not-manifest' });
       return;
     }
-    contents.suspects.push(...damageIn(content, path));
-    contents.manifests = contents.manifests.concat(manifestsIn(await this.#sops.decrypted(content, path, 'text'), path));
+    await this.#checkDamage(text, path);
+    const plain = await this.#sops.decrypted(content, path, 'text');
+    contents.manifests.push(...(await this.#reader.manifests(plain === content ? text : manifestText(plain, path), path)));
   }
 
-  #skipped(path: string): void {
+  async #skipped(path: string): Promise<void> {
     const content = this.#files.read(path);
-    const manifests = content && manifestsIfValid(content, path);
-    this.contents.skipped = this.contents.skipped.concat(manifests ?? []);
-    this.contents.hasUnknownSkipped ||= !manifests;
+    try {
+      if (content) this.contents.skipped.push(...(await this.#reader.skipped(manifestText(content, path), path)));
+      else this.contents.hasUnknownSkipped = true;
+    } catch (error) {
+      ifManifestError(error);
+      this.contents.hasUnknownSkipped = true;
+    }
+  }
+
+  async #checkDamage(text: string, file: string): Promise<void> {
+    const { suspects } = this.contents;
+    // A kustomization also reads files that are not manifests, such as patches. The test for a name spares most of them a parse.
+    if (!/^[ \t]*"?name"?:/m.test(text) && (await this.#reader.isEmpty(text, file)))
+      suspects.push({ file, doubt: 'emptied-file' });
+    // YAML that is cut off within a line is often still valid. JSON is not.
+    else if (!text.endsWith('\n') && !file.endsWith('.json')) suspects.push({ file, doubt: 'truncated' });
   }
 
   async #build(directory: string, file: string): Promise<void> {
     const { contents } = this;
-    const { files: inputs, usesHelm, mistakes } = inputsOf(this.#files, directory);
-    if (mistakes[0]) throw mistakes[0];
+    const { files: inputs, usesHelm, mistake } = await inputsOf(this.#files, directory, this.#tools.pacer);
+    if (mistake) throw mistake;
     const files = new Map<string, Uint8Array>();
     // Not every input is really needed, so these count only if kustomize misses them.
     const withheld: ManifestError[] = [];
     for (const [path, use] of inputs) {
+      await this.#tools.pacer.pause();
       try {
         const content = this.#files.read(path);
         if (!content) throw new ManifestError({ file: path }, `this ${this.#files.gap(path)?.why}`);
-        if (isManifestFile(path)) contents.suspects.push(...damageIn(content, path));
-        const input = use === 'text' ? utf8(content, path) : content;
+        const { text, problem } = decodeText(content);
+        if (problem !== undefined && use === 'text') throw new ManifestError({ file: path }, problem);
+        if (problem === undefined && isManifestFile(path)) await this.#checkDamage(text, path);
+        // Kustomize would read only the first document of a file in UTF-16, or with CR alone as its line ending.
+        const input = use === 'text' ? Buffer.from(text) : content;
         files.set(path, use === 'chart' ? input : await this.#sops.decrypted(input, path, use));
       } catch (error) {
         // Helm would render a chart without the file.
-        if (!(error instanceof ManifestError) || use === 'chart' || path === file) throw error;
+        if (!(error instanceof ManifestError) || error instanceof ManifestLimitError || use === 'chart' || path === file)
+          throw error;
         withheld.push(error);
       }
     }
@@ -150,15 +187,9 @@ class Reader {
     }
     contents.isBuilt = true;
     // Line numbers in the output mean nothing to the user.
-    contents.manifests = contents.manifests.concat(manifestsIn(output, file).map(({ object }) => ({ object, file, line: 1 })));
+    for (const { object } of await this.#reader.manifests(manifestText(output, file), file))
+      contents.manifests.push({ object, file, line: 1 });
   }
-}
-
-/** Kustomize would read only the first document of a file in UTF-16, or with CR alone as its line ending. */
-function utf8(content: Uint8Array, file: string): Uint8Array {
-  const { text, problem } = decodeText(content);
-  if (problem !== undefined) throw new ManifestError({ file }, problem);
-  return Buffer.from(text);
 }
 
 const fluxSign = /^apiVersion: *["']?\w+\.toolkit\.fluxcd\.io\//m;
@@ -170,8 +201,15 @@ const otherTools = [
 ];
 
 /** The message for manifests at `path` that are written for a tool whose kinds the cluster does not serve. */
-export function otherToolProblem(files: Files, path: string, kinds: readonly KindDefinition[]): string | undefined {
-  for (const file of new Set([...filesBelow(files, path), ...inputsOf(files, path).files.keys()].filter(isManifestFile))) {
+export async function otherToolProblem(
+  files: Files,
+  path: string,
+  kinds: readonly KindDefinition[],
+  pacer: Pacer,
+): Promise<string | undefined> {
+  const inputs = await inputsOf(files, path, pacer);
+  for (const file of new Set([...filesBelow(files, path), ...inputs.files.keys()].filter(isManifestFile))) {
+    await pacer.pause();
     const { text } = decodeText(files.read(file) ?? new Uint8Array());
     const tool = otherTools.find(({ sign }) => sign.test(text) && /fluxcd\.io\/|argoproj\.io\//.test(text));
     if (!tool) continue;
@@ -179,22 +217,6 @@ export function otherToolProblem(files: Files, path: string, kinds: readonly Kin
     return `${file}: these manifests are for ${tool.name}; install ${tool.name}, which runs on Kontiki, and let it sync them`;
   }
   return undefined;
-}
-
-function damageIn(content: Uint8Array, file: string): Suspect[] {
-  const { text } = decodeText(content);
-  // The test for a name spares most files a second parse. A kustomization also reads files that are not manifests, such as patches.
-  if (!/^[ \t]*"?name"?:/m.test(text) && manifestsIfValid(content, file)?.length === 0) return [{ file, doubt: 'emptied-file' }];
-  // YAML that is cut off within a line is often still valid. JSON is not.
-  return text.endsWith('\n') || file.endsWith('.json') ? [] : [{ file, doubt: 'truncated' }];
-}
-
-function manifestsIfValid(content: Uint8Array, file: string): Manifest[] | undefined {
-  try {
-    return manifestsIn(content, file);
-  } catch (error) {
-    return void ifManifestError(error);
-  }
 }
 
 const looksLikeManifest = (content: Uint8Array | undefined) =>

@@ -5,6 +5,7 @@ import { mayBeOwned, objectOf, parseOwnership, prefixOf } from '../../../api/obj
 import { SetMap } from '../../../lib/collections/set-map.ts';
 import type { CustomResourceDefinition } from '../../../machinery/custom/definition.ts';
 import { isHelmChart } from '../../../machinery/helm/helm-charts.ts';
+import type { RecordedObjects } from '../../../machinery/helm/recorded-objects.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
@@ -20,8 +21,10 @@ export function cascades(
   store: StoreReader,
   kinds: readonly KindDefinition[],
   sources: readonly SourceFacts[],
+  recorded: RecordedObjects,
 ): (object: KubeObject) => KubeObject[] {
   let owned: SetMap<StoreRecord> | undefined;
+  const dropped = new Set(sources.flatMap((source) => source.dropped.map(keyOf)));
   const below = (prefix: string) => store.list(prefix).records;
 
   function contentOf(object: KubeObject): StoreRecord[] {
@@ -46,12 +49,11 @@ export function cascades(
     if (!isHelmChart(object)) return [];
 
     // A HelmChart that may be pruned too, also with its Namespace, protects nothing.
-    const dropped = new Set(sources.flatMap((source) => source.dropped.map(keyOf)));
     const stays = (chart: KubeObject) => {
       const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: chart.metadata.namespace ?? '' } };
       return ![chart, namespace].some((one) => dropped.has(keyOf(objectName(one))));
     };
-    return uninstalledWith(store, kinds, object, remainingBeside(object, storedCharts(store)).filter(stays));
+    return uninstalledWith(store, kinds, object, remainingBeside(object, storedCharts(store)).filter(stays), recorded);
   }
 
   return (root) => {

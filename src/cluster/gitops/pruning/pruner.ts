@@ -2,6 +2,7 @@
 
 import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
+import { RecordedObjects } from '../../../machinery/helm/recorded-objects.ts';
 import { inOrder } from '../../../machinery/manifests/order.ts';
 import { sameJson } from '../../../machinery/values/same-json.ts';
 import { listed } from '../../../machinery/values/words.ts';
@@ -41,6 +42,7 @@ interface PruneRequest {
 export class Pruner {
   readonly #options: PrunerOptions;
   readonly #settling: Settling;
+  readonly #recorded = new RecordedObjects();
   #nextPlanMs = 0;
   /** Whether the next round should come soon. */
   isUrgent = false;
@@ -63,9 +65,14 @@ export class Pruner {
 
     this.isUrgent = gate.isSettling && survey.sources.some(({ dropped }) => dropped.length > 0);
     const isComplete = gate.blockers.length === 0 && !gate.isSettling;
-    const cascade = cascades(store.local, cluster.kinds(), survey.sources);
+    const cascade = cascades(store.local, cluster.kinds(), survey.sources, this.#recorded);
     const plan = planPruning({ sources: survey.sources, isComplete, live: cluster.live, cascade });
     this.#nextPlanMs = startMs + pauseFactor * (clock.monotonicMs() - startMs);
+    // The sources may change while Helm's records are parsed, so the next round plans again.
+    if (!(await this.#recorded.endRun(signal))) {
+      this.isUrgent = true;
+      return;
+    }
 
     const accepted = request && (await this.#accept(request, planId(plan, survey.clusterId), signal));
     const confirmed = accepted ? waiting(plan) : [];

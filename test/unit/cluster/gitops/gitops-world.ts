@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { manifestLines } from '../../../../src/cli/nodes/manifests-text.ts';
+import type { Cluster } from '../../../../src/cluster/gitops/applying.ts';
 import { pruneHandlers } from '../../../../src/cluster/gitops/calls.ts';
 import type { Commit } from '../../../../src/cluster/gitops/git/commit.ts';
 import { wantedCommit } from '../../../../src/cluster/gitops/git/repositories.ts';
@@ -27,6 +28,7 @@ import type { ManifestsConfig, RepositoryConfig } from '../../../../src/machiner
 import { ifFound } from '../../../../src/machinery/values/status.ts';
 import { memberKey } from '../../../../src/records/cluster-records.ts';
 import type { PruneResult } from '../../../../src/rpc/messages/gitops.ts';
+import { inlinePacer } from '../../../support/inline-pacer.ts';
 import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
 
 const { signal } = new AbortController();
@@ -70,6 +72,8 @@ export interface World extends WholeCluster {
   lines(): string[];
   /** The targets of the leader's removals, from its log. */
   removals: unknown[];
+  /** The texts that the leader has parsed, and the names of the objects that it has tried on a copy of the cluster. */
+  work: { parsed: string[]; tried: string[] };
 }
 
 export function commitOf(files: Record<string, string | Buffer>, gaps: Record<string, Gap> = {}): Commit {
@@ -142,14 +146,32 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   };
   const warnings: unknown[] = [];
   const removals: unknown[] = [];
+  const work: World['work'] = { parsed: [], tried: [] };
+  const openSandbox: Cluster['openSandbox'] = async (until) => {
+    const copy = await api.openSandbox(until);
+    const get = copy.caller.get.bind(copy.caller);
+    // Each trial begins by reading its object.
+    copy.caller.get = (resource, name, options) => {
+      work.tried.push(name);
+      return get(resource, name, options);
+    };
+    return copy;
+  };
   const programs: World['programs'] = { kustomize: async () => ({ failure: 'kustomize is not installed' }) };
   const noSandbox = () => Promise.reject(new NodeError('ProgramFailed', 'no sandbox'));
   const startLeader = () => {
     const directorySync = new ManifestsReconciler({
       store,
-      cluster: clusterOf({ api, store }),
+      cluster: { ...clusterOf({ api, store }), openSandbox },
       tools: (signal) => ({
-        ...toolsOf({ ...linuxGitops(clock), sandbox: noSandbox }, client, signal),
+        ...toolsOf({ ...linuxGitops(clock), sandbox: noSandbox }, client, clock, signal),
+        pacer: {
+          ...inlinePacer,
+          run(parser, request) {
+            work.parsed.push(request.text);
+            return inlinePacer.run(parser, request);
+          },
+        },
         kustomize: (build) => programs.kustomize(build),
       }),
       repositories: { states: () => fetched, now: fetch },
@@ -178,7 +200,7 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
   };
   const world: World = {
     ...cluster,
-    ...{ nodes, settings, programs, remotes, removals, poll },
+    ...{ nodes, settings, programs, remotes, removals, work, poll },
     async settle() {
       await poll();
       await clock.advance(25_000);

@@ -11,6 +11,7 @@ import type { RepositoryState } from '../../../../../src/cluster/gitops/survey.t
 import { silentLogger } from '../../../../../src/lib/logging/logger.ts';
 import { systemClock } from '../../../../../src/lib/time/clock.ts';
 import type { RepositoryConfig } from '../../../../../src/machinery/settings/repositories.ts';
+import { inlinePacer } from '../../../../support/inline-pacer.ts';
 import { test } from '../../../../support/uvu.ts';
 
 const map = (name: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\n`;
@@ -21,6 +22,7 @@ function read(state: RepositoryState | undefined) {
   return contentsAt(files, path, {
     kustomize: async (build) => build.files.get('plain/a.yaml') ?? { failure: 'app/link.yaml: no such file or directory' },
     ageKeys: async () => [],
+    pacer: inlinePacer,
   });
 }
 

@@ -2,6 +2,7 @@
 
 import * as assert from 'uvu/assert';
 import { needs } from '../../../../../src/cluster/gitops/helm/shared-data.ts';
+import { manifestOutliner, outlinesIn } from '../../../../../src/machinery/helm/release-outlines.ts';
 import type { KubeObject } from '../../../../../src/machinery/kinds/types.ts';
 import { test } from '../../../../support/uvu.ts';
 
@@ -14,7 +15,11 @@ const claim = (namespace?: string) => object('PersistentVolumeClaim', 'data-db-0
 const set = (namespace?: string) =>
   object('StatefulSet', 'db', namespace, { volumeClaimTemplates: [{ metadata: { name: 'data' } }] });
 const pod = object('Pod', 'p', undefined, { volumes: [{ persistentVolumeClaim: { claimName: 'data-db-0' } }] });
-const isNeeded = (live: KubeObject, objects: KubeObject[], isComplete = true) => needs({ chart, objects, isComplete }, live);
+
+function isNeeded(live: KubeObject, items: KubeObject[], isComplete = true): boolean {
+  const outlines = manifestOutliner.parse({ text: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
+  return needs({ chart, objects: outlinesIn(outlines, 'a')!, isComplete }, live);
+}
 
 test('a PVC is needed by its name and namespace', () => {
   for (const user of [claim(), pod, set()])
