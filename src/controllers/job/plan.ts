@@ -201,13 +201,20 @@ function planPods(input: JobInput, present: Present, plan: JobPlan): void {
   const byIndex = perIndex ? Map.groupBy(input.pods, (pod) => indexOf(job, pod)) : undefined;
   // An index that backs off keeps its place, so that indexes start in order.
   let places = missing;
-  for (let index = 0; index < (completions ?? 0) && places > 0; index++) {
-    if (taken.has(index) || counts.completed.has(index) || counts.failedIndexes.has(index)) continue;
+  for (let index = firstOpen(counts, 0); index < (completions ?? 0) && places > 0; index = firstOpen(counts, index + 1)) {
+    if (taken.has(index)) continue;
     places--;
     const waitMs = delayMs(input, byIndex?.get(index) ?? []);
     if (waitMs > 0) again(plan, waitMs);
     else plan.create.push({ index, ...(perIndex ? { failures: counts.failures.get(index) ?? 0 } : {}) });
   }
+}
+
+/** The first index from `start` on that has neither succeeded nor failed. */
+function firstOpen({ completed, failedIndexes }: Present['counts'], start: number): number {
+  let index = completed.firstMissingFrom(start);
+  while (failedIndexes.has(index)) index = completed.firstMissingFrom(failedIndexes.firstMissingFrom(index));
+  return index;
 }
 
 /** Returns the indexes with a pod. Deletes duplicates, and pods whose index needs none. */

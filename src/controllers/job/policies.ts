@@ -1,7 +1,7 @@
 /** Decides whether a failed pod fails its index or the whole job, and whether a job has succeeded early. Pure. */
 import type { Job, JobSpec } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
-import { parseIndexes } from '../../machinery/workloads/job-indexes.ts';
+import { IndexSet } from '../../machinery/workloads/job-indexes.ts';
 
 type Rule = NonNullable<JobSpec['podFailurePolicy']>['rules'][number];
 
@@ -40,10 +40,10 @@ function matchOf({ onExitCodes, onPodConditions = [] }: Rule, { metadata, status
 }
 
 /** The message of the success criteria that are met; undefined when none are. */
-export function earlySuccess({ spec }: Job, completed: ReadonlySet<number>): string | undefined {
+export function earlySuccess({ spec }: Job, completed: IndexSet): string | undefined {
   for (const [index, { succeededIndexes, succeededCount }] of (spec?.successPolicy?.rules ?? []).entries()) {
-    const wanted = succeededIndexes == null ? undefined : parseIndexes(succeededIndexes, spec?.completions ?? 0);
-    const done = wanted ? [...wanted].filter((each) => completed.has(each)).length : completed.size;
+    const wanted = succeededIndexes == null ? undefined : new IndexSet(succeededIndexes, spec?.completions ?? 0);
+    const done = wanted ? wanted.countShared(completed) : completed.size;
     if (done >= (succeededCount ?? wanted?.size ?? Number.POSITIVE_INFINITY)) return `Matched rules at index ${index}`;
   }
   return undefined;

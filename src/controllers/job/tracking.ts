@@ -7,7 +7,7 @@
 import type { Job } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import { isConditionTrue } from '../../machinery/objects/conditions.ts';
-import { formatIndexes, parseIndexes } from '../../machinery/workloads/job-indexes.ts';
+import { IndexSet } from '../../machinery/workloads/job-indexes.ts';
 import { isActive, oldestFirst } from '../pod-state.ts';
 import { failuresBefore, hasFailed, indexOf, isIndexed, isTracked } from './pods.ts';
 import { type FailureVerdict, judgeFailure } from './policies.ts';
@@ -24,9 +24,9 @@ export const isEnded = (job: Job) => isConditionTrue(job, 'Complete') || isCondi
 export interface Tally {
   succeeded: number;
   failed: number;
-  completed: Set<number>;
+  completed: IndexSet;
   /** Only for jobs with a limit per index. */
-  failedIndexes: Set<number>;
+  failedIndexes: IndexSet;
   /** The number of failures by index, for the next pod. */
   failures: Map<number, number>;
   /** The reason if a failure ends the whole job. */
@@ -48,9 +48,9 @@ export function tally(job: Job, pods: readonly Pod[]): Tally {
     succeeded: new Set(status.uncountedTerminatedPods?.succeeded),
     failed: new Set(status.uncountedTerminatedPods?.failed),
   };
-  const completed = parseIndexes(status.completedIndexes, end);
-  const storedCompleted = new Set(completed);
-  const failedIndexes = parseIndexes(status.failedIndexes, end);
+  const completed = new IndexSet(status.completedIndexes, end);
+  const storedCompleted = new IndexSet(status.completedIndexes, end);
+  const failedIndexes = new IndexSet(status.failedIndexes, end);
   const tracked = new Map(pods.filter(isTracked).map((pod) => [pod.metadata.uid ?? '', pod]));
   const failures = failuresByIndex(job, pods);
   const isFailing = isConditionTrue(job, 'FailureTarget');
@@ -124,8 +124,8 @@ export function tally(job: Job, pods: readonly Pod[]): Tally {
     fields: {
       succeeded,
       failed,
-      ...(indexed ? { completedIndexes: formatIndexes(completed) } : {}),
-      ...(perIndex === undefined ? {} : { failedIndexes: formatIndexes(failedIndexes) }),
+      ...(indexed ? { completedIndexes: completed.toString() } : {}),
+      ...(perIndex === undefined ? {} : { failedIndexes: failedIndexes.toString() }),
       uncountedTerminatedPods: waiting
         ? {
             ...(next.succeeded.length ? { succeeded: next.succeeded } : {}),

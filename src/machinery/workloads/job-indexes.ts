@@ -1,4 +1,5 @@
 /** Index lists such as `1,3-5` for the pods of an indexed Job. Source: API reference, "JobStatus v1 batch". Pure. */
+import { firstPosition } from '../../lib/collections/binary-search.ts';
 
 interface Interval {
   first: number;
@@ -32,27 +33,71 @@ export function firstShared(one: string, other: string, completions: number): nu
   return undefined;
 }
 
-/** Indexes from `end` on are ignored, since a Job can shrink. */
-export function parseIndexes(text: string | undefined, end: number): Set<number> {
-  const indexes = new Set<number>();
-  for (const { first, last } of validIntervals(text ?? '', Number.POSITIVE_INFINITY)) {
-    for (let index = first; index <= last && index < end; index++) indexes.add(index);
-  }
-  return indexes;
-}
+/** A set of indexes as intervals, since a short text can name billions. */
+export class IndexSet {
+  /** Sorted. They neither overlap nor touch. */
+  readonly #intervals: Interval[] = [];
+  #size = 0;
 
-export function formatIndexes(indexes: ReadonlySet<number>): string {
-  const sorted = [...indexes].sort((a, b) => a - b);
-  const parts: string[] = [];
-  for (let start = 0; start < sorted.length; ) {
-    let end = start;
-    while (sorted[end + 1] === (sorted[end] as number) + 1) end++;
-    // Two adjacent numbers are written as `1,2` and not as a range, as in Kubernetes.
-    const [first, last] = [sorted[start], sorted[end]];
-    parts.push(end === start ? `${first}` : end === start + 1 ? `${first},${last}` : `${first}-${last}`);
-    start = end + 1;
+  /** Indexes from `end` on are ignored, since a Job can shrink. */
+  constructor(text: string | undefined, end: number) {
+    const intervals = validIntervals(text ?? '', Number.POSITIVE_INFINITY).filter(({ first }) => first < end);
+    for (const { first, last } of intervals.sort((a, b) => a.first - b.first)) {
+      const previous = this.#intervals.at(-1);
+      const kept = Math.min(last, end - 1);
+      if (previous && first <= previous.last + 1) previous.last = Math.max(previous.last, kept);
+      else this.#intervals.push({ first, last: kept });
+    }
+    for (const { first, last } of this.#intervals) this.#size += last - first + 1;
   }
-  return parts.join();
+
+  get size(): number {
+    return this.#size;
+  }
+
+  has(index: number): boolean {
+    return this.firstMissingFrom(index) !== index;
+  }
+
+  firstMissingFrom(index: number): number {
+    const interval = this.#intervals[this.#positionOf(index)];
+    return interval && interval.first <= index ? interval.last + 1 : index;
+  }
+
+  add(index: number): void {
+    if (this.has(index)) return;
+
+    const at = this.#positionOf(index);
+    const [before, after] = [this.#intervals[at - 1], this.#intervals[at]];
+    const touching = [before?.last === index - 1 && before, after?.first === index + 1 && after] as const;
+    const joined = { first: touching[0] ? touching[0].first : index, last: touching[1] ? touching[1].last : index };
+    this.#intervals.splice(touching[0] ? at - 1 : at, touching.filter(Boolean).length, joined);
+    this.#size++;
+  }
+
+  /** The number of indexes that both sets have. */
+  countShared(other: IndexSet): number {
+    let count = 0;
+    for (const { first, last } of this.#intervals) {
+      for (let at = other.#positionOf(first); (other.#intervals[at]?.first ?? Infinity) <= last; at++) {
+        const theirs = other.#intervals[at]!;
+        count += Math.min(last, theirs.last) - Math.max(first, theirs.first) + 1;
+      }
+    }
+    return count;
+  }
+
+  toString(): string {
+    // Two adjacent numbers are written as `1,2` and not as a range, as in Kubernetes.
+    return this.#intervals
+      .map(({ first, last }) => (first === last ? first : `${first}${last === first + 1 ? ',' : '-'}${last}`))
+      .join();
+  }
+
+  /** The position of the first interval that does not end before the index. */
+  #positionOf(index: number): number {
+    return firstPosition(this.#intervals, ({ last }) => last >= index);
+  }
 }
 
 function validIntervals(text: string, completions: number): Interval[] {

@@ -4,11 +4,12 @@ import * as assert from 'uvu/assert';
 import { validateJobStatus } from '../../../../src/api/kinds/workloads/job-status.ts';
 import { planJob } from '../../../../src/controllers/job/plan.ts';
 import { podOf } from '../../../../src/controllers/job/pods.ts';
+import { earlySuccess } from '../../../../src/controllers/job/policies.ts';
 import type { Job, JobSpec } from '../../../../src/machinery/kinds/kind-types.ts';
 import type { Pod } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { conflict, serviceUnavailable } from '../../../../src/machinery/values/status.ts';
-import { formatIndexes, parseIndexes } from '../../../../src/machinery/workloads/job-indexes.ts';
+import { IndexSet } from '../../../../src/machinery/workloads/job-indexes.ts';
 import { test } from '../../../support/uvu.ts';
 import { Cluster } from '../cluster.ts';
 
@@ -51,8 +52,26 @@ const condition = (cluster: Cluster, type: string) => {
 const indexOf = ({ metadata }: Pod) => Number(metadata.annotations?.['batch.kubernetes.io/job-completion-index']);
 
 test('sets of indexes are read and written as Kubernetes does it', () => {
-  for (const text of ['', '0', '0,1', '1,3-5,7', '0-9']) assert.is(formatIndexes(parseIndexes(text, 10)), text);
-  assert.is(formatIndexes(parseIndexes('1-9', 4)), '1-3');
+  for (const text of ['', '0', '0,1', '1,3-5,7', '0-9']) assert.is(String(new IndexSet(text, 10)), text);
+  assert.is(String(new IndexSet('1-9', 4)), '1-3');
+});
+
+test('a set of indexes joins what is added, and counts billions without listing them', () => {
+  const set = new IndexSet('7,1-2,2-3,5', 10);
+  for (const index of [4, 4, 0, 9, 8]) set.add(index);
+  assert.equal([String(set), set.size, set.firstMissingFrom(2), set.has(6)], ['0-5,7-9', 9, 6, false]);
+
+  const huge = new IndexSet('3-1999999999', 2e9);
+  assert.equal([huge.size, huge.countShared(set), set.countShared(huge)], [2e9 - 3, 6, 6]);
+});
+
+test('a success policy may name billions of indexes', () => {
+  const rules = [{ succeededIndexes: '5-1999999999', succeededCount: 2 }];
+  const job = { spec: { completions: 2e9, successPolicy: { rules } } } as never;
+  assert.equal(
+    ['0-5', '0-6'].map((text) => earlySuccess(job, new IndexSet(text, 2e9)) !== undefined),
+    [false, true],
+  );
 });
 
 test('as many as wanted succeed, as many at a time as allowed, and every pod is counted once', () =>
