@@ -4,7 +4,7 @@ import type { ImageConfig } from '../../images/index.ts';
 import { about } from '../../machinery/diagnosis/findings.ts';
 import type { Container } from '../../machinery/kinds/types.ts';
 import { AgentError } from '../errors.ts';
-import { expandVariables } from './expand.ts';
+import { ExpansionBudget, expandVariables } from './expand.ts';
 import { withoutNul } from './raw-text.ts';
 
 /** AgentError 'ContainerConfig' when neither the pod nor the image has a command, or it holds a NUL. */
@@ -14,7 +14,8 @@ export function containerCommand(
   env: ReadonlyMap<string, string>,
 ): string[] {
   const { command, args } = container;
-  const expand = (list: readonly string[]) => list.map((part) => expandVariables(part, env));
+  const budget = new ExpansionBudget();
+  const expand = (list: readonly string[]) => list.map((part) => expandVariables(part, env, budget));
   // An image clears the entrypoint of its base with `ENTRYPOINT [""]`.
   const entrypoint = image.entrypoint.length === 1 && image.entrypoint[0] === '' ? [] : image.entrypoint;
   const line = command?.length ? expand(command) : [...entrypoint];

@@ -5,15 +5,21 @@
 const blank = /[ \t]*(?:#.*)?(?:\r?\n|$)/y;
 const assignment = /[ \t]*([^\s=]+)=(?:'([^']*)')?(?:[ \t]*|[ \t]+#.*)(?:\r?\n|$)/y;
 
-/** The value of `key`; undefined when the file does not have it. Throws an Error with the line of a mistake before it. */
-export function envFileValue(text: string, key: string): string | undefined {
+export interface EnvFile {
+  /** The first value of each name, up to the first mistake. */
+  values: Map<string, string>;
+  problem?: string;
+}
+
+export function parseEnvFile(text: string): EnvFile {
+  const values = new Map<string, string>();
   for (let at = 0; at < text.length; ) {
     blank.lastIndex = assignment.lastIndex = at;
-    const skipped = blank.exec(text);
-    const [line, name, value = ''] = skipped ?? assignment.exec(text) ?? [];
-    if (line === undefined) throw new Error(`line ${text.slice(0, at).split('\n').length} must have the form NAME='value'`);
-    if (name === key) return value;
+    const [line, name, value = ''] = blank.exec(text) ?? assignment.exec(text) ?? [];
+    if (line === undefined)
+      return { values, problem: `line ${text.slice(0, at).split('\n').length} must have the form NAME='value'` };
+    if (name !== undefined && !values.has(name)) values.set(name, value);
     at += line.length;
   }
-  return undefined;
+  return { values };
 }

@@ -3,15 +3,15 @@
  * objects come from functions.
  */
 
+import { join } from 'node:path';
 import { ownProperty } from '../../lib/collections/own-property.ts';
-import { errorMessage } from '../../lib/errors.ts';
 import { about } from '../../machinery/diagnosis/findings.ts';
 import type { ConfigMap, Container, Pod, Secret } from '../../machinery/kinds/types.ts';
 import { isEnvVarName } from '../../machinery/values/names.ts';
 import { AgentError } from '../errors.ts';
 import { type FieldValues, podField, resourceField } from '../pod-facts/pod-fields.ts';
-import { envFileValue } from './env-file.ts';
-import { expandVariables } from './expand.ts';
+import { type EnvFile, parseEnvFile } from './env-file.ts';
+import { ExpansionBudget, expandVariables } from './expand.ts';
 import { rawText, withoutNul } from './raw-text.ts';
 
 export interface EnvSources {
@@ -42,7 +42,7 @@ export interface Environment {
 
 const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
-/** AgentError 'ContainerConfig' when an object or key that is not optional is missing, or a value holds a NUL. */
+/** AgentError 'ContainerConfig' when an object or key that is not optional is missing, a value holds a NUL, or all are too large. */
 export function containerEnvironment(input: EnvInput): Environment {
   const variables = new Map<string, string>([
     ['PATH', defaultPath],
@@ -57,13 +57,18 @@ export function containerEnvironment(input: EnvInput): Environment {
   // Expansion uses variables of the pod and its services, but not those of the image.
   const known = new Map(input.links);
   const skipped: string[] = [];
-  for (const [name, value] of fromSources(input, skipped)) {
+  const budget = new ExpansionBudget();
+  const files = new Map<string, EnvFile>();
+  for (const [name, value] of fromSources(input, skipped, budget)) {
     known.set(name, value);
     variables.set(name, value);
   }
   for (const variable of input.container.env ?? []) {
-    const value = variable.valueFrom ? valueFrom(input, variable.valueFrom) : expandVariables(variable.value ?? '', known);
+    const value = variable.valueFrom
+      ? valueFrom(input, variable.valueFrom, files)
+      : expandVariables(variable.value ?? '', known, budget);
     if (value === undefined) continue;
+    if (variable.valueFrom) budget.spend(value);
     known.set(variable.name, value);
     variables.set(variable.name, value);
   }
@@ -72,22 +77,23 @@ export function containerEnvironment(input: EnvInput): Environment {
   return { variables, skipped };
 }
 
-function* fromSources(input: EnvInput, skipped: string[]): Generator<[string, string]> {
+function* fromSources(input: EnvInput, skipped: string[], budget: ExpansionBudget): Generator<[string, string]> {
   for (const source of input.container.envFrom ?? []) {
     const ref = source.configMapRef ?? source.secretRef;
     if (!ref) continue;
     const { data, label, text } = sourceOf(input, source.configMapRef ? 'ConfigMap' : 'Secret', ref);
     for (const [key, value] of Object.entries(data ?? {})) {
-      const name = (source.prefix ?? '') + key;
+      const name = budget.spend((source.prefix ?? '') + key);
       if (isEnvVarName(name).length) skipped.push(name);
-      else yield [name, withoutNul(text(value), `key ${key} of ${label}`)];
+      else yield [name, withoutNul(budget.spend(text(value)), `key ${key} of ${label}`)];
     }
   }
 }
 
 type ValueFrom = NonNullable<NonNullable<Container['env']>[number]['valueFrom']>;
 
-function valueFrom(input: EnvInput, from: ValueFrom): string | undefined {
+/** `files`: those that are parsed already, by volume and path. */
+function valueFrom(input: EnvInput, from: ValueFrom, files: Map<string, EnvFile>): string | undefined {
   const ref = from.configMapKeyRef ?? from.secretKeyRef;
   if (ref) {
     const { name = '', key, optional } = ref;
@@ -99,8 +105,11 @@ function valueFrom(input: EnvInput, from: ValueFrom): string | undefined {
   }
   if (from.fileKeyRef) {
     const { volumeName, path, key, optional } = from.fileKeyRef;
-    const text = input.file(volumeName, path);
-    const value = text === undefined ? undefined : valueInFile(text, key, path);
+    const id = join(volumeName, path);
+    const file = files.get(id) ?? parseEnvFile(input.file(volumeName, path) ?? '');
+    files.set(id, file);
+    const value = file.values.get(key);
+    if (value === undefined && file.problem) throw new AgentError('ContainerConfig', `file ${path}: ${file.problem}`);
     if (value === undefined && !optional) {
       throw keyMissing(key, 'file', `file ${path} of volume ${volumeName}`, path);
     }
@@ -109,14 +118,6 @@ function valueFrom(input: EnvInput, from: ValueFrom): string | undefined {
   if (from.fieldRef) return podField(input.pod, from.fieldRef.fieldPath, input.values);
   if (from.resourceFieldRef) return resourceField(input.pod, input.container, from.resourceFieldRef, input.values);
   return undefined;
-}
-
-function valueInFile(text: string, key: string, path: string): string | undefined {
-  try {
-    return envFileValue(text, key);
-  } catch (error) {
-    throw new AgentError('ContainerConfig', `file ${path}: ${errorMessage(error)}`, {}, error);
-  }
 }
 
 /** A referenced object's data, its name for messages, and the function that decodes its values. */

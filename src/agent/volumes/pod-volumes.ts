@@ -134,7 +134,7 @@ export class PodVolumes {
     const files = new Map<string, string | undefined>();
     for (const { valueFrom } of env) {
       const { volumeName = '', path = '' } = valueFrom?.fileKeyRef ?? {};
-      if (!volumeName) continue;
+      if (!volumeName || files.has(join(volumeName, path))) continue;
       const volume = pod.spec?.volumes?.find(({ name }) => name === volumeName);
       if (!volume?.emptyDir)
         throw new AgentError('ContainerConfig', `volume "${volumeName}" is not an emptyDir volume of the pod`);

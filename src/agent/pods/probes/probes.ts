@@ -12,6 +12,7 @@ import type { Finding } from '../../../machinery/diagnosis/findings.ts';
 import type { Container, Pod, Probe, Service } from '../../../machinery/kinds/types.ts';
 import { uptimeMsMin } from '../../../machinery/network/compose-services.ts';
 import type { PodEvents } from '../../../machinery/pods/pod-events.ts';
+import { AgentError } from '../../errors.ts';
 import type { ProbeResult } from '../../pod-facts/probe-counts.ts';
 import { countProbe, countReadinessLoss } from '../../pod-facts/probe-counts.ts';
 import type { ContainerRun, PodPaths, RunOf } from '../../pod-facts/record.ts';
@@ -255,7 +256,13 @@ export class PodProbes {
     }
     if (!probe.exec) return { ok: false, message: 'this probe type is not supported' };
     const target = { id: run.id, bundle: paths.bundle(container.name, run.attempt) };
-    const command = probeCommand(probe.exec.command ?? [], container, this.#options.secret);
+    let command: string[];
+    try {
+      command = probeCommand(probe.exec.command ?? [], container, this.#options.secret);
+    } catch (error) {
+      if (!(error instanceof AgentError)) throw error;
+      return { ok: false, unknown: true, message: error.message };
+    }
     const { running } = await execSlots.run(signal, async () => {
       const running = parts.runtime.exec(target, command, { timeoutMs, signal });
       await waitAtMost(parts.clock, execSlotMs, succeeds(running));

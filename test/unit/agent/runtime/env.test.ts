@@ -31,6 +31,22 @@ function variablesOf(container: Partial<Container>, data: Record<string, Buffer>
   }).variables;
 }
 
+test('variables that double each other are refused before they fill the memory', () => {
+  const doubling = (count: number) => [
+    { name: 'V0', value: 'x' },
+    ...Array.from({ length: count }, (_, i) => ({ name: `V${i + 1}`, value: `$(V${i})$(V${i})` })),
+  ];
+  const variables = variablesOf({ env: doubling(17) });
+  assert.is(variables.get('V17')!.length, 1 << 17);
+
+  const isRefusal = ({ code }: { code?: string }) => code === 'ContainerConfig';
+  assert.throws(() => variablesOf({ env: doubling(40) }), isRefusal);
+  assert.throws(
+    () => containerCommand({ command: Array(100).fill('$(V17)') }, { entrypoint: [], cmd: [] } as never, variables),
+    isRefusal,
+  );
+});
+
 test('bytes that are no text reach the program, in variables and in arguments that name them', () => {
   const variables = variablesOf(
     {
