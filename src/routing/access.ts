@@ -1,5 +1,6 @@
 /** Keeps access rules in force where their own routes cannot be served (docs/adr/0121-ingress-nginx.md). Pure. */
 import { asExpression, asHost, asId, asText, type Host, isName } from './checked.ts';
+import { suffixesOf } from './host-suffixes.ts';
 import type { BackendOptions, ClosedHost, Condition, Route, RoutedBackend, Routing } from './model.ts';
 import type { RoutingProblem } from './problems.ts';
 import { literal } from './replacements.ts';
@@ -47,13 +48,14 @@ export function closedProblem(closed: readonly ClosedHost[], why: string): Routi
 /** For the merged routes of all kinds. Applies `closed`, and lets nothing bypass a route that denies requests. */
 export function withAccessEnforced(routing: Routing): Routing {
   const backends = new Map<string, RoutedBackend>(routing.backends.map((one) => [one.name, one]));
-  const closed = Map.groupBy(routing.closed ?? [], ({ namespace }) => namespace);
+  const byNamespace = Map.groupBy(routing.closed ?? [], ({ namespace }) => namespace);
+  const closed = new Map([...byNamespace].map(([namespace, hosts]) => [namespace, indexed(hosts)]));
   const isDenying = ({ backend }: Route) => backend === closedBackend.name || denies(backends.get(backend)?.backendOptions ?? {});
 
   const namespaceOf = ({ backend }: Route) => backends.get(backend)?.namespace ?? '';
 
   const routes = withGuardedAliases(withoutTakenAliases(routing.routes, namespaceOf), namespaceOf, isDenying)
-    .flatMap((route) => closing(route, closed.get(namespaceOf(route)) ?? []))
+    .flatMap((route) => closing(route, closed.get(namespaceOf(route))))
     .map((route) => (route.when && isDenying(route) ? { ...route, when: route.when.map(failingClosed) } : route));
 
   const guardedHosts = new Set(routes.filter(isDenying).map(({ host }) => host));
@@ -72,14 +74,15 @@ function withoutTakenAliases(routes: readonly Route[], namespaceOf: (route: Rout
     routes.filter(({ isAlias }) => !isAlias),
     ({ host }) => host as string,
   );
-  const wildcardsFor = (host: string) =>
-    [...host.matchAll(/\./g)].flatMap(({ index }) => [`*${host.slice(index)}`, `**${host.slice(index)}`]);
+  const wildcardsFor = (host: string) => suffixesOf(host).flatMap((suffix) => [`*${suffix}`, `**${suffix}`]);
   const isTaken = (alias: Route) =>
     named.has(alias.host) ||
     wildcardsFor(alias.host).some((host) => named.get(host)?.some((one) => namespaceOf(one) !== namespaceOf(alias)));
 
   // All routes of an alias go together: some may guard the others.
-  const taken = new Set(routes.filter((one) => one.isAlias && namespaceOf(one) && isTaken(one)).map(({ host }) => host));
+  const aliases = routes.filter((one) => one.isAlias && namespaceOf(one));
+  const distinct = new Map(aliases.map((one) => [`${namespaceOf(one)} ${one.host}`, one]));
+  const taken = new Set([...distinct.values()].filter(isTaken).map(({ host }) => host));
   return routes.filter(({ isAlias, host }) => !isAlias || !taken.has(host));
 }
 
@@ -138,18 +141,37 @@ const challenge = /^\/\.well-known\/acme-challenge\/[\w-]+$/;
 /** Each needs a rule for each wildcard route. With more, such a route is closed for all its hosts. */
 const closedHostsMax = 20;
 
-function closing(route: Route, closed: readonly ClosedHost[]): Route[] {
-  if (closed.length === 0 || challenge.test(route.path)) return [route];
+interface ClosedHosts {
+  /** Undefined stands for all hosts. */
+  hosts: ReadonlySet<Host | undefined>;
+  /** By each of their suffixes, and by the empty one. Of more than `closedHostsMax`, only one more is listed. */
+  bySuffix: ReadonlyMap<string, readonly Host[]>;
+}
+
+function indexed(closed: readonly ClosedHost[]): ClosedHosts {
+  const hosts = new Set(closed.map(({ host }) => host));
+  const bySuffix = new Map<string, Host[]>();
+  for (const host of hosts) {
+    if (host === undefined || host === '*') continue;
+    for (const suffix of ['', ...suffixesOf(host)]) {
+      const within = bySuffix.get(suffix) ?? [];
+      if (within.length <= closedHostsMax) bySuffix.set(suffix, [...within, host]);
+    }
+  }
+  return { hosts, bySuffix };
+}
+
+function closing(route: Route, closed: ClosedHosts | undefined): Route[] {
+  if (!closed || challenge.test(route.path)) return [route];
 
   const denying = { ...route, backend: closedBackend.name };
-  if (closed.some(({ host = route.host }) => host === route.host || host === route.aliasOf)) return [denying];
+  if ([undefined, route.host, route.aliasOf].some((host) => closed.hosts.has(host))) return [denying];
   if (!route.host.startsWith('*')) return [route];
 
   // A wildcard route would get the requests of the rule that is left out.
-  const suffix = route.host.replace(/^\*+/, '');
-  const within = new Set(closed.flatMap(({ host }) => (host !== '*' && host?.endsWith(suffix) ? host : [])));
-  if (within.size > closedHostsMax) return [denying];
-  return [...[...within].map((host) => ({ ...denying, when: [...(route.when ?? []), isHost(host)] })), route];
+  const within = closed.bySuffix.get(route.host.replace(/^\*+/, '')) ?? [];
+  if (within.length > closedHostsMax) return [denying];
+  return [...within.map((host) => ({ ...denying, when: [...(route.when ?? []), isHost(host)] })), route];
 }
 
 const isHost = (host: Host): Condition =>

@@ -9,10 +9,19 @@ export class Budget {
 
   /** Counts a part that the object reads or yields, each time. Throws RoutingError once the budget is used up. */
   spend<T>(part: T): T {
-    if (this.#leftBytes >= 0) this.#leftBytes -= JSON.stringify(part).length;
-    if (this.#leftBytes >= 0) return part;
+    this.spendBytes(this.#leftBytes < 0 ? 0 : JSON.stringify(part).length);
+    return part;
+  }
 
-    const size = `more than ${objectBytesMax >> 20} MiB`;
-    throw new RoutingError('TooLarge', `its rules and their settings expand to ${size}; split it into several objects`);
+  /** For work whose result does not exist yet. */
+  spendBytes(bytes: number): void {
+    this.#leftBytes -= bytes;
+    if (this.#leftBytes < 0) throw tooLarge;
   }
 }
+
+/** Made once: an object may go on to ask thousands of times, and each stack trace takes time. */
+const tooLarge = new RoutingError(
+  'TooLarge',
+  `its rules and their settings expand to more than ${objectBytesMax >> 20} MiB; split it into several objects`,
+);

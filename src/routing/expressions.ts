@@ -47,9 +47,13 @@ function isClass(part: string): boolean {
 
 /** Whether a valid expression has `|` outside its groups. */
 export function hasAlternatives(expression: string): boolean {
-  let outer = expression.replace(/\\.|\[(?:\\.|[^\]\\])*\]/g, '');
-  while (outer.includes('(')) outer = outer.replace(/\([^()]*\)/g, '');
-  return outer.includes('|');
+  let depth = 0;
+  for (const part of expression.match(token) ?? []) {
+    if (part === '|' && depth === 0) return true;
+    if (part.startsWith('(')) depth++;
+    if (part === ')') depth--;
+  }
+  return false;
 }
 
 /** The literal path segments that start every match, without a trailing slash. */

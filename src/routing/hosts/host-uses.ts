@@ -8,7 +8,7 @@ import type { GatewayView } from '../gateway/view.ts';
 import { isServed } from '../ingress/classes.ts';
 import { ownClassOfRoute } from '../ingress/traefik-classes.ts';
 import { localNameOf } from '../local-name.ts';
-import { alternativesOf } from '../traefik/rules.ts';
+import { servedAlternativesOf } from '../traefik/rules.ts';
 import type { IngressRoute } from '../traefik/types.ts';
 
 export interface HostUse {
@@ -64,10 +64,13 @@ function isAcmeSolver({ spec }: Ingress): boolean {
 
 /** One use for each host, with its highest priority. */
 function ofIngressRoute(route: IngressRoute): HostUse[] {
+  const rules = route.spec?.routes ?? [];
+  const alternatives = servedAlternativesOf(rules);
+
   const priorities = new Map<string, number>();
-  for (const { match = '', priority: given } of route.spec?.routes ?? []) {
+  for (const [index, { match = '', priority: given }] of rules.entries()) {
     const priority = given || match.length;
-    const served = (alternativesOf(match) ?? []).filter(({ host, unknown }) => host || unknown.length === 0);
+    const served = alternatives[index]!.filter(({ host, unknown }) => host || unknown.length === 0);
     for (const { host = '*' } of served) priorities.set(host, Math.max(priority, priorities.get(host) ?? priority));
   }
   return [...priorities].map(([host, priority]) => ({ host, kind: 'IngressRoute', object: route, priority }));

@@ -3,6 +3,7 @@
  * is whoever has the host when another namespace adds it. Pure.
  */
 import type { KubeObject } from '../../machinery/kinds/types.ts';
+import { suffixesOf } from '../host-suffixes.ts';
 import { isWithin, wildcardFor } from '../ingress/clients.ts';
 import type { HostUse } from './host-uses.ts';
 
@@ -36,13 +37,18 @@ function sharedHosts(uses: readonly HostUse[], all: readonly HostUse[]): SharedH
   const { wildcards = [], names = [] } = Object.groupBy(all, (use) => (isWildcard(use) ? 'wildcards' : 'names'));
   const byName = Map.groupBy(names, ({ host }) => host);
   const byWildcard = Map.groupBy(names, ({ host }) => wildcardFor(host));
+  const wildcardsByHost = Map.groupBy(wildcards, ({ host }) => host);
+  const wildcardsAt = (host: string) =>
+    ['*', wildcardFor(host), ...suffixesOf(host).map((suffix) => `**${suffix}`)].flatMap((key) => wildcardsByHost.get(key) ?? []);
   const candidatesOf = (own: HostUse) => {
-    if (!isWildcard(own)) return byName.get(own.host) ?? [];
-    return own.host.startsWith('*.') ? (byWildcard.get(own.host) ?? []) : names;
+    if (isWildcard(own) && !own.host.startsWith('*.')) return [...names, ...wildcards];
+    return [...((isWildcard(own) ? byWildcard : byName).get(own.host) ?? []), ...wildcardsAt(own.host)];
   };
 
   return uses.flatMap((own) =>
-    [...candidatesOf(own), ...wildcards].filter((other) => competes(own, other)).map((other) => ({ own, other })),
+    candidatesOf(own)
+      .filter((other) => competes(own, other))
+      .map((other) => ({ own, other })),
   );
 }
 

@@ -25,7 +25,7 @@ function patternsOf(grants: string, namespace: string): string[] {
     const [grantee, names, ...rest] = entry.split('=').map((part) => part.trim().toLowerCase());
     // After a forgotten semicolon, the names of the next namespace must not count for this one.
     if (!names || rest.length > 0) return [];
-    return grantee === namespace || grantee === '*' ? names.split(/\s*,\s*/) : [];
+    return grantee === namespace || grantee === '*' ? names.split(',').map((name) => name.trim()) : [];
   });
 }
 

@@ -9,7 +9,7 @@ import { backendName } from '../backend-name.ts';
 import { asHost, asName, asPath, isName } from '../checked.ts';
 import type { Gateway, GatewayClass } from '../gateway/types.ts';
 import type { Routing } from '../model.ts';
-import { alternativesOf } from '../traefik/rules.ts';
+import { servedAlternativesOf } from '../traefik/rules.ts';
 import type { IngressRoute } from '../traefik/types.ts';
 import { wildcardOf } from './acme-grants.ts';
 import { ownClassOf } from './classes.ts';
@@ -59,8 +59,8 @@ function namesOfRoute({ spec }: IngressRoute): string[] {
   const named = domains.filter((name) => typeof name === 'string');
   if (named.length > 0) return named.map((name) => name.toLowerCase());
 
-  const rules = [spec?.routes].flat().flatMap((rule) => (typeof rule?.match === 'string' && alternativesOf(rule.match)) || []);
-  return rules.flatMap(({ host }) => host ?? []);
+  const rules = [spec?.routes].flat().flatMap((rule) => (typeof rule?.match === 'string' ? rule : []));
+  return servedAlternativesOf(rules).flatMap((ofRule) => ofRule.flatMap(({ host }) => host ?? []));
 }
 
 export function wantedCertificates(

@@ -63,13 +63,20 @@ const ofServices = dialects.filter((one) => one.ofServices);
 export const hasDialectAnnotations = ({ metadata }: KubeObject): boolean =>
   Object.keys(metadata.annotations ?? {}).some((name) => ofServices.some(({ prefix }) => prefix.test(name)));
 
+/** The length of the annotations that may be an Ingress controller's. */
+export const dialectBytesOf = ({ metadata }: KubeObject): number =>
+  Object.entries(metadata.annotations ?? {}).reduce(
+    (sum, [name, value]) => sum + name.length + (dialects.some(({ prefix }) => prefix.test(name)) ? value.length : 0),
+    0,
+  );
+
 /** Applies the annotations to the draft. */
 function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: readonly Dialect[]): void {
   for (const [name, text] of Object.entries(metadata.annotations ?? {})) {
     const dialect = known.find(({ prefix }) => prefix.test(name));
     const value = text.trim();
     const meant = known.includes(nginx) ? meantBy(name) : undefined;
-    if (meant) draft.reasons = { ...draft.reasons, [name]: suggestionOf(meant) };
+    if (meant) addReason(draft, name, suggestionOf(meant));
     const isMistypedGuard = meant !== undefined && (mayGuard(nginx, meant, value) || restrictionOf(meant, value) !== 'none');
     if (!dialect && meant) (isMistypedGuard ? draft.closing : draft.ignored).push(name);
     if (!dialect || name === classAnnotation) continue;
@@ -83,12 +90,17 @@ function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: r
     const result = attempt(() => reader?.(value, draft));
     if (result === true) continue;
 
-    if (result instanceof RoutingError && snippets.test(short)) draft.reasons = { ...draft.reasons, [name]: result.message };
+    if (result instanceof RoutingError && snippets.test(short)) addReason(draft, name, result.message);
     if (nginxSnippets.test(short)) applyRequestHeaders(value, draft);
     const restriction = restrictionOf(short, value);
     const closes = isGuard || isMistypedGuard || restriction === 'diverts' || restriction === 'unknown';
     (closes ? draft.closing : draft.ignored).push(name);
   }
+}
+
+function addReason(draft: Draft, annotation: string, reason: string): void {
+  draft.reasons ??= {};
+  draft.reasons[annotation] = reason;
 }
 
 const readerIn = (readers: Dialect['readers'] = {}, name: string) => (Object.hasOwn(readers, name) ? readers[name] : undefined);

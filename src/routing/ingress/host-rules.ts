@@ -6,7 +6,7 @@ import type { Route } from '../model.ts';
 import { type HostRule, ranks } from '../route-options.ts';
 import { aliasesIn } from './dialects.ts';
 import { hostsOf, wwwTwinOf } from './host-names.ts';
-import { byRank, type Location, repeatedRoutes } from './locations.ts';
+import { byRank, type Location } from './locations.ts';
 
 import { namespaceOf, type Table } from './table.ts';
 
@@ -53,8 +53,9 @@ function routesOfHostRule(table: Table, ingress: Ingress, host: Host, { when, ba
 export function addPrecedence(table: Table, ingress: Ingress): void {
   const { locations, budget } = table.stateOf(ingress);
   for (const location of locations) {
-    const ofHost = table.locations.get(location.byExpression[0]?.host ?? '') ?? [];
-    location.byExpression = [...location.byExpression, ...budget.spend(repeatedRoutes(location, ofHost))];
+    const own = location.byExpression;
+    const places = own[0] ? table.pathIndexOf(own[0].host).outrankedBy(location) : [];
+    location.byExpression = [...own, ...places.flatMap((at) => budget.spend(own.map((route) => ({ ...route, ...at }))))];
   }
 }
 

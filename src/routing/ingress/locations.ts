@@ -2,6 +2,7 @@
  * Orders the paths of a host as nginx orders its locations. The proxy first finds the longest prefix, and then tries that prefix's
  * routes. So a route that is matched by an expression is repeated at each prefix that it outranks. Pure.
  */
+import { firstPosition } from '../../lib/collections/binary-search.ts';
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { Route } from '../model.ts';
 
@@ -32,20 +33,50 @@ function literalStartOf(written: string): string {
   return written.replace('(/|$)', '').includes('|') ? '' : start.toLowerCase();
 }
 
-/** Its routes by expression, repeated at the paths of its host's other locations that it outranks. */
-export function repeatedRoutes(location: Location, ofHost: readonly Location[]): Route[] {
-  if (location.byExpression.length === 0) return [];
+type Place = Pick<Route, 'exact' | 'path'>;
 
-  const start = literalStartOf(location.written);
-  const outranked = new Map<string, Pick<Route, 'exact' | 'path'>>();
-  for (const other of ofHost) {
-    const { exact = false, path } = other.byPath.at(-1) ?? {};
-    if (!path || other === location || byRank(location, other) > 0) continue;
+interface IndexedPath {
+  /** The path in lower case, with a trailing slash. */
+  key: string;
+  place: Place;
+  location: Location;
+  /** Its position among the host's locations. */
+  order: number;
+}
 
-    const key = `${path.toLowerCase()}/`;
-    // In nginx, an open `/app(/|$)(.*)` hides a guarded `/app/admin`, whose path is shorter. That would drop its access rule.
-    if (location.isPrefix && !location.accessRules && other.accessRules && key.length > start.length + 1) continue;
-    if (key.startsWith(start) || start.startsWith(key)) outranked.set(`${exact} ${path}`, { exact, path });
+/** The paths of a host, sorted, so that an expression is not compared with all of them. */
+export class PathIndex {
+  readonly #byKey: Map<string, IndexedPath[]>;
+  readonly #keys: string[];
+
+  constructor(ofHost: readonly Location[]) {
+    const paths = ofHost.flatMap((location, order) => {
+      const { exact = false, path } = location.byPath.at(-1) ?? {};
+      return path ? { key: `${path.toLowerCase()}/`, place: { exact, path }, location, order } : [];
+    });
+    this.#byKey = Map.groupBy(paths, ({ key }) => key);
+    this.#keys = [...this.#byKey.keys()].sort();
   }
-  return [...outranked.values()].flatMap((at) => location.byExpression.map((route) => ({ ...route, ...at })));
+
+  /** The paths of other locations that this one's expression outranks. Its routes are repeated there. */
+  outrankedBy(location: Location): Place[] {
+    const start = literalStartOf(location.written);
+    const found: IndexedPath[] = [];
+    const addAll = (paths: readonly IndexedPath[] = []) => {
+      for (const path of paths) {
+        const { key, location: other } = path;
+        if (other === location || byRank(location, other) > 0) continue;
+        // In nginx, an open `/app(/|$)(.*)` hides a guarded `/app/admin`, whose path is shorter. That would drop its access rule.
+        if (location.isPrefix && !location.accessRules && other.accessRules && key.length > start.length + 1) continue;
+        found.push(path);
+      }
+    };
+
+    for (const { index } of start.slice(0, -1).matchAll(/\//g)) addAll(this.#byKey.get(start.slice(0, index + 1)));
+    const first = firstPosition(this.#keys, (key) => key >= start);
+    for (let at = first; this.#keys[at]?.startsWith(start); at++) addAll(this.#byKey.get(this.#keys[at]!));
+
+    const places = found.sort((a, b) => a.order - b.order).map(({ place }) => place);
+    return [...new Map(places.map((place) => [`${place.exact} ${place.path}`, place])).values()];
+  }
 }

@@ -70,6 +70,8 @@ export function addDefault(table: Table, ingress: Ingress): void {
 /** Returns the location that owns the path, possibly an older Ingress's; undefined if the path is not served. */
 function addPath(table: Table, ingress: Ingress, path: RulePath): Location | undefined {
   const { options, accessRules } = table.optionsFor(ingress, path.backend);
+  // The backend or the problem of each path repeats it.
+  table.stateOf(ingress).budget.spendBytes(options.rewrite?.length ?? 0);
   const match = matchOf(path.written, path.pathType, {
     options,
     isGuarded: accessRules !== '',

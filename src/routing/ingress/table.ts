@@ -1,6 +1,7 @@
 /** The routing table of all Ingresses while it is built: their options, backends, certificates and problems. Pure. */
 
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
+import type { Service } from '../../machinery/kinds/types.ts';
 import { accessRulesOf, closedBackend, closedHosts, closedProblem } from '../access.ts';
 import { backendName } from '../backend-name.ts';
 import { Budget } from '../budget.ts';
@@ -27,11 +28,19 @@ import type { Rewrite } from '../paths.ts';
 import { type Cause, invalidRoute, type RoutingProblem } from '../problems.ts';
 import type { LoginSpec, RouteOptions } from '../route-options.ts';
 import { errorPageProblems } from '../traefik/error-pages.ts';
-import { closingText, hasDialectAnnotations, ignoredText, type Referred, routeOptionsOf, withReasons } from './annotations.ts';
+import {
+  closingText,
+  dialectBytesOf,
+  hasDialectAnnotations,
+  ignoredText,
+  type Referred,
+  routeOptionsOf,
+  withReasons,
+} from './annotations.ts';
 import { HostClients } from './clients.ts';
 import { externalHostOf } from './external-names.ts';
 import { hostsOf } from './host-names.ts';
-import { byRank, type Location } from './locations.ts';
+import { byRank, type Location, PathIndex } from './locations.ts';
 
 type Spec = NonNullable<Ingress['spec']>;
 export type Backend = NonNullable<Spec['defaultBackend']>;
@@ -47,6 +56,9 @@ export interface IngressRouting extends Routing {
 /** What the table keeps about one Ingress, so that the work for its paths does not multiply. */
 interface IngressState {
   options: RouteOptions;
+  /** See `accessRulesOf`. */
+  accessRules: string;
+  isGuarded?: boolean;
   budget: Budget;
   tlsHosts: ReadonlySet<string>;
   /** By Service. */
@@ -113,6 +125,7 @@ export class Table {
   readonly expressionHosts = new Set<string>();
   /** By namespace, host and kind. */
   readonly #expressionCounts = new Map<string, number>();
+  readonly #pathIndexes = new Map<string, PathIndex>();
   readonly withCanary = new Set<Location>();
   /** The routes of aliases, by alias. */
   readonly aliases = new Map<string, Route[]>();
@@ -170,8 +183,11 @@ export class Table {
 
   /** Services can have access rules too. */
   isGuarded(ingress: Ingress): boolean {
-    const backends = [ingress.spec?.defaultBackend ?? {}, ...pathsOf(ingress).map(({ backend }) => backend)];
-    return backends.some((backend) => this.optionsFor(ingress, backend).accessRules !== '');
+    const state = this.stateOf(ingress);
+    state.isGuarded ??= [ingress.spec?.defaultBackend ?? {}, ...pathsOf(ingress).map(({ backend }) => backend)].some(
+      (backend) => this.optionsFor(ingress, backend).accessRules !== '',
+    );
+    return state.isGuarded;
   }
 
   close(ingress: Ingress, hosts: readonly string[], why: string, cause?: Cause): void {
@@ -202,6 +218,7 @@ export class Table {
     const tlsHosts = new Set((ingress.spec?.tls ?? []).flatMap(({ hosts }) => (hosts?.length ? hosts : everyHost)));
     const state = {
       options,
+      accessRules: accessRulesOf(options),
       budget,
       tlsHosts,
       served: new Map(),
@@ -225,6 +242,7 @@ export class Table {
     const { metadata, spec } = ingress;
     const namespace = metadata.namespace ?? '';
     const { budget } = this.stateOf(ingress);
+    const routed = (spec?.rules ?? []).flatMap(({ host }) => host || []);
     for (const { secretName, hosts = [] } of spec?.tls ?? []) {
       if (!secretName) continue;
       const found = certificateIn(this.findSecret(namespace, secretName));
@@ -232,7 +250,7 @@ export class Table {
         this.report({ ingress, ...certificateProblem(namespace, secretName, found.why) });
         continue;
       }
-      const named = hosts.length > 0 ? hosts : (spec?.rules ?? []).flatMap(({ host }) => host || []);
+      const named = hosts.length > 0 ? hosts : routed;
       // Without hosts, the certificate serves the names it contains, possibly several.
       const all = named.flatMap((host) => budget.spend([host, ...this.clients.within(host)]));
       const isFree = (host: string) => host === '*' || !this.#certified.has(`${namespace} ${host}`);
@@ -260,6 +278,13 @@ export class Table {
     this.stateOf(location.ingress).locations.push(location);
   }
 
+  /** Call it once the host has all its paths. */
+  pathIndexOf(host: string): PathIndex {
+    const index = this.#pathIndexes.get(host) ?? new PathIndex(this.locations.get(host) ?? []);
+    this.#pathIndexes.set(host, index);
+    return index;
+  }
+
   /** Throws RoutingError beyond `expressionsMax`. */
   countExpression(ingress: Ingress, host: string, kind: keyof typeof expressionsMax): void {
     const key = `${namespaceOf(ingress)} ${host} ${kind}`;
@@ -285,21 +310,29 @@ export class Table {
   }
 
   optionsFor(ingress: Ingress, { service }: Backend): ServedOptions {
-    const { served, options: own, budget } = this.stateOf(ingress);
+    const { served, options, accessRules } = this.stateOf(ingress);
     const name = service?.name ?? '';
     const known = served.get(name);
     if (known) return known;
 
     const found = service && this.#findService(namespaceOf(ingress), name);
-    const options = found && hasDialectAnnotations(found) ? routeOptionsOf(ingress, this.referred, found, budget) : own;
-    const added = { options, accessRules: accessRulesOf(options) };
+    const added = found && hasDialectAnnotations(found) ? this.#optionsWith(ingress, found) : { options, accessRules };
     served.set(name, added);
     return added;
   }
 
+  /** Reads the Ingress's annotations again, together with the Service's. */
+  #optionsWith(ingress: Ingress, service: Service): ServedOptions {
+    const { budget, accessRules } = this.stateOf(ingress);
+    budget.spendBytes(dialectBytesOf(ingress) + accessRules.length);
+    const options = routeOptionsOf(ingress, this.referred, service, budget);
+    return { options, accessRules: accessRulesOf(options) };
+  }
+
   /** Also reports the problems that the Service's annotations and the referenced objects add. */
   #backendOptionsOf(ingress: Ingress, service: string, options: RouteOptions): BackendOptions {
-    const alone = this.routeOptionsOf(ingress);
+    const { options: alone, budget } = this.stateOf(ingress);
+    budget.spend([options.refusals, options.ignoredFields]);
     const ofService = options.closing.slice(alone.closing.length);
     const known = new Set(alone.refusals);
     const refusals = options.refusals.filter((one) => !known.has(one));

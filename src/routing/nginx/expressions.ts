@@ -13,8 +13,8 @@ export const hasOperators = (path: string): boolean => /[[\]{}()*+?^$|\\]/.test(
 function checked(written: string): string {
   if (!hasOperators(written.replace(/^\^/, ''))) return written;
 
-  // PCRE allows any punctuation to be escaped.
-  const expression = written.replace(/\[(?:\\.|[^\]\\])*\]|\\([-_@~%=:,&#!])|\\./g, (part, plain) => plain ?? part);
+  // PCRE allows any punctuation to be escaped. An unclosed class takes the rest, or each bracket would scan it again.
+  const expression = written.replace(/\[(?:\\.|[^\]\\])*\]?|\\([-_@~%=:,&#!])|\\./g, (part, plain) => plain ?? part);
   const problem = problemIn(expression.replace(/\(\?[=!]/g, '(?:'));
   if (problem) throw new RoutingError('InvalidValue', problem);
   return expression;
@@ -25,7 +25,7 @@ type Case = 'any-case' | 'same-case';
 /** nginx searches the whole path, unless the expression is anchored. */
 function fromStart(written: string, letters: Case): string {
   const expression = checked(written);
-  const isAnchored = expression.startsWith('^') && !hasAlternatives(expression);
+  const isAnchored = expression.startsWith('^') && !(expression.includes('|') && hasAlternatives(expression));
   return `${isAnchored ? '' : '[\\s\\S]*?'}(?${letters === 'any-case' ? 'i' : ''}:${expression})`;
 }
 

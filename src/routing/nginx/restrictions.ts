@@ -10,7 +10,7 @@ export type Restriction = 'none' | 'unknown' | 'diverts';
 const harmless = [
   /^(add_header|add_trailer|more_(set|clear)_headers|expires|etag|charset\w*|default_type|sub_filter\w*|(gzip|brotli)\w*|set)$/,
   /^(access_log|error_log|log_\w+|rewrite_log|server_tokens|(opentracing|opentelemetry)\w*|error_page|\w+_in_redirect|absolute_redirect)$/,
-  /^(keepalive_\w+|\w+_timeout|\w*buffer\w*|client_max_body_size|tcp_no\w+|sendfile|chunked_transfer_encoding|http2_\w+|resolver)$/,
+  /^(keepalive_\w+|\w+_timeout|(?=\w+$).*buffer.*|client_max_body_size|tcp_no\w+|sendfile|chunked_transfer_encoding|http2_\w+|resolver)$/,
   /^(underscores_in_headers|ignore_invalid_headers|ssl_(protocols|ciphers|prefer_server_ciphers|session_\w+|stapling\w*)|index|break)$/,
   /^(proxy|grpc|fastcgi)_(cache\w*|no_cache|cookie_\w+|(hide|pass)_header|ignore_\w+|intercept_errors|next_upstream\w*|ssl_\w+)$/,
   /^(proxy_(http_version|redirect|max_temp_file_size|pass)|(proxy|grpc)_socket_keepalive|fastcgi_split_path_info|auth_request_set)$/,
@@ -59,7 +59,8 @@ function ofDirective(directive: Directive, reach: Reach): Restriction {
   const text = args.join(' ');
   if (block) {
     if ((name !== 'if' && name !== 'location') || block.length === 0) return 'unknown';
-    return worst(block.map((one) => ofDirective(one, reachWithin(directive, reach))));
+    const inner = reachWithin(directive, reach);
+    return worst(block.map((one) => ofDirective(one, inner)));
   }
 
   if (name === 'rewrite') return ofRewrite(directive, reach);

@@ -4,6 +4,7 @@
  * headers and proxy; headers-more.
  */
 import type { Reader } from '../annotation-values.ts';
+import { Budget } from '../budget.ts';
 import { asText, isCidr } from '../checked.ts';
 import { attempt, RoutingError } from '../errors.ts';
 import { templateIn } from '../external-auth.ts';
@@ -76,8 +77,8 @@ function rewritten(directive: Directive): PathRule {
   return { when: [pathMatches(expression, 'same-case')], backendOptions: { paths: [change] } };
 }
 
-/** The first `allow` or `deny` that matches decides. */
-function denials(directives: readonly Directive[]): PathRule[] {
+/** The first `allow` or `deny` that matches decides. So each `deny` repeats the `allow`s before it. */
+function denials(directives: readonly Directive[], budget: Budget): PathRule[] {
   const rules: PathRule[] = [];
   const notAllowed: Condition[] = [];
   for (const directive of directives) {
@@ -86,35 +87,36 @@ function denials(directives: readonly Directive[]): PathRule[] {
     if (!isAccess(directive) || args.length !== 1 || (range !== 'all' && !isCidr(range))) refuse(directive);
 
     if (!isCidr(range)) return name === 'deny' ? [...rules, { when: notAllowed, backendOptions: forbidden }] : rules;
-    if (name === 'deny') rules.push({ when: [...notAllowed, { what: 'source', value: range }], backendOptions: forbidden });
-    else notAllowed.push({ what: 'source', value: range, not: true });
+    const source: Condition = { what: 'source', value: range };
+    if (name === 'deny') rules.push({ when: budget.spend([...notAllowed, source]), backendOptions: forbidden });
+    else notAllowed.push({ ...source, not: true });
   }
   return rules;
 }
 
 const isAccess = ({ name }: Directive) => name === 'allow' || name === 'deny';
 
-function otherMethods({ args, block = [] }: Directive): PathRule[] {
+function otherMethods({ args, block = [] }: Directive, budget: Budget): PathRule[] {
   const methods = args.map((one) => one.toUpperCase()).flatMap((one) => (one === 'GET' ? [one, 'HEAD'] : one));
   const others = methods.map((one): Condition => ({ what: 'method', value: asText(one), not: true }));
-  return denials(block).map((rule) => within(others, rule));
+  return denials(block, budget).map((rule) => within(budget.spend(others), rule));
 }
 
 const within = (conditions: readonly Condition[], rule: PathRule): PathRule => ({ ...rule, when: [...conditions, ...rule.when] });
 
 /** nginx answers by `return` and `rewrite` before it checks access, whatever their order. */
-function rulesOf(directives: readonly Directive[]): PathRule[] {
+function rulesOf(directives: readonly Directive[], budget: Budget): PathRule[] {
   const answers = directives.flatMap((one) => {
     if (one.name === 'return') return returned(one);
     if (one.name === 'rewrite' && isRedirect(one)) return redirected(one);
     return isAccess(one) || one.name === 'limit_except' ? [] : refuse(one);
   });
-  const ofMethods = directives.filter(({ name }) => name === 'limit_except').flatMap(otherMethods);
-  return [...answers, ...ofMethods, ...denials(directives.filter(isAccess))];
+  const ofMethods = directives.filter(({ name }) => name === 'limit_except').flatMap((one) => otherMethods(one, budget));
+  return [...answers, ...ofMethods, ...denials(directives.filter(isAccess), budget)];
 }
 
 /** A location of a snippet passes no request to a pod: nginx looks for a file, and has none. */
-function locationRules(directive: Directive): HostRule[] {
+function locationRules(directive: Directive, budget: Budget): HostRule[] {
   const { args, block = [] } = directive;
   const [, modifier, path = ''] = /^(=|~\*?|\^~)? ?(.*)$/s.exec(args.join(' ')) ?? [];
   const isExpression = modifier?.startsWith('~');
@@ -125,9 +127,12 @@ function locationRules(directive: Directive): HostRule[] {
     : modifier === '='
       ? [pathIs(path), ranks.exact]
       : [pathStarts(path), path.length];
-  const rules = rulesOf(withEffect(block).filter((one) => !/^try_files .* =404$/.test(lineOf(one))));
+  const rules = rulesOf(
+    withEffect(block).filter((one) => !/^try_files .* =404$/.test(lineOf(one))),
+    budget,
+  );
   const notFound = rules.some(({ when }) => when.length === 0) ? [] : [{ when: [], backendOptions: { answer: { status: 404 } } }];
-  return [...rules, ...notFound].map((rule) => ({ ...within([condition], rule), rank }));
+  return [...rules, ...notFound].map((rule) => ({ ...within([budget.spend(condition)], rule), rank }));
 }
 
 const headerDirectives: Record<string, ['request' | 'response', HeaderChange['verb']] | undefined> = {
@@ -177,7 +182,10 @@ export function applyRequestHeaders(snippet: string, draft: Draft): void {
 
 export const configurationSnippet: Reader = (value, draft) => {
   const directives = withEffect(directivesIn(value));
-  const rules = rulesOf(directives.filter((one) => !isHeader(one)));
+  const rules = rulesOf(
+    directives.filter((one) => !isHeader(one)),
+    new Budget(),
+  );
 
   applyHeaders(directives.filter(isHeader), draft);
   draft.pathRules.push(...rules);
@@ -186,10 +194,11 @@ export const configurationSnippet: Reader = (value, draft) => {
 
 export const serverSnippet: Reader = (value, draft) => {
   const directives = withEffect(directivesIn(value));
+  const budget = new Budget();
   const others = directives.filter((one) => !isHeader(one) && !isAccess(one) && one.name !== 'location');
-  const first = others.flatMap((one) => (one.name === 'rewrite' && !isRedirect(one) ? rewritten(one) : rulesOf([one])));
-  const ofServer = [...denials(directives.filter(isAccess)), ...first].map((rule) => ({ ...rule, rank: ranks.server }));
-  const ofLocations = directives.filter(({ name }) => name === 'location').flatMap(locationRules);
+  const first = others.flatMap((one) => (one.name === 'rewrite' && !isRedirect(one) ? rewritten(one) : rulesOf([one], budget)));
+  const ofServer = [...denials(directives.filter(isAccess), budget), ...first].map((rule) => ({ ...rule, rank: ranks.server }));
+  const ofLocations = directives.filter(({ name }) => name === 'location').flatMap((one) => locationRules(one, budget));
 
   applyHeaders(directives.filter(isHeader), draft);
   draft.hostRules.push(...ofServer, ...ofLocations);

@@ -1,16 +1,16 @@
-/** The URLs at which a rule of an IngressRoute is reached. Pure. */
+/** The URLs at which the rules of an IngressRoute are reached. Pure. */
 import { portsFor } from '../entry-points.ts';
-import { alternativesOf } from './rules.ts';
-import type { IngressRoute, RouteRule } from './types.ts';
+import { type Alternative, servedAlternativesOf } from './rules.ts';
+import type { IngressRoute } from './types.ts';
 
-export function addressesOf({ spec }: IngressRoute, { match = '' }: RouteRule): string[] {
+/** One list for each rule. */
+export function addressesOf({ spec }: IngressRoute): string[][] {
   const scheme = spec?.tls || !portsFor(spec?.entryPoints ?? []).includes(80) ? 'https' : 'http';
-
-  const addresses = (alternativesOf(match) ?? []).map(({ host = '*', when }) => {
+  const addressOf = ({ host, when }: Alternative) => {
     const [path = '/'] = when.flatMap((one) =>
       !one.not && (one.what === 'path-is' || one.what === 'path-start') ? one.value : [],
     );
-    return `${scheme}://${host}${path}`;
-  });
-  return [...new Set(addresses)];
+    return `${scheme}://${host ?? '*'}${path}`;
+  };
+  return servedAlternativesOf(spec?.routes ?? []).map((alternatives) => [...new Set(alternatives.map(addressOf))]);
 }

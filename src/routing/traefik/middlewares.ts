@@ -19,6 +19,8 @@ export type FindMiddleware = (namespace: string, name: string) => Middleware | u
 
 /** Chains may nest. */
 const depthMax = 10;
+/** What following a reference costs, also to a middleware that is tiny or missing. */
+const referenceBytes = 100;
 
 /** Returns the reason if unsupported, or throws RoutingError. */
 type Setting = (fields: Fields, draft: Draft, of: Middleware) => string | undefined;
@@ -161,6 +163,7 @@ function applyNested(reference: Required<Reference>, find: FindMiddleware, draft
   const { namespace, name } = reference;
   const refuse = (why: string) => void draft.refusals.push(`Middleware ${namespace}/${name} ${why}`);
   const found = find(namespace, name);
+  draft.budget.spendBytes(referenceBytes);
   const entries = Object.entries(draft.budget.spend(found?.spec ?? {}));
   if (!found || entries.length === 0) return refuse(found ? 'is empty' : 'does not exist');
   if (depth > depthMax) throw new RoutingError('TooLarge', 'it is a chain that loops or is nested too deeply');

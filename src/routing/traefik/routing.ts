@@ -30,7 +30,7 @@ import { closedByUnserved, hostsInRule, unservedProblems } from '../unserved.ts'
 import { numberIn } from '../values.ts';
 import { errorPageProblems } from './error-pages.ts';
 import { ignoredTraefikFields } from './ignored.ts';
-import { type Alternative, alternativesOf } from './rules.ts';
+import { type Alternative, alternativesOfAll } from './rules.ts';
 import type { IngressRoute, Reference, RoutedService, RouteRule } from './types.ts';
 import { applyMiddlewares, applyOptions, type TraefikView } from './view.ts';
 
@@ -63,25 +63,28 @@ export function traefikRouting(view: TraefikView, findSecret: FindSecret, findSe
 /** The Secrets that servers of these routes need, as `NAMESPACE/NAME`. */
 export function secretsOfRoutes(view: TraefikView): string[] {
   return view.routes.flatMap((route) => {
-    const budget = new Budget();
-    const logins = (route.spec?.routes ?? []).flatMap((rule) => routeOptionsOf(route, rule, view, budget).login ?? []);
+    const optionsOf = ruleReader(route, view, new Budget());
+    const logins = (route.spec?.routes ?? []).flatMap((rule) => optionsOf(rule).login ?? []);
     const certificate = referenceKey(route.metadata.namespace ?? '', route.spec?.tls?.secretName);
     return [...certificate, ...logins.flatMap(({ namespace, secret }) => referenceKey(namespace, secret))];
   });
 }
 
-function routeOptionsOf({ metadata, spec }: IngressRoute, rule: RouteRule, view: TraefikView, budget: Budget): RouteOptions {
-  const { namespace = '' } = metadata;
-  const draft = draftFor(namespace, budget);
-  const wanted = [...(rule.middlewares ?? []), ...(rule.services ?? []).flatMap((one) => one.middlewares ?? [])];
-  applyMiddlewares(ownOnly(wanted, 'Middleware', draft), view, draft);
+/** Returns a function that reads the options of one rule of this route. */
+function ruleReader({ metadata, spec }: IngressRoute, view: TraefikView, budget: Budget): (rule: RouteRule) => RouteOptions {
   const { options } = spec?.tls ?? {};
-  for (const one of ownOnly(options?.name ? [options] : [], 'TLSOption', draft)) applyOptions(one, view, draft);
   // The default TLSOption applies to routes that name none.
   const forAll = options?.name || !portsFor(spec?.entryPoints ?? []).includes(443) ? [] : view.options;
-  for (const { metadata: of } of forAll.filter((one) => one.metadata.name === 'default'))
-    applyOptions({ name: of.name, namespace: of.namespace ?? '' }, view, draft);
-  return finishDraft(draft);
+  const defaults = forAll.filter((one) => one.metadata.name === 'default');
+
+  return (rule) => {
+    const draft = draftFor(metadata.namespace ?? '', budget);
+    const wanted = [...(rule.middlewares ?? []), ...(rule.services ?? []).flatMap((one) => one.middlewares ?? [])];
+    applyMiddlewares(ownOnly(wanted, 'Middleware', draft), view, draft);
+    for (const one of ownOnly(options?.name ? [options] : [], 'TLSOption', draft)) applyOptions(one, view, draft);
+    for (const { metadata: of } of defaults) applyOptions({ name: of.name, namespace: of.namespace ?? '' }, view, draft);
+    return finishDraft(draft);
+  };
 }
 
 /** Cross-namespace references count only where Traefik's operator has allowed them. */
@@ -108,7 +111,8 @@ class Table implements TraefikRouting {
   readonly problems: RouteProblem[] = [];
   readonly closed: ClosedHost[] = [];
   readonly #route: IngressRoute;
-  readonly #view: TraefikView;
+  readonly #readOptions: (rule: RouteRule) => RouteOptions;
+  readonly #entryPorts: readonly number[];
   readonly #findSecret: FindSecret;
   readonly #findService: FindService;
   readonly #budget = new Budget();
@@ -117,14 +121,16 @@ class Table implements TraefikRouting {
 
   constructor(route: IngressRoute, view: TraefikView, findSecret: FindSecret, findService: FindService) {
     this.#route = route;
-    this.#view = view;
+    this.#readOptions = ruleReader(route, view, this.#budget);
+    this.#entryPorts = portsFor(route.spec?.entryPoints ?? []);
     this.#findSecret = findSecret;
     this.#findService = findService;
 
     for (const message of ignoredTraefikFields('IngressRoute', route)) this.#report('FieldIgnored', message);
-    const rules = (route.spec?.routes ?? []).map((rule) => ({ rule, alternatives: alternativesOf(rule.match ?? '') }));
-    this.#hosts = [...new Set(rules.flatMap(({ alternatives = [] }) => alternatives.flatMap(({ host }) => host ?? [])))];
-    const served = rules.flatMap(({ rule, alternatives }) => this.#addRule(rule, alternatives));
+    const rules = route.spec?.routes ?? [];
+    const alternatives = alternativesOfAll(rules);
+    this.#hosts = [...new Set(alternatives.flatMap((ofRule = []) => ofRule.flatMap(({ host }) => host ?? [])))];
+    const served = rules.flatMap((rule, index) => this.#addRule(rule, alternatives[index]));
     this.#addCertificate([...new Set(served)]);
   }
 
@@ -148,8 +154,7 @@ class Table implements TraefikRouting {
       return [];
     }
 
-    const { entryPoints = [], tls } = this.#route.spec ?? {};
-    const ports = tls ? portsFor(entryPoints).filter((port) => port === 443) : portsFor(entryPoints);
+    const ports = this.#entryPorts.filter((port) => port === 443 || !this.#route.spec?.tls);
     if (ports.length === 0) {
       const why = 'the only entry points are web and websecure, and only websecure has TLS';
       this.#report('EntryPointMissing', `Rule ${match} is not served: ${why}`);
@@ -172,7 +177,7 @@ class Table implements TraefikRouting {
       ...(options.toTlsStatus && { toTlsStatus: options.toTlsStatus }),
       priority: priority || match.length,
     };
-    for (const alternative of alternatives) {
+    for (const alternative of alternatives.filter((one) => this.#hostsOf(one).length > 0)) {
       for (const share of shares) {
         const when = [...alternative.when, ...(share.when ? [share.when] : [])];
         for (const host of this.#hostsOf(alternative))
@@ -183,10 +188,10 @@ class Table implements TraefikRouting {
   }
 
   #closeIfGuarded(rule: RouteRule, hosts: readonly string[], why: string): void {
-    if (!accessRulesOf(routeOptionsOf(this.#route, rule, this.#view, this.#budget))) return;
+    if (!accessRulesOf(this.#readOptions(rule))) return;
 
     const closed = this.#budget.spend(closedHosts(this.#namespace, hosts));
-    this.closed.push(...closed);
+    for (const one of closed) this.closed.push(one);
     this.problems.push({ route: this.#route, ...closedProblem(closed, why) });
   }
 
@@ -198,7 +203,7 @@ class Table implements TraefikRouting {
 
   /** Also reports the problems of the options, and adds their users. */
   #optionsOf(rule: RouteRule, alternatives: readonly Alternative[]): RouteOptions {
-    const options = routeOptionsOf(this.#route, rule, this.#view, this.#budget);
+    const options = this.#readOptions(rule);
     const unknown = [...new Set(alternatives.flatMap((one) => one.unknown))];
     if (unknown.length > 0) {
       options.refusals.push(`rule ${rule.match} has an unsupported part: ${unknown.join(', ')}`);

@@ -3,7 +3,9 @@
  * documentation, "HTTP rules".
  */
 
+import { Budget } from '../budget.ts';
 import { asExpression, asHost, asText, type Expression, type Host, isCidr, isName } from '../checked.ts';
+import { attempt, RoutingError } from '../errors.ts';
 import type { Condition } from '../model.ts';
 import { literal, problemIn } from '../replacements.ts';
 
@@ -24,14 +26,34 @@ const alternativesMax = 64;
 /** The matchers in all alternatives of a rule. */
 const demandsMax = 2_000;
 
-class WrongRule extends Error {}
+/** No matcher takes less in a route. */
+const demandBytes = 20;
+
+/** Made once: an object may have thousands of invalid rules, and each stack trace takes time. */
+const wrongRule = new Error('invalid rule');
+
+/** The alternatives of each rule of an object. Throws RoutingError if they are too many. */
+export function alternativesOfAll(rules: readonly { match?: string }[]): (Alternative[] | undefined)[] {
+  const budget = new Budget();
+  return rules.map(({ match = '' }) => alternativesWithin(match, budget));
+}
+
+/** Like `alternativesOfAll`, but with none for an invalid rule, or for an object that has too many. */
+export function servedAlternativesOf(rules: readonly { match?: string }[]): Alternative[][] {
+  const all = attempt(() => alternativesOfAll(rules));
+  return rules.map((_, index) => (all instanceof RoutingError ? [] : (all[index] ?? [])));
+}
 
 /** Undefined if the rule is invalid. */
-export function alternativesOf(rule: string): Alternative[] | undefined {
+export const alternativesOf = (rule: string): Alternative[] | undefined => alternativesWithin(rule, new Budget());
+
+function alternativesWithin(rule: string, budget: Budget): Alternative[] | undefined {
   try {
-    return spread(parsed(rule), false).flatMap((one) => joined(one) ?? []);
+    const alternatives = spread(parsed(rule), false, budget);
+    budget.spendBytes(demandBytes * demandsIn(alternatives));
+    return alternatives.flatMap((one) => joined(one) ?? []);
   } catch (error) {
-    if (error instanceof WrongRule) return undefined;
+    if (error === wrongRule) return undefined;
     throw error;
   }
 }
@@ -40,10 +62,10 @@ function parsed(rule: string): Node {
   const tokens: string[] = [];
   token.lastIndex = 0;
   const text = rule.trim();
-  if (text.includes('\0')) throw new WrongRule();
+  if (text.includes('\0')) throw wrongRule;
   while (token.lastIndex < text.length) {
     const found = token.exec(text)?.[1];
-    if (found === undefined || tokens.length > 1_000) throw new WrongRule();
+    if (found === undefined || tokens.length > 1_000) throw wrongRule;
     tokens.push(found);
   }
   let at = 0;
@@ -57,12 +79,12 @@ function parsed(rule: string): Node {
   const either = (): Node => ({ any: list('||', both) });
   const both = (): Node => ({ all: list('&&', single) });
   const single = (): Node => {
-    if (++depth > 100) throw new WrongRule();
+    if (++depth > 100) throw wrongRule;
     try {
       if (take('!')) return { not: single() };
       if (take('(')) {
         const inner = either();
-        if (!take(')')) throw new WrongRule();
+        if (!take(')')) throw wrongRule;
         return inner;
       }
       return matcher();
@@ -72,39 +94,47 @@ function parsed(rule: string): Node {
   };
   const matcher = (): Node => {
     const name = tokens[at++] ?? '';
-    if (!/^[A-Za-z]+$/.test(name) || !take('(')) throw new WrongRule();
+    if (!/^[A-Za-z]+$/.test(name) || !take('(')) throw wrongRule;
     const args: string[] = [];
     while (!take(')')) {
       const arg = tokens[at++] ?? '';
-      if (!/^["`]/.test(arg)) throw new WrongRule();
+      if (!/^["`]/.test(arg)) throw wrongRule;
       args.push(arg.startsWith('"') ? arg.slice(1, -1).replace(/\\(.)/g, '$1') : arg.slice(1, -1));
-      if (!take(',') && tokens[at] !== ')') throw new WrongRule();
+      if (!take(',') && tokens[at] !== ')') throw wrongRule;
     }
     return { name: name.toLowerCase(), args };
   };
   const whole = either();
-  if (at < tokens.length) throw new WrongRule();
+  if (at < tokens.length) throw wrongRule;
   return whole;
 }
 
 type Demand = { host: Host } | { condition: Condition } | { unknown: string };
 
 /** Converts to disjunctive normal form. */
-function spread(node: Node, negated: boolean): Demand[][] {
-  if ('not' in node) return spread(node.not, !negated);
+function spread(node: Node, negated: boolean, budget: Budget): Demand[][] {
+  if ('not' in node) return spread(node.not, !negated, budget);
   if ('name' in node) return demandsOf(node, negated);
   const [parts, together] = 'all' in node ? [node.all, !negated] : [node.any, negated];
-  const expansions = parts.map((one) => spread(one, negated));
+  const expansions = parts.map((one) => spread(one, negated, budget));
   const found = together
-    ? expansions.reduce<Demand[][]>((all, next) => bounded(all.flatMap((one) => next.map((other) => [...one, ...other]))), [[]])
-    : expansions.flat();
-  return bounded(found);
+    ? expansions.reduce((all, next) => product(all, next, budget))
+    : ([] as Demand[][]).concat(...expansions);
+  checkSize(found.length, demandsIn(found));
+  return found;
 }
 
-function bounded(expansions: Demand[][]): Demand[][] {
-  const demands = expansions.reduce((sum, { length }) => sum + length, 0);
-  if (expansions.length > alternativesMax || demands > demandsMax) throw new WrongRule();
-  return expansions;
+function product(left: Demand[][], right: Demand[][], budget: Budget): Demand[][] {
+  const [alternatives, demands] = [left.length * right.length, demandsIn(left) * right.length + demandsIn(right) * left.length];
+  checkSize(alternatives, demands);
+  budget.spendBytes(demandBytes * alternatives + demands);
+  return left.flatMap((one) => right.map((other) => one.concat(other)));
+}
+
+const demandsIn = (alternatives: readonly Demand[][]) => alternatives.reduce((sum, { length }) => sum + length, 0);
+
+function checkSize(alternatives: number, demands: number): void {
+  if (alternatives > alternativesMax || demands > demandsMax) throw wrongRule;
 }
 
 /** Undefined if unsatisfiable, such as two hosts at once. */

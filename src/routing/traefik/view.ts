@@ -50,7 +50,16 @@ export function applyOptions({ namespace, name }: Required<Reference>, { options
   const of = `TLSOption ${namespace}/${name}`;
   if (!found) draft.refusals.push(`${of} does not exist`);
   else if (found.spec?.clientAuth) draft.refusals.push(`${of} requires client certificates, which are not supported`);
-  else draft.ignoredFields.push(...ignoredTraefikFields('TLSOption', found));
+  else draft.ignoredFields.push(...ignoredFieldsOf(found));
+}
+
+/** Each rule of a route asks again. */
+const ignoredFields = new WeakMap<TlsOption, string[]>();
+
+function ignoredFieldsOf(option: TlsOption): string[] {
+  const found = ignoredFields.get(option) ?? ignoredTraefikFields('TLSOption', option);
+  ignoredFields.set(option, found);
+  return found;
 }
 
 /**

@@ -179,9 +179,10 @@ async function ofIngressRoute(
 
   const ways: AccessPath[] = [];
   const dead = new Map<string, string>();
-  for (const rule of route.spec?.routes ?? []) {
+  const addresses = addressesOf(route);
+  for (const [index, rule] of (route.spec?.routes ?? []).entries()) {
     for (const { name, port } of rule.services ?? []) {
-      ways.push(...addressesOf(route, rule).map((address) => behind.way(address, namespace, name, port)));
+      ways.push(...addresses[index]!.map((address) => behind.way(address, namespace, name, port)));
       const why = await behind.failure(namespace, name, port, sources);
       if (why) dead.set(name, why);
     }
