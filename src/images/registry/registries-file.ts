@@ -88,7 +88,7 @@ function hostEntries(section: unknown, name: string, ignored: string[]): { host:
     if (/^(\*|[\w.:[\]-]+)$/.test(key))
       return { host: key === '_default' ? '*' : registryOf(key), path: `${name}.${key}`, value };
 
-    ignored.push(`${name} has the key "${key.replace(/.*@/s, '')}", which is not a host, host:port or "*"`);
+    ignored.push(`${name} has the key "${key.slice(key.lastIndexOf('@') + 1)}", which is not a host, host:port or "*"`);
     return [];
   });
 }

@@ -212,7 +212,38 @@ function labelRequirements(text: string): Requirement[] {
 /** Returns a test for labels. An empty text matches everything. Throws StatusError 400. */
 export function parseLabelSelector(text: string): (labels: Record<string, string> | undefined) => boolean {
   const requirements = labelRequirements(text);
+  if (requirements.length + requirements.reduce((sum, { values }) => sum + values.length, 0) > directSizeMax)
+    return indexed(requirements);
   return (labels) => requirements.every((requirement) => meets(requirement, labels));
+}
+
+/** Up to this many requirements and values, trying each is fastest. */
+const directSizeMax = 32;
+
+/** A test whose time depends on the labels, and not on the selector: a list or a watch applies it to every object. */
+function indexed(requirements: readonly Requirement[]): (labels: Labels) => boolean {
+  const byKey = Map.groupBy(requirements, ({ key }) => key);
+  const tests = new Map([...byKey].map(([key, ofKey]) => [key, valueTest(ofKey)]));
+  const neededKeys = [...byKey].filter(([, ofKey]) => !ofKey.every((one) => meets(one, undefined))).map(([key]) => key);
+
+  return (labels) =>
+    neededKeys.every((key) => ownProperty(labels, key) !== undefined) &&
+    Object.entries(labels ?? {}).every(([key, value]) => tests.get(key)?.(value) ?? true);
+}
+
+/** Whether a value meets all requirements, which have the same key. */
+function valueTest(requirements: readonly Requirement[]): (value: string) => boolean {
+  const having = (...operators: Operator[]) => requirements.filter(({ operator }) => operators.includes(operator));
+  const lists = having('=', '==', 'in').map(({ values }) => new Set(values));
+  const allowed = lists.length > 0 ? lists.reduce((all, next) => all.intersection(next)) : undefined;
+  const denied = new Set(having('!=', 'notin').flatMap(({ values }) => values));
+  const byBound = (a: Requirement, b: Requirement) => Number(BigInt(a.values[0]!) - BigInt(b.values[0]!));
+  const strictest = [having('!')[0], having('gt').sort(byBound).at(-1), having('lt').sort(byBound)[0]].filter(
+    (one) => one !== undefined,
+  );
+
+  return (value) =>
+    (allowed?.has(value) ?? true) && !denied.has(value) && strictest.every((one) => meets(one, { [one.key]: value }));
 }
 
 /** The labels that every match has, each with its value if only one is allowed. Throws StatusError 400. */

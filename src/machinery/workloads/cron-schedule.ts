@@ -49,7 +49,7 @@ export function parseCron(text: string): CronSchedule | string {
 
   const parsed: CronField[] = [];
   for (const [index, range] of fields.entries()) {
-    const terms = (parts[index] as string).split(',').filter((term) => term !== '');
+    const terms = [...new Set((parts[index] as string).split(','))].filter((term) => term !== '');
     const values = new Set<number>();
     for (const term of terms) {
       const found = parseTerm(term, range);

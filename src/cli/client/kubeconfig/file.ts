@@ -99,7 +99,7 @@ function isMissing(file: string): boolean {
 }
 
 const firstOfEach = <T extends { name: string }>(all: readonly T[]): T[] =>
-  all.filter((one) => one === all.find(({ name }) => name === one.name));
+  [...Map.groupBy(all, ({ name }) => name).values()].map(([first]) => first!);
 
 /** Throws CliError 'Usage'. */
 export function readKubeconfig(file: string): Kubeconfig {

@@ -121,4 +121,13 @@ test('an empty list of values holds the empty value, as in kube-apiserver', () =
   assert.equal([{ a: '' }, { a: 'b' }, undefined].map(parseLabelSelector('a in ()')), [true, false, false]);
 });
 
+test('a long selector matches what its parts match', () => {
+  const parts = ['a', '!a', 'a=1', 'a!=1', 'a in (1,2,x)', 'a notin (2,3)', 'a>1', 'a>2', 'a<3', 'a<2', 'b='];
+  const padding = Array.from({ length: 40 }, (_, index) => `!other${index}`);
+  const objects = [undefined, { b: '' }, ...['1', '2', '3', 'x'].map((a) => ({ a, b: '' }))];
+  for (const selector of parts.flatMap((one) => parts.map((other) => `${one},${other}`))) {
+    assert.equal(objects.map(parseLabelSelector(`${selector},${padding}`)), objects.map(parseLabelSelector(selector)), selector);
+  }
+});
+
 test.run();
