@@ -14,7 +14,7 @@ import { aliasesOf, reportNetworks } from './sections/networks.ts';
 import { isAwaited } from './sections/restart.ts';
 import type { ImageFacts, Scope } from './sections/scope.ts';
 import type { Note, ReportNote, Sources } from './sources.ts';
-import { routingOf } from './traefik/routes.ts';
+import { hasRouting, projectMiddlewaresOf, routingOf } from './traefik/routes.ts';
 
 export interface ConvertOptions extends ProjectOptions {
   /** Default size for volumes that specify none. */
@@ -65,10 +65,12 @@ export function convert(options: ConvertOptions, sources: Sources): Converted {
   const selected = scopes.filter(({ service }) => project.selected.has(service));
   const aliases = aliasesOf(scopes);
   const objects = new Map<string, KubeObject>();
+  const firstRouted = selected.find(hasRouting);
   for (const host of selected.filter(({ name, pod }) => name === pod)) {
     const guests = selected.filter((scope) => scope !== host && scope.pod === host.name);
     const members = [host, ...guests];
-    for (const { object, of } of [...podObjects(members, aliases), ...members.flatMap(routingOf)]) {
+    const middlewares = firstRouted?.pod === host.name ? projectMiddlewaresOf(host) : [];
+    for (const { object, of } of [...podObjects(members, aliases), ...middlewares, ...members.flatMap(routingOf)]) {
       const { kind, metadata } = object;
       const labels = { ...metadata.labels, [projectLabel]: project.name, ...(of && { [serviceLabel]: of }) };
       const key = `${kind}/${metadata.name}`;

@@ -1,4 +1,5 @@
 /** The little that `up` needs to know of a Dockerfile. Pure. */
+import { firstPosition } from '../../lib/collections/binary-search.ts';
 import { tryParse } from '../../lib/collections/json.ts';
 
 interface Instruction {
@@ -13,17 +14,24 @@ function instructionsOf(text: string): Instruction[] {
   const continuation = /^#\s*escape\s*=\s*`/im.test(text) ? /`\s*$/ : /\\\s*$/;
   const isBlank = (line: string) => /^\s*(#|$)/.test(line);
   const lines = text.split('\n');
+  const positionsByText = Map.groupBy(lines.keys(), (index) => lines[index]!.trim());
 
   const instructions: Instruction[] = [];
   for (let at = 0; at < lines.length; ) {
     const start = at++;
-    let joined = isBlank(lines[start]!) ? '' : lines[start]!;
-    for (; continuation.test(joined) && at < lines.length; at++)
-      if (!isBlank(lines[at]!)) joined = joined.replace(continuation, '') + lines[at];
+    let [joined, last] = ['', isBlank(lines[start]!) ? '' : lines[start]!];
+    for (let continues = continuation.test(last); continues && at < lines.length; at++) {
+      if (isBlank(lines[at]!)) continue;
+      joined += last.replace(continuation, '');
+      last = lines[at]!;
+      continues = continuation.test(last);
+    }
+    joined += last;
 
     for (const [, delimiter] of joined.matchAll(/\s<<-?["']?(\w+)/g)) {
-      const end = lines.findIndex((line, index) => index >= at && line.trim() === delimiter);
-      if (end >= 0) at = end + 1;
+      const positions = positionsByText.get(delimiter!) ?? [];
+      const end = positions[firstPosition(positions, (index) => index >= at)];
+      if (end !== undefined) at = end + 1;
     }
 
     const [, keyword = '', operands = ''] = /^(\w+)\s+(.*)$/s.exec(joined.trim()) ?? [];
@@ -44,7 +52,8 @@ export function baseImagesOf(text: string): string[] {
   const copied = instructions.flatMap(
     ({ keyword, operands }) => (keyword === 'COPY' && /--from=(\S+)/.exec(operands)?.[1]) || [],
   );
-  return [...stages.map(({ base }) => base), ...copied].filter((image) => !stages.some(({ name }) => name === image));
+  const names = new Set(stages.map(({ name }) => name));
+  return [...stages.map(({ base }) => base), ...copied].filter((image) => !names.has(image));
 }
 
 export const hasInsecureStep = (text: string): boolean =>

@@ -1,5 +1,6 @@
 /** Parses `.env` and `env_file` files with Docker Compose's grammar. */
 import { encodingProblem, strictText } from '../../lib/text/text-encoding.ts';
+import type { Budget } from '../budget.ts';
 import { ComposeError } from '../errors.ts';
 import type { ReportNote } from '../sources.ts';
 import { interpolated, unsetText, type Variables } from './interpolation.ts';
@@ -12,6 +13,7 @@ export interface EnvFile {
   /** These override the file's variables. */
   variables: Variables;
   report: ReportNote;
+  budget: Budget;
 }
 
 /** Inline whitespace and all whitespace, as Go defines them. */
@@ -25,7 +27,7 @@ const escapes: Record<string, string> = { a: '\x07', b: '\b', f: '\f', n: '\n', 
 
 /** Adds the file's variables to `found`, whose values it may reference. Throws ComposeError. */
 export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
-  const { file, dir, report } = source;
+  const { file, dir, report, budget } = source;
   const text = textOf(source);
   let [at, line] = [0, 1];
   const advance = (to: number) => {
@@ -47,7 +49,11 @@ export function readEnvFile(source: EnvFile, found: Map<string, string>): void {
     const name = trimEnd(written);
     const wrong = notInName.exec(name)?.[0];
     if (wrong !== undefined) refuse(`unexpected character ${JSON.stringify(wrong)} in a variable name; expected NAME=value`);
-    const variables = (one: string) => source.variables(one) ?? found.get(one);
+    const variables = (one: string) => {
+      const value = source.variables(one) ?? found.get(one);
+      budget.spend(value?.length ?? 0, location);
+      return value;
+    };
     const expand = (value: string) =>
       interpolated(value, { variables, refuse, missing: (one) => report({ location, of: one, text: unsetText }) });
     const quote = text[at];
@@ -76,7 +82,8 @@ export function readRawEnvFile(source: EnvFile, found: Map<string, string>): voi
 }
 
 /** CRLF stays, since Compose keeps it inside quotes. */
-function textOf({ bytes, file }: EnvFile): string {
+function textOf({ bytes, file, budget }: EnvFile): string {
+  budget.spend(bytes.length, { file });
   const text = strictText(bytes);
   if (text === undefined) throw new ComposeError({ file }, encodingProblem);
   // Compose would read all lines as one value.

@@ -28,8 +28,13 @@ const keyed = new Map<string, (item: Value) => string>([
 ]);
 const distinct = words('cap_add cap_drop dns dns_opt dns_search links tmpfs security_opt group_add profiles');
 
-export const mergedFiles = (before: Value, after: Value): Value => merged([], before, after);
-export const mergedServices = (before: Fields, after: Fields): Fields => mergedFields(['services', ''], before, after);
+export function mergedFiles(files: readonly Value[]): Value {
+  const merger = new Merger();
+  return files.reduce((before, after) => merger.merged([], before, after));
+}
+
+export const mergedServices = (before: Fields, after: Fields): Fields =>
+  new Merger().mergedFields(['services', ''], before, after);
 
 /** Keeps the last of the items that have the same key, at the position of the first. */
 export function withoutDuplicates(service: Fields): Fields {
@@ -41,38 +46,79 @@ export function withoutDuplicates(service: Fields): Fields {
   return { ...service, fields: new Map(fields) };
 }
 
-/** Removes values tagged `!reset`, after the last merge. */
+/**
+ * A file that is included along several paths brings the very same items again, so lists would double at each level. Keeps the first
+ * of them, which has the position, and the last, which wins.
+ */
+export function withoutRepeats(value: Value): Value {
+  if (isText(value)) return value;
+  if (isFields(value)) return { ...value, fields: new Map([...value.fields].map(([key, one]) => [key, withoutRepeats(one)])) };
+  const positions = Map.groupBy(value.items.keys(), (index) => value.items[index]!);
+  const isKept = (item: Value, index: number) => index === positions.get(item)![0] || index === positions.get(item)!.at(-1);
+  return { ...value, items: value.items.filter(isKept) };
+}
+
+/** Removes values tagged `!reset`, after the last merge. A value without any keeps its identity. */
 export function withoutResets(value: Value): Value {
   if (isText(value)) return value;
   const stays = ({ instead }: Value) => instead !== 'reset';
-  if (isList(value)) return { ...value, items: value.items.filter(stays).map(withoutResets) };
-  const fields = [...value.fields].filter(([, one]) => stays(one));
-  return { ...value, fields: new Map(fields.map(([key, one]) => [key, withoutResets(one)])) };
-}
-
-function mergedFields(path: readonly string[], before: Fields, after: Fields): Fields {
-  const fields = new Map(before.fields);
-  for (const [key, value] of after.fields) {
-    const earlier = fields.get(key);
-    fields.set(key, earlier && earlier.instead !== 'reset' && !value.instead ? merged([...path, key], earlier, value) : value);
+  if (isList(value)) {
+    const items = value.items.filter(stays).map(withoutResets);
+    return value.items.every((item, index) => item === items[index]) ? value : { ...value, items };
   }
-  return { location: after.location, fields };
+  const fields = new Map([...value.fields].filter(([, one]) => stays(one)).map(([key, one]) => [key, withoutResets(one)]));
+  return [...value.fields].every(([key, one]) => one === fields.get(key)) ? value : { ...value, fields };
 }
 
-function merged(path: readonly string[], before: Value, after: Value): Value {
-  const key = path[0] === 'services' ? path.slice(2).join('.') : '';
-  const { location } = after;
-  if (replaced.has(key)) return after;
-  if (isText(after) && after.text === undefined) return before;
-  if (pairs.has(key)) return { location, fields: new Map([...pairsOf(before), ...pairsOf(after)]) };
-  if (sequences.has(key)) return { location, items: [...itemsOf(before), ...itemsOf(after)] };
-  if (key === 'extra_hosts' || key === 'build.extra_hosts')
-    return { location, items: [...hostEntries(before), ...hostEntries(after)] };
-  if (key === 'build') return mergedFields(path, longBuild(before), longBuild(after));
-  if (key === 'networks') return mergedFields(path, named(before), named(after));
-  if (key === 'depends_on') return mergedFields(path, dependencies(before), dependencies(after));
-  if (isFields(before) && isFields(after)) return mergedFields(path, before, after);
-  return isList(before) && isList(after) ? { location, items: [...before.items, ...after.items] } : after;
+/** Copies a mapping or list of its inputs once, and then adds to the copy. So merging many files takes linear time. */
+class Merger {
+  readonly #ownFields = new Map<Fields['fields'], Map<string, Value>>();
+  readonly #ownLists = new Map<readonly Value[], Value[]>();
+
+  merged(path: readonly string[], before: Value, after: Value): Value {
+    const key = path[0] === 'services' ? path.slice(2).join('.') : '';
+    const { location } = after;
+    if (replaced.has(key)) return after;
+    if (isText(after) && after.text === undefined) return before;
+    if (pairs.has(key)) {
+      const fields = this.#writable(pairsOf(before));
+      for (const [name, value] of pairsOf(after)) fields.set(name, value);
+      return { location, fields };
+    }
+    if (sequences.has(key)) return { location, items: this.#appended(itemsOf(before), itemsOf(after)) };
+    if (key === 'extra_hosts' || key === 'build.extra_hosts')
+      return { location, items: this.#appended(hostEntries(before), hostEntries(after)) };
+    if (key === 'build') return this.mergedFields(path, longBuild(before), longBuild(after));
+    if (key === 'networks') return this.mergedFields(path, named(before), named(after));
+    if (key === 'depends_on') return this.mergedFields(path, dependencies(before), dependencies(after));
+    if (isFields(before) && isFields(after)) return this.mergedFields(path, before, after);
+    return isList(before) && isList(after) ? { location, items: this.#appended(before.items, after.items) } : after;
+  }
+
+  mergedFields(path: readonly string[], before: Fields, after: Fields): Fields {
+    const fields = this.#writable(before.fields);
+    for (const [key, value] of after.fields) {
+      const earlier = fields.get(key);
+      fields.set(
+        key,
+        earlier && earlier.instead !== 'reset' && !value.instead ? this.merged([...path, key], earlier, value) : value,
+      );
+    }
+    return { location: after.location, fields };
+  }
+
+  #writable(fields: Fields['fields']): Map<string, Value> {
+    const own = this.#ownFields.get(fields) ?? new Map(fields);
+    this.#ownFields.set(own, own);
+    return own;
+  }
+
+  #appended(before: readonly Value[], after: readonly Value[]): readonly Value[] {
+    const own = this.#ownLists.get(before) ?? [...before];
+    this.#ownLists.set(own, own);
+    for (const item of after) own.push(item);
+    return own;
+  }
 }
 
 const longBuild = (value: Value): Fields => ({ location: value.location, fields: longFormOf(value, 'context') });

@@ -1,6 +1,7 @@
 /** A project: its files, name and active services. */
 import { basename, dirname, resolve } from 'node:path';
 import { ownProperty } from '../../lib/collections/own-property.ts';
+import type { Budget } from '../budget.ts';
 import { ComposeError } from '../errors.ts';
 import type { ReportNote, Sources } from '../sources.ts';
 import { type Fields, fieldsOf, isFields, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
@@ -41,7 +42,12 @@ export interface Project {
   variables: Variables;
   /** The absolute paths of `--env-file`. */
   envFiles: readonly string[];
+  /** What is left after reading the files. */
+  budget: Budget;
 }
+
+/** The NetworkPolicy of each service lists all the others. More active services are refused. */
+const servicesMax = 1_000;
 
 const known = new Set<string>([...sections, 'include', 'name', 'version']);
 
@@ -81,6 +87,8 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
   const services = new Map([...all].filter(([, service]) => isChosen(profilesOf(service))));
   if (services.size === 0)
     throw new ComposeError({ file }, 'all services belong to profiles, and none of these profiles is enabled');
+  if (services.size > servicesMax)
+    throw new ComposeError({ file }, `the project has more than ${servicesMax} active services; split it, or use profiles`);
   const hosts = hostsOf(services);
   return {
     name: prefix.slice(0, 63).replace(/[-_]+$/, ''),
@@ -96,6 +104,7 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
     configs: of('configs'),
     variables,
     envFiles: envFiles ?? [],
+    budget: loader.budget,
   };
 }
 
@@ -115,12 +124,13 @@ function hostsOf(services: ReadonlyMap<string, Fields>): Map<string, string> {
     if (kind !== 'container') return undefined;
     return [...services].find(([, { fields }]) => wordOf(fields.get('container_name')) === name)?.[0];
   };
+  const directHosts = new Map([...services.keys()].map((service) => [service, direct(service)]));
   const hosts = new Map<string, string>();
   for (const [service, { location }] of services) {
-    const chain = [service];
-    for (let next = direct(service); next !== undefined; next = direct(next)) {
-      if (chain.includes(next)) throw new ComposeError(location, `network_mode cycle: ${[...chain, next].join(', ')}`);
-      chain.push(next);
+    const chain = new Set([service]);
+    for (let next = directHosts.get(service); next !== undefined; next = directHosts.get(next)) {
+      if (chain.has(next)) throw new ComposeError(location, `network_mode cycle: ${[...chain, next].join(', ')}`);
+      chain.add(next);
       hosts.set(service, next);
     }
   }

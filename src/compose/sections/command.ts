@@ -47,16 +47,22 @@ const escapes: Record<string, string> = { n: '\n', t: '\t' };
 const piece =
   /'(?<single>[^']*)'|"(?<double>(?:[^"\\]|\\.)*)"|\\(?<escaped>[^$]|\$(?!\())|\\?(?<kept>\$\((?:[^)\\]|\\.)*\)|`(?:[^`\\]|\\.)*`|[^'"\\`])/suy;
 
+/** For the rest of a line in which a `$(` is not closed. No later one is, and each would search to the end. */
+const pieceWithoutSubstitution = new RegExp(piece.source.replace('(?<kept>', '(?<kept>\\$|'), piece.flags);
+
 /** Splits a line as Compose does: like a shell, but `\n` and `\t` are control characters, and an operator ends the line. */
 function split(value: Value): { words: string[]; stop?: string } {
   const text = stringOf(value);
   const words: string[] = [];
   let word: string | undefined;
-  for (let at = 0; at < text.length; at = piece.lastIndex) {
-    piece.lastIndex = at;
-    const found = piece.exec(text);
+  let pattern = piece;
+  for (let at = 0; at < text.length; ) {
+    pattern.lastIndex = at;
+    const found = pattern.exec(text);
     if (!found) throw new ComposeError(value.location, 'unterminated quote');
+    at = pattern.lastIndex;
     const { single, double, escaped, kept } = found.groups!;
+    if (kept === '$' && text[at] === '(') pattern = pieceWithoutSubstitution;
     if (kept !== undefined && /^[ \t\r\n;&|<>]$/.test(kept)) {
       const isDescriptor = kept === '>' && /^\d+$/.test(word ?? '');
       if (word !== undefined && !isDescriptor) words.push(word);

@@ -24,13 +24,19 @@ type Kind = 'configs' | 'secrets';
 
 export function contentsOf(scope: Scope): Mounted[] {
   const found: Mounted[] = [];
+  const taken = new Set<string>();
+  const uniqueName = (plain: string) => {
+    const name = taken.has(plain) ? objectName(String(found.length), plain) : plain;
+    taken.add(name);
+    return name;
+  };
   for (const kind of ['configs', 'secrets'] as const) {
-    for (const item of itemsOf(scope.fields.get(kind))) found.push(mountedFile(scope, item, kind, found));
+    for (const item of itemsOf(scope.fields.get(kind))) found.push(mountedFile(scope, item, kind, uniqueName));
   }
   return found;
 }
 
-function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mounted[]): Mounted {
+function mountedFile(scope: Scope, item: Value, kind: Kind, uniqueName: (plain: string) => string): Mounted {
   const of = longFormOf(item, 'source');
   if (isFields(item)) reportUnknownKeys(scope, item, kind, ['source', 'target', 'uid', 'gid', 'mode']);
   const source = stringOf(of.get('source') ?? item);
@@ -45,7 +51,7 @@ function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mo
   const name = external.isExternal ? plainName : scope.naming.nameOf(what, plainName);
   // Each mount has its own mode and owner, so it needs a volume of its own.
   const plain = objectName(...(scope.pod === scope.name ? [] : [scope.name]), kind === 'secrets' ? 'secret' : 'config', source);
-  const volumeName = earlier.some(({ volume }) => volume.name === plain) ? objectName(String(earlier.length), plain) : plain;
+  const volumeName = uniqueName(plain);
   if (external.isExternal) {
     reportKey(scope, item, kind, `requires an existing ${what} ${name} with the key ${key} in the namespace`);
   }
@@ -56,6 +62,7 @@ function mountedFile(scope: Scope, item: Value, kind: Kind, earlier: readonly Mo
     return 0;
   });
   const bytes = external.isExternal ? undefined : contentOf(scope, declared, source);
+  scope.project.budget.spend(bytes?.length ?? 0, item.location);
   const file = { volumeName, mountPath, bytes, mode: modeOf(of.get('mode')), uid, gid };
   if (kind === 'configs' && bytes && hasVariables(scope, declared))
     return copy({ ...file, kind: 'secrets', name: `${name}.config` });

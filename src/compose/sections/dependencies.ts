@@ -10,8 +10,8 @@ import {
   startAfter,
 } from '../../machinery/pods/start-after.ts';
 import { ComposeError } from '../errors.ts';
-import type { Project } from '../reading/project.ts';
 import { isFalse, isFields, isTrue, pairsOf, type Value, wordOf } from '../value.ts';
+import { podGraphOf, serviceGraphOf } from './dependency-graph.ts';
 import { healthSource, uninspected } from './health.ts';
 import { isJob } from './restart.ts';
 import { refuse, reportKey, type Scope } from './scope.ts';
@@ -33,9 +33,6 @@ function awaitedStateOf(value: Value): AwaitedState {
   return state;
 }
 
-const namedBy = (project: Project, service: string) => [...pairsOf(project.services.get(service)?.fields.get('depends_on'))];
-const hostOf = (project: Project, service: string) => project.hosts.get(service) ?? service;
-
 interface Dependency {
   other: Scope;
   state: AwaitedState;
@@ -44,15 +41,15 @@ interface Dependency {
 
 /** Only dependencies that the project starts. */
 function dependenciesOf(scope: Scope): Dependency[] {
-  const { project, service } = scope;
-  return namedBy(project, service).flatMap(([name, value]) => {
+  const { fields, service } = scope;
+  return [...pairsOf(fields.get('depends_on'))].flatMap(([name, value]) => {
     const key = `depends_on.${name}`;
     const other = scope.scopeOf(name);
     if (!other) {
       if (!isFalse(optionOf(value, 'required'))) reportKey(scope, value, key, `is ignored: ${name} is no active service`);
       return [];
     }
-    if (reaches(name, service, (one) => namedBy(project, one).map(([next]) => next)))
+    if (serviceGraphOf(scope).reaches(name, service))
       throw new ComposeError(scope.fields.get('depends_on')!.location, `dependency cycle: ${service} depends on itself`);
     const state = awaitedStateOf(value);
     const health = state === 'ready' && healthSource(other);
@@ -66,21 +63,13 @@ function dependenciesOf(scope: Scope): Dependency[] {
 }
 
 /** Whether each other service starts after it is healthy, or is its own dependency. */
-export function isHealthyBeforeOthers({ project, service }: Scope): boolean {
-  const dependencies = (one: string) => namedBy(project, one).map(([name]) => name);
-  const all = [...project.services.keys()];
-  const waiting = all.filter((one) =>
-    namedBy(project, one).some(([name, value]) => name === service && awaitedStateOf(value) === 'ready'),
-  );
+export function isHealthyBeforeOthers(scope: Scope): boolean {
+  const { project, service } = scope;
+  const graph = serviceGraphOf(scope);
+  const waiting = graph.edgesTo(service).filter(({ value }) => awaitedStateOf(value) === 'ready');
 
-  const startsLater = (one: string) => waiting.some((waiter) => reaches(one, waiter, dependencies));
-  return waiting.length > 0 && all.every((one) => startsLater(one) || reaches(service, one, dependencies));
-}
-
-function reaches(from: string, to: string, next: (name: string) => string[]): boolean {
-  const seen = new Set([from]);
-  for (const name of seen) for (const other of next(name)) seen.add(other);
-  return seen.has(to);
+  const startsLater = (one: string) => waiting.some(({ from }) => graph.reaches(one, from));
+  return waiting.length > 0 && project.services.keys().every((one) => graph.reaches(service, one) || startsLater(one));
 }
 
 /** The dependencies within the service's own pod, which the agent waits for. */
@@ -91,22 +80,18 @@ export function startOrderOf(scope: Scope): Predecessor[] {
   }
   const { project, service } = scope;
   const host = project.hosts.get(service);
-  if (host !== undefined && reaches(host, service, (one) => namedBy(project, one).map(([next]) => next)))
+  if (host !== undefined && serviceGraphOf(scope).reaches(host, service))
     throw new ComposeError(scope.location, `dependency cycle: ${service} uses the network of ${host}, which depends on it`);
   return [...after].map(([container, healthy]) => ({ container, healthy }));
 }
 
 /** Delays the pod until its services' dependencies in other pods are met. */
 export function withDependencies(members: readonly Scope[], template: PodTemplateSpec): PodTemplateSpec {
-  const { project, service: host, pod } = members[0]!;
-  const podsAwaitedBy = (one: string) =>
-    [...project.services.keys()]
-      .filter((service) => hostOf(project, service) === one)
-      .flatMap((service) => namedBy(project, service).map(([name]) => hostOf(project, name)));
+  const { pod } = members[0]!;
   const awaited = members.flatMap((scope) =>
     dependenciesOf(scope).flatMap(({ other, state, value }): Awaited[] => {
       if (other.pod === pod) return [];
-      const isCycle = members.length > 1 && reaches(hostOf(project, other.service), host, podsAwaitedBy);
+      const isCycle = members.length > 1 && podGraphOf(scope).reaches(other.pod, pod);
       if (!isCycle) return [{ name: scope.naming.nameOf('Service', other.pod), state }];
       const text = `is ignored: ${other.service} waits for the pod ${pod}, in which this service runs`;
       reportKey(scope, value, `depends_on.${other.service}`, text);

@@ -3,12 +3,13 @@
 import { relative, resolve } from 'node:path';
 import type { Container } from '../../machinery/kinds/types.ts';
 import { isQualifiedName } from '../../machinery/values/names.ts';
+import { valueBytes } from '../budget.ts';
 import { ComposeError } from '../errors.ts';
 import { isTraefikLabel } from '../names.ts';
 import { readEnvFile, readRawEnvFile } from '../reading/env-file.ts';
 import { requiredFile } from '../sources.ts';
 import { isFalse, isText, itemsOf, longFormOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
-import { reportKey, type Scope, scopesBeside } from './scope.ts';
+import { oncePerProject, oncePerService, reportKey, type Scope, scopesBeside } from './scope.ts';
 import { isSecret, type SecretValues } from './secret-values.ts';
 
 /** Kubernetes replaces `$(NAME)` in variables and commands, and turns `$$` into `$`. Docker does neither. */
@@ -37,16 +38,18 @@ export function environmentOf(scope: Scope, secrets: SecretValues): NonNullable<
 /** Whether a copy of this file belongs in a Secret, because it has variables. */
 export function isSecretFile(scope: Scope, path: string): boolean {
   if (scope.hasPlainValues) return false;
-  const listed = scopesBeside(scope)
-    .flatMap(({ fields }) => itemsOf(fields.get('env_file')))
-    .map((item) => envFilePathOf(scope, item));
-  return path.endsWith('.env') || [...scope.project.envFiles, ...listed].includes(path);
+  return path.endsWith('.env') || envFilePathsOf(scope).has(path);
 }
+
+const envFilePathsOf = oncePerProject((scope) => {
+  const listed = scopesBeside(scope).flatMap(({ fields }) => itemsOf(fields.get('env_file')));
+  return new Set([...scope.project.envFiles, ...listed.map((item) => envFilePathOf(scope, item))]);
+});
 
 const envFilePathOf = (scope: Scope, item: Value) => hostPathOf(scope, item, wordOf(longFormOf(item, 'path').get('path')) ?? '');
 
 /** The variables as the container sees them. */
-export function environmentValuesOf(scope: Scope): { name: string; value: string }[] {
+export const environmentValuesOf = oncePerService((scope): readonly { name: string; value: string }[] => {
   const { fields, project, sources, report } = scope;
   // A name without a value inherits from the caller's environment.
   const own = new Map(
@@ -64,11 +67,21 @@ export function environmentValuesOf(scope: Scope): { name: string; value: string
     const format = wordOf(of.get('format'));
     if (format !== undefined && format !== 'raw')
       throw new ComposeError(item.location, `unknown format "${format}": expected raw`);
-    const source = { file: relative(project.directory, path), dir: item.location.dir, bytes, variables, report };
+    const source = {
+      file: relative(project.directory, path),
+      dir: item.location.dir,
+      bytes,
+      variables,
+      report,
+      budget: project.budget,
+    };
     (format ? readRawEnvFile : readEnvFile)(source, found);
   }
-  return [...new Map([...found, ...own])].flatMap(([name, value]) => (value === undefined ? [] : { name, value }));
-}
+  const all = [...new Map([...found, ...own])].flatMap(([name, value]) => (value === undefined ? [] : { name, value }));
+  // A name alone can stand for a long value.
+  for (const { value } of all) project.budget.spend(valueBytes + value.length, scope.location);
+  return all;
+});
 
 /** Resolves a host path in `item` to an absolute path. */
 export const hostPathOf = ({ sources }: Scope, item: Value, path: string): string =>

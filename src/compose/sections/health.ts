@@ -106,7 +106,7 @@ export function secondsOf(value: Value | undefined): number | undefined {
   if (!/^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:[wdhms]|[mµun]s))+$/.test(word))
     throw new ComposeError(value.location, `invalid duration "${word}": expected a value such as 1m30s`);
   const hours = word.replace(
-    /([\d.]+)([wd])/g,
+    /(?<![\d.])([\d.]+)([wd])/g,
     (_, count: string, unit: string) => `${Number(count) * (unit === 'w' ? 168 : 24)}h`,
   );
   return Math.max(1, Math.ceil(durationMs(hours) / 1000));

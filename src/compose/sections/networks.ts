@@ -6,7 +6,16 @@ import { hostName, networkLabelPrefix, projectLabel, serviceLabel } from '../nam
 import type { Project } from '../reading/project.ts';
 import { externalOf, fieldsOf, isText, isTrue, itemsOf, pairsOf, stringOf, type Value, wordOf } from '../value.ts';
 import type { Published } from './ports.ts';
-import { objectNameOf, refuse, reportKey, reportOtherKeys, reportUnknownKeys, type Scope, selectorOf } from './scope.ts';
+import {
+  objectNameOf,
+  oncePerProject,
+  refuse,
+  reportKey,
+  reportOtherKeys,
+  reportUnknownKeys,
+  type Scope,
+  selectorOf,
+} from './scope.ts';
 
 function networksOf({ fields }: Pick<Scope, 'fields'>): string[] {
   if (wordOf(fields.get('network_mode')) === 'none') return [];
@@ -25,20 +34,26 @@ export function networkLabels({ project, fields }: Scope): Record<string, string
   return Object.fromEntries(keys.map((key) => [key, 'true']));
 }
 
+const podsOf = oncePerProject(({ project }) =>
+  [...project.services]
+    .filter(([service]) => !project.hosts.has(service))
+    .map(([service, value]) => ({ name: hostName(service), networks: new Set(networksOf(value)) })),
+);
+
 /** Undefined if traffic to and from all services is allowed. */
 export function policyOf(scope: Scope, published: readonly Published[]): NetworkPolicy | undefined {
   const { project } = scope;
-  const own = networksOf(scope);
-  const pods = [...project.services].filter(([other]) => !project.hosts.has(other));
-  const near = pods.filter(([, other]) => networksOf(other).some((network) => own.includes(network)));
-  const isInternal = own.every((network) => isTrue(fieldsOf(project.networks.get(network)).get('internal')));
+  const own = new Set(networksOf(scope));
+  const pods = podsOf(scope);
+  const near = pods.filter(({ networks }) => !networks.isDisjointFrom(own));
+  const isInternal = [...own].every((network) => isTrue(fieldsOf(project.networks.get(network)).get('internal')));
   if (near.length === pods.length && !isInternal && !scope.isIsolated) return undefined;
   const neighbours = [
     // Also the project's pods that lack their network labels.
     {
       podSelector: {
         matchLabels: { [projectLabel]: project.name },
-        matchExpressions: [{ key: serviceLabel, operator: 'In', values: near.map(([other]) => hostName(other)) }],
+        matchExpressions: [{ key: serviceLabel, operator: 'In', values: near.map(({ name }) => name) }],
       },
     },
     ...Object.entries(networkLabels(scope)).map(([key, value]) => ({ podSelector: { matchLabels: { [key]: value } } })),
@@ -76,13 +91,14 @@ export interface Aliases {
 /** Returns each service's aliases, keyed by object name. */
 export function aliasesOf(scopes: readonly Scope[]): Map<string, Aliases> {
   const found = new Map(scopes.map(({ name }) => [name, new Map<string, { mayBeService: boolean }>()]));
+  const byName = new Map(scopes.map((scope) => [scope.name, scope]));
   for (const scope of scopes) {
     const { fields, name, service, project } = scope;
     const add = (value: Value | undefined, key: string, alias = wordOf(value), of = name) => {
       if (!value || alias === undefined) return;
       if (!/^[\w-]{1,63}(\.[\w-]{1,63})*$/.test(alias)) return reportKey(scope, value, key, `${alias} is not a valid DNS name`);
-      const owner = scopes.find((other) => other.name === alias.toLowerCase());
-      if (owner && owner.pod !== scopes.find((other) => other.name === of)?.pod)
+      const owner = byName.get(alias.toLowerCase());
+      if (owner && owner.pod !== byName.get(of)?.pod)
         reportKey(scope, value, key, `${alias} resolves only to the service ${owner.service}`);
       const own = found.get(of);
       const mayBeService = key !== 'hostname' && alias === hostName(alias);
@@ -101,14 +117,18 @@ export function aliasesOf(scopes: readonly Scope[]): Map<string, Aliases> {
       add(link, 'links', alias, hostName(target));
     }
   }
-  const isShared = (alias: string) => [...found.values()].filter((own) => own.has(alias)).length > 1;
+  const uses = Map.groupBy(
+    [...found.values()].flatMap((own) => [...own.keys()]),
+    (alias) => alias,
+  );
+  const isShared = (alias: string) => uses.get(alias)!.length > 1;
   return new Map(
     scopes.map((scope) => {
       const all = [...found.get(scope.name)!].filter(([alias]) => !found.has(alias));
       const scoped = [scope.name, ...all.map(([alias]) => alias)].filter((name) => scope.naming.isPrefixed('Service', name));
-      const own = all.filter(([alias]) => !scoped.includes(alias));
+      const own = all.filter(([alias]) => !scope.naming.isPrefixed('Service', alias));
       const services = own.filter(([alias, { mayBeService }]) => mayBeService && !isShared(alias)).map(([alias]) => alias);
-      const names = own.map(([alias]) => alias).filter((alias) => !services.includes(alias));
+      const names = own.filter(([alias, { mayBeService }]) => !mayBeService || isShared(alias)).map(([alias]) => alias);
       return [scope.name, { services, scoped, names, shared: all.map(([alias]) => alias).filter(isShared) }];
     }),
   );

@@ -9,7 +9,7 @@ import { secondsOf } from './health.ts';
 import { at, isOnHost, reportField, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 import type { Shape } from './workload.ts';
 
-const constraint = /^node\.(?:hostname|labels\.(\S+?))\s*==\s*(\S+)$/;
+const constraint = /^node\.(?:hostname|labels\.([^\s=]+))\s*==\s*(\S+)$/;
 const otherConstraint = 'is ignored: only node.hostname == NAME and node.labels.KEY == VALUE are supported';
 
 export function nodeSelectorOf(members: readonly Scope[]): Pick<PodSpec, 'nodeSelector'> {
@@ -87,9 +87,10 @@ function extraHostsOf(scope: Scope): { ip: string; hostnames: string[] }[] {
     const text = stringOf(item);
     const split = text.indexOf(text.includes('=') ? '=' : ':');
     const host = text.slice(0, split).toLowerCase();
+    const [isName, isSubdomain] = [isHostName(host), isDns1123Subdomain(host).length === 0];
     for (const address of text.slice(split + 1).split(',')) {
       const ip = address.replace(/^\[|\]$/g, '');
-      const isValid = split > 0 && (ip === nodeAddress ? isHostName(host) : isDns1123Subdomain(host).length === 0);
+      const isValid = split > 0 && (ip === nodeAddress ? isName : isSubdomain);
       if (isValid) found.set(ip, (found.get(ip) ?? new Set<string>()).add(host));
       else reportKey(scope, item, 'extra_hosts', 'is ignored: expected HOST=ADDRESS, with only a-z, 0-9, - and . in HOST');
     }

@@ -1,9 +1,10 @@
 /** `ports`: externally published ports. */
 
 import type { Service } from '../../machinery/kinds/types.ts';
+import { valueBytes } from '../budget.ts';
 import { ComposeError } from '../errors.ts';
 import { fieldsOf, isFields, itemsOf, stringOf, type Value, wordOf } from '../value.ts';
-import { objectNameOf, refuse, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
+import { objectNameOf, oncePerService, refuse, reportKey, reportUnknownKeys, type Scope } from './scope.ts';
 
 export interface Published {
   /** Undefined: any free port. */
@@ -17,7 +18,7 @@ export interface Published {
 const short = /^(?:(?:\[?([0-9a-f.:]*?)\]?:)?(\d+(?:-\d+)?)?:)?(\d+(?:-\d+)?)(?:\/(tcp|udp|sctp)?)?$/i;
 const portsMax = 1_000;
 
-export function publishedPorts(scope: Scope): Published[] {
+export const publishedPorts = oncePerService((scope): readonly Published[] => {
   const found = new Map<string, Published>();
   for (const item of itemsOf(scope.fields.get('ports'))) {
     for (const one of portsOf(scope, item)) {
@@ -28,12 +29,13 @@ export function publishedPorts(scope: Scope): Published[] {
     }
   }
   return [...found.values()];
-}
+});
 
 function portsOf(scope: Scope, item: Value): Published[] {
   const { address, published, target, protocol } = isFields(item) ? long(scope, item) : shortParts(item);
   const isLocal = /^(127\.|::1$|localhost$)/.test(address ?? '');
   const [targets, outside] = [rangeOf(item, target), !published || published === '0' ? undefined : rangeOf(item, published)];
+  scope.project.budget.spend(valueBytes * (targets.length + (outside?.length ?? 0)), item.location);
   if (isLocal) {
     const pairs = targets.map((port, index) => `${outside?.[index] ?? port}:${port}`).join(' ');
     const fix =

@@ -1,6 +1,7 @@
 /** `restart`, `deploy.restart_policy` and the number of replicas, which together decide whether a service is a Job. */
-import { fieldsOf, isFields, numberOf, pairsOf, wordOf } from '../value.ts';
-import { at, reportKey, type Scope } from './scope.ts';
+import { fieldsOf, isFields, numberOf, wordOf } from '../value.ts';
+import { serviceGraphOf } from './dependency-graph.ts';
+import { at, oncePerProject, oncePerService, reportKey, type Scope } from './scope.ts';
 
 /** Docker sets no limit for `on-failure` without a number. */
 const unlimited = 2 ** 31 - 1;
@@ -28,15 +29,17 @@ export const isGlobal = ({ fields }: Scope): boolean => wordOf(at(fields, 'deplo
 export const isSingle = (scope: Scope): boolean => replicasOf(scope) <= 1 && !isGlobal(scope);
 
 /** Whether another service waits for its successful exit. */
-export const isAwaited = ({ project, service }: Scope): boolean =>
-  [...project.services.values()].some(({ fields }) => {
-    const dependency = pairsOf(fields.get('depends_on')).get(service);
-    return dependency && isFields(dependency) && wordOf(dependency.fields.get('condition')) === 'service_completed_successfully';
-  });
+export const isAwaited = oncePerService((scope) =>
+  serviceGraphOf(scope)
+    .edgesTo(scope.service)
+    .some(({ value }) => isFields(value) && wordOf(value.fields.get('condition')) === 'service_completed_successfully'),
+);
+
+const servicesInSharedPods = oncePerProject(({ project }) => new Set([...project.hosts].flat()));
 
 /** A Job must be explicit in the file. Most services without `restart` are servers, which must fail over with their node. */
 export function isJob(scope: Scope): boolean {
-  const sharesPod = [...scope.project.hosts].flat().includes(scope.service);
+  const sharesPod = servicesInSharedPods(scope).has(scope.service);
   if (sharesPod || replicasOf(scope) !== 1 || isGlobal(scope)) return false;
   return isAwaited(scope) || never.includes(wordOf(policyOf(scope)) ?? '');
 }

@@ -51,6 +51,18 @@ export const objectNameOf = ({ naming, name }: Scope): string => naming.nameOf('
 export const scopesBeside = ({ project, scopeOf }: Scope): Scope[] =>
   [...project.services.keys()].map((service) => scopeOf(service)!);
 
+/** Each service needs it, and computing it for each would take quadratic time or worse. */
+export const oncePerProject = <T>(compute: (scope: Scope) => T) => once(({ project }) => project, compute);
+export const oncePerService = <T>(compute: (scope: Scope) => T) => once((scope) => scope, compute);
+
+function once<T>(keyOf: (scope: Scope) => object, compute: (scope: Scope) => T): (scope: Scope) => T {
+  const known = new WeakMap<object, T>();
+  return (scope) => {
+    if (!known.has(keyOf(scope))) known.set(keyOf(scope), compute(scope));
+    return known.get(keyOf(scope))!;
+  };
+}
+
 export const pinHint = 'with several nodes, pin the service to one: deploy.placement.constraints: [node.hostname == NAME]';
 
 /** `key` is relative to the service, such as `deploy.mode`. */

@@ -92,8 +92,9 @@ function virtualIpService(of: string): Service {
 
 /** A program may bind to its own name. Replicas find each other by it, but a health check must never ask another pod. */
 function ownNamesOf(scope: Scope, { services, names, scoped, shared }: Aliases): string[] {
-  const checked = healthTestOf(scope).flatMap((word) => word.toLowerCase().split(/[^\w.-]+/));
+  const checked = new Set(healthTestOf(scope).flatMap((word) => word.toLowerCase().split(/[^\w.-]+/)));
 
   const all = new Set([scope.name, ...services, ...names, ...scoped]);
-  return [...all].filter((name) => checked.includes(name) || (isSingle(scope) && !shared.includes(name)));
+  const unshared = isSingle(scope) ? all.difference(new Set(shared)) : new Set();
+  return [...all].filter((name) => checked.has(name) || unshared.has(name));
 }

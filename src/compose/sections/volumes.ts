@@ -69,11 +69,13 @@ export function volumesOf(scope: Scope): Volumes {
   const shared = bytesOf(fields.get('shm_size'));
   if (shared !== undefined) add(found, memoryVolume(objectName(name, 'shm'), shared), { mountPath: '/dev/shm' });
   for (const content of contentsOf(scope)) addCopy(found, content);
-  return found;
+
+  const byName = Map.groupBy(found.volumes, (volume) => volume.name);
+  return { ...found, volumes: [...byName.values()].map(([first]) => first!) };
 }
 
 function add(found: Volumes, volume: Volume, mount: Omit<VolumeMount, 'name'>): void {
-  if (!found.volumes.some(({ name }) => name === volume.name)) found.volumes.push(volume);
+  found.volumes.push(volume);
   found.mounts.push({ name: volume.name, ...mount });
 }
 
@@ -91,6 +93,7 @@ function addBind(found: Volumes, scope: Scope, item: Value, wanted: Wanted, numb
   if (source === undefined) throw new ComposeError(item.location, 'a bind mount requires a source');
   const path = hostPathOf(scope, item, source);
   const { kind = 'folder', bytes, mode = 0o644, uid = 0, gid = 0 } = scope.sources.find(path) ?? {};
+  scope.project.budget.spend(bytes?.length ?? 0, item.location);
   const text = bytes && !bytes.includes(0) && !live.test(path) ? bytes : undefined;
   const copyName = objectName(scope.name, 'file', String(number));
   const storedName = objectNameOf(scope) === scope.name ? copyName : `${objectNameOf(scope)}-file-${number}`;

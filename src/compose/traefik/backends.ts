@@ -5,7 +5,7 @@ import { preferReadyAnnotation } from '../../machinery/network/compose-services.
 import type { RoutedService } from '../../routing/traefik/types.ts';
 import { healthSource } from '../sections/health.ts';
 import { publishedPorts } from '../sections/ports.ts';
-import { objectNameOf, type Scope, scopesBeside, selectorOf } from '../sections/scope.ts';
+import { objectNameOf, oncePerProject, oncePerService, type Scope, scopesBeside, selectorOf } from '../sections/scope.ts';
 import { itemsOf, stringOf, wordOf } from '../value.ts';
 import { isOn, type Settings, traefikLabelsOf } from './labels.ts';
 
@@ -15,11 +15,26 @@ export const serviceSettings = /^loadbalancer\.(server\.(port|scheme)|sticky\.co
 const routedName = (scope: Scope) => `${objectNameOf(scope)}-routed`;
 const isPort = (port: number) => Number.isInteger(port) && port > 0 && port <= 65_535;
 
+/** For each name, the first service that has it. */
+const ownersBy = (namesOf: (scope: Scope) => Iterable<string | undefined>) =>
+  oncePerProject(
+    (scope) =>
+      new Map(
+        scopesBeside(scope)
+          .toReversed()
+          .flatMap((one) => Array.from(namesOf(one), (name) => [name, one] as const)),
+      ),
+  );
+const serviceOwners = ownersBy((scope) => traefikLabelsOf(scope).services.keys());
+const hostOwners = ownersBy(({ service, fields }) => [service, wordOf(fields.get('container_name'))]);
+
 /** Without a label, Traefik takes the lowest port that the container exposes. */
 function portOf(scope: Scope, settings: Settings | undefined): number | undefined {
   const label = settings?.get('loadbalancer.server.port');
-  if (label) return [Number(label.text)].find(isPort);
+  return label ? [Number(label.text)].find(isPort) : lowestPortOf(scope);
+}
 
+const lowestPortOf = oncePerService((scope) => {
   const exposed = itemsOf(scope.fields.get('expose')).map(stringOf);
   const ports = [
     ...exposed.filter((text) => !text.endsWith('/udp')).map((text) => Number.parseInt(text, 10)),
@@ -27,7 +42,7 @@ function portOf(scope: Scope, settings: Settings | undefined): number | undefine
     ...(scope.imageFacts.ports ?? []),
   ];
   return ports.sort((a, b) => a - b).find(isPort);
-}
+});
 
 /** The Traefik service `named`, or else the container's only one. Returns the reason if there is none. */
 export function backendOf(scope: Scope, named: string | undefined): RoutedService | string {
@@ -36,7 +51,7 @@ export function backendOf(scope: Scope, named: string | undefined): RoutedServic
 
   const name = named?.replace(/@(docker|swarm)$/, '') || [...services.keys()][0];
   const isImplicit = services.size === 0 && (!name || name === `${scope.service}-${scope.project.prefix}`);
-  const owner = isImplicit ? scope : [scope, ...scopesBeside(scope)].find((one) => traefikLabelsOf(one).services.has(name!));
+  const owner = isImplicit || services.has(name!) ? scope : serviceOwners(scope).get(name);
   if (!owner) return `no label of this project defines the service ${named}`;
 
   const settings = traefikLabelsOf(owner).services.get(name ?? '');
@@ -59,26 +74,28 @@ export function backendOf(scope: Scope, named: string | undefined): RoutedServic
 export function authServerOf(scope: Scope, address: string): { name: string; port: number; address: string } | undefined {
   const url = URL.parse(address);
   if (!url) return undefined;
-  const owner = scopesBeside(scope).find(({ service, fields }) =>
-    [service, wordOf(fields.get('container_name'))].includes(url.hostname),
-  );
+  const owner = hostOwners(scope).get(url.hostname);
   if (!owner) return undefined;
 
   url.hostname = routedName(owner);
   return { name: url.hostname, port: Number(url.port) || (url.protocol === 'https:' ? 443 : 80), address: url.href };
 }
 
+const authServersByName = oncePerProject((scope) => {
+  const servers = scopesBeside(scope)
+    .flatMap((other) => [...traefikLabelsOf(other).middlewares.values()])
+    .flatMap((middleware) => authServerOf(scope, middleware.get('forwardauth.address')?.text ?? '') ?? []);
+  return Map.groupBy(servers, ({ name }) => name);
+});
+
 /** Unlike the service's headless Service, it has ports and only healthy pods. Undefined if no label needs it. */
 export function routedServiceOf(scope: Scope): Service | undefined {
   const name = routedName(scope);
   const { routers, services } = traefikLabelsOf(scope);
   const settings = routers.size > 0 && services.size === 0 ? [undefined] : [...services.values()];
-  const authServers = scopesBeside(scope)
-    .flatMap((other) => [...traefikLabelsOf(other).middlewares.values()])
-    .flatMap((middleware) => authServerOf(scope, middleware.get('forwardauth.address')?.text ?? '') ?? []);
   const numbers = new Set([
     ...settings.flatMap((one) => portOf(scope, one) ?? []),
-    ...authServers.filter((server) => server.name === name).map(({ port }) => port),
+    ...(authServersByName(scope).get(name) ?? []).map(({ port }) => port),
   ]);
   if (numbers.size === 0) return undefined;
 

@@ -1,6 +1,6 @@
 /** Reads a service's Traefik labels. Source: Traefik's documentation, "Docker provider". */
 import { isTraefikLabel } from '../names.ts';
-import { at, type Scope } from '../sections/scope.ts';
+import { at, oncePerService } from '../sections/scope.ts';
 import { pairsOf, stringOf, type Value } from '../value.ts';
 
 export interface Label {
@@ -23,7 +23,7 @@ export type TraefikLabels = Record<Section, Map<string, Map<string, Label>>> & {
 
 export const isOn = (text = ''): boolean => /^(true|t|1)$/i.test(text);
 
-export function traefikLabelsOf({ fields }: Scope): TraefikLabels {
+export const traefikLabelsOf = oncePerService(({ fields }): TraefikLabels => {
   const found: TraefikLabels = { routers: new Map(), services: new Map(), middlewares: new Map(), unsupported: [] };
   const labels = [...pairsOf(fields.get('labels')), ...pairsOf(at(fields, 'deploy', 'labels'))]
     .filter(([key]) => isTraefikLabel(key))
@@ -41,4 +41,4 @@ export function traefikLabelsOf({ fields }: Scope): TraefikLabels {
     } else if (!/^traefik\.(enable|(docker|swarm)\.network)$/i.test(label.key)) found.unsupported.push(label);
   }
   return found;
-}
+});

@@ -6,8 +6,9 @@ import { middlewareProblems } from '../../routing/traefik/middlewares.ts';
 import type { Middleware, Reference } from '../../routing/traefik/types.ts';
 import type { Shape } from '../../routing/unread-fields.ts';
 import { namesIn } from '../../routing/values.ts';
+import { ComposeError } from '../errors.ts';
 import { objectName } from '../names.ts';
-import { reportKey, type Scope, scopesBeside } from '../sections/scope.ts';
+import { oncePerProject, reportKey, type Scope, scopesBeside } from '../sections/scope.ts';
 import { authServerOf, backendOf } from './backends.ts';
 import { isOn, type Label, type Settings, traefikLabelsOf } from './labels.ts';
 
@@ -40,14 +41,17 @@ const flags = new Set(
 export const isOfMiddleware = ({ kind, metadata }: KubeObject): boolean =>
   kind === 'Middleware' || (kind === 'Secret' && metadata.name.endsWith('.users'));
 
+const definedNames = oncePerProject(
+  (scope) => new Set(scopesBeside(scope).flatMap((one) => [...traefikLabelsOf(one).middlewares.keys()])),
+);
+
 /** The middlewares that a label lists. */
 export function middlewareReferences(scope: Scope, label: Label | undefined): Reference[] {
   if (!label) return [];
   return namesIn(label.text).map((written) => {
     const own = written.replace(/@(docker|swarm)$/, '');
     const name = objectName(own);
-    const isDefined = scopesBeside(scope).some((other) => traefikLabelsOf(other).middlewares.has(own));
-    if (isDefined) return { name: scope.naming.nameOf('Middleware', name) };
+    if (definedNames(scope).has(own)) return { name: scope.naming.nameOf('Middleware', name) };
 
     const text = `this project does not define ${written}: all requests are denied unless the namespace has a Middleware ${name}`;
     reportKey(scope, label.value, `labels.${label.key}`, text);
@@ -81,10 +85,17 @@ function middlewareObjects(scope: Scope, written: string, settings: Settings): K
   return [...secrets, middleware];
 }
 
+/** A label with more nested fields is refused. */
+const fieldDepthMax = 100;
+
 /** Labels ignore case, and the fields of objects do not. */
-function fieldPathOf({ path }: Label): string[] {
+function fieldPathOf({ path, value }: Label): string[] {
+  const fields = path.split('.');
+  if (fields.length > fieldDepthMax)
+    throw new ComposeError(value.location, `a Traefik label has more than ${fieldDepthMax} nested fields; remove it`);
+
   let shape: Shape = { ...middlewareShape, ...harmless };
-  return path.split('.').map((written) => {
+  return fields.map((written) => {
     const [field = written, inner = true] =
       Object.entries(shape).find(([key]) => key.toLowerCase() === written.toLowerCase()) ?? [];
     shape = inner === true ? {} : inner;

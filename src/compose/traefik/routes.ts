@@ -25,10 +25,20 @@ const routerSettings =
 
 const report = (scope: Scope, { key, value }: Label, text?: string) => reportKey(scope, value, `labels.${key}`, text);
 
-/** All objects that a service's Traefik labels need. */
-export function routingOf(scope: Scope): Owned[] {
+export function hasRouting(scope: Scope): boolean {
   const { routers, services, middlewares } = traefikLabelsOf(scope);
-  const hasLabels = routers.size + services.size + middlewares.size > 0;
+  return routers.size + services.size + middlewares.size > 0;
+}
+
+/** Those of all services, since a router may use the middleware of one that is not selected. */
+export const projectMiddlewaresOf = (scope: Scope): Owned[] =>
+  scopesBeside(scope)
+    .flatMap(middlewaresOf)
+    .map((object) => ({ object }));
+
+/** The objects that a service's Traefik labels need, apart from middlewares. */
+export function routingOf(scope: Scope): Owned[] {
+  const { routers } = traefikLabelsOf(scope);
   reportUnsupported(scope);
 
   const service = routedServiceOf(scope);
@@ -36,9 +46,7 @@ export function routingOf(scope: Scope): Owned[] {
     ...(service ? [service] : []),
     ...[...routers].flatMap(([name, settings]) => routerObjects(scope, name, settings)),
   ];
-  // A router may use the middleware of a service that is not selected.
-  const shared = hasLabels ? scopesBeside(scope).flatMap(middlewaresOf) : [];
-  return [...shared.map((object) => ({ object })), ...own.map((object) => ({ object, of: scope.name }))];
+  return own.map((object) => ({ object, of: scope.name }));
 }
 
 function reportUnsupported(scope: Scope): void {

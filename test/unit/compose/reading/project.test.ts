@@ -85,6 +85,46 @@ test('a service extends another one, also of another file, whose paths count fro
   assert.throws(() => converted('services: {a: {extends: b}}'), /compose.yaml:1: cannot extend the service b/);
 });
 
+const times = (count: number, text: (index: number) => string) => Array.from({ length: count }, (_, index) => text(index));
+const tooLarge = /the project is larger than 64 MiB/;
+
+test('a long chain of extends is no cycle, but one across files is', () => {
+  const chain = times(40, (i) => `  s${i}: {extends: s${i + 1}, environment: {LAST: ${i}}}`).join('\n');
+  const found = converted(`services:\n  web: {extends: s0}\n${chain}\n  s40: {image: a, environment: {FIRST: 40}}`);
+  assert.equal(envOf(found), { FIRST: '40', LAST: '0' });
+
+  const files = { 'b.yaml': 'services: {b: {extends: {file: compose.yaml, service: a}}}' };
+  assert.throws(() => converted('services: {a: {extends: {file: b.yaml, service: b}}}', { files }), /extends itself/);
+});
+
+test('a file that is included along many paths does not multiply', () => {
+  const levels = times(30, (i) => `include: [a${i + 1}.yaml, b${i + 1}.yaml]`);
+  const last = 'services: {web: {image: a, ports: [{target: 80}], expose: [81]}}';
+  const files = Object.fromEntries([...levels, last].flatMap((text, i) => ['a', 'b'].map((side) => [`${side}${i}.yaml`, text])));
+  const { resolved } = converted('include: [a0.yaml]', { files: { ...files, '.env': 'A=1', 'b30.yaml': 'include: [a30.yaml]' } });
+  assert.equal(resolved.services, { web: { image: 'a', ports: [{ target: 80 }, { target: 80 }], expose: [81, 81] } });
+});
+
+test('a file that is included again wins again', () => {
+  const mounting = (source: string) => `services: {web: {image: a, volumes: ["${source}:/data"]}}`;
+  const files = { 'a.yaml': mounting('/a'), 'b.yaml': mounting('/b'), 'all.yaml': 'include: [a.yaml, b.yaml, a.yaml]' };
+  assert.equal(converted('include: [all.yaml]', { files }).resolved.services, { web: { image: 'a', volumes: ['/a:/data'] } });
+});
+
+test('what is nested too deeply or expands too far is refused by name', () => {
+  const nested = (depth: number) => `services: {web: {image: "${'${A:-'.repeat(depth)}a${'}'.repeat(depth)}"}}`;
+  assert.is(containerOf(converted(nested(100)), 'web').image, 'a');
+  assert.throws(() => converted(nested(20_000)), /compose.yaml:1: variable references are nested more than 100 deep/);
+
+  const chain = Object.fromEntries(times(101, (i) => `include: [${i + 1}.yaml]`).map((text, i) => [`${i}.yaml`, text]));
+  assert.throws(() => converted('include: [0.yaml]', { files: chain }), /includes are nested more than 100 deep/);
+
+  const doubling = `V0=x\n${times(40, (i) => `V${i + 1}=$V${i}$V${i}`).join('\n')}`;
+  assert.throws(() => converted('services: {web: {image: a}}', { files: { '.env': doubling } }), tooLarge);
+  assert.throws(() => converted('services: {web: {image: a, env_file: a.env}}', { files: { 'a.env': doubling } }), tooLarge);
+  assert.throws(() => converted(`services: {${times(1_001, (i) => `s${i}: {image: a}`)}}`), /more than 1000 active services/);
+});
+
 test('the last of several services that extend each other wins, even if it repeats the first', () => {
   const found = converted(`services:
   root: {image: a, environment: [A=1], volumes: ["/srv/1:/data"]}
