@@ -3,6 +3,7 @@
  * Sources: RFC 8259; messages observed from API servers.
  */
 import { jsonDepthMax } from './depth.ts';
+import { listedLengthMax } from './listed-problems.ts';
 
 /** The maximum number of duplicate keys reported per body. */
 export const duplicatesMax = 100;
@@ -19,6 +20,26 @@ export function duplicateKeys(text: string, value: unknown): string[] {
 export function jsonProblem(text: string): string | undefined {
   return new Scanner(text).scan().complaint;
 }
+
+/** The number of list items and members of objects, without parsing. An estimate if the text is not JSON. */
+export function countValuesInText(text: string): number {
+  let count = 0;
+  let isFirst = false;
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code <= space) continue;
+    if (code === comma || (isFirst && (code | braceBit) !== closeBrace)) count++;
+    isFirst = (code | braceBit) === openBrace;
+    if (code === quote) at = endOfString(text, at);
+  }
+  return count;
+}
+const space = 0x20;
+const comma = 0x2c;
+const openBrace = 0x7b;
+const closeBrace = 0x7d;
+/** The bit in which braces differ from square brackets. */
+const braceBit = 0x20;
 
 /** Counts colons outside of strings: JSON text has one for each key. */
 function countKeys(text: string): number {
@@ -80,6 +101,9 @@ interface Scan {
   duplicates: string[];
 }
 
+/** What a string may hold without an escape. */
+const plainCharacters = /[ !#-[\]-\uffff]*/y;
+
 class Malformed extends Error {}
 
 /** Reads text token by token, with its own stack. */
@@ -87,6 +111,8 @@ class Scanner {
   readonly #text: string;
   readonly #levels: Level[] = [];
   readonly #duplicates = new Set<string>();
+  /** Of all paths of duplicates so far, including repeated ones. */
+  #pathsLength = 0;
   #at = 0;
 
   constructor(text: string) {
@@ -170,7 +196,11 @@ class Scanner {
     const level = this.#levels.at(-1) as Level;
     level.key = key;
     if (!level.keys?.has(key)) level.keys?.add(key);
-    else if (this.#duplicates.size < duplicatesMax) this.#duplicates.add(this.#path());
+    else if (this.#duplicates.size < duplicatesMax && this.#pathsLength <= listedLengthMax) {
+      const path = this.#path();
+      this.#pathsLength += path.length + this.#levels.length;
+      this.#duplicates.add(path);
+    }
   }
 
   #path(): string {
@@ -183,12 +213,15 @@ class Scanner {
   #string(): string {
     const from = this.#at++;
     for (;;) {
+      plainCharacters.lastIndex = this.#at;
+      plainCharacters.test(this.#text);
+      this.#at = plainCharacters.lastIndex;
       const character = this.#text[this.#at];
       if (character === undefined) throw this.#unexpected('');
       if (character === '"') break;
       if (character < ' ') throw this.#unexpected('in string literal');
       this.#at++;
-      if (character === '\\') this.#escape();
+      this.#escape();
     }
     this.#at++;
     return JSON.parse(this.#text.slice(from, this.#at));

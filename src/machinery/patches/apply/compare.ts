@@ -140,18 +140,20 @@ function collect(value: unknown, shape: Shape, path: string[], into: FieldSetBui
   if (walk === 'members') {
     for (const [name, member] of Object.entries(value as Members)) {
       if (member === undefined) continue;
-      const at = [...path, `f:${name}`];
-      collect(member, memberShape(shape, name), at, into);
+      path.push(`f:${name}`);
+      collect(member, memberShape(shape, name), path, into);
       const declared = shape.form === 'struct' && shape.field(name) !== undefined;
-      if (!declared || (isObject(member) && isEmptyMap(member))) into.add(at);
+      if (!declared || (isObject(member) && isEmptyMap(member))) into.add(path);
+      path.pop();
     }
     return;
   }
   const list = value as unknown[];
   const of = shape as ListShape;
   for (const [index, step] of (stepsOf(list, of) ?? []).entries()) {
-    const at = [...path, step];
-    if (of.form === 'keyed') collect(list[index], of.item ?? deduced, at, into);
-    into.add(at);
+    path.push(step);
+    if (of.form === 'keyed') collect(list[index], of.item ?? deduced, path, into);
+    into.add(path);
+    path.pop();
   }
 }

@@ -1,5 +1,7 @@
 /** Finds errors in a configuration for apply: unknown fields, and list items with equal keys. */
+
 import { isObject } from '../../../lib/collections/json.ts';
+import { firstProblems } from '../../bodies/listed-problems.ts';
 import { stepText } from './field-set.ts';
 import type { Shape } from './shapes.ts';
 import { isAbsent, type ListShape, type Members, memberShape, stepOf } from './values.ts';
@@ -10,7 +12,7 @@ const problemsMax = 20;
 export function problemsOf(value: unknown, shape: Shape): string[] {
   const problems: string[] = [];
   visit(value, shape, '', problems);
-  return problems;
+  return firstProblems(problems, problemsMax);
 }
 
 function visit(value: unknown, shape: Shape, path: string, problems: string[]): void {
@@ -25,6 +27,7 @@ function visit(value: unknown, shape: Shape, path: string, problems: string[]): 
 
 function visitMembers(value: Members, shape: Shape, path: string, problems: string[]): void {
   for (const [name, member] of Object.entries(value)) {
+    if (problems.length >= problemsMax) return;
     const at = `${path}.${name}`;
     if (shape.form === 'struct' && !shape.field(name)) problems.push(`${at}: field not declared in schema`);
     else visit(member, memberShape(shape, name), at, problems);

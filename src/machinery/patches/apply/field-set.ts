@@ -4,15 +4,34 @@
  * can share branches.
  */
 
+import { countValuesInText } from '../../bodies/json-text.ts';
+
 export interface FieldSet {
   readonly [step: string]: FieldSet;
 }
 
 export const emptySet: FieldSet = Object.freeze({});
 
+/** Listing the steps of a node takes time in proportion to their number, even to see the first. So those of wide nodes are kept. */
+const wideSteps = new WeakMap<FieldSet, readonly string[]>();
+const wideMin = 64;
+
+function stepsIn(set: FieldSet): readonly string[] {
+  const known = wideSteps.get(set);
+  if (known) return known;
+  const steps = Object.keys(set);
+  if (steps.length >= wideMin) wideSteps.set(set, steps);
+  return steps;
+}
+
+/** Includes all steps that both nodes have. */
+function stepsOfSmaller(a: FieldSet, b: FieldSet): readonly string[] {
+  const steps = stepsIn(b);
+  return steps.length >= wideMin && stepsIn(a).length < steps.length ? stepsIn(a) : steps;
+}
+
 export function isEmpty(set: FieldSet): boolean {
-  for (const _ in set) return false;
-  return true;
+  return set === emptySet || stepsIn(set).length === 0;
 }
 
 /** Whether this node, which must not be the root, is itself in the set. */
@@ -20,9 +39,12 @@ export function isMember(node: FieldSet): boolean {
   return Object.hasOwn(node, '.') || isEmpty(node);
 }
 
-function node(member: boolean, children: Record<string, FieldSet>): FieldSet | undefined {
-  if (isEmpty(children)) return member ? emptySet : undefined;
-  return member ? { '.': emptySet, ...children } : children;
+/** A node with the children of `from`: `from` itself if possible, since a wide node is costly to copy. */
+function node(member: boolean, from: FieldSet): FieldSet | undefined {
+  const hasDot = Object.hasOwn(from, '.');
+  if (stepsIn(from).length === Number(hasDot)) return member ? emptySet : undefined;
+  if (member === hasDot) return from;
+  return member ? { '.': emptySet, ...from } : withoutDot(from);
 }
 
 function childrenOf(of: FieldSet): [string, FieldSet][] {
@@ -33,9 +55,9 @@ function childrenOf(of: FieldSet): [string, FieldSet][] {
 
 export function intersection(a: FieldSet, b: FieldSet): FieldSet {
   const result: Record<string, FieldSet> = {};
-  for (const step in a) {
-    const [child, other] = [a[step]!, b[step]];
-    if (step === '.' || !other) continue;
+  for (const step of stepsOfSmaller(b, a)) {
+    const [child, other] = [a[step], b[step]];
+    if (step === '.' || !child || !other) continue;
     const shared = node(isMember(child) && isMember(other), intersection(child, other));
     if (shared) result[step] = shared;
   }
@@ -45,9 +67,9 @@ export function intersection(a: FieldSet, b: FieldSet): FieldSet {
 /** The fields in `a` but not in `b`. Returns `a` itself when the sets are disjoint. */
 export function difference(a: FieldSet, b: FieldSet): FieldSet {
   let result: Record<string, FieldSet> | undefined;
-  for (const step in b) {
+  for (const step of stepsOfSmaller(a, b)) {
     const child = step === '.' || !Object.hasOwn(a, step) ? undefined : a[step];
-    if (!child) continue;
+    if (!child || !b[step]) continue;
     const kept = subtractNode(child, b[step]!);
     if (kept === child) continue;
     result ??= { ...a };
@@ -62,8 +84,7 @@ function subtractNode(a: FieldSet, b: FieldSet): FieldSet | undefined {
   const keeps = member && !isMember(b);
   const left = difference(a, b);
   if (left === a && keeps === member) return a;
-  const { '.': _, ...children } = left;
-  return node(keeps, children);
+  return node(keeps, left);
 }
 
 /** The fields in either set. Returns `a` itself when `b` adds nothing. */
@@ -80,6 +101,13 @@ export function union(a: FieldSet, b: FieldSet): FieldSet {
   return result ?? a;
 }
 
+/** Merges halves: adding one set after another would copy the growing result each time. */
+export function unionOf(sets: readonly FieldSet[]): FieldSet {
+  if (sets.length <= 1) return sets[0] ?? emptySet;
+  const half = sets.length >> 1;
+  return union(unionOf(sets.slice(0, half)), unionOf(sets.slice(half)));
+}
+
 function withoutDot({ '.': _, ...children }: FieldSet): Record<string, FieldSet> {
   return children;
 }
@@ -88,8 +116,7 @@ function unionNodes(a: FieldSet, b: FieldSet): FieldSet {
   const member = isMember(a) || isMember(b);
   const children = union(a, b);
   if (member === isMember(a) && (children === a || isEmpty(children))) return a;
-  const { '.': _, ...rest } = children;
-  return node(member, rest) ?? emptySet;
+  return node(member, children) ?? emptySet;
 }
 
 export function withAncestors(set: FieldSet): FieldSet {
@@ -104,12 +131,18 @@ export function sameSet(a: FieldSet, b: FieldSet): boolean {
 /** Builds a new set. */
 export class FieldSetBuilder {
   readonly #root: Record<string, FieldSet> = {};
+  /** The nodes along the last path, which the next one mostly shares. */
+  readonly #along: { step: string; node: Record<string, FieldSet> }[] = [];
 
   /** A leaf is always `emptySet`: checking for members would get slower with each member of its parent. */
   add(path: readonly string[]): void {
-    let at = this.#root;
+    const along = this.#along;
     const last = path.length - 1;
-    for (let index = 0; index < last; index++) {
+    let shared = 0;
+    while (shared < last && along[shared]?.step === path[shared]) shared++;
+    while (along.length > shared) along.pop();
+    let at = along.at(-1)?.node ?? this.#root;
+    for (let index = shared; index < last; index++) {
       const step = path[index]!;
       let child = at[step] as Record<string, FieldSet> | undefined;
       if (!child || child === emptySet) {
@@ -117,6 +150,7 @@ export class FieldSetBuilder {
         at[step] = child;
       }
       at = child;
+      along.push({ step, node: at });
     }
     const step = path[last]!;
     const child = at[step] as Record<string, FieldSet> | undefined;
@@ -131,54 +165,53 @@ export class FieldSetBuilder {
 
 /** The same set in Kubernetes' order. */
 export function sorted(set: FieldSet): FieldSet {
-  const steps = Object.keys(set);
-  if (steps.length === 0) return set;
-  if (!inOrder(steps)) steps.sort(compareSteps);
+  if (isEmpty(set)) return set;
   const result: Record<string, FieldSet> = {};
-  for (const step of steps) result[step] = sorted(set[step]!);
+  for (const step of sortedSteps(set)) result[step] = sorted(set[step]!);
   return result;
 }
 
-function inOrder(steps: readonly string[]): boolean {
-  for (let index = 1; index < steps.length; index++) if (compareSteps(steps[index - 1]!, steps[index]!) > 0) return false;
-  return true;
-}
-
 /** `.`, then names, keys and values; keys by their members, numbers numerically. */
-function compareSteps(a: string, b: string): number {
-  const kind = a[0]!;
-  if (kind !== b[0] || kind === 'f' || kind === '.') return a < b ? -1 : a > b ? 1 : 0;
-  const [left, right] = [JSON.parse(a.slice(2)), JSON.parse(b.slice(2))] as [unknown, unknown];
-  return kind === 'k' ? compareKeys(left as object, right as object) : compareScalars(left, right);
+function sortedSteps(set: FieldSet): readonly string[] {
+  const steps = stepsIn(set);
+  if (steps.length < 2) return steps;
+  if (steps.every(isName)) return steps.toSorted();
+  const parsed = steps.map((step) => ({ step, parts: partsOf(step) }));
+  parsed.sort((a, b) => compareScalars(a.step[0], b.step[0]) || compareParts(a.parts, b.parts));
+  return parsed.map(({ step }) => step);
 }
 
-function compareKeys(a: object, b: object): number {
-  const [left, right] = [Object.entries(a), Object.entries(b)];
-  for (const [index, [name, value]] of left.entries()) {
-    const other = right[index];
-    if (!other) return 1;
-    if (name !== other[0]) return name < other[0] ? -1 : 1;
-    const order = compareScalars(value, other[1]);
+const isName = (step: string) => step[0] === 'f' || step === '.';
+
+/** What decides the order of a step. For keys: their names and values, alternating. */
+function partsOf(step: string): unknown[] {
+  if (isName(step)) return [step];
+  const value: unknown = step[0] === 'i' ? Number(step.slice(2)) : JSON.parse(step.slice(2));
+  const parts = step[0] === 'k' ? Object.entries(value as object).flat() : [value];
+  return parts.map((part) => (typeof part === 'object' ? null : part));
+}
+
+function compareParts(a: unknown[], b: unknown[]): number {
+  for (let index = 0; index < a.length && index < b.length; index++) {
+    const order = compareScalars(a[index], b[index]);
     if (order !== 0) return order;
   }
-  return left.length - right.length;
+  return a.length - b.length;
 }
 
 const scalarRank = (value: unknown) => ['number', 'string', 'boolean'].indexOf(typeof value);
 
 function compareScalars(a: unknown, b: unknown): number {
-  const rank = scalarRank(a) - scalarRank(b);
-  if (rank !== 0) return rank;
+  if (typeof a !== typeof b) return scalarRank(a) - scalarRank(b);
   return (a as string) < (b as string) ? -1 : (a as string) > (b as string) ? 1 : 0;
 }
 
 /** The paths of all fields, such as `.spec.containers[name="a"].image`, parents first. */
-export function pathsOf(set: FieldSet, prefix = ''): string[] {
-  const children = childrenOf(set).sort(([a], [b]) => compareSteps(a, b));
-  return [
-    ...children.filter(([, child]) => isMember(child)).map(([step]) => prefix + stepText(step)),
-    ...children.flatMap(([step, child]) => pathsOf(child, prefix + stepText(step))),
-  ];
+export function pathsOf(set: FieldSet, prefix = '', paths: string[] = []): string[] {
+  const steps = sortedSteps(set).filter((step) => step !== '.');
+  for (const step of steps) if (isMember(set[step]!)) paths.push(prefix + stepText(step));
+  for (const step of steps) if (!isEmpty(set[step]!)) pathsOf(set[step]!, prefix + stepText(step), paths);
+  return paths;
 }
 
 export function stepText(step: string): string {
@@ -191,6 +224,8 @@ export function stepText(step: string): string {
 }
 
 const depthMax = 256;
+/** Keys have a few scalars. managedFields with larger ones are ignored, like all invalid ones. */
+const stepValuesMax = 64;
 
 /** Why a caller's value is not a valid set; undefined when it is. */
 export function fieldSetProblem(value: unknown, depth = 0): string | undefined {
@@ -208,6 +243,7 @@ function stepProblem(step: string): string | undefined {
   const rest = step.slice(2);
   if (step.startsWith('i:') && /^\d+$/.test(rest)) return undefined;
   if (!/^[kv]:/.test(step)) return `${JSON.stringify(step)} is not a field`;
+  if (countValuesInText(rest) > stepValuesMax) return 'a key in fieldsV1 has too many values';
   try {
     const parsed: unknown = JSON.parse(rest);
     if (step.startsWith('v:') || (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed))) return undefined;

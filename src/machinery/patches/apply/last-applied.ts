@@ -4,6 +4,7 @@
  */
 
 import { isObject } from '../../../lib/collections/json.ts';
+import { isDeep } from '../../bodies/depth.ts';
 import { sortedJson } from '../../values/same-json.ts';
 import { compare, fieldsOf } from './compare.ts';
 import { difference, type FieldSet, isEmpty, union } from './field-set.ts';
@@ -37,7 +38,7 @@ export function cameFromLastApplied(live: object, fields: FieldSet, { form, inSc
 function parsed(text: string): Members | undefined {
   try {
     const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : undefined;
+    return isObject(value) && !isDeep(value) ? value : undefined;
   } catch {
     // Anyone can write annotations; one that is not JSON is ignored.
     return undefined;

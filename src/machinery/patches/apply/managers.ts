@@ -6,7 +6,7 @@
 import { isObject } from '../../../lib/collections/json.ts';
 import type { KubeObject } from '../../kinds/types.ts';
 import type { FieldError } from '../../values/status.ts';
-import { difference, type FieldSet, fieldSetProblem, isEmpty, sorted, union } from './field-set.ts';
+import { difference, type FieldSet, fieldSetProblem, isEmpty, sorted, unionOf } from './field-set.ts';
 import { isAbsent } from './values.ts';
 
 export interface Owner {
@@ -29,9 +29,11 @@ const oldUpdates = 'ancient-changes';
 
 /** True when two owners share an entry. An applier has the same entry for all versions. */
 export function sameOwner(a: Owner, b: Owner): boolean {
-  if (a.manager !== b.manager || a.operation !== b.operation || (a.subresource ?? '') !== (b.subresource ?? '')) return false;
-  return a.operation === 'Apply' || a.apiVersion === b.apiVersion;
+  return a.manager === b.manager && identityOf(a) === identityOf(b);
 }
+
+const identityOf = ({ manager, operation, apiVersion, subresource }: Owner) =>
+  JSON.stringify([manager, operation, subresource ?? '', operation === 'Apply' ? '' : apiVersion]);
 
 export function makeEntry({ manager, operation, apiVersion, subresource }: Owner, fields: FieldSet, time?: string): ManagedEntry {
   return {
@@ -60,20 +62,15 @@ export function without(entries: readonly ManagedEntry[], lost: (entry: ManagedE
 
 /** The entries sorted by operation, time, manager, version and subresource. */
 export function inOrder(entries: readonly ManagedEntry[]): ManagedEntry[] {
-  const keys = (entry: ManagedEntry) => [
-    entry.operation,
-    entry.time ?? '',
-    entry.manager,
-    entry.apiVersion,
-    entry.subresource ?? '',
-  ];
-  return [...entries].sort((a, b) => {
-    const right = keys(b);
-    for (const [index, left] of keys(a).entries()) {
-      if (left !== right[index]) return left < right[index]! ? -1 : 1;
-    }
-    return 0;
-  });
+  const compare = (a = '', b = '') => (a < b ? -1 : a > b ? 1 : 0);
+  return entries.toSorted(
+    (a, b) =>
+      compare(a.operation, b.operation) ||
+      compare(a.time, b.time) ||
+      compare(a.manager, b.manager) ||
+      compare(a.apiVersion, b.apiVersion) ||
+      compare(a.subresource, b.subresource),
+  );
 }
 
 /** Merges the oldest updaters of each version until the limit is met. */
@@ -81,23 +78,21 @@ export function capped(entries: readonly ManagedEntry[]): readonly ManagedEntry[
   const updaters = entries.filter(({ operation }) => operation === 'Update');
   let excess = updaters.length - updatersMax;
   if (excess <= 0) return entries;
-  const kept = new Set(entries);
-  const buckets = new Map<string, ManagedEntry>();
+  const buckets = new Map<string, ManagedEntry[]>();
   for (const entry of inOrder(updaters)) {
     if (excess <= 0) break;
     const bucket = buckets.get(entry.apiVersion);
     if (bucket) {
-      kept.delete(bucket);
-      kept.delete(entry);
-      const { apiVersion } = entry;
-      const fields = union(bucket.fieldsV1, entry.fieldsV1);
-      const merged = makeEntry({ manager: oldUpdates, operation: 'Update', apiVersion }, fields, entry.time);
-      kept.add(merged);
-      buckets.set(apiVersion, merged);
+      bucket.push(entry);
       excess--;
-    } else {
-      buckets.set(entry.apiVersion, entry);
-    }
+    } else buckets.set(entry.apiVersion, [entry]);
+  }
+  const kept = new Set(entries);
+  for (const [apiVersion, bucket] of buckets) {
+    if (bucket.length === 1) continue;
+    for (const entry of bucket) kept.delete(entry);
+    const fields = unionOf(bucket.map(({ fieldsV1 }) => fieldsV1));
+    kept.add(makeEntry({ manager: oldUpdates, operation: 'Update', apiVersion }, fields, bucket.at(-1)?.time));
   }
   return [...kept];
 }
@@ -107,15 +102,15 @@ export function decodeEntries(value: unknown): ManagedEntry[] | 'reset' | { comp
   if (isAbsent(value)) return [];
   if (!Array.isArray(value)) return { complaint: 'managedFields is not a list' };
   if (value.length === 1 && isObject(value[0]) && Object.keys(value[0]).length === 0) return 'reset';
-  const entries: ManagedEntry[] = [];
+  const entries = new Map<string, ManagedEntry>();
   for (const raw of value as unknown[]) {
     const problem = entryProblem(raw);
     if (problem) return { complaint: problem };
     const { fieldsV1, time, ...owner } = raw as ManagedEntry;
     const entry = makeEntry({ ...owner, manager: owner.manager || 'unknown' }, fieldsV1 ?? {}, time);
-    if (!isEmpty(entry.fieldsV1) && !entries.some((other) => sameOwner(other, entry))) entries.push(entry);
+    if (!isEmpty(entry.fieldsV1) && !entries.has(identityOf(entry))) entries.set(identityOf(entry), entry);
   }
-  return entries;
+  return [...entries.values()];
 }
 
 function entryProblem(raw: unknown): string | undefined {

@@ -2,6 +2,7 @@
  * Computes field ownership after a write. Updaters own what they change and take it from all others. Appliers own what their configuration
  * contains, and cannot change fields of others without `force`. Pure: the time comes from the caller.
  */
+
 import { ByteCache } from '../../../lib/collections/byte-cache.ts';
 import { isObject } from '../../../lib/collections/json.ts';
 import { compare, type Difference, fieldsOf, isSame } from './compare.ts';
@@ -15,6 +16,7 @@ import {
   sameSet,
   sorted,
   union,
+  unionOf,
   withAncestors,
 } from './field-set.ts';
 import { capped, inOrder, type ManagedEntry, makeEntry, type Owner, sameOwner, without } from './managers.ts';
@@ -103,9 +105,14 @@ function ownMetadata(metadata: Members): Members | undefined {
   return kept.length > 0 ? Object.fromEntries(kept.map((name) => [name, metadata[name]])) : undefined;
 }
 
+interface Changes extends Difference {
+  /** The fields that were added or modified. */
+  written: FieldSet;
+}
+
 /** The differences between two states in each entry's form, computed once. */
 class Differences {
-  readonly #known = new Map<Form, Difference>();
+  readonly #known = new Map<Form, Changes>();
   readonly #before: object | undefined;
   readonly #after: object;
   readonly #facts: WriteFacts;
@@ -116,7 +123,7 @@ class Differences {
     this.#facts = facts;
   }
 
-  in(form: Form): Difference {
+  in(form: Form): Changes {
     const known = this.#known.get(form);
     if (known) return known;
     const { forms, form: own, inScope } = this.#facts;
@@ -124,14 +131,16 @@ class Differences {
       withoutUnowned(ownable(form === own ? object : forms.convert(object, own, form), inScope), this.#facts);
     // For a new object the comparison starts with an empty object, not with none.
     const found = compare(this.#before ? part(this.#before) : {}, part(this.#after), form.shape);
-    this.#known.set(form, found);
-    return found;
+    const changes = { ...found, written: union(found.added, found.modified) };
+    this.#known.set(form, changes);
+    return changes;
   }
 
-  /** All fields that changed in any way. */
-  touched(form: Form): FieldSet {
-    const { added, modified, removed } = this.in(form);
-    return union(union(added, modified), removed);
+  /** The entries without the fields that changed in any way. */
+  untouched(entries: readonly ManagedEntry[]): ManagedEntry[] {
+    const changesFor = ({ apiVersion }: ManagedEntry) => this.in(this.#facts.forms.of(apiVersion));
+    const unwritten = without(entries, (entry) => changesFor(entry).written);
+    return without(unwritten, (entry) => changesFor(entry).removed);
   }
 }
 
@@ -147,12 +156,9 @@ export function trackUpdate(
   const differences = new Differences(before, after, facts);
   const own = differences.in(forms.of(owner.apiVersion));
   if (isSame(own)) return entries;
-  const taken = union(own.added, own.modified);
+  const taken = own.written;
   const former = entries.find((entry) => sameOwner(entry, owner));
-  const rest = without(
-    entries.filter((entry) => entry !== former),
-    (entry) => differences.touched(forms.of(entry.apiVersion)),
-  );
+  const rest = differences.untouched(entries.filter((entry) => entry !== former));
   const kept = former ? difference(former.fieldsV1, own.removed) : {};
   const all = union(kept, taken);
   if (!isEmpty(taken)) rest.push(former && all === former.fieldsV1 ? { ...former, time: now } : makeEntry(owner, all, now));
@@ -223,12 +229,8 @@ export function applyConfiguration(
   const object = former ? pruneReleasedFields(merged, former, fields, others, facts) : merged;
 
   const differences = new Differences(live, object, facts);
-  const changedFor = (entry: ManagedEntry) => {
-    const { added, modified } = differences.in(forms.of(entry.apiVersion));
-    return union(added, modified);
-  };
-  if (!facts.force) refuseConflicts(others, changedFor);
-  const rest = without(others, (entry) => differences.touched(forms.of(entry.apiVersion)));
+  if (!facts.force) refuseConflicts(others, (entry) => differences.in(forms.of(entry.apiVersion)).written);
+  const rest = differences.untouched(others);
   const unchanged = sameValue(ownable(live, facts.inScope), ownable(object, facts.inScope));
   const sameClaim = former && former.apiVersion === owner.apiVersion && sameSet(former.fieldsV1, fields);
   if (unchanged && sameClaim && recorded.length > 0) return { object: live, entries: recorded };
@@ -241,14 +243,9 @@ function firstEntries(live: object, facts: WriteFacts): readonly ManagedEntry[] 
 }
 
 function refuseConflicts(others: ManagedEntry[], changedFor: (entry: ManagedEntry) => FieldSet): void {
-  const conflicts: Conflict[] = [];
-  let all: FieldSet = {};
-  for (const entry of others) {
-    const fields = intersection(entry.fieldsV1, changedFor(entry));
-    all = union(all, fields);
-    for (const path of pathsOf(fields)) conflicts.push({ owner: entry, path });
-  }
-  if (conflicts.length > 0) throw new ApplyConflict(conflicts, all);
+  const shared = others.map((entry) => intersection(entry.fieldsV1, changedFor(entry)));
+  const conflicts = others.flatMap((owner, index) => pathsOf(shared[index]!).map((path) => ({ owner, path })));
+  if (conflicts.length > 0) throw new ApplyConflict(conflicts, unionOf(shared));
 }
 
 /** Removes fields that the applier's previous configuration had, the new one lacks, and no other manager owns. */
@@ -262,18 +259,14 @@ function pruneReleasedFields(
   const { forms, form } = facts;
   const there = forms.of(former.apiVersion);
   const asFormer = there === form ? merged : forms.convert(merged, form, there);
-  const alike = others.filter((entry) => forms.of(entry.apiVersion) === there);
-  const owned = alike.reduce((all, entry) => union(all, entry.fieldsV1), there === form ? fields : {});
-  let pruned = prune(asFormer, former.fieldsV1, owned, there.shape) as object;
+  const byForm = Map.groupBy(others, (entry) => forms.of(entry.apiVersion));
+  const ownedIn = (one: Form) =>
+    unionOf([one === form ? fields : emptySet, ...(byForm.get(one) ?? []).map(({ fieldsV1 }) => fieldsV1)]);
+  let pruned = prune(asFormer, former.fieldsV1, ownedIn(there), there.shape) as object;
   if (pruned && !compareAny(asFormer, pruned, there)) return merged;
-  const elsewhere = others
-    .filter((entry) => !alike.includes(entry))
-    .map((entry) => ({
-      form: forms.of(entry.apiVersion),
-      fields: entry.fieldsV1,
-    }));
-  if (there !== form) elsewhere.push({ form, fields });
-  for (const { form: other, fields: theirs } of elsewhere) {
+  for (const other of new Set([...byForm.keys(), form])) {
+    if (other === there) continue;
+    const theirs = ownedIn(other);
     const whole = forms.convert(asFormer, there, other);
     const { removed } = compare(whole, forms.convert(pruned, there, other), other.shape);
     if (isEmpty(intersection(removed, theirs))) continue;

@@ -61,12 +61,12 @@ export function shapeOf(schemaName: string): StructShape {
 function structOf(of: Schema): StructShape {
   // Kubernetes takes a type without fields for a map of anything.
   if (Object.keys(of.fields).length === 0) return { form: 'struct', field: () => ({ shape: deduced }) };
-  const fields = new Map<string, FieldShape | undefined>();
+  const fields = new Map<string, FieldShape>();
   return {
     form: 'struct',
     alwaysPresent: Object.keys(of.fields).filter((name) => of.fields[name]!.unset),
     field(name) {
-      if (!fields.has(name)) fields.set(name, Object.hasOwn(of.fields, name) ? fieldShape(of.fields[name]!) : undefined);
+      if (!fields.has(name) && Object.hasOwn(of.fields, name)) fields.set(name, fieldShape(of.fields[name]!));
       return fields.get(name);
     },
   };

@@ -24,14 +24,16 @@ export type ListShape = Extract<Shape, { form: 'keyed' | 'set' }>;
 
 /** The step that identifies a list item, by the keys that it has. Undefined when all are missing, or an item of a set is not a scalar. */
 export function stepOf(item: unknown, shape: ListShape): string | undefined {
-  if (shape.form === 'set') return typeof item === 'object' ? undefined : `v:${JSON.stringify(item)}`;
-  if (!isObject(item)) return undefined;
+  if (!hasStep(item, shape)) return undefined;
+  if (shape.form === 'set') return `v:${JSON.stringify(item)}`;
   const key: Members = {};
-  for (const name of shape.keys) {
-    const value = isAbsent(item[name]) ? shape.defaults[name] : item[name];
-    if (!isAbsent(value)) key[name] = value;
-  }
-  return Object.keys(key).length > 0 ? `k:${JSON.stringify(key)}` : undefined;
+  for (const name of shape.keys) key[name] = (item as Members)[name] ?? shape.defaults[name] ?? undefined;
+  return `k:${JSON.stringify(key)}`;
+}
+
+function hasStep(item: unknown, shape: ListShape): boolean {
+  if (shape.form === 'set') return typeof item !== 'object';
+  return isObject(item) && shape.keys.some((name) => !isAbsent(item[name] ?? shape.defaults[name]));
 }
 
 /** The list items by their steps, in order. Undefined when an item has no step; such a list is owned as a whole. */
@@ -55,7 +57,7 @@ export function memberShape(shape: Shape, name: string): Shape {
 export function walkOf(shape: Shape, one: unknown, other?: unknown): 'members' | 'items' | 'leaf' {
   if (shape.form === 'leaf') return 'leaf';
   if (shape.form === 'keyed' || shape.form === 'set') {
-    const fits = (value: unknown) => isAbsent(value) || (Array.isArray(value) && stepsOf(value, shape) !== undefined);
+    const fits = (value: unknown) => isAbsent(value) || (Array.isArray(value) && value.every((item) => hasStep(item, shape)));
     return fits(one) && fits(other) ? 'items' : 'leaf';
   }
   return (isAbsent(one) || isObject(one)) && (isAbsent(other) || isObject(other)) ? 'members' : 'leaf';
