@@ -21,6 +21,7 @@ export class AdmissionChain {
    * defaults and server-owned fields after each change. Rejects with the StatusError of the first plugin that denies.
    */
   async mutate(request: AdmissionRequest, context: AdmissionContext, settle: (object: KubeObject) => void): Promise<KubeObject> {
+    await context.turns.afterStep(request.target.lane);
     let changed = await this.#change(request, context);
     if (request.again) changed = (await this.#change(request, context)) || changed;
     assert(request.object, 'admission returned no object');
@@ -28,6 +29,7 @@ export class AdmissionChain {
     const [error] = (request.again && request.target.resolved.version.decode?.(request.object).errors) || [];
     if (error) throw internalError(error);
     if (changed) settle(request.object);
+    await context.turns.afterStep(request.target.lane);
     return request.object;
   }
 
@@ -53,6 +55,7 @@ export class AdmissionChain {
   }
 
   async validate(request: AdmissionRequest, context: AdmissionContext): Promise<void> {
+    await context.turns.afterStep(request.target.lane);
     for (const plugin of this.#validating) {
       if (plugin.handles(request)) await plugin.validate(request, context);
     }

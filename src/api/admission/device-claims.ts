@@ -96,10 +96,11 @@ const nodeOf = (user: User): string | undefined => nodeNameOf(user) ?? user.extr
 function changedDrivers(next: Status, before: Status): Set<string> {
   const texts = (status: Status) => (status.devices ?? []).map((device) => [device.driver, JSON.stringify(device)] as const);
   const [now, then] = [texts(next), texts(before)];
-  const lacks = (all: typeof now, text: string) => !all.some(([, other]) => other === text);
-  return new Set(
-    [...now.filter(([, text]) => lacks(then, text)), ...then.filter(([, text]) => lacks(now, text))].map(([driver]) => driver),
-  );
+  const missingIn = (others: typeof now, all: typeof now) => {
+    const known = new Set(others.map(([, text]) => text));
+    return all.filter(([, text]) => !known.has(text)).map(([driver]) => driver);
+  };
+  return new Set([...missingIn(then, now), ...missingIn(now, then)]);
 }
 
 /** Whether the devices are local to this node. */

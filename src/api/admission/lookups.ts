@@ -1,6 +1,8 @@
 /** Shared by plugins: request matching, lookups in this peer's store, and denials. */
+
 import { type AdmissionCheck, AdmissionError } from '../../machinery/diagnosis/findings.ts';
 import { forbidden, type StatusError } from '../../machinery/values/status.ts';
+import { warningsMax } from '../objects/first-warnings.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import type { AdmissionRequest } from './types.ts';
 
@@ -31,5 +33,5 @@ export function refusal({ target }: Pick<AdmissionRequest, 'target'>, why: strin
 
 /** A retried write runs its plugins again, but the caller gets each warning once. */
 export function warn({ warnings }: AdmissionRequest, text: string): void {
-  if (!warnings.includes(text)) warnings.push(text);
+  if (warnings.length < warningsMax && !warnings.includes(text)) warnings.push(text);
 }

@@ -9,6 +9,7 @@ import { AdmissionError } from '../../machinery/diagnosis/findings.ts';
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from '../../machinery/kinds/types.ts';
 import { apiReferencesOf, isMirrorPod } from '../../machinery/pods/mirror-pods.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
+import { isDns1123Label } from '../../machinery/values/names.ts';
 import { forbidden } from '../../machinery/values/status.ts';
 import { podTokenSeconds } from '../access/tokens/service-account-tokens.ts';
 import { groupResource } from '../objects/kind-table.ts';
@@ -114,7 +115,8 @@ function addTokenVolume(spec: PodSpec, random: Random): void {
   const mounted = ({ volumeMounts }: Container) => volumeMounts?.some((mount) => mount.mountPath === mountPath);
   const without = [...spec.containers, ...(spec.initContainers ?? [])].filter((container) => !mounted(container));
   if (without.length === 0) return;
-  let name = spec.volumes?.find((volume) => volume.name?.startsWith(volumePrefix))?.name;
+  // Validation comes later, and each container gets a copy of the name.
+  let name = spec.volumes?.find(({ name }) => name?.startsWith(volumePrefix) && isDns1123Label(name).length === 0)?.name;
   if (name === undefined) {
     name = generateName(volumePrefix, random);
     spec.volumes = [...(spec.volumes ?? []), tokenVolume(name)];

@@ -1,5 +1,6 @@
 /** The interface of admission plugins, which check or change a write that authorization cannot judge by its URL alone. */
 
+import type { TimeSlicer } from '../../lib/async/time-slicer.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
@@ -17,6 +18,7 @@ export interface AdmissionContext {
   clock: Clock;
   random: Random;
   access: Access;
+  turns: TimeSlicer;
 }
 
 /** One write, or one connection to a pod. */

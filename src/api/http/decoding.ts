@@ -7,7 +7,8 @@ import { isObject } from '../../lib/collections/json.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isDeep, jsonDepthMax } from '../../machinery/bodies/depth.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
-import { duplicateKeys, jsonProblem } from '../../machinery/bodies/json-text.ts';
+import { countValuesInText, duplicateKeys, jsonProblem } from '../../machinery/bodies/json-text.ts';
+import { bodyValuesMax, overLimit } from '../../machinery/bodies/value-count.ts';
 import { readYamlAside } from '../../machinery/bodies/yaml-aside.ts';
 import { YamlProblem, type YamlText } from '../../machinery/bodies/yaml-text.ts';
 import type { PatchType } from '../../machinery/client/client.ts';
@@ -27,7 +28,7 @@ type Strictness = Pick<WriteOptions, 'fieldValidation' | 'warnings' | 'complaint
 
 /**
  * Decodes an object; `kind` names the expected kind in errors. Adds duplicate keys to `options`, unless they are to be ignored. StatusError
- * 415 for unknown content types, 400 for malformed bodies.
+ * 415 for unknown content types, 413 for too many values, 400 for malformed bodies.
  */
 export async function decodeObject(body: Buffer, request: Request, kind: string, options?: Strictness): Promise<unknown> {
   const unrecognized = (why: string) =>
@@ -120,6 +121,12 @@ const duplicateField = (path: string) => `duplicate field ${JSON.stringify(path)
 const yamlErrors = (lines: string[]) => `yaml: unmarshal errors:\n${lines.map((line) => `  ${line}`).join('\n')}`;
 
 function parseJson(text: string): { parsed?: unknown; complaint?: string } {
+  if (text.length > bodyValuesMax && countValuesInText(text) > bodyValuesMax) {
+    // A text of opening brackets gets Kubernetes' error.
+    const complaint = jsonProblem(text.slice(0, bodyValuesMax));
+    if (complaint === tooDeep) return { complaint };
+    throw overLimit('the request body', bodyValuesMax, 'values');
+  }
   try {
     return { parsed: readJson(text) };
   } catch (error) {

@@ -1,15 +1,14 @@
 import { cutText } from '../../lib/text/cut-text.ts';
+import { firstWarnings } from '../objects/first-warnings.ts';
 import { headerOfText } from '../requests/header-text.ts';
 
-/** Warning headers (RFC 7234, code 299), which kubectl prints. */
-const warningsMax = 100;
 /** Limit for the total length. Beyond it each text is truncated. */
 const charactersMax = 4096;
 const cutTextMax = 256;
 
-/** One header value for each distinct text. */
+/** Warning headers (RFC 7234, code 299), which kubectl prints: one value for each distinct text. */
 export function warningHeaders(texts: readonly string[]): string[] {
-  const all = [...new Set(texts)].slice(0, warningsMax).map((text) => text.replace(/\p{Cc}/gu, ' '));
+  const all = firstWarnings(new Set(texts)).map((text) => text.replace(/\p{Cc}/gu, ' '));
   const long = all.reduce((sum, text) => sum + text.length, 0) > charactersMax;
   const shown: string[] = [];
   let characters = 0;

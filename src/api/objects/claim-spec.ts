@@ -1,5 +1,6 @@
 /** Validates a PVC spec, also in StatefulSets. Source: API reference, "PersistentVolumeClaimSpec v1 core". */
 
+import { pushAll } from '../../lib/collections/push-all.ts';
 import type { PersistentVolumeClaim } from '../../machinery/kinds/kind-types.ts';
 import type { LabelSelector } from '../../machinery/kinds/types.ts';
 import { canonicalizeQuantities } from '../../machinery/pods/pod-defaults.ts';
@@ -28,7 +29,7 @@ export function validateClaimSpec(spec: ClaimSpec, path: string): FieldError[] {
   ];
   const storage = spec.resources?.requests?.storage;
   if (storage === undefined) errors.push(required(`${path}.resources[storage]`));
-  else errors.push(...checkPositive(`${path}.resources[storage]`, storage));
+  else pushAll(errors, checkPositive(`${path}.resources[storage]`, storage));
   if (spec.storageClassName) errors.push(...invalidWhen(`${path}.storageClassName`, spec.storageClassName, isDns1123Subdomain));
   errors.push(...checkOptional(`${path}.volumeMode`, spec.volumeMode, volumeModes));
   const { dataSource, dataSourceRef, volumeAttributesClassName: attributes } = spec;

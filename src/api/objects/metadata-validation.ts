@@ -2,6 +2,7 @@
  * Validation that all kinds share: metadata, labels and label selectors, with Kubernetes' messages. Source: API conventions, "Metadata".
  */
 
+import { pushAll } from '../../lib/collections/push-all.ts';
 import type { LabelSelector, ObjectMeta, OwnerReference } from '../../machinery/kinds/types.ts';
 import { isDns1123Label, isLabelValue, isQualifiedName } from '../../machinery/values/names.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
@@ -122,12 +123,12 @@ export function validateMetadata(
   }
   if (!meta.name) errors.push(required(`${path}.name`, 'name or generateName is required'));
   else errors.push(...invalidWhen(`${path}.name`, meta.name, nameCheck));
-  errors.push(...validateNamespace(meta, namespaced, `${path}.namespace`));
+  pushAll(errors, validateNamespace(meta, namespaced, `${path}.namespace`));
   errors.push(...checkNotNegative(`${path}.generation`, meta.generation));
-  errors.push(...validateLabels(meta.labels, `${path}.labels`));
-  errors.push(...validateAnnotations(meta.annotations, `${path}.annotations`));
-  errors.push(...validateOwners(meta.ownerReferences, `${path}.ownerReferences`));
-  errors.push(...validateFinalizers(meta.finalizers ?? [], anyFinalizers, `${path}.finalizers`));
+  pushAll(errors, validateLabels(meta.labels, `${path}.labels`));
+  pushAll(errors, validateAnnotations(meta.annotations, `${path}.annotations`));
+  pushAll(errors, validateOwners(meta.ownerReferences, `${path}.ownerReferences`));
+  pushAll(errors, validateFinalizers(meta.finalizers ?? [], anyFinalizers, `${path}.finalizers`));
   return errors;
 }
 
@@ -155,7 +156,8 @@ export function validateMetadataUpdate(next: ObjectMeta, previous: ObjectMeta): 
     errors.push(invalidValue('metadata.generation', next.generation ?? 0, 'must not be decremented'));
   }
   if (previous.deletionTimestamp) {
-    const added = (next.finalizers ?? []).filter((finalizer) => !previous.finalizers?.includes(finalizer));
+    const stored = new Set(previous.finalizers);
+    const added = (next.finalizers ?? []).filter((finalizer) => !stored.has(finalizer));
     if (added.length > 0) {
       const list = added.map((finalizer) => JSON.stringify(finalizer)).join(', ');
       const detail = `no new finalizers can be added if the object is being deleted, found new finalizers []string{${list}}`;

@@ -1,5 +1,6 @@
 /** Prepares field errors for the caller. */
 
+import { listedLengthMax } from '../../machinery/bodies/listed-problems.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../machinery/resources/kind.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
@@ -19,9 +20,15 @@ const errorsMax = 1_000;
 export function uniqueErrors(...lists: (readonly FieldError[])[]): FieldError[] {
   if (lists.every((list) => list.length === 0)) return [];
   const seen = new Map<string, FieldError>();
+  let length = 0;
   for (const error of lists.flat()) {
-    seen.set(JSON.stringify([error.type, error.field, error.detail, error.value]), error);
-    if (seen.size === errorsMax) break;
+    const identity = JSON.stringify([error.type, error.field, error.detail, error.value]);
+    seen.set(identity, error);
+    length += identity.length;
+    // An error that applies to every caller must not be crowded out.
+    if (seen.size < errorsMax && length <= listedLengthMax) continue;
+    const binding = lists.flat().find(({ externalOnly }) => !externalOnly);
+    return [...new Set([...seen.values(), ...(binding ? [binding] : [])])];
   }
   return [...seen.values()];
 }
@@ -67,6 +74,7 @@ export function unlessRestored(
 
 function withoutOld(errors: FieldError[], old: () => FieldError[]): FieldError[] {
   if (errors.length === 0) return errors;
+  const problem = problemNamer();
   const known = new Set(old().map(problem));
   return errors.filter((error) => !known.has(problem(error)));
 }
@@ -82,9 +90,21 @@ export function refuseInvalid(
   if (applying.length > 0) throw invalidObject(kind, name, applying);
 }
 
-/** Ignores list indexes, since values may have moved. */
-const problem = ({ type, field, value, detail }: FieldError) =>
-  JSON.stringify([type, value ?? field.replace(/\[\d+\]/g, '[]'), detail]);
+/** Names each error by its type, value and detail. Many errors may share one large value, which is read only once. */
+function problemNamer(): (error: FieldError) => string {
+  const byText = new Map<string, number>();
+  const byValue = new Map<unknown, number>();
+  const numberOf = (value: unknown) => {
+    if (!byValue.has(value)) {
+      const text = JSON.stringify(value);
+      if (!byText.has(text)) byText.set(text, byText.size);
+      byValue.set(value, byText.get(text)!);
+    }
+    return byValue.get(value);
+  };
+  // Ignores list indexes, since values may have moved.
+  return ({ type, field, value, detail }) => `${type} ${numberOf(value ?? field.replace(/\[\d+\]/g, '[]'))} ${numberOf(detail)}`;
+}
 
 /** Drops further errors about fields that an earlier check has rejected. */
 export function withEarlier(earlier: readonly FieldError[] = [], errors: readonly FieldError[]): readonly FieldError[] {

@@ -3,9 +3,11 @@
  * be negative. Implemented here because its limits and errors are part of the API: neither many operations nor repeated copies
  * may exhaust the server.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { setOwnProperty } from '../../lib/collections/own-property.ts';
-import { checkDepth } from '../../machinery/bodies/depth.ts';
+import { checkDepth, jsonDepthMax } from '../../machinery/bodies/depth.ts';
+import { bodyValuesMax, countValues, overLimit } from '../../machinery/bodies/value-count.ts';
 import { decoderWords } from '../../machinery/schemas/type-errors.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
 import { badRequest, failure } from '../../machinery/values/status.ts';
@@ -14,6 +16,12 @@ import { badRequest, failure } from '../../machinery/values/status.ts';
 const operationsMax = 10_000;
 /** The total size of copied values as JSON, as large as a request body may be. More get 422. */
 const copiedBytesMax = 3 * 1024 * 1024;
+
+/** A longer pointer gets 400, since no object is that deep. */
+const segmentsMax = jsonDepthMax + 1;
+
+/** Inserting or removing a list item moves those behind it. A patch that moves more in all gets 413. */
+const shiftedMax = 25_000_000;
 
 type Container = Record<string, unknown> | unknown[];
 
@@ -88,6 +96,8 @@ function removeFrom(container: Container, segment: string): void {
   else delete container[segment];
 }
 
+const unescaped = (segment: string) => (segment.includes('~') ? segment.replaceAll('~1', '/').replaceAll('~0', '~') : segment);
+
 /** Runs `action` and adds `what` to its error. */
 function during<T>(what: string, action: () => T): T {
   try {
@@ -100,6 +110,8 @@ function during<T>(what: string, action: () => T): T {
 class Document {
   root: object;
   #copiedBytes = 0;
+  #copiedValues = 0;
+  #shifted = 0;
 
   constructor(root: object) {
     this.root = root;
@@ -107,7 +119,11 @@ class Document {
 
   /** The container of `pointer` and the last segment. The whole document has no container. */
   #locate(pointer: string): { container: Container; segment: string } | undefined {
-    const [, ...segments] = pointer.split('/').map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'));
+    const segments = pointer
+      .split('/', segmentsMax + 2)
+      .slice(1)
+      .map(unescaped);
+    if (segments.length > segmentsMax) throw badRequest('exceeded max depth');
     const last = segments.pop();
     let container = this.root as Container;
     for (const segment of segments) {
@@ -119,16 +135,32 @@ class Document {
     return last === undefined ? undefined : { container, segment: last };
   }
 
+  #countShifted(container: Container, segment: string): void {
+    if (!Array.isArray(container)) return;
+    this.#shifted += container.length - (indexIn(container, segment) ?? container.length);
+    if (this.#shifted > shiftedMax) throw overLimit('the patch', shiftedMax, 'moves of list items');
+  }
+
+  #addTo(container: Container, segment: string, value: unknown): void {
+    this.#countShifted(container, segment);
+    addTo(container, segment, value);
+  }
+
+  #removeFrom(container: Container, segment: string): void {
+    this.#countShifted(container, segment);
+    removeFrom(container, segment);
+  }
+
   add(path: string, value: unknown): void {
     const location = this.#locate(path);
     if (!location) throw missing(`add operation does not apply: doc is missing path: ${JSON.stringify(path)}`);
-    during(`error in add for path: '${path}'`, () => addTo(location.container, location.segment, value));
+    during(`error in add for path: '${path}'`, () => this.#addTo(location.container, location.segment, value));
   }
 
   remove(path: string): void {
     const location = this.#locate(path);
     if (!location) throw missing(`remove operation does not apply: doc is missing path: ${JSON.stringify(path)}`);
-    during(`error in remove for path: '${path}'`, () => removeFrom(location.container, location.segment));
+    during(`error in remove for path: '${path}'`, () => this.#removeFrom(location.container, location.segment));
   }
 
   /** A missing map member is added. */
@@ -152,12 +184,12 @@ class Document {
     if (!source) throw missing(`move operation does not apply: doc is missing from path: ${from}`);
     const value = during(`error in move for path: '${source.segment}'`, () => {
       const moved = getIn(source.container, source.segment);
-      removeFrom(source.container, source.segment);
+      this.#removeFrom(source.container, source.segment);
       return moved;
     });
     const target = this.#locate(path);
     if (!target) throw missing(`move operation does not apply: doc is missing destination path: ${path}`);
-    during(`error in move for path: '${path}'`, () => addTo(target.container, target.segment, value));
+    during(`error in move for path: '${path}'`, () => this.#addTo(target.container, target.segment, value));
   }
 
   copy(from: string, path: string): void {
@@ -167,12 +199,14 @@ class Document {
     const target = this.#locate(path);
     if (!target) throw missing(`copy operation does not apply: doc is missing destination path: ${path}`);
     checkDepth(value);
+    this.#copiedValues += countValues(value).values;
+    if (this.#copiedValues > bodyValuesMax) throw overLimit('the patch', bodyValuesMax, 'copied values');
     this.#copiedBytes += JSON.stringify(value).length;
     if (this.#copiedBytes > copiedBytesMax) {
       const size = `the accumulated size increase of copy is ${this.#copiedBytes}, exceeding the limit ${copiedBytesMax}`;
       throw new PatchError(`Unable to complete the copy, ${size}`);
     }
-    during('error while adding value during copy', () => addTo(target.container, target.segment, copyJson(value)));
+    during('error while adding value during copy', () => this.#addTo(target.container, target.segment, copyJson(value)));
   }
 
   test(path: string, wanted: unknown): void {

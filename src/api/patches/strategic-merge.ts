@@ -7,10 +7,12 @@
 
 import { isObject, type JsonObject } from '../../lib/collections/json.ts';
 import { checkDepth } from '../../machinery/bodies/depth.ts';
+import { countValues, objectValuesMax, overLimit, type ValueCount } from '../../machinery/bodies/value-count.ts';
 import { type FieldSchema, fieldOf, type Schema, schema } from '../../machinery/schemas/schemas.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
 import { goShape } from '../../machinery/values/go-format.ts';
 import { badRequest, failure, unexpected } from '../../machinery/values/status.ts';
+import { duplicateDetector } from '../objects/field-errors.ts';
 
 const deleteFromPrefix = '$deleteFromPrimitiveList/';
 const orderPrefix = '$setElementOrder/';
@@ -54,7 +56,7 @@ function directiveOf(patch: JsonObject): unknown {
   throw unexpected(`unknown patch type: ${String(what)} in map: ${goShape(patch)}`);
 }
 
-function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined): JsonObject {
+function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined, repeats: ValueCount): JsonObject {
   const what = directiveOf(patch);
   if (what === 'delete') return {};
   if (what === 'replace') return Object.fromEntries(Object.entries(patch).filter(([name]) => name !== directive));
@@ -72,7 +74,7 @@ function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined)
     } else if (value === null) {
       merged.delete(name);
     } else {
-      merged.set(name, mergeValue(merged.get(name), value, fieldOf(of, name)));
+      merged.set(name, mergeValue(merged.get(name), value, fieldOf(of, name), repeats));
     }
   }
   for (const [name, order] of ordered) {
@@ -87,33 +89,35 @@ function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined)
 }
 
 function without(list: unknown, dropped: unknown[]): unknown[] | undefined {
-  return Array.isArray(list) ? list.filter((value) => !dropped.includes(value)) : undefined;
+  const unwanted = new Set(dropped);
+  return Array.isArray(list) ? list.filter((value) => !unwanted.has(value)) : undefined;
 }
 
-function mergeValue(target: unknown, patch: unknown, field: FieldSchema | undefined): unknown {
+function mergeValue(target: unknown, patch: unknown, field: FieldSchema | undefined, repeats: ValueCount): unknown {
   if (isObject(patch)) {
     // The members of a map have the field's type, like those of a list.
-    if (field?.container === 'map') return mergeMembers(target, patch, field);
+    if (field?.container === 'map') return mergeMembers(target, patch, field, repeats);
     // A replacement is a value, not a patch: its nulls delete nothing.
     if (field?.strategy?.includes('replace') && isObject(target) && directiveOf(patch) === undefined) return patch;
     const replaces = field?.strategy?.includes('replace') || !isObject(target);
-    return mergeMap(replaces ? {} : target, patch, field?.type === 'object' ? schema(field.ref!) : undefined);
+    return mergeMap(replaces ? {} : target, patch, field?.type === 'object' ? schema(field.ref!) : undefined, repeats);
   }
   if (!Array.isArray(patch)) return patch;
   const rule = listRule(field);
-  if (Array.isArray(target)) return mergeList(target, patch, rule);
+  if (Array.isArray(target)) return mergeList(target, patch, rule, repeats);
   // A new list is taken as it is, also with repeated or missing keys.
-  return patch.filter((item) => !isObject(item) || directiveOf(item) === undefined).map((item) => plain(item, rule.of));
+  return patch.filter((item) => !isObject(item) || directiveOf(item) === undefined).map((item) => plain(item, rule.of, repeats));
 }
 
-function mergeMembers(target: unknown, patch: JsonObject, field: FieldSchema): JsonObject {
+function mergeMembers(target: unknown, patch: JsonObject, field: FieldSchema, repeats: ValueCount): JsonObject {
   const of = field.type === 'object' ? schema(field.ref!) : undefined;
-  if (!of) return mergeMap(isObject(target) ? target : {}, patch, undefined);
+  if (!of) return mergeMap(isObject(target) ? target : {}, patch, undefined, repeats);
   const fields = Object.fromEntries(Object.keys(patch).map((key) => [key, { type: 'object' as const, ref: of.name }]));
-  return mergeMap(isObject(target) ? target : {}, patch, { name: of.name, fields });
+  return mergeMap(isObject(target) ? target : {}, patch, { name: of.name, fields }, repeats);
 }
 
-function mergeList(target: unknown[], patch: unknown[], rule: ListRule): unknown[] {
+/** `repeats` counts what is merged again, in the whole patch, because a list names one key several times. */
+function mergeList(target: unknown[], patch: unknown[], rule: ListRule, repeats: ValueCount): unknown[] {
   if (!rule.merges) return patch;
   if (!patch.some(isObject) && !target.some(isObject)) {
     const union = [...new Set([...target, ...patch])];
@@ -128,18 +132,23 @@ function mergeList(target: unknown[], patch: unknown[], rule: ListRule): unknown
   const dropped = new Set(items.filter((item) => item[directive] === 'delete').map((item) => identity(item, key)));
   const merged = target.filter((item) => !dropped.has(identity(item, key)));
   const indexes = positions(merged, key);
+  const isRepeated = duplicateDetector<unknown>();
   for (const item of items) {
     if (item[directive] === 'delete') continue;
-    const at = indexes.get(identity(item, key));
-    if (at === undefined) indexes.set(identity(item, key), merged.push(item) - 1);
-    else merged[at] = mergeMap(merged[at] as JsonObject, item, rule.of);
+    const id = identity(item, key);
+    const at = indexes.get(id);
+    if (isRepeated(id) && countValues(merged[at!], repeats).values > objectValuesMax) {
+      throw overLimit('the patch', objectValuesMax, 'values in list items that it names repeatedly');
+    }
+    if (at === undefined) indexes.set(id, merged.push(item) - 1);
+    else merged[at] = mergeMap(merged[at] as JsonObject, item, rule.of, repeats);
   }
   return arrange(merged, items, target, key);
 }
 
 /** Deletions in a member of a new list have no effect, so only its values remain. */
-function plain(item: unknown, of: Schema | undefined): unknown {
-  return isObject(item) ? mergeMap({}, item, of) : item;
+function plain(item: unknown, of: Schema | undefined, repeats: ValueCount): unknown {
+  return isObject(item) ? mergeMap({}, item, of, repeats) : item;
 }
 
 function keyed(item: unknown, key: string): JsonObject {
@@ -205,10 +214,10 @@ function arrange(list: unknown[], order: unknown[], before: unknown[], key: stri
 
 /**
  * Returns a patched copy that shares nothing with its inputs. `schemaName` is the object's type, for example `apps.v1.Deployment`. Throws
- * StatusError 400 (malformed directive, or nested too deeply) or 422 (cannot be merged).
+ * StatusError 400 (malformed directive, or nested too deeply), 413 (too many repetitions) or 422 (cannot be merged).
  */
 export function applyStrategicMerge(target: object, patch: unknown, schemaName: string): object {
   if (!isObject(patch)) throw badRequest('a strategic merge patch is a JSON object');
   checkDepth(patch);
-  return copyJson(mergeMap(target as JsonObject, patch, schema(schemaName)));
+  return copyJson(mergeMap(target as JsonObject, patch, schema(schemaName), { values: 0, listItems: 0 }));
 }

@@ -7,8 +7,11 @@
  */
 
 import type { JsonObject } from '../../lib/collections/json.ts';
+import { checkDepth } from '../../machinery/bodies/depth.ts';
 import { jsonInteger, readJson } from '../../machinery/bodies/exact-json.ts';
+import { countValuesInText } from '../../machinery/bodies/json-text.ts';
 import { fieldsOf, malformed, packedVarints, type Wire } from '../../machinery/bodies/protobuf-wire.ts';
+import { overLimit } from '../../machinery/bodies/value-count.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { TypeFile } from '../../machinery/schemas/type-file.ts';
 import { goDuration } from '../../machinery/values/duration.ts';
@@ -19,6 +22,36 @@ export const messages = new TypeFile<ProtoMessage>('protobuf.json');
 export const protobufType = 'application/vnd.kubernetes.protobuf';
 export const magic = Buffer.from('k8s\0', 'latin1');
 const depthMax = 100;
+/** A body with more fields gets 413. Go also writes the fields that are not set. */
+const fieldsMax = 500_000;
+
+/** What is left of the limits for one body, including the objects that are embedded in it. */
+class Budget {
+  #depth = 0;
+  #fields = 0;
+
+  spend(fields: number): void {
+    this.#fields += fields;
+    if (this.#fields > fieldsMax) throw overLimit('the protobuf body', fieldsMax, 'fields');
+  }
+
+  fieldsOf(bytes: Buffer): Wire[] {
+    const wires: Wire[] = [];
+    for (const wire of fieldsOf(bytes)) {
+      this.spend(1);
+      wires.push(wire);
+    }
+    return wires;
+  }
+
+  enter(): void {
+    if (this.#depth++ > depthMax) throw malformed('it is nested too deeply');
+  }
+
+  leave(): void {
+    this.#depth--;
+  }
+}
 
 function runOf(wire: Wire): Buffer {
   if (!('bytes' in wire) || wire.fixed) throw malformed(`field ${wire.number} is not length-delimited`);
@@ -31,8 +64,8 @@ function integerOf(wire: Wire): bigint {
 }
 
 /** The fields of a small message, by number; the last one of a number counts. */
-function smallMessage(bytes: Buffer): Map<number, Wire> {
-  return new Map([...fieldsOf(bytes)].map((wire) => [wire.number, wire]));
+function smallMessage(bytes: Buffer, budget: Budget): Map<number, Wire> {
+  return new Map(budget.fieldsOf(bytes).map((wire) => [wire.number, wire]));
 }
 const textAt = (fields: Map<number, Wire>, number: number) => {
   const wire = fields.get(number);
@@ -44,8 +77,7 @@ const integerAt = (fields: Map<number, Wire>, number: number) => {
 };
 
 /** Undefined for the zero time, which is null in JSON and then dropped. */
-function timeOf(bytes: Buffer, micro: boolean): string | undefined {
-  const fields = smallMessage(bytes);
+function timeOf(fields: Map<number, Wire>, micro: boolean): string | undefined {
   const seconds = integerAt(fields, 1);
   const nanos = Number(integerAt(fields, 2));
   if (fields.size === 0 || seconds === -62135596800n) return undefined;
@@ -55,32 +87,35 @@ function timeOf(bytes: Buffer, micro: boolean): string | undefined {
   return micro ? `${whole}.${String(Math.trunc(nanos / 1000)).padStart(6, '0')}Z` : `${whole}Z`;
 }
 
-function rawOf(bytes: Buffer): unknown {
-  const raw = smallMessage(bytes).get(1);
+function rawOf(bytes: Buffer, budget: Budget): unknown {
+  const raw = smallMessage(bytes, budget).get(1);
   if (!raw) return undefined;
   const run = runOf(raw);
   if (run.length === 0) return undefined;
-  if (run.subarray(0, 4).equals(magic)) return decodeProtobuf(run);
+  if (run.subarray(0, 4).equals(magic)) return objectOf(run, budget);
+  const text = run.toString('utf8');
+  // A value counts twice, so that this is no way around the limit of JSON bodies.
+  budget.spend(2 * countValuesInText(text));
   try {
-    return readJson(run.toString('utf8'));
+    return readJson(text);
   } catch {
     throw malformed('an embedded object is not JSON');
   }
 }
 
 /** Some fields of JSON schemas are either a schema or something simpler. */
-function alternativeOf(bytes: Buffer, type: ProtoField['type'], depth: number): unknown {
-  const wires = [...fieldsOf(bytes)];
+function alternativeOf(bytes: Buffer, type: ProtoField['type'], budget: Budget): unknown {
+  const wires = budget.fieldsOf(bytes);
   const schemaNumber = type === 'schemaOrBool' ? 2 : 1;
   const found = wires.find(({ number }) => number === schemaNumber);
-  if (found) return messageOf(runOf(found), 'apiextensions.v1.JSONSchemaProps', depth + 1);
+  if (found) return messageOf(runOf(found), 'apiextensions.v1.JSONSchemaProps', budget);
   if (type === 'schemaOrBool') return wires.some((wire) => wire.number === 1 && integerOf(wire) !== 0n);
   const rest = wires.filter(({ number }) => number === 2).map(runOf);
   if (type === 'schemaOrStrings') return rest.map((run) => run.toString('utf8'));
-  return rest.map((run) => messageOf(run, 'apiextensions.v1.JSONSchemaProps', depth + 1));
+  return rest.map((run) => messageOf(run, 'apiextensions.v1.JSONSchemaProps', budget));
 }
 
-function decoded(wire: Wire, field: ProtoField, depth: number): unknown {
+function decoded(wire: Wire, field: ProtoField, budget: Budget): unknown {
   switch (field.type) {
     case 'int':
       return jsonInteger(integerOf(wire));
@@ -95,33 +130,33 @@ function decoded(wire: Wire, field: ProtoField, depth: number): unknown {
     case 'bytes':
       return runOf(wire).toString('base64');
     case 'message':
-      return messageOf(runOf(wire), field.ref!, depth + 1);
+      return messageOf(runOf(wire), field.ref!, budget);
     case 'quantity':
-      return textAt(smallMessage(runOf(wire)), 1) || '0';
+      return textAt(smallMessage(runOf(wire), budget), 1) || '0';
     case 'time':
     case 'microtime':
-      return timeOf(runOf(wire), field.type === 'microtime');
+      return timeOf(smallMessage(runOf(wire), budget), field.type === 'microtime');
     case 'duration':
-      return goDuration(integerAt(smallMessage(runOf(wire)), 1));
+      return goDuration(integerAt(smallMessage(runOf(wire), budget), 1));
     case 'raw':
-      return rawOf(runOf(wire));
+      return rawOf(runOf(wire), budget);
     case 'strings':
-      return [...fieldsOf(runOf(wire))].map((item) => runOf(item).toString('utf8'));
+      return budget.fieldsOf(runOf(wire)).map((item) => runOf(item).toString('utf8'));
     case 'intOrString': {
-      const fields = smallMessage(runOf(wire));
+      const fields = smallMessage(runOf(wire), budget);
       return integerAt(fields, 1) === 0n ? Number(integerAt(fields, 2)) : textAt(fields, 3);
     }
     default:
-      return alternativeOf(runOf(wire), field.type, depth);
+      return alternativeOf(runOf(wire), field.type, budget);
   }
 }
 
 /** The value of a map entry that leaves it out. */
-function zeroOf(field: ProtoField, depth: number): unknown {
+function zeroOf(field: ProtoField, budget: Budget): unknown {
   if (field.type === 'int' || field.type === 'double') return 0;
   if (field.type === 'bool') return false;
   if (field.type === 'string' || field.type === 'bytes') return '';
-  return decoded({ number: 2, bytes: Buffer.alloc(0), fixed: false }, field, depth);
+  return decoded({ number: 2, bytes: Buffer.alloc(0), fixed: false }, field, budget);
 }
 
 function isOmitted(value: unknown, { type, keepsZero }: ProtoField): boolean {
@@ -136,35 +171,36 @@ function store(into: JsonObject, name: string, field: ProtoField, value: unknown
 }
 
 /** A packed list of numbers is one field. */
-function packed(run: Buffer, field: ProtoField): unknown[] {
-  const values: unknown[] = [];
+function* packed(run: Buffer, field: ProtoField): Generator<unknown> {
   if (field.type === 'double') {
-    for (let at = 0; at + 8 <= run.length; at += 8) values.push(run.readDoubleLE(at));
-    return values;
+    for (let at = 0; at + 8 <= run.length; at += 8) yield run.readDoubleLE(at);
+    return;
   }
-  return Array.from(packedVarints(run), (value) =>
-    field.type === 'bool' ? value !== 0n : jsonInteger(BigInt.asIntN(64, value)),
-  );
+  for (const value of packedVarints(run)) yield field.type === 'bool' ? value !== 0n : jsonInteger(BigInt.asIntN(64, value));
 }
 
-function addMember(into: JsonObject, name: string, field: ProtoField, wire: Wire, depth: number): void {
+function addMember(into: JsonObject, name: string, field: ProtoField, wire: Wire, budget: Budget): void {
   if (field.container === 'map') {
-    const entry = smallMessage(runOf(wire));
+    const entry = smallMessage(runOf(wire), budget);
     into[name] ??= {};
     const value = entry.get(2);
     store(
       into[name] as JsonObject,
       textAt(entry, 1),
       { ...field, container: undefined, pointer: true },
-      (value ? decoded(value, field, depth) : zeroOf(field, depth)) ?? null,
+      (value ? decoded(value, field, budget) : zeroOf(field, budget)) ?? null,
     );
     return;
   }
   into[name] ??= [];
   const list = into[name] as unknown[];
   const isNumber = field.type === 'int' || field.type === 'bool' || field.type === 'double';
-  if (isNumber && 'bytes' in wire && !wire.fixed) list.push(...packed(wire.bytes, field));
-  else list.push(decoded(wire, field, depth) ?? null);
+  if (isNumber && 'bytes' in wire && !wire.fixed) {
+    for (const value of packed(wire.bytes, field)) {
+      budget.spend(1);
+      list.push(value);
+    }
+  } else list.push(decoded(wire, field, budget) ?? null);
 }
 
 const byNumber = new WeakMap<ProtoMessage, Map<number, [string, ProtoField]>>();
@@ -178,21 +214,23 @@ function numbersOf(message: ProtoMessage): Map<number, [string, ProtoField]> {
   return numbers;
 }
 
-function messageOf(bytes: Buffer, name: string, depth: number): JsonObject {
-  if (depth > depthMax) throw malformed('it is nested too deeply');
+function messageOf(bytes: Buffer, name: string, budget: Budget): JsonObject {
+  budget.enter();
   const message = messages.get(name);
   if (!message) throw unsupported(name);
   const numbers = numbersOf(message);
   const object: JsonObject = {};
   for (const wire of fieldsOf(bytes)) {
+    budget.spend(1);
     // Unknown fields from newer clients are dropped.
     const known = numbers.get(wire.number);
     if (!known) continue;
     const [jsonName, field] = known;
-    if (field.inline) Object.assign(object, messageOf(runOf(wire), field.ref!, depth + 1));
-    else if (field.container) addMember(object, jsonName, field, wire, depth);
-    else store(object, jsonName, field, decoded(wire, field, depth));
+    if (field.inline) Object.assign(object, messageOf(runOf(wire), field.ref!, budget));
+    else if (field.container) addMember(object, jsonName, field, wire, budget);
+    else store(object, jsonName, field, decoded(wire, field, budget));
   }
+  budget.leave();
   return object;
 }
 
@@ -206,18 +244,24 @@ export function messageName(apiVersion: string, kind: string): string {
   return names.find((name) => messages.get(name)) ?? `meta.v1.${kind}`;
 }
 
-/** Decodes a body of type `application/vnd.kubernetes.protobuf`. StatusError 400 when it is malformed, 415 when the kind is not built in. */
+/** Decodes a body of type `application/vnd.kubernetes.protobuf`. StatusError 400 when it is malformed, 413 when it has too many fields, 415 when the kind is not built in. */
 export function decodeProtobuf(body: Uint8Array): KubeObject {
-  const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
+  const object = objectOf(Buffer.from(body.buffer, body.byteOffset, body.byteLength), new Budget());
+  // Embedded JSON adds to the depth of the messages.
+  checkDepth(object);
+  return object;
+}
+
+function objectOf(bytes: Buffer, budget: Budget): KubeObject {
   if (!bytes.subarray(0, magic.length).equals(magic)) throw malformed('it does not begin with "k8s\\0"');
-  const envelope = smallMessage(bytes.subarray(magic.length));
+  const envelope = smallMessage(bytes.subarray(magic.length), budget);
   const type = envelope.get(1);
   const raw = envelope.get(2);
-  const typeMeta = type ? smallMessage(runOf(type)) : new Map<number, Wire>();
+  const typeMeta = type ? smallMessage(runOf(type), budget) : new Map<number, Wire>();
   const apiVersion = textAt(typeMeta, 1);
   const kind = textAt(typeMeta, 2);
   if (kind === '' || apiVersion === '') throw malformed('it names no kind');
   if (textAt(envelope, 3) !== '') throw unsupported(`content encoding ${textAt(envelope, 3)}`);
-  const object = messageOf(raw ? runOf(raw) : Buffer.alloc(0), messageName(apiVersion, kind), 0);
+  const object = messageOf(raw ? runOf(raw) : Buffer.alloc(0), messageName(apiVersion, kind), budget);
   return { apiVersion, kind, ...object } as KubeObject;
 }

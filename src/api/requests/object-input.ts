@@ -2,7 +2,9 @@
  * Decodes a caller's object into the storage version: compares its identity with the URL, checks fields against the schema, drops unknown fields,
  * and reads nulls as Kubernetes does.
  */
+
 import { isObject } from '../../lib/collections/json.ts';
+import { firstProblems } from '../../machinery/bodies/listed-problems.ts';
 import { repaired } from '../../machinery/go-form/go-json.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { type CheckResult, checkObject, pruneUnknown, schema } from '../../machinery/schemas/schemas.ts';
@@ -12,6 +14,9 @@ import { badRequest, invalid, type StatusError } from '../../machinery/values/st
 import { apiVersionOf, type ResolvedKind } from '../objects/kind-table.ts';
 import { toStorage } from '../objects/stored-objects.ts';
 import type { Target, WriteOptions } from './types.ts';
+
+/** Further unknown fields are not listed, as in Kubernetes. */
+const unknownFieldsMax = 100;
 
 type InputOptions = Pick<WriteOptions, 'fieldValidation' | 'warnings' | 'complaints' | 'external'>;
 
@@ -91,7 +96,7 @@ function complain(
   const [first] = errors;
   if (first !== undefined) throw refusal(first);
   const problems = [
-    ...unknownFields.map((field) => `unknown field ${JSON.stringify(field)}`),
+    ...firstProblems(unknownFields, unknownFieldsMax).map((field) => `unknown field ${JSON.stringify(field)}`),
     ...(origin === 'body' ? (options.complaints ?? []) : []),
   ];
   if (problems.length > 0 && options.fieldValidation === 'Strict') {

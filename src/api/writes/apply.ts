@@ -5,6 +5,7 @@
 
 import { isObject } from '../../lib/collections/json.ts';
 import { checkDepth } from '../../machinery/bodies/depth.ts';
+import { firstProblems } from '../../machinery/bodies/listed-problems.ts';
 import { goForm } from '../../machinery/go-form/go-json.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { compare, fieldsOf } from '../../machinery/patches/apply/compare.ts';
@@ -36,6 +37,7 @@ import type { NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
 import { systemUser } from '../requests/user.ts';
 import { authorizeCreate, planCreation } from './creation.ts';
 import { checkPatchOptions, formsOf, type Track, writeFacts } from './field-tracking.ts';
+import { checkObjectSize } from './object-size.ts';
 import { claims } from './unclaimed-definitions.ts';
 import { planUpdate } from './update.ts';
 import { type Plan, type WriteContext, writeLoop } from './write-loop.ts';
@@ -49,6 +51,10 @@ export async function applyObject(
 ): Promise<Outcome> {
   checkPatchOptions('apply', options);
   const { resolved } = target;
+  await context.turns.afterStep(target.lane);
+  checkDepth(body);
+  checkObjectSize(context, target, body, options);
+  await context.turns.afterStep(target.lane);
   const config = decodeConfiguration(target, body);
   const uid = newUid(context.random);
   const warningsBefore = options.warnings.length;
@@ -74,7 +80,7 @@ async function planApply(
 ): Promise<Plan> {
   const { resolved } = target;
   if (target.user !== systemUser && !target.subresource && claims(resolved.kind, config, objectOf(record))) {
-    const { object, entries } = configured(context, target, config, options);
+    const { object, entries } = await configured(context, target, config, options);
     return planUpdate(context, target, record, object, { track: () => entries, options });
   }
   const stored = options.external ? repairedObjectOf(resolved.kind, record) : objectOf(record);
@@ -82,7 +88,10 @@ async function planApply(
   // Atomic values are compared as a whole, with the keys that Go always writes.
   const live = options.external ? goForm(bare, resolved.version.schema) : bare;
   const facts = { ...writeFacts(context, target, options, 'Apply'), form: formsOf(resolved.kind).of(apiVersionOf(resolved)) };
+  await context.turns.afterStep(target.lane);
   const { object, entries } = applyTo(live, stored, config, { ...facts, force: options.force ?? false });
+  await context.turns.afterStep(target.lane);
+  checkObjectSize(context, target, object, options);
   const next = decodeApplied(resolved, object, options);
   const { uid, resourceVersion } = config.metadata;
   if (uid) next.metadata.uid = uid;
@@ -122,17 +131,18 @@ async function planFirst(
     throw conflict(groupResource(resolved.kind), target.name, why);
   }
   if (wanted.resourceVersion && wanted.resourceVersion !== '0') throw conflict(groupResource(resolved.kind), target.name);
-  const { object, entries } = configured(context, target, config, options);
+  const { object, entries } = await configured(context, target, config, options);
   return planCreation(context, target, object, { uid, track: () => entries, options });
 }
 
 /** The configuration as an object of its own, all of which belongs to its manager. */
-function configured(context: WriteContext, target: NamedTarget, config: KubeObject, options: WriteOptions) {
+async function configured(context: WriteContext, target: NamedTarget, config: KubeObject, options: WriteOptions) {
   const { resolved } = target;
   const { owner, now, inScope } = writeFacts(context, target, options, 'Apply');
   const { shape } = formsOf(resolved.kind).of(owner.apiVersion);
   const fields = fieldsOf(ownable(config, inScope), shape);
   const entries = isEmpty(fields) ? [] : [makeEntry(owner, fields, now)];
+  await context.turns.afterStep(target.lane);
   const object = decodeApplied(resolved, config, options);
   checkIdentity(target, object);
   return { object, entries };
@@ -151,7 +161,6 @@ function decodeApplied(resolved: ResolvedKind, object: object, options: WriteOpt
 function decodeConfiguration(target: NamedTarget, body: unknown): KubeObject {
   const { resolved } = target;
   if (!isObject(body)) throw badRequest('the body of the request is not a JSON object');
-  checkDepth(body);
   const expected = apiVersionOf(resolved);
   const { apiVersion = '', kind } = body;
   if (apiVersion !== expected) {
@@ -182,25 +191,33 @@ function unfit(object: string, { kind, version }: ResolvedKind, problems: string
   return `failed to create typed patch object (${object}; ${groupOf(kind, version)}/${version.name}, Kind=${kind.kind}): ${what}`;
 }
 
-/** 409, with one cause for each field. */
-function conflictStatus(conflicts: readonly Conflict[]): StatusError {
+/** Further conflicts are counted, but not listed. */
+const conflictsMax = 1_000;
+
+function* conflictLines(conflicts: readonly Conflict[]): Generator<string> {
+  for (const { owner, path } of conflicts) yield ownerText(owner) + path;
+}
+
+/** 409, with one cause for each listed field. */
+function conflictStatus(all: readonly Conflict[]): StatusError {
+  const conflicts = all.slice(0, firstProblems(conflictLines(all), conflictsMax).length);
   const causes = conflicts.map(({ owner, path }) => ({
     reason: 'FieldManagerConflict',
     message: `conflict with ${ownerText(owner)}`,
     field: path,
   }));
-  return failure(409, 'Conflict', conflictText(conflicts), { causes });
+  return failure(409, 'Conflict', conflictText(conflicts, all.length), { causes });
 }
 
-function conflictText(conflicts: readonly Conflict[]): string {
+function conflictText(conflicts: readonly Conflict[], count: number): string {
   const [first] = conflicts;
-  if (first && conflicts.length === 1) {
+  if (first && count === 1) {
     return `Apply failed with 1 conflict: conflict with ${ownerText(first.owner)}: ${first.path}`;
   }
   const byOwner = Map.groupBy(conflicts, ({ owner }) => ownerText(owner));
   const parts = [...byOwner].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
   const lines = parts.flatMap(([owner, fields]) => [`conflicts with ${owner}:`, ...fields.map(({ path }) => `- ${path}`)]);
-  return `Apply failed with ${conflicts.length} conflicts: ${lines.join('\n')}`;
+  return `Apply failed with ${count} conflicts: ${lines.join('\n')}`;
 }
 
 function ownerText({ manager, operation, apiVersion, subresource }: Owner): string {

@@ -13,6 +13,7 @@ import type { NamedTarget, Outcome, Target, WriteOptions } from '../requests/typ
 import { systemUser } from '../requests/user.ts';
 import { planCreation } from './creation.ts';
 import { type Track, updateTracker } from './field-tracking.ts';
+import { checkObjectSize } from './object-size.ts';
 import { isUnclaimed } from './unclaimed-definitions.ts';
 import { planUpdate } from './update.ts';
 import { type WriteContext, writeLoop } from './write-loop.ts';
@@ -27,6 +28,9 @@ export async function createObject(
   body: unknown,
   options: WriteOptions,
 ): Promise<Outcome> {
+  await context.turns.afterStep(target.lane);
+  checkObjectSize(context, target, body, options);
+  await context.turns.afterStep(target.lane);
   const input = decodeInput(target.resolved, body, options);
   dropRepeatedOwners(input, options.warnings);
   checkIdentity(target, input);

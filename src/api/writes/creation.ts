@@ -6,6 +6,7 @@ import { copyJson } from '../../machinery/values/copy.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
 import { admitIntoNamespace } from '../admission/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
+import { firstWarnings } from '../objects/first-warnings.ts';
 import { respell } from '../objects/go-spelling.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { stampNew } from '../objects/object-metadata.ts';
@@ -52,6 +53,7 @@ export async function planCreation(
   if (options.external) respell(object, undefined, kind.versions[0].schema);
   const { managedFields } = object.metadata;
   stamp(object);
+  await context.turns.afterStep(target.lane);
   // Fields added by admission have no field manager.
   const managed = track(undefined, object, managedFields);
   const next = await context.admission.mutate(request, context, stamp);
@@ -67,7 +69,8 @@ export async function planCreation(
     target.resolved.version.validate?.(next, undefined) ?? [],
   );
   refuseInvalid(kind, target.name, options, unlessRestored(kind, next, options, errors));
-  options.warnings.push(...(kind.warnings?.(next, undefined) ?? []));
+  await context.turns.afterStep(target.lane);
+  options.warnings.push(...firstWarnings(kind.warnings?.(next, undefined)));
   await context.admission.validate(request, context);
   const plan = { next, conditions: [...conditions, ...(claims?.conditions ?? [])], operations: claims?.operations ?? [] };
   return withAdmitted(plan, request);

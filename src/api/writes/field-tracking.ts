@@ -143,6 +143,7 @@ export async function mutateTracked(
 ): Promise<KubeObject> {
   const given = request.object as KubeObject;
   settle(given);
+  await context.turns.afterStep(request.target.lane);
   track(given);
   const { managedFields = [] } = given.metadata;
   const next = await context.admission.mutate(request, context, settle);

@@ -20,6 +20,7 @@ import { outcomeOf } from '../requests/outcome.ts';
 import type { NamedTarget, Outcome, WriteOptions } from '../requests/types.ts';
 import { applyObject } from './apply.ts';
 import { checkPatchOptions, updateTracker } from './field-tracking.ts';
+import { checkObjectSize } from './object-size.ts';
 import { planUpdate } from './update.ts';
 import { type WriteContext, writeLoop } from './write-loop.ts';
 
@@ -43,7 +44,11 @@ export async function patchObject(
     const bare = whole ? stored : withoutManaged(stored);
     // The paths of a JSON patch refer to the object as it was served to the client.
     const current = options.external && type === 'json' ? goForm(bare, resolved.version.schema) : bare;
+    await context.turns.afterStep(target.lane);
     const patched = applyPatch(current, { ...patch, type }, resolved.version.schema);
+    await context.turns.afterStep(target.lane);
+    checkObjectSize(context, target, patched, options);
+    await context.turns.afterStep(target.lane);
     const warnings: string[] = [];
     const shown = type === 'strategic' ? patch.body : undefined;
     const next = decodeInput(resolved, patched, { ...options, warnings }, 'patch', shown);

@@ -9,6 +9,7 @@ import type { StoreRecord } from '../../store/types.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
 import { isNamespaceKind, namespaceFinalizers } from '../admission/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
+import { firstWarnings } from '../objects/first-warnings.ts';
 import { respell } from '../objects/go-spelling.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { validateMetadata, validateMetadataUpdate } from '../objects/metadata-validation.ts';
@@ -37,6 +38,7 @@ import type { Change, NamedTarget, Outcome, WriteOptions } from '../requests/typ
 import { statusSubresourcesOf } from '../subresource-table.ts';
 import { authorizeCreate, planCreation } from './creation.ts';
 import { mutateTracked, setManaged, type Track, updateTracker } from './field-tracking.ts';
+import { checkObjectSize } from './object-size.ts';
 import { planEphemeral, planResize } from './pod-part.ts';
 import { isServiceKind } from './services/address-claims.ts';
 import { forgetUnusedVersions, isUnclaimedDefinition } from './unclaimed-definitions.ts';
@@ -52,6 +54,9 @@ export async function updateObject(
   options: WriteOptions,
 ): Promise<Outcome> {
   const { kind } = target.resolved;
+  await context.turns.afterStep(target.lane);
+  checkObjectSize(context, target, body, options);
+  await context.turns.afterStep(target.lane);
   const input = decodeInput(target.resolved, body, options);
   dropRepeatedOwners(input, options.warnings);
   checkNamed(target, input);
@@ -79,12 +84,14 @@ export async function planUpdate(
   next: KubeObject,
   { track, options }: { track: Track; options: WriteOptions },
 ): Promise<Plan> {
+  await context.turns.afterStep(target.lane);
   const current = objectOf(record);
   checkPreconditions(current, target.resolved.kind, next.metadata);
   const { managedFields } = next.metadata;
   inheritOwned(next, current);
   const { subresource, resolved } = target;
   if (options.external) respell(next, current, resolved.kind.versions[0].schema);
+  await context.turns.afterStep(target.lane);
   const changed = {
     current,
     next,
@@ -117,6 +124,7 @@ async function planMain(
   admitRoleWrite(context.access, { user: target.user, kind, next, previous: current });
   const claims = isServiceKind(kind) ? context.claims.claim(next, current) : undefined;
   countGeneration(next, current, kind);
+  await context.turns.afterStep(target.lane);
   const errors = uniqueErrors(
     withEarlier(claims?.errors, errorsOfChange(kind, next, current)),
     validateMetadataUpdate(next.metadata, current.metadata),
@@ -124,7 +132,8 @@ async function planMain(
     target.resolved.version.validate?.(next, current) ?? [],
   );
   refuseInvalid(kind, target.name, options, unlessRestored(kind, next, options, errors));
-  options.warnings.push(...(kind.warnings?.(next, current) ?? []));
+  await context.turns.afterStep(target.lane);
+  options.warnings.push(...firstWarnings(kind.warnings?.(next, current)));
   await context.admission.validate(request, context);
   return withAdmitted(finished(context, kind, next) ?? { next, ...claims }, request);
 }

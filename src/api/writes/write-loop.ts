@@ -5,6 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { TimeSlicer } from '../../lib/async/time-slicer.ts';
 import type { RecordDecision } from '../../machinery/diagnosis/decisions.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { identicalJson } from '../../machinery/values/same-json.ts';
@@ -35,6 +36,7 @@ const ownProgram = 'kontiki';
 interface LoopContext extends DiskPressure, StateBudget {
   store: ClusterStore;
   shared: SharedWrites;
+  turns: TimeSlicer;
   /** Default: neither the budget nor size quotas apply. */
   sizes?: NamespaceSizes;
   admission: Pick<AdmissionChain, 'needsRecent'>;
@@ -99,6 +101,7 @@ export async function writeLoop(
     const held = store.get(key);
     if (held) await prepareRecords(kind, [held], target.signal);
     const record = held && servedRecord(kind, held);
+    await context.turns.afterStep(target.lane);
     let plan: Plan;
     try {
       plan = await attempt(record);
@@ -107,9 +110,11 @@ export async function writeLoop(
       await refresh();
       continue;
     }
+    await context.turns.afterStep(target.lane);
     if (plan.next) dropEmpty(plan.next);
     if (plan.next && record) keepTimes(plan.next, objectOf(record));
     const value = plan.next ? encodeObject(plan.next) : undefined;
+    await context.turns.afterStep(target.lane);
     const own = plan.next && (await storedObject(kind, plan.next, target.signal));
     const bytes = own === plan.next || !own ? value : encodeObject(own);
     const unchanged = record && value && plan.next && sameContent(value, plan.next, record) && isStored(held, own, bytes);

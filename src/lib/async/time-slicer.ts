@@ -16,6 +16,8 @@ const sliceMs = 1;
  */
 const roundShare = 0.5;
 const sliceMsMax = 6;
+/** Only the steps of a very large task take this long. */
+const overdueMs = 10;
 /** A slice also ends after this many clock reads, in case the clock does not advance. */
 const clockReadsMax = 1_000;
 
@@ -64,6 +66,12 @@ export class TimeSlicer {
       if (callers) callers.push(resolve);
       else this.#waiting.set(lane, [resolve]);
     });
+  }
+
+  /** Called between the steps of a task. Yields only if they were slow, so that a short task runs in one piece. */
+  afterStep(lane?: string): Promise<void> | undefined {
+    if (!this.over() || this.#clock.monotonicMs() - this.#startedMs! < overdueMs) return undefined;
+    return this.next(lane);
   }
 
   #takeNext(): (() => void) | undefined {

@@ -42,7 +42,8 @@ export function readJson(text: string): unknown {
   // Visiting every member is recursive, so deep values are skipped.
   if (!mayHoldLong(text) || isDeep(plain)) return plain;
   return JSON.parse(text, (_name, value: unknown, { source }: { source?: string } = {}) => {
-    if (typeof value !== 'number' || Number.isSafeInteger(value) || source === undefined || !/^-?\d+$/.test(source)) return value;
+    if (typeof value !== 'number' || Number.isSafeInteger(value) || source === undefined || !/^-?\d{1,19}$/.test(source))
+      return value;
     return rounded.get(source) ?? jsonInteger(BigInt(source));
   });
 }
@@ -63,6 +64,7 @@ export function mayHoldLong(text: string): boolean {
     while (isDigit(text, end)) end++;
     if (end - start < longDigits) continue;
     if (beforeIntegers.has(text[text[start - 1] === '-' ? start - 2 : start - 1]) && afterIntegers.has(text[end])) return true;
+    at = end;
   }
   return false;
 }

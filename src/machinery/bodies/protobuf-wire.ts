@@ -19,12 +19,20 @@ function readVarint(bytes: Buffer, cursor: { at: number }): bigint {
   throw malformed('varint overflow');
 }
 
+/** A tag or a length. Most have one byte, and need no bigint. */
+function readSmall(bytes: Buffer, cursor: { at: number }): number | undefined {
+  const byte = bytes[cursor.at];
+  if (byte === undefined || byte >= 0x80) return undefined;
+  cursor.at++;
+  return byte;
+}
+
 /** StatusError 400 when the bytes are not a message. */
 export function* fieldsOf(bytes: Buffer): Generator<Wire> {
   const cursor = { at: 0 };
   const varint = () => readVarint(bytes, cursor);
   while (cursor.at < bytes.length) {
-    const tag = Number(varint() & 0xffffffffn);
+    const tag = readSmall(bytes, cursor) ?? Number(varint() & 0xffffffffn);
     const number = tag >>> 3;
     const kind = tag & 7;
     if (number === 0) throw malformed('field number 0');
@@ -33,7 +41,7 @@ export function* fieldsOf(bytes: Buffer): Generator<Wire> {
       continue;
     }
     if (kind !== wireType.fixed64 && kind !== wireType.bytes && kind !== wireType.fixed32) throw malformed(`wire type ${kind}`);
-    const length = kind === wireType.bytes ? Number(varint()) : kind === wireType.fixed64 ? 8 : 4;
+    const length = kind === wireType.bytes ? (readSmall(bytes, cursor) ?? Number(varint())) : kind === wireType.fixed64 ? 8 : 4;
     if (length > bytes.length - cursor.at) throw malformed('truncated field');
     yield { number, bytes: bytes.subarray(cursor.at, cursor.at + length), fixed: kind !== wireType.bytes };
     cursor.at += length;

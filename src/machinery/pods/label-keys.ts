@@ -6,6 +6,9 @@ type PodAffinity = NonNullable<NonNullable<PodSpec['affinity']>['podAffinity']>;
 type Term = NonNullable<PodAffinity['requiredDuringSchedulingIgnoredDuringExecution']>[number];
 type Labels = Record<string, string> | undefined;
 
+/** Validation refuses a longer label afterwards, and should not have to read many copies of it. */
+const labelValueLengthMax = 63;
+
 /**
  * Narrows the selector to pods whose values for these keys match (In) or differ from (NotIn) the pod's own. Skips keys that the
  * pod lacks and requirements that the selector already has.
@@ -18,10 +21,13 @@ export function withLabelsOf(
 ): LabelSelector | undefined {
   if (!selector || !keys?.length) return selector;
   const existing = selector.matchExpressions ?? [];
+  const required = new Set(
+    existing.filter((each) => each.operator === operator).map(({ key, values }) => JSON.stringify([key, values?.join()])),
+  );
   const added = keys.flatMap((key) => {
     const value = ownProperty(labels, key);
-    const isDuplicate = existing.some((each) => each.key === key && each.operator === operator && each.values?.join() === value);
-    return value === undefined || isDuplicate ? [] : [{ key, operator, values: [value] }];
+    if (value === undefined || value.length > labelValueLengthMax) return [];
+    return required.has(JSON.stringify([key, value])) ? [] : [{ key, operator, values: [value] }];
   });
   return added.length === 0 ? selector : { ...selector, matchExpressions: [...existing, ...added] };
 }

@@ -173,7 +173,7 @@ class Checker {
   }
 
   #mismatch(value: unknown, { struct, goPath }: FieldLocation, goType: string, form: Mismatch['form']): void {
-    this.#fail(this.#words.mismatch({ value, goType, form, struct, goPath }));
+    if (this.result.errors.length < errorsMax) this.#fail(this.#words.mismatch({ value, goType, form, struct, goPath }));
   }
 
   object(value: unknown, of: Schema, location: FieldLocation): void {
@@ -223,6 +223,7 @@ class Checker {
     if (!Array.isArray(value)) this.#mismatch(value, location, `[]${goMember(field)}`, 'slice');
     else {
       for (const [index, member] of value.entries()) {
+        if (isPlainText(member, field)) continue;
         if (member === null) this.result.hasEmpty = true;
         this.#value(member, field, { ...location, path: `${location.path}[${index}]` });
       }

@@ -1,19 +1,34 @@
 /** Finds requested rules that the held rules do not cover, to prevent privilege escalation. Pure. */
+
 import { ruleText } from '../../../machinery/access/aggregation.ts';
+import { listedLengthMax } from '../../../machinery/bodies/listed-problems.ts';
 import type { PolicyRule } from '../../../machinery/kinds/types.ts';
 import { pathCovers } from './rules.ts';
 
 /** A rule expands to the product of its lists. Combinations beyond this limit are not checked and count as missing. */
 const piecesMax = 20_000;
 
+/** The same after this many comparisons with held rules. Paths and long names of resources count by their length. */
+const comparedMax = 10_000_000;
+const longName = 64;
+
 /** The parts of `wanted` that no rule of `owned` covers, split as finely as possible. */
 export function missingRules(owned: readonly PolicyRule[], wanted: readonly PolicyRule[]): PolicyRule[] {
+  const held = owned.map(heldRule);
   const missing: PolicyRule[] = [];
-  let count = 0;
+  let [count, compared, missingLength] = [0, 0, 0];
   for (const rule of wanted) {
     for (const piece of pieces(rule)) {
-      if (++count > piecesMax) return [...missing, piece];
-      if (!owned.some((candidate) => covers(candidate, piece))) missing.push(piece);
+      if (++count > piecesMax || compared > comparedMax) return [...missing, piece];
+      const cost = 1 + Math.floor((piece.resources?.[0]?.length ?? 0) / longName);
+      const isCovered = held.some((candidate) => {
+        compared += piece.nonResourceURLs ? 1 + candidate.pathsLength : cost;
+        return covers(candidate, piece);
+      });
+      if (isCovered) continue;
+      missing.push(piece);
+      missingLength += JSON.stringify(piece).length;
+      if (missingLength > listedLengthMax) return missing;
     }
   }
   return missing;
@@ -22,6 +37,7 @@ export function missingRules(owned: readonly PolicyRule[], wanted: readonly Poli
 /** Splits a rule into rules with one verb and one resource (with at most one name) or one path. */
 function* pieces(rule: PolicyRule): Generator<PolicyRule> {
   const { apiGroups = [], resources = [], resourceNames = [], nonResourceURLs = [], verbs } = rule;
+  if (!verbs?.length) return;
   const names = resourceNames.length > 0 ? resourceNames.map((name) => [name]) : [undefined];
   for (const group of apiGroups) {
     for (const resource of resources) {
@@ -35,33 +51,43 @@ function* pieces(rule: PolicyRule): Generator<PolicyRule> {
   for (const path of nonResourceURLs) for (const verb of verbs) yield { nonResourceURLs: [path], verbs: [verb] };
 }
 
-function covers(rule: PolicyRule, piece: PolicyRule): boolean {
-  if (!coversAll(rule.verbs, piece.verbs)) return false;
-  const [path] = piece.nonResourceURLs ?? [];
-  if (path !== undefined) return (rule.nonResourceURLs ?? []).some((pattern) => pathCovers(pattern, path));
+interface HeldRule {
+  verbs: Set<string>;
+  groups: Set<string>;
+  resources: Set<string>;
+  names: Set<string>;
+  paths: string[];
+  pathsLength: number;
+}
+
+function heldRule({ verbs, apiGroups, resources = [], resourceNames, nonResourceURLs: paths = [] }: PolicyRule): HeldRule {
+  return {
+    verbs: new Set(verbs),
+    groups: new Set(apiGroups),
+    resources: new Set(resources),
+    names: new Set(resourceNames),
+    paths,
+    pathsLength: paths.reduce((sum, path) => sum + path.length + 1, 0),
+  };
+}
+
+const has = (held: Set<string>, value: string) => held.has('*') || held.has(value);
+
+function covers(rule: HeldRule, { verbs, nonResourceURLs, apiGroups, resources, resourceNames }: PolicyRule): boolean {
+  if (!has(rule.verbs, verbs[0]!)) return false;
+  if (nonResourceURLs) return rule.paths.some((pattern) => pathCovers(pattern, nonResourceURLs[0]!));
   return (
-    coversAll(rule.apiGroups, piece.apiGroups) &&
-    coversResources(rule.resources ?? [], piece.resources ?? []) &&
-    coversNames(rule.resourceNames ?? [], piece.resourceNames ?? [])
+    has(rule.groups, apiGroups![0]!) &&
+    // No names means all names.
+    (rule.names.size === 0 || (resourceNames !== undefined && rule.names.has(resourceNames[0]!))) &&
+    coversResource(rule.resources, resources![0]!)
   );
 }
 
-function coversAll(owned: string[] = [], wanted: string[] = []): boolean {
-  return owned.includes('*') || wanted.every((value) => owned.includes(value));
-}
-
-function coversResources(owned: string[], wanted: string[]): boolean {
-  if (coversAll(owned, wanted)) return true;
-  return wanted.every((resource) => {
-    const slash = resource.indexOf('/');
-    return owned.includes(resource) || (slash >= 0 && owned.includes(`*${resource.slice(slash)}`));
-  });
-}
-
-/** No names means all names. */
-function coversNames(owned: string[], wanted: string[]): boolean {
-  if (owned.length === 0) return true;
-  return wanted.length > 0 && wanted.every((name) => owned.includes(name));
+function coversResource(held: Set<string>, resource: string): boolean {
+  if (has(held, resource)) return true;
+  const slash = resource.indexOf('/');
+  return slash >= 0 && held.has(`*${resource.slice(slash)}`);
 }
 
 /** One line for each resource with all of its verbs, sorted. */
@@ -70,8 +96,8 @@ export function describeRules(rules: readonly PolicyRule[]): string[] {
   for (const rule of rules) {
     const key = rule.nonResourceURLs ? ruleText(rule) : ruleText({ ...rule, verbs: [] });
     const known = gathered.get(key);
-    if (known) known.verbs = [...known.verbs, ...rule.verbs];
-    else gathered.set(key, { ...rule });
+    if (known) known.verbs.push(...rule.verbs);
+    else gathered.set(key, { ...rule, verbs: [...rule.verbs] });
   }
   return [...gathered.values()].map(describe).sort();
 }

@@ -1,5 +1,6 @@
 /** CertificateSigningRequest: a request for a certificate, which a user approves and a signer issues. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { CertificateSigningRequest } from '../../../machinery/kinds/kind-types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { copyJson } from '../../../machinery/values/copy.ts';
@@ -81,19 +82,19 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
     const { conditions = [] } = next.status ?? {};
 
     const before = previous.status?.conditions ?? [];
+    const byType = Map.groupBy(before, ({ type }) => type);
+    const byState = Map.groupBy(before, stateOf);
     if (subresource === 'approval') {
       next.status = { ...previous.status, conditions };
     } else {
       // A signer cannot change a decision. To add or remove one is an error.
-      const kept = conditions.map(
-        (each) => (decisions.includes(each.type) && before.find(({ type }) => type === each.type)) || each,
-      );
+      const kept = conditions.map((each) => (decisions.includes(each.type) && byType.get(each.type)?.[0]) || each);
       next.status = { ...next.status, conditions: copyJson(kept) };
     }
     const now = timestamp(nowMs);
     for (const condition of next.status.conditions ?? []) {
       condition.lastUpdateTime ||= now;
-      const former = before.find(({ type, status }) => type === condition.type && status === condition.status);
+      const former = byState.get(stateOf(condition))?.[0];
       condition.lastTransitionTime ||= former?.lastTransitionTime ?? now;
     }
     if (next.status.conditions?.length === 0) delete next.status.conditions;
@@ -120,9 +121,9 @@ export const certificateSigningRequestKind: KindDefinition<CertificateSigningReq
     if (issued && !issued.includes('-----BEGIN CERTIFICATE-----')) {
       errors.push(invalidValue('status.certificate', '<certificate data>', 'must contain at least one CERTIFICATE PEM block'));
     }
+    const kept = new Set(status?.conditions?.map(({ type }) => type));
     for (const { type } of previous.status?.conditions ?? []) {
-      const kept = status?.conditions?.some((condition) => condition.type === type);
-      if (!kept && (decisions.includes(type) || type === 'Failed')) {
+      if (!kept.has(type) && (decisions.includes(type) || type === 'Failed')) {
         errors.push(notPermitted('status.conditions', `updates may not remove a condition of type "${type}"`));
       }
     }
@@ -164,7 +165,7 @@ function validateSpec({ request, signerName, usages: given = [], expirationSecon
   if (!signerName) errors.push(required('spec.signerName'));
   else if (signerName === 'kubernetes.io/legacy-unknown') {
     errors.push(invalidValue('spec.signerName', signerName, 'the legacy signerName is not allowed via this API version'));
-  } else errors.push(...validateSignerName(signerName));
+  } else pushAll(errors, validateSignerName(signerName));
   if (expirationSeconds != null && expirationSeconds < secondsMin) {
     const detail = `may not specify a duration less than ${secondsMin} seconds (10 minutes)`;
     errors.push(invalidValue('spec.expirationSeconds', expirationSeconds, detail));
@@ -195,3 +196,5 @@ function validateConditions(conditions: Condition[]): FieldError[] {
   }
   return errors;
 }
+
+const stateOf = ({ type, status }: { type: string; status: string }) => `${status} ${type}`;

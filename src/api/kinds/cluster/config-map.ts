@@ -1,5 +1,6 @@
 /** ConfigMap: settings for pods. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { ConfigMap } from '../../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { ageColumn, column, nameColumn } from '../../objects/columns.ts';
@@ -24,7 +25,7 @@ export const configMapKind: KindDefinition<ConfigMap> = {
     for (const key of Object.keys(data)) {
       if (key in binaryData) errors.push(invalidValue(`data[${key}]`, key, 'duplicate of key present in binaryData'));
     }
-    errors.push(...validateKeys(binaryData, 'binaryData'));
+    pushAll(errors, validateKeys(binaryData, 'binaryData'));
     const text = Object.values(data).reduce((sum, value) => sum + bytesOf(value), 0);
     const binary = Object.values(binaryData).reduce((sum, value) => sum + base64Bytes(value), 0);
     return [...errors, ...validateSize(text + binary, '')];

@@ -31,8 +31,9 @@ const immutable = [
 
 export function validateEventsV1(event: Event, previous: Event | undefined): FieldError[] {
   const { series, source } = event;
+  const stored = new Set(previous?.metadata.finalizers);
   const errors = shortFinalizerErrors(event.metadata.finalizers ?? [], 'metadata.finalizers').filter(
-    ({ value }) => !previous?.metadata.finalizers?.includes(value as string),
+    ({ value }) => !stored.has(value as string),
   );
   if (series && (!previous || checkImmutable('series', series, previous.series).length > 0)) {
     if ((series.count ?? 0) < 2) errors.push(invalidValue('series.count', '', 'should be at least 2'));

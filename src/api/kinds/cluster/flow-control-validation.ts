@@ -1,6 +1,7 @@
 /** Validates FlowSchemas and PriorityLevelConfigurations. Source: the API reference; messages are Kubernetes'. */
 
 import { ownProperty } from '../../../lib/collections/own-property.ts';
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import {
   defaultFlowSchemas,
   defaultPriorityLevels,
@@ -47,7 +48,10 @@ export function validateFlowSpec(spec: FlowSpec, name: string): FieldError[] {
   const levelName = 'spec.priorityLevelConfiguration.name';
   if (level?.name) errors.push(...invalidWhen(levelName, level.name, isDns1123Subdomain));
   else errors.push(required(levelName, 'must reference a priority level'));
-  errors.push(...(spec.rules ?? []).flatMap((rule, index) => validateRule(rule, `spec.rules[${index}]`)));
+  pushAll(
+    errors,
+    (spec.rules ?? []).flatMap((rule, index) => validateRule(rule, `spec.rules[${index}]`)),
+  );
   const fixed = defaultFlowSchemas.find((each) => each.mandatory && each.name === name);
   if (fixed && !sameJson(spec, fixed.spec)) {
     errors.push(invalidValue('spec', spec, `spec of '${name}' must equal the fixed value`));
@@ -72,20 +76,21 @@ function validateRule({ subjects = [], resourceRules = [], nonResourceRules = []
   }
   for (const [index, rule] of resourceRules.entries()) {
     const at = `${path}.resourceRules[${index}]`;
-    errors.push(
-      ...validateVerbs(rule.verbs, at),
-      ...wildcardAlone(`${at}.apiGroups`, rule.apiGroups, ['resource rules must supply at least one api group', 'api groups']),
-      ...wildcardAlone(`${at}.resources`, rule.resources, ['resource rules must supply at least one resource', 'resources']),
-      ...validateNamespaces(rule, `${at}.namespaces`),
+    pushAll(
+      errors,
+      validateVerbs(rule.verbs, at),
+      wildcardAlone(`${at}.apiGroups`, rule.apiGroups, ['resource rules must supply at least one api group', 'api groups']),
+      wildcardAlone(`${at}.resources`, rule.resources, ['resource rules must supply at least one resource', 'resources']),
+      validateNamespaces(rule, `${at}.namespaces`),
     );
   }
   for (const [index, rule] of nonResourceRules.entries()) {
     const at = `${path}.nonResourceRules[${index}]`;
     const { nonResourceURLs: urls } = rule;
     const texts: [string, string] = ['nonResourceURLs must contain at least one value', 'non-resource URLs'];
-    errors.push(...validateVerbs(rule.verbs, at), ...wildcardAlone(`${at}.nonResourceURLs`, urls, texts));
+    pushAll(errors, validateVerbs(rule.verbs, at), wildcardAlone(`${at}.nonResourceURLs`, urls, texts));
     if (urls?.includes('*')) continue;
-    for (const [index, url] of (urls ?? []).entries()) errors.push(...validatePath(url, `${at}.nonResourceURLs[${index}]`));
+    for (const [index, url] of (urls ?? []).entries()) pushAll(errors, validatePath(url, `${at}.nonResourceURLs[${index}]`));
   }
   return errors;
 }
@@ -153,11 +158,11 @@ export function validateLevelSpec(spec: LevelSpec, name: string): FieldError[] {
     errors.push(invalidValue('spec.type', type ?? '', "must be 'Exempt' if and only if `name` is 'exempt'"));
   }
   if (type === 'Exempt') {
-    if (exempt) errors.push(...validateShares(exempt, 'spec.exempt'));
+    if (exempt) pushAll(errors, validateShares(exempt, 'spec.exempt'));
     if (limited) errors.push(notPermitted('spec.limited', 'must be nil if the type is not Limited'));
   } else if (type === 'Limited') {
     if (exempt) errors.push(notPermitted('spec.exempt', 'must be nil if the type is Limited'));
-    if (limited) errors.push(...validateResponse(limited.limitResponse ?? {}), ...validateShares(limited, 'spec.limited'));
+    if (limited) pushAll(errors, validateResponse(limited.limitResponse ?? {}), validateShares(limited, 'spec.limited'));
     else errors.push(required('spec.limited', 'must not be empty when type is Limited'));
   } else errors.push(unsupported('spec.type', type ?? '', ['Exempt', 'Limited']));
   const fixed = defaultPriorityLevels.find((each) => each.mandatory && each.name === name);

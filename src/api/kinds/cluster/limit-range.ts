@@ -1,5 +1,6 @@
 /** LimitRange: limits and defaults for single objects of a namespace. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { LimitRange } from '../../../machinery/kinds/kind-types.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import type { Amounts } from '../../../machinery/pods/pod-resources.ts';
@@ -44,9 +45,9 @@ export const limitRangeKind: KindDefinition<LimitRange> = {
     const isRepeated = duplicateDetector<string>();
     for (const [index, item] of (spec?.limits ?? []).entries()) {
       const path = `spec.limits[${index}]`;
-      errors.push(...validateType(item.type, `${path}.type`));
+      pushAll(errors, validateType(item.type, `${path}.type`));
       if (isRepeated(item.type)) errors.push(duplicate(`${path}.type`, item.type));
-      errors.push(...validateItem(item, path));
+      pushAll(errors, validateItem(item, path));
     }
     return errors;
   },
@@ -78,7 +79,7 @@ function validateItem(item: Item, path: string): FieldError[] {
   const checkAmounts = (field: string, amounts: Amounts) => {
     for (const [name, amount] of Object.entries(amounts)) {
       const at = `${path}.${field}[${name}]`;
-      errors.push(...checkResource(name, at), ...checkQuantity(at, amount));
+      pushAll(errors, checkResource(name, at), checkQuantity(at, amount));
     }
   };
   checkAmounts('max', max);

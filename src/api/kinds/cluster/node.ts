@@ -1,5 +1,6 @@
 /** Node. Its agent writes the status; users write taints, labels and `unschedulable`. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import { familyOf } from '../../../lib/net/addresses.ts';
 import type { Node } from '../../../machinery/kinds/types.ts';
 import { conditionOf } from '../../../machinery/objects/conditions.ts';
@@ -121,12 +122,13 @@ function address({ status }: Node, wanted: string): string {
 
 function validatePodCidrs(cidrs: string[]): FieldError[] {
   const seen = new Set<string>();
+  const isRepeatedFamily = duplicateDetector<unknown>();
   return cidrs.flatMap((range, index) => {
     const path = `spec.podCIDRs[${index}]`;
     const errors = checkCidr(range, path);
     if (errors.length > 0) return errors;
     if (seen.has(range)) return [duplicate(path, range)];
-    const isSecond = [...seen].some((other) => familyOf(other) === familyOf(range));
+    const isSecond = isRepeatedFamily(familyOf(range));
     seen.add(range);
     return isSecond ? [invalidValue('spec.podCIDRs', cidrs, 'may specify no more than one CIDR for each IP family')] : [];
   });
@@ -136,12 +138,12 @@ function validateStatus({ status }: Node): FieldError[] {
   const errors: FieldError[] = [];
   for (const list of ['capacity', 'allocatable'] as const) {
     for (const [name, quantity] of Object.entries(status?.[list] ?? {})) {
-      errors.push(...checkAmount(name, quantity, `status.${list}[${name}]`));
+      pushAll(errors, checkAmount(name, quantity, `status.${list}[${name}]`));
     }
   }
   const swap = status?.nodeInfo?.swap?.capacity;
   if (swap != null && swap <= 0)
-    errors.push(...externalOnly([invalidValue('metadata.nodeSwapStatus.capacity', swap, 'must be greater than zero')]));
+    pushAll(errors, externalOnly([invalidValue('metadata.nodeSwapStatus.capacity', swap, 'must be greater than zero')]));
   const isRepeated = duplicateDetector<string>();
   for (const [index, { type, address }] of (status?.addresses ?? []).entries()) {
     if (isRepeated(`${type}/${address}`)) errors.push(duplicate(`status.addresses[${index}]`, { type, address }));

@@ -1,5 +1,6 @@
 /** ResourceQuota: limits on the total of all objects in a namespace. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { ResourceQuota } from '../../../machinery/kinds/kind-types.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import type { Amounts } from '../../../machinery/pods/pod-resources.ts';
@@ -104,7 +105,7 @@ function validateScopes({ hard = {}, scopes: given = [], scopeSelector }: Spec):
   for (const requirement of requirements) {
     const { scopeName } = requirement;
     if (!scopes.has(scopeName)) errors.push(invalidValue(`${path}.scopeName`, scopeName ?? '', 'unsupported scope'));
-    errors.push(...validateRequirement(requirement, path));
+    pushAll(errors, validateRequirement(requirement, path));
   }
   if (requirements.some(({ scopeName }) => misfit(scopeName))) {
     errors.push(invalidValue(path, { MatchExpressions: requirements.map(asShown) }, 'unsupported scope applied to resource'));

@@ -1,5 +1,6 @@
 /** Validates the status of a ResourceClaim: allocation, consumers and device status. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { AllocatedDevice, Allocation, ResourceClaim } from '../../../machinery/kinds/device-types.ts';
 import { isDns1123Label, isQualifiedName } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -136,11 +137,12 @@ function validateDeviceStatus(status: DeviceStatus, allocated: ReadonlySet<strin
   if (!allocated.has(identityOf(status))) {
     errors.push(invalidValue(path, identityOf(status), 'must be an allocated device in the claim'));
   }
-  errors.push(
-    ...checkCount(`${path}.conditions`, conditions?.length ?? 0, conditionsMax),
-    ...validateConditions(conditions, `${path}.conditions`),
+  pushAll(
+    errors,
+    checkCount(`${path}.conditions`, conditions?.length ?? 0, conditionsMax),
+    validateConditions(conditions, `${path}.conditions`),
   );
-  if (data != null) errors.push(...validateObject(data, `${path}.data`, parametersBytesMax));
+  if (data != null) pushAll(errors, validateObject(data, `${path}.data`, parametersBytesMax));
   const network = `${path}.networkData`;
   if (bytesOf(interfaceName) > interfaceNameBytesMax) errors.push(tooLong(`${network}.interfaceName`, interfaceNameBytesMax));
   if (bytesOf(hardwareAddress) > hardwareAddressBytesMax) {

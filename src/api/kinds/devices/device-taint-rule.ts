@@ -1,5 +1,6 @@
 /** DeviceTaintRule: taints a driver's devices, for example to drain them for maintenance. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { DeviceTaintRule } from '../../../machinery/kinds/device-types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { devicesGroup } from '../../../machinery/resources/resources.ts';
@@ -35,8 +36,8 @@ export const deviceTaintRuleKind: KindDefinition<DeviceTaintRule> = {
     if (!spec?.taint) return [required('spec.taint')];
     const errors: FieldError[] = [];
     const { driver, pool, device } = spec.deviceSelector ?? {};
-    if (driver != null) errors.push(...validateDriverName(driver, 'spec.deviceSelector.driver'));
-    if (pool != null) errors.push(...validatePoolName(pool, 'spec.deviceSelector.pool'));
+    if (driver != null) pushAll(errors, validateDriverName(driver, 'spec.deviceSelector.driver'));
+    if (pool != null) pushAll(errors, validatePoolName(pool, 'spec.deviceSelector.pool'));
     if (device != null) errors.push(...checkName('spec.deviceSelector.device', device, isDns1123Label));
     return [...errors, ...validateTaint(spec.taint, 'spec.taint', previous?.spec.taint)];
   },

@@ -1,4 +1,5 @@
 /** A device of a ResourceSlice: attributes, capacities, taints, and counters that it shares with others. */
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Device, DeviceAttribute, DeviceCapacity, DeviceTaint } from '../../../machinery/kinds/device-types.ts';
 import { isDns1123Label, isLabelValue, isQualifiedName } from '../../../machinery/values/names.ts';
 import { isQuantity, quantityProblem } from '../../../machinery/values/quantity.ts';
@@ -39,12 +40,12 @@ export function validateDevice(device: Device, path: string): FieldError[] {
     errors.push(invalidValue(path, facts, `the total number of attributes and capacities must not exceed ${factsMax}`));
   }
   for (const [name, attribute] of Object.entries(attributes)) {
-    errors.push(...validateQualifiedName(name, `${path}.attributes`));
-    errors.push(...validateAttribute(attribute, `${path}.attributes[${name}]`));
+    pushAll(errors, validateQualifiedName(name, `${path}.attributes`));
+    pushAll(errors, validateAttribute(attribute, `${path}.attributes[${name}]`));
   }
   for (const [name, one] of Object.entries(capacity)) {
-    errors.push(...validateQualifiedName(name, `${path}.capacity`));
-    errors.push(...validateCapacity(one, allowMultipleAllocations, `${path}.capacity[${name}]`));
+    pushAll(errors, validateQualifiedName(name, `${path}.capacity`));
+    pushAll(errors, validateCapacity(one, allowMultipleAllocations, `${path}.capacity[${name}]`));
   }
   return [
     ...errors,

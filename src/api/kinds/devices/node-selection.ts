@@ -1,4 +1,5 @@
 /** Validates which nodes can use a device or slice: one by name, those matching a selector, or all. */
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { ResourceSliceSpec } from '../../../machinery/kinds/device-types.ts';
 import { isDns1123Subdomain } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -31,7 +32,7 @@ export function validateNodeSelection(
   }
   if (nodeSelector) {
     chosen.push('`nodeSelector`');
-    errors.push(...validateNodeSelector(nodeSelector, `${path}.nodeSelector`));
+    pushAll(errors, validateNodeSelector(nodeSelector, `${path}.nodeSelector`));
     const { nodeSelectorTerms: terms } = nodeSelector;
     // Selectors of several devices are joined, which needs a single term.
     if (terms?.length !== 1) {

@@ -1,5 +1,6 @@
 /** ResourceSlice: devices of a pool as published by their driver, and the nodes that can use them. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { ResourceSlice, ResourceSliceSpec } from '../../../machinery/kinds/device-types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { devicesGroup } from '../../../machinery/resources/resources.ts';
@@ -67,14 +68,14 @@ export const resourceSliceKind: KindDefinition<ResourceSlice> = {
 function validateSpec(spec: ResourceSliceSpec, previous: ResourceSliceSpec | undefined): FieldError[] {
   const { driver, pool, devices = [], sharedCounters, perDeviceNodeSelection } = spec;
   const errors = validateDriverName(driver, 'spec.driver');
-  errors.push(...validatePoolName(pool?.name, 'spec.pool.name'));
+  pushAll(errors, validatePoolName(pool?.name, 'spec.pool.name'));
   if (!((pool?.resourceSliceCount ?? 0) > 0)) {
     errors.push(invalidValue('spec.pool.resourceSliceCount', pool?.resourceSliceCount ?? 0, 'must be greater than zero'));
   }
   if ((pool?.generation ?? 0) < 0) {
     errors.push(invalidValue('spec.pool.generation', pool.generation, 'must be greater than or equal to zero'));
   }
-  errors.push(...validateWhere(spec));
+  pushAll(errors, validateWhere(spec));
   if (sharedCounters && spec.devices) {
     errors.push(invalidValue('spec', '', 'only one of `sharedCounters` or `devices` is allowed'));
   }
@@ -82,10 +83,14 @@ function validateSpec(spec: ResourceSliceSpec, previous: ResourceSliceSpec | und
   const countMax = intricate ? intricateDevicesMax : devicesMax;
   // An unchanged list is not revalidated: rules may have become stricter.
   const changed = !previous || !sameJson(spec.devices, previous.devices);
-  if (changed) errors.push(...validateItems(devices, countMax, 'spec.devices', validateDevice, ({ name }) => name));
+  if (changed)
+    pushAll(
+      errors,
+      validateItems(devices, countMax, 'spec.devices', validateDevice, ({ name }) => name),
+    );
   if (changed || perDeviceNodeSelection !== previous?.perDeviceNodeSelection) {
     for (const [index, device] of devices.entries()) {
-      errors.push(...validateOwnNodes(device, perDeviceNodeSelection === true, `spec.devices[${index}]`));
+      pushAll(errors, validateOwnNodes(device, perDeviceNodeSelection === true, `spec.devices[${index}]`));
     }
   }
   return [

@@ -1,4 +1,5 @@
 /** Shared by webhooks and admission policies: the rules that select requests. */
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import { isQualifiedName } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
 import type { Rule } from '../../objects/admission-rules.ts';
@@ -31,9 +32,12 @@ export function validateOperations(rule: Rule, path: string): FieldError[] {
     if (!operations.includes(operation)) errors.push(unsupported(`${path}.operations[${index}]`, operation, operations));
   }
   for (const field of ['apiVersions', 'resources'] as const) {
-    errors.push(...(rule[field] ?? []).flatMap((value, index) => (value ? [] : [required(`${path}.${field}[${index}]`)])));
+    pushAll(
+      errors,
+      (rule[field] ?? []).flatMap((value, index) => (value ? [] : [required(`${path}.${field}[${index}]`)])),
+    );
   }
-  errors.push(...validateResources(rule.resources ?? [], `${path}.resources`));
+  pushAll(errors, validateResources(rule.resources ?? [], `${path}.resources`));
   if (rule.scope !== undefined) errors.push(...checkOneOf(`${path}.scope`, rule.scope, ['*', 'Cluster', 'Namespaced']));
   return errors;
 }
@@ -43,11 +47,13 @@ function validateResources(resources: string[], path: string): FieldError[] {
   const whole = resources.filter((resource) => !resource.includes('/'));
   const alone = (wildcard: string, others: string) =>
     invalidValue(path, resources, `if '${wildcard}' is present, must not specify other ${others}`);
+  const earlier = new Set<string>();
   return [
     ...resources.flatMap((resource, index) => {
       const [name, part] = resource.split('/');
       const wider = part === undefined ? [] : [`*/${part}`, `${name}/*`];
-      const including = wider.find((one) => one !== '*/*' && resources.slice(0, index).includes(one));
+      const including = wider.find((one) => one !== '*/*' && earlier.has(one));
+      earlier.add(resource);
       if (!including) return [];
       return [invalidValue(`${path}[${index}]`, resource, `if '${including}' is present, must not specify ${resource}`)];
     }),

@@ -1,5 +1,6 @@
 /** What validating and mutating admission policies and their bindings have in common. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding } from '../../../machinery/kinds/kind-types.ts';
 import type { KubeObject, LabelSelector } from '../../../machinery/kinds/types.ts';
 import { formatLabelSelector } from '../../../machinery/objects/selectors.ts';
@@ -64,13 +65,13 @@ function paramRefCell(reference: BindingSpec['paramRef']): string {
 export function validateShared(spec: Spec): FieldError[] {
   const { failurePolicy, paramKind, matchConstraints, matchConditions, variables = [] } = spec;
   const errors = checkOneOf('spec.failurePolicy', failurePolicy, ['Fail', 'Ignore']);
-  if (paramKind) errors.push(...validateParamKind(paramKind));
+  if (paramKind) pushAll(errors, validateParamKind(paramKind));
   if (!matchConstraints) errors.push(required('spec.matchConstraints'));
   else {
-    errors.push(...validateMatch(matchConstraints, 'spec.matchConstraints'));
+    pushAll(errors, validateMatch(matchConstraints, 'spec.matchConstraints'));
     if (!matchConstraints.resourceRules?.length) errors.push(required('spec.matchConstraints.resourceRules'));
   }
-  errors.push(...validateMatchConditions(matchConditions, 'spec.matchConditions'));
+  pushAll(errors, validateMatchConditions(matchConditions, 'spec.matchConditions'));
   const names = new Set<string>();
   for (const [index, { name, expression }] of variables.entries()) {
     const path = `spec.variables[${index}]`;
@@ -119,7 +120,7 @@ export function validateSharedBinding({ policyName, paramRef, matchResources }: 
   if (paramRef) {
     const { name, selector, parameterNotFoundAction: action } = paramRef;
     errors.push(...invalidWhen('spec.paramRef.name', name ?? '', isPathSegment));
-    errors.push(...validateLabelSelector(selector as LabelSelector | undefined, 'spec.paramRef.selector'));
+    pushAll(errors, validateLabelSelector(selector as LabelSelector | undefined, 'spec.paramRef.selector'));
     if (name && selector) errors.push(notPermitted('spec.paramRef.name', 'name and selector are mutually exclusive'));
     if (!name && !selector) errors.push(required('spec.paramRef', 'one of name or selector must be specified'));
     errors.push(...checkOneOf('spec.paramRef.parameterNotFoundAction', action, ['Allow', 'Deny']));

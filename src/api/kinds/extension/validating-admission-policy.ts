@@ -1,5 +1,6 @@
 /** ValidatingAdmissionPolicy and its binding: expressions that decide whether a write is allowed. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding } from '../../../machinery/kinds/kind-types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { isQualifiedName } from '../../../machinery/values/names.ts';
@@ -81,7 +82,7 @@ function validatePolicy(spec: Spec): FieldError[] {
     const detail = 'validations or auditAnnotations must contain at least one item';
     errors.push(required('spec.validations', detail), required('spec.auditAnnotations', detail));
   }
-  errors.push(...validateAnnotations(auditAnnotations));
+  pushAll(errors, validateAnnotations(auditAnnotations));
   for (const [index, { expression, messageExpression, message, reason }] of validations.entries()) {
     const path = `spec.validations[${index}]`;
     if (!expression?.trim()) errors.push(required(`${path}.expression`, 'expression is not specified'));

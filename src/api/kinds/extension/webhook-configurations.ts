@@ -1,5 +1,6 @@
 /** MutatingWebhookConfiguration and ValidatingWebhookConfiguration: servers that check or change writes. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { MutatingWebhookConfiguration, ValidatingWebhookConfiguration } from '../../../machinery/kinds/kind-types.ts';
 import type { KubeObject, LabelSelector } from '../../../machinery/kinds/types.ts';
 import type { KindDefinition, KindVersion } from '../../../machinery/resources/kind.ts';
@@ -103,11 +104,12 @@ function validateConfiguration({ webhooks = [] }: Configuration): FieldError[] {
 function validateWebhook(webhook: Webhook, path: string): FieldError[] {
   const { name, admissionReviewVersions: versions = [], timeoutSeconds, sideEffects } = webhook;
   const errors = validateHookName(name, `${path}.name`);
-  errors.push(
-    ...checkEach(webhook.rules, `${path}.rules`, validateOperations),
-    ...checkOneOf(`${path}.failurePolicy`, webhook.failurePolicy, ['Fail', 'Ignore']),
-    ...checkOneOf(`${path}.matchPolicy`, webhook.matchPolicy, ['Equivalent', 'Exact']),
-    ...validateSideEffects(sideEffects, `${path}.sideEffects`, versions),
+  pushAll(
+    errors,
+    checkEach(webhook.rules, `${path}.rules`, validateOperations),
+    checkOneOf(`${path}.failurePolicy`, webhook.failurePolicy, ['Fail', 'Ignore']),
+    checkOneOf(`${path}.matchPolicy`, webhook.matchPolicy, ['Equivalent', 'Exact']),
+    validateSideEffects(sideEffects, `${path}.sideEffects`, versions),
   );
   if (timeoutSeconds != null && (timeoutSeconds < 1 || timeoutSeconds > timeoutSecondsMax)) {
     const detail = `the timeout value must be between 1 and ${timeoutSecondsMax} seconds`;
@@ -129,7 +131,7 @@ function validateWebhook(webhook: Webhook, path: string): FieldError[] {
 /** A wildcard rule may not match what its author expects. */
 function ruleWarnings({ apiGroups = [], resources = [] }: Rule, path: string): string[] {
   if (apiGroups.includes('*') || resources.includes('*')) return [];
-  const reviews = apiGroups.filter((group) => isReview({ group })).flatMap((group) => namesOf(resources, group));
+  const reviews = [...new Set(apiGroups)].filter((group) => isReview({ group })).flatMap((group) => namesOf(resources, group));
   return reviews.map((name) => `${path}: ${name} is excluded from admission webhooks; this rule will have no effect`);
 }
 

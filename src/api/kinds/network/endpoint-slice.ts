@@ -1,6 +1,7 @@
 /** EndpointSlice: some of the addresses behind a Service, with their conditions. */
 
 import { isIP } from 'node:net';
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { EndpointSlice } from '../../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { isDns1123Label, isDns1123Subdomain, isLabelValue, isQualifiedName } from '../../../machinery/values/names.ts';
@@ -87,7 +88,10 @@ function validateEndpoint(endpoint: Endpoint, addressType: string, path: string)
   const errors: FieldError[] = [];
   if (addresses.length === 0) errors.push(required(`${path}.addresses`, 'must contain at least 1 address'));
   if (addresses.length > addressesMax) errors.push(tooMany(`${path}.addresses`, addressesMax));
-  errors.push(...checkEach(addresses, `${path}.addresses`, (address, at) => validateAddress(address, addressType, at)));
+  pushAll(
+    errors,
+    checkEach(addresses, `${path}.addresses`, (address, at) => validateAddress(address, addressType, at)),
+  );
   if (endpoint.nodeName !== undefined) errors.push(...invalidWhen(`${path}.nodeName`, endpoint.nodeName, isDns1123Subdomain));
   if (endpoint.hostname !== undefined) errors.push(...invalidWhen(`${path}.hostname`, endpoint.hostname, isDns1123Label));
   return [

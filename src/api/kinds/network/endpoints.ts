@@ -1,5 +1,7 @@
 /** Endpoints: the addresses behind a Service, in the older form. */
+
 import { isIP } from 'node:net';
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import { canonical, hostPort } from '../../../lib/net/addresses.ts';
 import type { Endpoints } from '../../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
@@ -54,8 +56,8 @@ function validateSubset(subset: Subset, path: string): FieldError[] {
   if (addresses.length + notReadyAddresses.length === 0) {
     errors.push(required(path, 'must specify `addresses` or `notReadyAddresses`'));
   }
-  errors.push(...checkEach(addresses, `${path}.addresses`, validateAddress));
-  errors.push(...checkEach(notReadyAddresses, `${path}.notReadyAddresses`, validateAddress));
+  pushAll(errors, checkEach(addresses, `${path}.addresses`, validateAddress));
+  pushAll(errors, checkEach(notReadyAddresses, `${path}.notReadyAddresses`, validateAddress));
   for (const [index, port] of ports.entries()) {
     const at = `${path}.ports[${index}]`;
     if (ports.length > 1 || port.name) errors.push(...checkName(`${at}.name`, port.name, isDns1123Label));

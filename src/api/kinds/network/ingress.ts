@@ -1,5 +1,6 @@
 /** Ingress: routes requests from outside the cluster to services. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Ingress } from '../../../machinery/kinds/kind-types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { isDns1123Label, isDns1123Subdomain, isPathSegment, isPortName } from '../../../machinery/values/names.ts';
@@ -86,18 +87,18 @@ function validateSpec({ ingressClassName, defaultBackend, rules = [], tls = [] }
   if (rules.length === 0 && !defaultBackend) {
     errors.push(invalidValue('spec', null, 'either `defaultBackend` or `rules` must be specified'));
   }
-  if (defaultBackend) errors.push(...validateBackend(defaultBackend, 'spec.defaultBackend'));
+  if (defaultBackend) pushAll(errors, validateBackend(defaultBackend, 'spec.defaultBackend'));
   for (const [index, { host, http }] of rules.entries()) {
     const path = `spec.rules[${index}]`;
     if (host && /^\d+(\.\d+){3}$/.test(host))
       errors.push(invalidValue(`${path}.host`, host, 'must be a DNS name, not an IP address'));
-    else if (host) errors.push(...validateHost(host, `${path}.host`));
+    else if (host) pushAll(errors, validateHost(host, `${path}.host`));
     if (!http) continue;
     if (!http.paths?.length) errors.push(required(`${path}.http.paths`));
-    errors.push(...checkEach(http.paths, `${path}.http.paths`, validatePath));
+    pushAll(errors, checkEach(http.paths, `${path}.http.paths`, validatePath));
   }
   for (const [index, { hosts = [], secretName }] of tls.entries()) {
-    errors.push(...checkEach(hosts, `spec.tls[${index}].hosts`, validateHost));
+    pushAll(errors, checkEach(hosts, `spec.tls[${index}].hosts`, validateHost));
     if (secretName) errors.push(...invalidWhen(`spec.tls[${index}].secretName`, secretName, isDns1123Subdomain));
   }
   if (ingressClassName != null) errors.push(...invalidWhen('spec.ingressClassName', ingressClassName, isDns1123Subdomain));

@@ -1,5 +1,6 @@
 /** NetworkPolicy: which connections pods allow. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type {
   NetworkPolicy,
   NetworkPolicyIngressRule,
@@ -67,7 +68,7 @@ export const networkPolicyKind: KindDefinition<NetworkPolicy> = {
 function validateSpec(spec: Spec): FieldError[] {
   const errors = validateLabelSelector(spec.podSelector as LabelSelector, 'spec.podSelector');
   for (const { ports, peers, at, peersAt } of rulesOf(spec)) {
-    errors.push(...checkEach(ports, `${at}.ports`, validatePort), ...checkEach(peers, peersAt, validatePeer));
+    pushAll(errors, checkEach(ports, `${at}.ports`, validatePort), checkEach(peers, peersAt, validatePeer));
   }
   const types = spec.policyTypes ?? [];
   if (types.length > policyTypes.length) {

@@ -1,6 +1,7 @@
 /** Validates a Service's spec. Source: API reference, "ServiceSpec v1 core"; messages are Kubernetes'. */
 
 import { isIP } from 'node:net';
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Service } from '../../../machinery/kinds/types.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -148,7 +149,10 @@ function validateLoadBalancer(spec: ServiceSpec): FieldError[] {
   // Capitalized as in Kubernetes.
   const path = 'spec.LoadBalancerSourceRanges';
   if (spec.loadBalancerSourceRanges?.length && !isOne) errors.push(onlyThere(path));
-  errors.push(...checkEach(spec.loadBalancerSourceRanges, path, (range, at) => checkCidr(range.trim(), at)));
+  pushAll(
+    errors,
+    checkEach(spec.loadBalancerSourceRanges, path, (range, at) => checkCidr(range.trim(), at)),
+  );
   if (spec.allocateLoadBalancerNodePorts != null && !isOne) errors.push(onlyThere('spec.allocateLoadBalancerNodePorts'));
   if (spec.loadBalancerClass == null) return errors;
   if (!isOne) return [...errors, onlyThere('spec.loadBalancerClass')];

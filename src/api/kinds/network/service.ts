@@ -1,5 +1,6 @@
 /** Service: one address for a set of pods. The registry allocates cluster IPs and node ports. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Service } from '../../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { isDns1123Label } from '../../../machinery/values/names.ts';
@@ -64,7 +65,7 @@ export const serviceKind: KindDefinition<Service> = {
       warnings.push(`annotation ${hintsAnnotation} is deprecated, please use ${modeAnnotation} instead`);
     }
     const isName = spec.type === 'ExternalName';
-    if (!isName && !isHeadless(spec)) warnings.push(...checkEach(spec.clusterIPs, 'spec.clusterIPs', ipWarnings));
+    if (!isName && !isHeadless(spec)) pushAll(warnings, checkEach(spec.clusterIPs, 'spec.clusterIPs', ipWarnings));
     if (isHeadless(spec)) {
       if (spec.loadBalancerIP) warnings.push('spec.loadBalancerIP is ignored for headless services');
       if (spec.externalIPs?.length) warnings.push('spec.externalIPs is ignored for headless services');
@@ -73,10 +74,11 @@ export const serviceKind: KindDefinition<Service> = {
       if (isName) warnings.push('spec.externalIPs is ignored when spec.type is "ExternalName"');
       else warnings.push('spec.externalIPs is deprecated and may no longer be implemented in some clusters');
     }
-    warnings.push(
-      ...checkEach(spec.externalIPs, 'spec.externalIPs', ipWarnings),
-      ...ipWarnings(spec.loadBalancerIP, 'spec.loadBalancerIP'),
-      ...checkEach(spec.loadBalancerSourceRanges, 'spec.loadBalancerSourceRanges', cidrWarnings),
+    pushAll(
+      warnings,
+      checkEach(spec.externalIPs, 'spec.externalIPs', ipWarnings),
+      ipWarnings(spec.loadBalancerIP, 'spec.loadBalancerIP'),
+      checkEach(spec.loadBalancerSourceRanges, 'spec.loadBalancerSourceRanges', cidrWarnings),
     );
     if (spec.externalName && !isName) warnings.push('spec.externalName is ignored when spec.type is not "ExternalName"');
     if (spec.trafficDistribution === 'PreferClose') {

@@ -31,7 +31,9 @@ const seccompOf = (annotation: string) => profileOf(annotation === 'docker/defau
 
 /** `path` is that of the annotations. */
 export function validatePodAnnotations(annotations: Annotations | undefined, spec: PodSpec, path: string): FieldError[] {
-  return Object.entries(annotations ?? {}).flatMap(([key, value]) => {
+  if (!annotations) return [];
+  const containerNames = new Set(containersOf(spec, '').map(([{ name }]) => name));
+  return Object.entries(annotations).flatMap(([key, value]) => {
     const at = `${path}[${key}]`;
     if (key === mirrorAnnotation && !spec.nodeName) {
       return [invalidValue(at, value, 'must set spec.nodeName if mirror pod annotation is set')];
@@ -47,9 +49,8 @@ export function validatePodAnnotations(annotations: Annotations | undefined, spe
     }
     if (!key.startsWith(appArmorPrefix)) return [];
     const name = key.slice(appArmorPrefix.length);
-    const exists = containersOf(spec, '').some(([container]) => container.name === name);
     return [
-      ...(exists ? [] : [invalidValue(at, name, 'container not found')]),
+      ...(containerNames.has(name) ? [] : [invalidValue(at, name, 'container not found')]),
       ...(value === '' || profileOf(value)
         ? []
         : [invalidValue(at, value, `invalid AppArmor profile name: ${JSON.stringify(value)}`)]),

@@ -1,5 +1,6 @@
 /** Validates a pod's ResourceClaims and their use by containers. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container, PodSpec } from '../../../machinery/kinds/types.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -26,8 +27,10 @@ export function validatePodClaims(spec: PodSpec, path: string): FieldError[] {
     names.add(claim.name);
     return [...ofName, ...validateSource(claim, at)];
   });
+  const listed = names.size === 0 ? ' which is empty' : `: ${[...names].sort().join(', ')}`;
+  const detail = `must be one of the names in pod.spec.resourceClaims${listed}`;
   for (const [container, at] of containersOf(spec, path, ['containers', 'initContainers'])) {
-    errors.push(...validateUses(container, names, `${at}.resources.claims`));
+    pushAll(errors, validateUses(container, { names, detail }, `${at}.resources.claims`));
   }
   return errors;
 }
@@ -45,19 +48,21 @@ function validateSource(claim: PodClaim, path: string): FieldError[] {
 }
 
 /** A container uses a whole claim or some of its requests, each once. */
-function validateUses({ resources }: Container, known: ReadonlySet<string>, path: string): FieldError[] {
+function validateUses(
+  { resources }: Container,
+  known: { names: ReadonlySet<string>; detail: string },
+  path: string,
+): FieldError[] {
   const used = new Set<string>();
+  const partlyUsed = new Set<string>();
   return checkEach(resources?.claims, path, ({ name, request }, at) => {
     if (!name) return [required(at)];
     const errors = request ? invalidWhen(`${at}.request`, request, isDns1123Label) : [];
     const key = request ? `${name}/${request}` : name;
     if (used.has(name) || used.has(key)) errors.push(duplicate(at, used.has(name) ? name : key));
-    const isPartlyUsed = !request && [...used].some((other) => other.startsWith(`${name}/`));
-    if (isPartlyUsed) errors.push(...externalOnly([duplicate(at, name)]));
+    if (request) partlyUsed.add(name);
+    else if (partlyUsed.has(name)) pushAll(errors, externalOnly([duplicate(at, name)]));
     used.add(key);
-    if (known.has(name)) return errors;
-    const names = known.size === 0 ? ' which is empty' : `: ${[...known].sort().join(', ')}`;
-    const detail = `must be one of the names in pod.spec.resourceClaims${names}`;
-    return [...errors, { ...missingReference(at, name), detail }];
+    return known.names.has(name) ? errors : [...errors, { ...missingReference(at, name), detail: known.detail }];
   });
 }

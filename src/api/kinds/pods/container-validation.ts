@@ -1,5 +1,6 @@
 /** Validates containers and init containers. Source: API reference, "Container v1 core"; messages are Kubernetes'. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container, PodSpec } from '../../../machinery/kinds/types.ts';
 import { isDns1123Label, isPortName } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -47,19 +48,25 @@ export function validateContainers(spec: PodSpec, volumes: PodVolumes, path: str
   if (containers.length === 0) errors.push(required(`${path}.containers`));
   for (const [index, container] of containers.entries()) {
     const at = `${path}.containers[${index}]`;
-    errors.push(...validateContainer(container, context, at), ...checkUnique(container, at));
-    errors.push(...validateHooksAndProbes(container, context, at), ...validateRestarts(container, at));
+    pushAll(errors, validateContainer(container, context, at), checkUnique(container, at));
+    pushAll(errors, validateHooksAndProbes(container, context, at), validateRestarts(container, at));
   }
-  errors.push(...validateHostPorts(containers, (index) => `${path}.containers[${index}]`));
+  pushAll(
+    errors,
+    validateHostPorts(containers, (index) => `${path}.containers[${index}]`),
+  );
   for (const [index, container] of (spec.initContainers ?? []).entries()) {
     const at = `${path}.initContainers[${index}]`;
-    errors.push(...validateContainer(container, context, at), ...checkUnique(container, at));
+    pushAll(errors, validateContainer(container, context, at), checkUnique(container, at));
     // Init containers run sequentially, so each is checked alone. The index is always 0, as in Kubernetes.
-    errors.push(...validateHostPorts([container], () => `${path}.initContainers[0]`));
+    pushAll(
+      errors,
+      validateHostPorts([container], () => `${path}.initContainers[0]`),
+    );
     // A sidecar may have the fields of regular containers.
     const isSidecar = container.restartPolicy === 'Always';
-    errors.push(...(isSidecar ? validateHooksAndProbes(container, context, at) : forbidProbes(container, at)));
-    if (container.restartPolicy != null) errors.push(...validateRestarts(container, at));
+    pushAll(errors, isSidecar ? validateHooksAndProbes(container, context, at) : forbidProbes(container, at));
+    if (container.restartPolicy != null) pushAll(errors, validateRestarts(container, at));
   }
   return [...errors, ...validateHostNetwork(spec, path)];
 }
@@ -75,16 +82,17 @@ export function validateContainer(container: Container, context: PodContext, pat
   const errors = checkName(`${path}.name`, container.name, isDns1123Label);
   if (!container.image) errors.push(required(`${path}.image`));
 
-  errors.push(
-    ...checkOneOf(`${path}.terminationMessagePolicy`, container.terminationMessagePolicy, messagePolicies),
-    ...validatePorts(container.ports, `${path}.ports`),
-    ...validateEnv(container.env, `${path}.env`),
-    ...validateEnvFrom(container.envFrom, `${path}.envFrom`),
-    ...validateMounts(container, context.volumes, `${path}.volumeMounts`),
-    ...validateDevices(container, context.volumes, `${path}.volumeDevices`),
-    ...checkOneOf(`${path}.imagePullPolicy`, container.imagePullPolicy, pullPolicies),
-    ...validateResources(container.resources, `${path}.resources`),
-    ...validateSecurityContext(container.securityContext, context.hostUsers, `${path}.securityContext`),
+  pushAll(
+    errors,
+    checkOneOf(`${path}.terminationMessagePolicy`, container.terminationMessagePolicy, messagePolicies),
+    validatePorts(container.ports, `${path}.ports`),
+    validateEnv(container.env, `${path}.env`),
+    validateEnvFrom(container.envFrom, `${path}.envFrom`),
+    validateMounts(container, context.volumes, `${path}.volumeMounts`),
+    validateDevices(container, context.volumes, `${path}.volumeDevices`),
+    checkOneOf(`${path}.imagePullPolicy`, container.imagePullPolicy, pullPolicies),
+    validateResources(container.resources, `${path}.resources`),
+    validateSecurityContext(container.securityContext, context.hostUsers, `${path}.securityContext`),
   );
   return errors;
 }
@@ -103,7 +111,7 @@ function validatePorts(ports: Port[] | undefined, path: string): FieldError[] {
       const ofName = invalidWhen(`${at}.name`, port.name, isPortName);
       if (ofName.length === 0 && names.has(port.name)) ofName.push(duplicate(`${at}.name`, port.name));
       names.add(port.name);
-      errors.push(...ofName);
+      pushAll(errors, ofName);
     }
     if (!port.containerPort) errors.push(required(`${at}.containerPort`));
     else errors.push(...checkPortNumber(`${at}.containerPort`, port.containerPort));

@@ -1,5 +1,6 @@
 /** Environment variables of a container and the references their values may come from. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container, PodSpec } from '../../../machinery/kinds/types.ts';
 import {
   isConfigMapKey,
@@ -71,15 +72,15 @@ export function validateEnv(env: Container['env'], path: string): FieldError[] {
 function validateValueFrom(variable: Variable, source: Source, path: string): FieldError[] {
   const errors: FieldError[] = [];
   const given = sourceNames.filter((name) => source[name] != null);
-  if (source.fieldRef) errors.push(...validateFieldReference(source.fieldRef, 'env', `${path}.fieldRef`));
-  if (source.resourceFieldRef) errors.push(...validateResourceReference(source.resourceFieldRef, `${path}.resourceFieldRef`));
+  if (source.fieldRef) pushAll(errors, validateFieldReference(source.fieldRef, 'env', `${path}.fieldRef`));
+  if (source.resourceFieldRef) pushAll(errors, validateResourceReference(source.resourceFieldRef, `${path}.resourceFieldRef`));
   for (const name of ['configMapKeyRef', 'secretKeyRef'] as const) {
     const reference = source[name];
     if (!reference) continue;
     errors.push(...invalidWhen(`${path}.${name}.name`, reference.name ?? '', isDns1123Subdomain));
     errors.push(...checkName(`${path}.${name}.key`, reference.key, isConfigMapKey));
   }
-  if (source.fileKeyRef) errors.push(...validateFileReference(source.fileKeyRef, `${path}.fileKeyRef`));
+  if (source.fileKeyRef) pushAll(errors, validateFileReference(source.fileKeyRef, `${path}.fileKeyRef`));
   if (given.length === 0) {
     const detail = 'must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`';
     errors.push(invalidValue(path, '', detail));
@@ -94,12 +95,13 @@ function validateValueFrom(variable: Variable, source: Source, path: string): Fi
 /** The file of a variable must be in an emptyDir of the pod. */
 export function validateEnvFiles(spec: PodSpec, path: string): FieldError[] {
   const errors: FieldError[] = [];
+  const volumes = Map.groupBy(spec.volumes ?? [], ({ name }) => name);
   for (const [{ env = [] }, at] of containersOf(spec, path)) {
     for (const [index, { valueFrom }] of env.entries()) {
       if (!valueFrom?.fileKeyRef) continue;
       const { volumeName = '' } = valueFrom.fileKeyRef;
       const field = `${at}.env[${index}].valueFrom.fileKeyRef.volumeName`;
-      const volume = spec.volumes?.find(({ name }) => name === volumeName);
+      const volume = volumes.get(volumeName)?.[0];
       if (!volume) errors.push(missingReference(field, volumeName));
       else if (!volume.emptyDir) errors.push(invalidValue(field, volumeName, 'referenced volume must be of type emptyDir'));
     }

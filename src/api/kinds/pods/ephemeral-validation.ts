@@ -3,6 +3,7 @@
  * core".
  */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container, Pod } from '../../../machinery/kinds/types.ts';
 import { isMirrorPod } from '../../../machinery/pods/mirror-pods.ts';
 import { isDns1123Label } from '../../../machinery/values/names.ts';
@@ -30,13 +31,14 @@ export function validateEphemeralUpdate(next: Pod, previous: Pod): FieldError[] 
   const before = (previous.spec?.ephemeralContainers ?? []) as Container[];
   const now = (spec.ephemeralContainers ?? []) as (Container & { targetContainerName?: string })[];
   const errors: FieldError[] = [];
+  const byName = Map.groupBy(now, ({ name }) => name);
   for (const old of before) {
-    const kept = now.find(({ name }) => name === old.name);
+    const kept = byName.get(old.name)?.[0];
     if (kept && sameJson(kept, old)) continue;
     const what = kept ? 'changed' : 'removed';
     errors.push(notPermitted('spec.ephemeralContainers', `existing ephemeral containers "${old.name}" may not be ${what}`));
   }
-  const others = [...spec.containers, ...(spec.initContainers ?? [])].map(({ name }) => name);
+  const others = new Set([...spec.containers, ...(spec.initContainers ?? [])].map(({ name }) => name));
   const names = new Set(others);
   const context = {
     volumes: new Map((spec.volumes ?? []).map((volume) => [volume.name, volume])),
@@ -45,12 +47,12 @@ export function validateEphemeralUpdate(next: Pod, previous: Pod): FieldError[] 
   };
   for (const [index, container] of now.entries()) {
     const at = `spec.ephemeralContainers[${index}]`;
-    errors.push(...checkName(`${at}.name`, container.name, isDns1123Label), ...validateContainer(container, context, at));
-    errors.push(...validateImageName(container, at));
+    pushAll(errors, checkName(`${at}.name`, container.name, isDns1123Label), validateContainer(container, context, at));
+    pushAll(errors, validateImageName(container, at));
     if (container.name && names.has(container.name)) errors.push(duplicate(`${at}.name`, container.name));
     names.add(container.name);
     const { targetContainerName } = container;
-    if (targetContainerName && !others.includes(targetContainerName)) {
+    if (targetContainerName && !others.has(targetContainerName)) {
       errors.push(missingReference(`${at}.targetContainerName`, targetContainerName));
     }
     for (const field of forbidden) {

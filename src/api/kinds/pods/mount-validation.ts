@@ -1,5 +1,6 @@
 /** Validates volume mounts. Source: API reference, "Container v1 core"; rules and messages are Kubernetes'. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container } from '../../../machinery/kinds/types.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
 import { invalidValue, missingReference, notPermitted, required, unsupported } from '../../objects/field-errors.ts';
@@ -14,7 +15,8 @@ const recursiveModes = ['Disabled', 'Enabled', 'IfPossible'];
 /** `path` is that of the list. */
 export function validateMounts(container: Container, volumes: PodVolumes, path: string): FieldError[] {
   const targets = new Set<string>();
-  const devices = container.volumeDevices ?? [];
+  const deviceNames = new Set(container.volumeDevices?.map(({ name }) => name));
+  const devicePaths = new Set(container.volumeDevices?.map(({ devicePath }) => devicePath));
   return (container.volumeMounts ?? []).flatMap((mount, index) => {
     const at = `${path}[${index}]`;
     const errors: FieldError[] = [];
@@ -23,10 +25,10 @@ export function validateMounts(container: Container, volumes: PodVolumes, path: 
     if (!mount.mountPath) errors.push(required(`${at}.mountPath`));
     if (targets.has(mount.mountPath)) errors.push(invalidValue(`${at}.mountPath`, mount.mountPath, 'must be unique'));
     targets.add(mount.mountPath);
-    if (devices.some(({ name }) => name === mount.name)) {
+    if (deviceNames.has(mount.name)) {
       errors.push(invalidValue(`${at}.name`, mount.name, 'must not already exist in volumeDevices'));
     }
-    if (devices.some(({ devicePath }) => devicePath === mount.mountPath)) {
+    if (devicePaths.has(mount.mountPath)) {
       errors.push(invalidValue(`${at}.mountPath`, mount.mountPath, 'must not already exist as a path in volumeDevices'));
     }
     // Some paths have no index, as in Kubernetes.
@@ -38,9 +40,9 @@ export function validateMounts(container: Container, volumes: PodVolumes, path: 
       errors.push(...validateDescendingPath(mount.subPathExpr, `${path}.subPathExpr`));
     }
     if (mount.mountPropagation != null) {
-      errors.push(...validatePropagation(mount.mountPropagation, container, `${path}.mountPropagation`));
+      pushAll(errors, validatePropagation(mount.mountPropagation, container, `${path}.mountPropagation`));
     }
-    errors.push(...validateRecursiveReadOnly(mount, `${path}.recursiveReadOnly`));
+    pushAll(errors, validateRecursiveReadOnly(mount, `${path}.recursiveReadOnly`));
     return errors;
   });
 }
@@ -68,9 +70,12 @@ export function validateDevices(
   volumes: PodVolumes,
   path: string,
 ): FieldError[] {
+  if (!volumeDevices) return [];
+  const mountNames = new Set(volumeMounts.map(({ name }) => name));
+  const mountPaths = new Set(volumeMounts.map(({ mountPath }) => mountPath));
   const names = new Set<string>();
   const paths = new Set<string>();
-  return (volumeDevices ?? []).flatMap(({ name = '', devicePath = '' }, index) => {
+  return volumeDevices.flatMap(({ name = '', devicePath = '' }, index) => {
     const at = `${path}[${index}]`;
     const errors: FieldError[] = [];
     if (!name) errors.push(required(`${at}.name`));
@@ -86,10 +91,10 @@ export function validateDevices(
     if (devicePath.split('/').includes('..')) {
       errors.push(invalidValue(`${at}.devicePath`, devicePath, "can not contain backsteps ('..')"));
     } else paths.add(devicePath);
-    if (volumeMounts.some((mount) => mount.name === name)) {
+    if (mountNames.has(name)) {
       errors.push(invalidValue(`${at}.name`, name, 'must not already exist in volumeMounts'));
     }
-    if (volumeMounts.some(({ mountPath }) => mountPath === devicePath)) {
+    if (mountPaths.has(devicePath)) {
       errors.push(invalidValue(`${at}.devicePath`, devicePath, 'must not already exist as a path in volumeMounts'));
     }
     if (name) names.add(name);

@@ -1,5 +1,6 @@
 /** Fields that depend on a pod's operating system. No Windows node runs here, but charts carry DaemonSets for them. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container, PodSpec } from '../../../machinery/kinds/types.ts';
 import { isDns1123Label, isDns1123Subdomain } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -29,13 +30,16 @@ export function validateOs(spec: PodSpec, path: string): FieldError[] {
   for (const [{ securityContext }, at] of [[spec, path] as const, ...containers]) {
     if (!securityContext?.windowsOptions) continue;
     const field = `${at}.securityContext.windowsOptions`;
-    errors.push(...validateOptions(securityContext.windowsOptions, field));
+    pushAll(errors, validateOptions(securityContext.windowsOptions, field));
     if (spec.os?.name === 'linux') errors.push(notPermitted(field, 'windows options cannot be set for a linux pod'));
   }
   if (spec.os?.name !== 'windows') return errors;
   const forbid = (holder: object | undefined, names: string[], at: string) => {
     const set = Object.keys(holder ?? {}).filter((name) => names.includes(name));
-    errors.push(...set.map((name) => notPermitted(`${at}.${name}`, 'cannot be set for a windows pod')));
+    pushAll(
+      errors,
+      set.map((name) => notPermitted(`${at}.${name}`, 'cannot be set for a windows pod')),
+    );
   };
   if (spec.resources) errors.push(notPermitted(`${path}.resources`, 'may not be set for a windows pod'));
   forbid(spec, ['hostUsers', 'hostPID', 'hostIPC', 'shareProcessNamespace'], path);

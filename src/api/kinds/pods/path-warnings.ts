@@ -1,5 +1,10 @@
 /** Warns of files in one volume that hide each other. */
+import { cutText } from '../../../lib/text/cut-text.ts';
 import type { Volume } from '../../../machinery/kinds/types.ts';
+import { warningsMax } from '../../objects/first-warnings.ts';
+
+/** A warning shows this much of a path. */
+const shownPathMax = 256;
 
 interface File {
   path: string;
@@ -26,13 +31,21 @@ export function pathWarnings({ name, secret, configMap, downwardAPI, projected }
   return [...empty, ...overlaps(all, `${at} (Projected)`)];
 }
 
+/** Of all pairs there may be millions, so the search ends with as many as a response can show. */
 function overlaps(files: File[], at: string): string[] {
-  const shown = ({ path, from }: File) => `${JSON.stringify(path)}${from}`;
-  const isWithin = (inner: string, outer: string) => inner === outer || inner.startsWith(`${outer}/`);
-  return files.flatMap((file, index) =>
-    files
-      .slice(0, index)
-      .filter(({ path }) => isWithin(path, file.path) || isWithin(file.path, path))
-      .map((other) => `${at}: overlapping paths: ${shown(file)} with ${shown(other)}`),
-  );
+  // In this order, the files within a path follow it directly.
+  const sorted = files
+    .map((file, index) => ({ index, directory: `${file.path}/` }))
+    .sort((a, b) => (a.directory < b.directory ? -1 : a.directory > b.directory ? 1 : 0));
+  const pairs: [later: number, earlier: number][] = [];
+  for (const [position, outer] of sorted.entries()) {
+    for (let next = position + 1; pairs.length < warningsMax && sorted[next]?.directory.startsWith(outer.directory); next++) {
+      const { index } = sorted[next]!;
+      pairs.push([Math.max(index, outer.index), Math.min(index, outer.index)]);
+    }
+  }
+  const shown = (index: number) => `${JSON.stringify(cutText(files[index]!.path, shownPathMax))}${files[index]!.from}`;
+  return pairs
+    .sort((a, b) => a[0] - b[0] || a[1] - b[1])
+    .map(([later, earlier]) => `${at}: overlapping paths: ${shown(later)} with ${shown(earlier)}`);
 }

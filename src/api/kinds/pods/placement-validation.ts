@@ -1,5 +1,6 @@
 /** Where a pod may run: tolerations, taints, affinity, spread. Source: Kubernetes documentation, "Scheduling and Eviction". */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { LabelSelector, PodSpec, Taint, Toleration } from '../../../machinery/kinds/types.ts';
 import { isDns1123Label, isDns1123Subdomain, isLabelValue, isQualifiedName } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -75,18 +76,18 @@ export function validateAffinity(affinity: Affinity | undefined, path: string): 
   const node = affinity?.nodeAffinity;
   const nodeRequired = node?.requiredDuringSchedulingIgnoredDuringExecution;
   const at = `${path}.nodeAffinity`;
-  if (nodeRequired) errors.push(...validateNodeSelector(nodeRequired, `${at}.requiredDuringSchedulingIgnoredDuringExecution`));
+  if (nodeRequired) pushAll(errors, validateNodeSelector(nodeRequired, `${at}.requiredDuringSchedulingIgnoredDuringExecution`));
   for (const [index, preferred] of (node?.preferredDuringSchedulingIgnoredDuringExecution ?? []).entries()) {
     const field = `${at}.preferredDuringSchedulingIgnoredDuringExecution[${index}]`;
-    errors.push(...validateWeight(preferred.weight, field), ...validateNodeTerm(preferred.preference, `${field}.preference`));
+    pushAll(errors, validateWeight(preferred.weight, field), validateNodeTerm(preferred.preference, `${field}.preference`));
   }
   for (const name of ['podAffinity', 'podAntiAffinity'] as const) {
     const pods = affinity?.[name];
     const requiredAt = `${path}.${name}.requiredDuringSchedulingIgnoredDuringExecution`;
-    errors.push(...checkEach(pods?.requiredDuringSchedulingIgnoredDuringExecution, requiredAt, validatePodTerm));
+    pushAll(errors, checkEach(pods?.requiredDuringSchedulingIgnoredDuringExecution, requiredAt, validatePodTerm));
     for (const [index, { weight, podAffinityTerm }] of (pods?.preferredDuringSchedulingIgnoredDuringExecution ?? []).entries()) {
       const field = `${path}.${name}.preferredDuringSchedulingIgnoredDuringExecution[${index}]`;
-      errors.push(...validateWeight(weight, field), ...validatePodTerm(podAffinityTerm, `${field}.podAffinityTerm`));
+      pushAll(errors, validateWeight(weight, field), validatePodTerm(podAffinityTerm, `${field}.podAffinityTerm`));
     }
   }
   return errors;
@@ -148,9 +149,10 @@ function validateTermKeys({ matchLabelKeys = [], mismatchLabelKeys = [], labelSe
     if (!labelSelector) return [notPermitted(`${path}.${field}`, 'must not be specified when labelSelector is not set')];
     return keys.flatMap((key, index) => invalidWhen(`${path}.${field}[${index}]`, key, isQualifiedName));
   });
-  errors.push(...chosenTwice(matchLabelKeys, labelSelector, path));
+  pushAll(errors, chosenTwice(matchLabelKeys, labelSelector, path));
+  const mismatching = new Set(mismatchLabelKeys);
   for (const [index, key] of matchLabelKeys.entries()) {
-    if (!mismatchLabelKeys.includes(key)) continue;
+    if (!mismatching.has(key)) continue;
     errors.push(invalidValue(`${path}.matchLabelKeys[${index}]`, key, 'exists in both matchLabelKeys and mismatchLabelKeys'));
   }
   return errors;
@@ -200,9 +202,10 @@ function validateKeys({ matchLabelKeys = [], labelSelector }: Spread, path: stri
 /** A pod's selector already has these keys merged in, so only a duplicate key was also set by the caller. */
 function chosenTwice(matchLabelKeys: readonly string[], selector: LabelSelector | undefined, path: string): FieldError[] {
   const seen = new Set(Object.keys(selector?.matchLabels ?? {}));
+  const indexes = Map.groupBy(matchLabelKeys.keys(), (index) => matchLabelKeys[index]);
   return (selector?.matchExpressions ?? []).flatMap(({ key }) => {
-    const index = seen.has(key) ? matchLabelKeys.indexOf(key) : -1;
+    const index = seen.has(key) ? indexes.get(key)?.[0] : undefined;
     seen.add(key);
-    return index < 0 ? [] : [invalidValue(`${path}[${index}]`, key, 'exists in both matchLabelKeys and labelSelector')];
+    return index === undefined ? [] : [invalidValue(`${path}[${index}]`, key, 'exists in both matchLabelKeys and labelSelector')];
   });
 }

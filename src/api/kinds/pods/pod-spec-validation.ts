@@ -1,5 +1,6 @@
 /** Validates a pod's spec, in pods and templates. Source: API reference, "PodSpec v1 core"; paths and messages are Kubernetes'. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { LabelSelector, Pod, PodSpec, PodTemplateSpec } from '../../../machinery/kinds/types.ts';
 import { labelSelectorMatches } from '../../../machinery/objects/selectors.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName, isSearchPath } from '../../../machinery/values/names.ts';
@@ -90,14 +91,14 @@ function validateDnsConfig(spec: PodSpec, path: string): FieldError[] {
   if (nameservers.length > nameserversMax) {
     errors.push(invalidValue(`${at}.nameservers`, nameservers, `must not have more than ${nameserversMax} nameservers`));
   }
-  errors.push(...checkEach(nameservers, `${at}.nameservers`, checkIp));
+  pushAll(errors, checkEach(nameservers, `${at}.nameservers`, checkIp));
   const searches = config?.searches ?? [];
   if (searches.length > searchPathsMax) {
     errors.push(invalidValue(`${at}.searches`, searches, `must not have more than ${searchPathsMax} search paths`));
   }
   if (searches.join(' ').length > searchListLengthMax) {
     const detail = `must not have more than ${searchListLengthMax} characters (including spaces) in the search list`;
-    errors.push(...externalOnly([invalidValue(`${at}.searches`, searches, detail)]));
+    pushAll(errors, externalOnly([invalidValue(`${at}.searches`, searches, detail)]));
   }
   for (const [index, search] of searches.entries()) {
     if (search === '.') continue;
@@ -122,7 +123,8 @@ function validateSecurity(spec: PodSpec, path: string): FieldError[] {
       if (isShared) errors.push(notPermitted(`${path}.${field}`, 'when `hostUsers` is false'));
     }
     for (const [{ volumeDevices }, at] of containersOf(spec, path)) {
-      if (volumeDevices?.length) errors.push(...externalOnly([notPermitted(`${at}.volumeDevices`, 'when `hostUsers` is false')]));
+      if (volumeDevices?.length)
+        pushAll(errors, externalOnly([notPermitted(`${at}.volumeDevices`, 'when `hostUsers` is false')]));
     }
   }
   return errors;
@@ -134,8 +136,8 @@ function validateNames(spec: PodSpec, path: string): FieldError[] {
     const value = spec[field];
     if (typeof value !== 'string') return;
     const found = invalidWhen(`${path}.${field}`, value, grammar);
-    if (value !== '') errors.push(...found);
-    else if (field === 'hostnameOverride' || field === 'runtimeClassName') errors.push(...externalOnly(found));
+    if (value !== '') pushAll(errors, found);
+    else if (field === 'hostnameOverride' || field === 'runtimeClassName') pushAll(errors, externalOnly(found));
   };
   check('serviceAccountName', isDns1123Subdomain);
   check('nodeName', isDns1123Subdomain);
@@ -192,9 +194,9 @@ function validateLimits(spec: PodSpec, path: string): FieldError[] {
     const policies = ['PreemptLowerPriority', 'Never'];
     errors.push(...checkOneOf(`${path}.preemptionPolicy`, spec.preemptionPolicy, policies));
   }
-  if (spec.preemptionPolicy === '') errors.push(...externalOnly([required(`${path}.preemptionPolicy`)]));
+  if (spec.preemptionPolicy === '') pushAll(errors, externalOnly([required(`${path}.preemptionPolicy`)]));
   if (spec.os) errors.push(...checkOneOf(`${path}.os.name`, spec.os.name, ['linux', 'windows']));
-  errors.push(...validateOverhead(spec.overhead, `${path}.overhead`));
+  pushAll(errors, validateOverhead(spec.overhead, `${path}.overhead`));
   return errors;
 }
 
@@ -205,9 +207,9 @@ export function validateTemplateParts({ metadata, spec }: PodTemplateSpec, path:
   // The path omits `metadata`, as in Kubernetes.
   const errors = validateMetadata(checked, { namespaced: false, nameCheck: () => [], path });
   if (!spec) return [...errors, required(`${path}.spec.containers`)];
-  errors.push(...validatePodSpec(spec, `${path}.spec`));
-  errors.push(...externalOnly(validatePodAnnotations(annotations, spec, `${path}.annotations`)));
-  errors.push(...externalOnly(validateProfilesMatch(annotations, spec, `${path}.spec`)));
+  pushAll(errors, validatePodSpec(spec, `${path}.spec`));
+  pushAll(errors, externalOnly(validatePodAnnotations(annotations, spec, `${path}.annotations`)));
+  pushAll(errors, externalOnly(validateProfilesMatch(annotations, spec, `${path}.spec`)));
   if (spec.ephemeralContainers?.length) {
     errors.push(notPermitted(`${path}.spec.ephemeralContainers`, 'ephemeral containers not allowed in pod template'));
   }
@@ -233,7 +235,7 @@ export function validatePodTemplate(
   if (!selector || (!selectsAll(selector) && !broken && !labelSelectorMatches(selector, labels))) {
     errors.push(invalidValue(`${path}.metadata.labels`, labels ?? null, '`selector` does not match template `labels`'));
   }
-  errors.push(...validateTemplateParts(template, path));
+  pushAll(errors, validateTemplateParts(template, path));
   const spec = template.spec;
   if (!spec) return errors;
   if (restartPolicies.includes(spec.restartPolicy ?? '') && spec.restartPolicy !== 'Always') {

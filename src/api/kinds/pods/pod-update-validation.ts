@@ -1,5 +1,6 @@
 /** Validates changes to existing pods. Source: Kubernetes documentation, "Pod update and replacement". */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Pod, PodSpec, Toleration } from '../../../machinery/kinds/types.ts';
 import { sameJson } from '../../../machinery/values/same-json.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -22,10 +23,10 @@ export function validatePodUpdate(next: Pod, previous: Pod): FieldError[] {
       return [notPermitted(`spec.${list}`, 'pod updates may not add or remove containers')];
     }
   }
-  errors.push(...validateDeadline(now.activeDeadlineSeconds, before.activeDeadlineSeconds));
-  errors.push(...validateAddedTolerations(now.tolerations ?? [], before.tolerations ?? []));
-  errors.push(...validateClearedGates(now, before));
-  if (before.schedulingGates?.length) errors.push(...validateNarrowed(now, before));
+  pushAll(errors, validateDeadline(now.activeDeadlineSeconds, before.activeDeadlineSeconds));
+  pushAll(errors, validateAddedTolerations(now.tolerations ?? [], before.tolerations ?? []));
+  pushAll(errors, validateClearedGates(now, before));
+  if (before.schedulingGates?.length) pushAll(errors, validateNarrowed(now, before));
   const changed = changedPaths(withChangesUndone(now, before), before, 'spec');
   if (changed.length > 0) {
     const shown = changed.slice(0, pathsShownMax).join(', ') + (changed.length > pathsShownMax ? ', …' : '');

@@ -1,5 +1,6 @@
 /** Validates probes and lifecycle hooks. Source: API reference, "Container v1 core"; messages are Kubernetes'. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container, Probe } from '../../../machinery/kinds/types.ts';
 import { isPortName } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -69,8 +70,8 @@ function validateHandler(handler: Handler, path: string, graceSeconds: number | 
     return false;
   };
   if (handler.exec && first('exec') && !handler.exec.command?.length) errors.push(required(`${path}.exec.command`));
-  if (handler.httpGet && first('httpGet')) errors.push(...validateHttpGet(handler.httpGet, `${path}.httpGet`));
-  if (handler.tcpSocket && first('tcpSocket')) errors.push(...validatePort(handler.tcpSocket.port, `${path}.tcpSocket.port`));
+  if (handler.httpGet && first('httpGet')) pushAll(errors, validateHttpGet(handler.httpGet, `${path}.httpGet`));
+  if (handler.tcpSocket && first('tcpSocket')) pushAll(errors, validatePort(handler.tcpSocket.port, `${path}.tcpSocket.port`));
   if (handler.grpc && first('grpc')) errors.push(...checkPortNumber(`${path}.grpc.port`, handler.grpc.port ?? 0));
   if (handler.sleep && first('sleep')) {
     const { seconds = 0 } = handler.sleep;
@@ -86,7 +87,7 @@ function validateHandler(handler: Handler, path: string, graceSeconds: number | 
 function validateHttpGet(http: HttpGet, path: string): FieldError[] {
   const errors: FieldError[] = [];
   if (!http.path) errors.push(required(`${path}.path`));
-  errors.push(...validatePort(http.port, `${path}.port`));
+  pushAll(errors, validatePort(http.port, `${path}.port`));
   errors.push(...checkOneOf(`${path}.scheme`, http.scheme, ['HTTP', 'HTTPS']));
   for (const header of http.httpHeaders ?? []) {
     if (headerName.test(header.name ?? '')) continue;

@@ -3,6 +3,7 @@
  * CPU and Memory Resources assigned to Containers", KEP 1287 and 5419.
  */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container, Pod, PodSpec } from '../../../machinery/kinds/types.ts';
 import { isMirrorPod } from '../../../machinery/pods/mirror-pods.ts';
 import type { Amounts } from '../../../machinery/pods/pod-resources.ts';
@@ -56,10 +57,10 @@ export function validateResize(next: Pod, previous: Pod): FieldError[] {
   if (order.length) return [...errors, ...order];
   for (const list of ['containers', 'initContainers'] as const) {
     for (const [index, container] of (now[list] ?? []).entries()) {
-      errors.push(...validateAmounts(container.resources, before[list]![index]!.resources, `spec.${list}[${index}].resources`));
+      pushAll(errors, validateAmounts(container.resources, before[list]![index]!.resources, `spec.${list}[${index}].resources`));
     }
   }
-  errors.push(...validateAmounts(now.resources, before.resources, 'spec.resources'));
+  pushAll(errors, validateAmounts(now.resources, before.resources, 'spec.resources'));
   if (now.resources && !before.resources) {
     errors.push(notPermitted('spec.resources', 'resources of the whole pod cannot be added by a resize'));
   }

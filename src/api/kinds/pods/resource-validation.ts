@@ -1,5 +1,6 @@
 /** Requests and limits. Source: Kubernetes documentation, "Resource Management for Pods and Containers". */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { PodSpec } from '../../../machinery/kinds/types.ts';
 import { podAmounts, shareable } from '../../../machinery/pods/pod-resources.ts';
 import { isQualifiedName } from '../../../machinery/values/names.ts';
@@ -57,10 +58,10 @@ export function validateResources(resources: Resources | undefined, path: string
   const { requests = {}, limits = {} } = resources;
   const errors: FieldError[] = [];
   for (const [name, quantity] of Object.entries(limits))
-    errors.push(...validateAmount(name, quantity, `${path}.limits[${name}]`));
+    pushAll(errors, validateAmount(name, quantity, `${path}.limits[${name}]`));
   for (const [name, quantity] of Object.entries(requests)) {
-    errors.push(...validateAmount(name, quantity, `${path}.requests[${name}]`));
-    errors.push(...validateAgainstLimit(name, quantity, limits[name], path));
+    pushAll(errors, validateAmount(name, quantity, `${path}.requests[${name}]`));
+    pushAll(errors, validateAgainstLimit(name, quantity, limits[name], path));
   }
   if (Object.keys({ ...requests, ...limits }).some(isHugePages) && !hasCpuOrMemory(requests) && !hasCpuOrMemory(limits)) {
     errors.push(notPermitted(path, 'HugePages require cpu or memory'));

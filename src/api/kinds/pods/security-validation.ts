@@ -1,5 +1,6 @@
 /** Validates security contexts of pods and containers. Source: API reference; rules and messages are Kubernetes'. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container, PodSpec } from '../../../machinery/kinds/types.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
 import {
@@ -77,7 +78,7 @@ export function validateSecurityContext(context: Container['securityContext'], h
   if (hostUsers && context.procMount === 'Unmasked') {
     errors.push(invalidValue(`${path}.procMount`, context.procMount, '`hostUsers` must be false to use `Unmasked`'));
   }
-  errors.push(...validateSeccomp(context.seccompProfile, `${path}.seccompProfile`));
+  pushAll(errors, validateSeccomp(context.seccompProfile, `${path}.seccompProfile`));
   if (context.allowPrivilegeEscalation === false && context.privileged) {
     const detail = 'cannot set `allowPrivilegeEscalation` to false and `privileged` to true';
     errors.push(invalidValue(path, context, detail));

@@ -1,6 +1,7 @@
 /** Completes and validates the status of a pod. */
 
 import { isIP } from 'node:net';
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Container, Pod, PodSpec } from '../../../machinery/kinds/types.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../machinery/values/names.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
@@ -144,7 +145,7 @@ function validateContainerStatuses(status: Status, before: Status, spec: PodSpec
       const at = `status.${list}[${index}]`;
       const container = containers.get(each.name);
       const errors = validateUser(each, spec, `${at}.user.linux`);
-      if (!isEphemeral) errors.push(...validateDeviceHealth(each, container, `${at}.allocatedResourcesStatus`));
+      if (!isEphemeral) pushAll(errors, validateDeviceHealth(each, container, `${at}.allocatedResourcesStatus`));
       else if (each.allocatedResourcesStatus?.length) {
         errors.push(notPermitted(`${at}.allocatedResourcesStatus`, 'must not be specified in container status'));
       }
@@ -173,17 +174,18 @@ function validateUser({ user }: ContainerStatus, { os }: PodSpec, path: string):
 
 function validateDeviceHealth(status: ContainerStatus, container: Container | undefined, path: string): FieldError[] {
   const { claims = [], requests = {} } = container?.resources ?? {};
-  return (status.allocatedResourcesStatus ?? []).flatMap(({ name = '', resources = [] }, index) => {
+  if (!status.allocatedResourcesStatus) return [];
+  const names = new Set([
+    ...Object.keys(requests),
+    ...claims.map((claim) => `claim:${claim.name}${claim.request ? `/${claim.request}` : ''}`),
+  ]);
+  return status.allocatedResourcesStatus.flatMap(({ name = '', resources = [] }, index) => {
     const isRepeated = duplicateDetector<string>();
     const errors = resources.flatMap(({ health = '', resourceID = '' }, position) => [
       ...checkOptional(`${path}[${index}].resources[${position}].health`, health, ['Healthy', 'Unhealthy', 'Unknown']),
       ...(isRepeated(resourceID) ? [duplicate(`${path}[${index}].resources[${position}].resourceID`, resourceID)] : []),
     ]);
-    const names = [
-      ...Object.keys(requests),
-      ...claims.map((claim) => `claim:${claim.name}${claim.request ? `/${claim.request}` : ''}`),
-    ];
-    if (!container || names.includes(name)) return errors;
+    if (!container || names.has(name)) return errors;
     const what = name.startsWith('claim:')
       ? "claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty"
       : 'requests';

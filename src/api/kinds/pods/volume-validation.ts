@@ -1,5 +1,6 @@
 /** Validates a pod's volumes: names, exactly one source for each, and the sources' fields. Source: API reference, "Volume v1 core". */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { ObjectMeta, Volume } from '../../../machinery/kinds/types.ts';
 import { isDns1123Label, isDns1123Subdomain, isQualifiedName } from '../../../machinery/values/names.ts';
 import { isQuantity, quantityMilli } from '../../../machinery/values/quantity.ts';
@@ -46,7 +47,7 @@ export function validateVolumes(volumes: Volume[] | undefined, path: string): { 
     const ofName = checkName(`${at}.name`, volume.name, isDns1123Label);
     if (ofName.length === 0 && names.has(volume.name)) ofName.push(duplicate(`${at}.name`, volume.name));
     const ofSource = validateSource(volume, at);
-    errors.push(...ofSource, ...ofName);
+    pushAll(errors, ofSource, ofName);
     if (ofSource.length + ofName.length === 0) names.set(volume.name, volume);
   }
   return { errors, known: names };
@@ -127,7 +128,7 @@ function validateProjected(projected: Projected | undefined, path: string): Fiel
     const at = `${path}.sources[${index}]`;
     const given = Object.keys(source).filter((type) => source[type as keyof ProjectedSource] != null);
     if (given.length > 1) errors.push(notPermitted(at, 'may not specify more than 1 volume type per source'));
-    errors.push(...validateProjectedSource(source, at, path));
+    pushAll(errors, validateProjectedSource(source, at, path));
     for (const target of targetsOf(source)) {
       if (paths.has(target)) errors.push(invalidValue(path, target, 'conflicting duplicate paths'));
       paths.add(target);
@@ -151,9 +152,9 @@ function validateProjectedSource(source: ProjectedSource, path: string, volumePa
     const from = source[type];
     if (!from) continue;
     if (!from.name) errors.push(required(`${path}.${type}.name`));
-    errors.push(...validateItems(from.items, `${path}.${type}.items`));
+    pushAll(errors, validateItems(from.items, `${path}.${type}.items`));
   }
-  if (source.downwardAPI) errors.push(...validateDownward(source.downwardAPI.items, `${path}.downwardAPI`));
+  if (source.downwardAPI) pushAll(errors, validateDownward(source.downwardAPI.items, `${path}.downwardAPI`));
   const token = source.serviceAccountToken;
   if (token) {
     const field = `${path}.serviceAccountToken.expirationSeconds`;
@@ -163,13 +164,13 @@ function validateProjectedSource(source: ProjectedSource, path: string, volumePa
       errors.push(invalidValue(field, seconds, 'may not specify a duration larger than 2^32 seconds'));
     // This is Kubernetes' path.
     if (!token.path) errors.push(required(`${volumePath}.path`));
-    else errors.push(...validateLocalPath(token.path, `${volumePath}.path`));
+    else pushAll(errors, validateLocalPath(token.path, `${volumePath}.path`));
   }
 
   if (source.clusterTrustBundle) {
-    errors.push(...validateTrustBundle(source.clusterTrustBundle, `${path}.clusterTrustBundle`));
+    pushAll(errors, validateTrustBundle(source.clusterTrustBundle, `${path}.clusterTrustBundle`));
   }
-  if (source.podCertificate) errors.push(...validateCertificate(source.podCertificate, `${path}.podCertificate`));
+  if (source.podCertificate) pushAll(errors, validateCertificate(source.podCertificate, `${path}.podCertificate`));
   return errors;
 }
 
@@ -186,7 +187,10 @@ function validateCertificate(source: NonNullable<ProjectedSource['podCertificate
   for (const key of Object.keys(userAnnotations)) {
     const problems = isQualifiedName(key.toLowerCase());
     if (problems.length === 0 && !key.includes('/')) problems.push('must be a domain-prefixed key (such as "acme.io/foo")');
-    errors.push(...problems.map((detail) => invalidValue(`${path}.userAnnotations`, key, detail)));
+    pushAll(
+      errors,
+      problems.map((detail) => invalidValue(`${path}.userAnnotations`, key, detail)),
+    );
   }
   const files = certificatePaths.filter((field) => source[field]);
   if (files.length === 0) {
@@ -212,8 +216,8 @@ function validateTrustBundle(bundle: NonNullable<ProjectedSource['clusterTrustBu
     }
   } else if (signerName != null) {
     if (signerName === '') errors.push(required(`${path}.signerName`, 'must be a valid signer name'));
-    else errors.push(...externalOnly(validateSignerName(signerName, `${path}.signerName`)));
-    errors.push(...externalOnly(validateLabelSelector(labelSelector, `${path}.labelSelector`)));
+    else pushAll(errors, externalOnly(validateSignerName(signerName, `${path}.signerName`)));
+    pushAll(errors, externalOnly(validateLabelSelector(labelSelector, `${path}.labelSelector`)));
   } else errors.push(required(path, 'either name or signerName must be specified'));
   return [...errors, ...(file ? validateLocalPath(file, `${path}.path`) : [required(`${path}.path`)])];
 }
@@ -237,10 +241,10 @@ function validateDownward(items: DownwardItem[] | undefined, at: string): FieldE
     if (item.fieldRef && item.resourceFieldRef) {
       errors.push(invalidValue(at, 'resource', 'fieldRef and resourceFieldRef can not be specified simultaneously'));
     } else if (item.fieldRef) {
-      errors.push(...validateFieldReference(item.fieldRef, 'volume', `${at}.fieldRef`));
+      pushAll(errors, validateFieldReference(item.fieldRef, 'volume', `${at}.fieldRef`));
     } else if (item.resourceFieldRef) {
       if (!item.resourceFieldRef.containerName) errors.push(required(`${at}.resourceFieldRef.containerName`));
-      errors.push(...validateResourceReference(item.resourceFieldRef, `${at}.resourceFieldRef`));
+      pushAll(errors, validateResourceReference(item.resourceFieldRef, `${at}.resourceFieldRef`));
     } else {
       errors.push(required(at, 'one of fieldRef and resourceFieldRef is required'));
     }

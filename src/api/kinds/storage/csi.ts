@@ -1,5 +1,6 @@
 /** CSIDriver, CSINode and CSIStorageCapacity, which CSI drivers write. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import { nearest } from '../../../lib/text/nearest.ts';
 import type { CsiDriver, CsiNode, CsiStorageCapacity } from '../../../machinery/kinds/kind-types.ts';
 import type { LabelSelector } from '../../../machinery/kinds/types.ts';
@@ -129,7 +130,7 @@ export const csiNodeKind: KindDefinition<CsiNode> = {
     const isRepeatedDriver = duplicateDetector<string>();
     for (const [index, driver] of spec.drivers.entries()) {
       const path = `spec.drivers[${index}]`;
-      errors.push(...validateDriverName(driver.name, `${path}.name`));
+      pushAll(errors, validateDriverName(driver.name, `${path}.name`));
       if (!driver.nodeID) errors.push(required(`${path}.nodeID`));
       if (driver.nodeID?.length > nodeIdMax) {
         errors.push(invalidValue(`${path}.nodeID`, driver.nodeID, `must be ${nodeIdMax} characters or less`));
@@ -138,7 +139,7 @@ export const csiNodeKind: KindDefinition<CsiNode> = {
       errors.push(...checkNotNegative(`${path}.allocatable.count`, driver.allocatable?.count));
       const isRepeated = duplicateDetector<string>();
       for (const key of driver.topologyKeys ?? []) {
-        errors.push(...(isRepeated(key) ? [duplicate(path, key)] : invalidWhen(path, key, isQualifiedName)));
+        pushAll(errors, isRepeated(key) ? [duplicate(path, key)] : invalidWhen(path, key, isQualifiedName));
       }
     }
     return errors;

@@ -1,5 +1,6 @@
 /** PersistentVolumeClaim: a request for persistent storage. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kinds/kind-types.ts';
 import { classAnnotation, storageClassOf } from '../../../machinery/objects/storage-classes.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
@@ -68,10 +69,11 @@ export const persistentVolumeClaimKind: KindDefinition<PersistentVolumeClaim> = 
       const detail = 'spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims';
       errors.push(notPermitted('spec', detail));
     }
-    errors.push(
-      ...validateResize(spec, previous),
-      ...checkImmutable('spec.volumeMode', spec.volumeMode, before.volumeMode),
-      ...externalOnly(validateClassAnnotation(next, previous)),
+    pushAll(
+      errors,
+      validateResize(spec, previous),
+      checkImmutable('spec.volumeMode', spec.volumeMode, before.volumeMode),
+      externalOnly(validateClassAnnotation(next, previous)),
     );
     const name = spec.volumeAttributesClassName;
     // A change that the driver has not applied yet can be taken back.

@@ -1,5 +1,6 @@
 /** PersistentVolume: storage that outlives pods. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { PersistentVolume } from '../../../machinery/kinds/kind-types.ts';
 import { storageClassOf } from '../../../machinery/objects/storage-classes.ts';
 import { canonicalizeQuantities, setSourceDefaults } from '../../../machinery/pods/pod-defaults.ts';
@@ -161,9 +162,9 @@ function validateSpec(spec: Spec): FieldError[] {
   const names = Object.keys(spec.capacity ?? {});
   if (names.length === 0) errors.push(required('spec.capacity'));
   if (names.length !== 1 || names[0] !== 'storage') errors.push(unsupported('spec.capacity', spec.capacity, ['storage']));
-  else errors.push(...checkPositive('spec.capacity[storage]', String(spec.capacity?.storage)));
+  else pushAll(errors, checkPositive('spec.capacity[storage]', String(spec.capacity?.storage)));
   errors.push(...checkOneOf('spec.persistentVolumeReclaimPolicy', spec.persistentVolumeReclaimPolicy, reclaimPolicies));
-  errors.push(...validateAffinity(spec.nodeAffinity), ...validateSource(spec));
+  pushAll(errors, validateAffinity(spec.nodeAffinity), validateSource(spec));
   errors.push(...checkOptional('spec.volumeMode', spec.volumeMode, volumeModes));
   if (spec.storageClassName) errors.push(...invalidWhen('spec.storageClassName', spec.storageClassName, isDns1123Subdomain));
   return errors;
@@ -213,9 +214,9 @@ function validateSource(spec: Spec, path = 'spec'): FieldError[] {
   }
   if (iscsi?.secretRef && !iscsi.secretRef.name) errors.push(required(`${path}.iscsi.secretRef.name`));
   if (csi && !csi.volumeHandle) errors.push(required(`${path}.csi.volumeHandle`));
-  for (const name of secretReferences) if (csi?.[name]) errors.push(...validateReference(csi[name], `${path}.csi.${name}`));
+  for (const name of secretReferences) if (csi?.[name]) pushAll(errors, validateReference(csi[name], `${path}.csi.${name}`));
   if (local)
-    errors.push(...(local.path ? validateNoBacksteps(local.path, `${path}.local.path`) : [required(`${path}.local.path`)]));
+    pushAll(errors, local.path ? validateNoBacksteps(local.path, `${path}.local.path`) : [required(`${path}.local.path`)]);
   if (local && !spec.nodeAffinity) errors.push(required(`${path}.nodeAffinity`, 'Local volume requires node affinity'));
   return errors;
 }

@@ -1,5 +1,6 @@
 /** VolumeAttachment: asks a storage driver to attach a volume to a node. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { VolumeAttachment } from '../../../machinery/kinds/kind-types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { isDns1123Subdomain } from '../../../machinery/values/names.ts';
@@ -48,7 +49,7 @@ export const volumeAttachmentKind: KindDefinition<VolumeAttachment> = {
     if (volume != null && inlineVolumeSpec) {
       errors.push(notPermitted('spec.source', 'must specify exactly one of inlineVolumeSpec and persistentVolumeName'));
     }
-    if (inlineVolumeSpec && volume == null) errors.push(...validateInlineSpec(inlineVolumeSpec, 'spec.source.inlineVolumeSpec'));
+    if (inlineVolumeSpec && volume == null) pushAll(errors, validateInlineSpec(inlineVolumeSpec, 'spec.source.inlineVolumeSpec'));
     if (volume === '') errors.push(required('spec.source.persistentVolumeName', 'must specify non empty persistentVolumeName'));
     if (volume != null) errors.push(...invalidWhen('spec.source.persistentVolumeName', volume, isDns1123Subdomain));
     return [...errors, ...invalidWhen('spec.nodeName', spec?.nodeName ?? '', isDns1123Subdomain)];

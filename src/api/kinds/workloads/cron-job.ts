@@ -1,5 +1,6 @@
 /** CronJob: creates Jobs on a schedule. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { CronJob } from '../../../machinery/kinds/kind-types.ts';
 import { formatLabelSelector } from '../../../machinery/objects/selectors.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
@@ -89,7 +90,7 @@ function validateSpec(spec: Spec): FieldError[] {
     const parsed = parseCron(schedule);
     if (typeof parsed === 'string') errors.push(invalidValue('spec.schedule', schedule, parsed));
   }
-  if (timeZone != null) errors.push(...validateTimeZone(timeZone));
+  if (timeZone != null) pushAll(errors, validateTimeZone(timeZone));
   errors.push(
     ...checkNotNegative('spec.startingDeadlineSeconds', spec.startingDeadlineSeconds),
     ...checkOneOf('spec.concurrencyPolicy', spec.concurrencyPolicy, policies),
@@ -98,7 +99,7 @@ function validateSpec(spec: Spec): FieldError[] {
   );
   if (!jobTemplate?.spec) return [...errors, required('spec.jobTemplate.spec.template.spec.containers')];
   const path = 'spec.jobTemplate.spec';
-  errors.push(...validateJobSpec(jobTemplate.spec, path));
+  pushAll(errors, validateJobSpec(jobTemplate.spec, path));
   const { selector, manualSelector } = jobTemplate.spec;
   if (selector) errors.push(invalidValue(`${path}.selector`, selector, '`selector` will be auto-generated'));
   if (manualSelector) errors.push(unsupported(`${path}.manualSelector`, manualSelector, ['nil', 'false']));

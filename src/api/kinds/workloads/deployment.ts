@@ -1,5 +1,6 @@
 /** Deployment: replaces the pods of one ReplicaSet by those of the next, a few at a time. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Deployment, KubeObject, LabelSelector } from '../../../machinery/kinds/types.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
@@ -86,8 +87,8 @@ export const deploymentKind: KindDefinition<Deployment> = {
 
   validateStatusUpdate({ status }, previous) {
     const errors = counts.flatMap((name) => checkNotNegative(`status.${name}`, status?.[name]));
-    errors.push(...notMoreThan(status, ['updatedReplicas', 'readyReplicas', 'availableReplicas'], 'replicas'));
-    errors.push(...notMoreThan(status, ['availableReplicas'], 'readyReplicas', 'readyReplicas'));
+    pushAll(errors, notMoreThan(status, ['updatedReplicas', 'readyReplicas', 'availableReplicas'], 'replicas'));
+    pushAll(errors, notMoreThan(status, ['availableReplicas'], 'readyReplicas', 'readyReplicas'));
     return [...errors, ...validateCollisions(status, previous.status)];
   },
 

@@ -1,6 +1,7 @@
 /** Validates an autoscaler's metrics, and formats them for `kubectl get`. Source: API reference, "MetricSpec v2 autoscaling". */
 
 import { ownProperty } from '../../../lib/collections/own-property.ts';
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { HorizontalPodAutoscaler } from '../../../machinery/kinds/kind-types.ts';
 import { isDns1123Label, isPathSegment, isQualifiedName } from '../../../machinery/values/names.ts';
 import { quantityMilli, quantityNano, quantityProblem } from '../../../machinery/values/quantity.ts';
@@ -52,15 +53,15 @@ export function validateHpaSpec(spec: HpaSpec | undefined): FieldError[] {
   if (maxReplicas < minReplicas) {
     errors.push(invalidValue('spec.maxReplicas', maxReplicas, 'must be greater than or equal to `minReplicas`'));
   }
-  errors.push(...validateReference(spec?.scaleTargetRef, 'spec.scaleTargetRef'), ...validateGroup(spec?.scaleTargetRef));
-  for (const [index, metric] of metrics.entries()) errors.push(...validateMetric(metric, `spec.metrics[${index}]`));
+  pushAll(errors, validateReference(spec?.scaleTargetRef, 'spec.scaleTargetRef'), validateGroup(spec?.scaleTargetRef));
+  for (const [index, metric] of metrics.entries()) pushAll(errors, validateMetric(metric, `spec.metrics[${index}]`));
   // Without pods there is nothing else to measure, so it could never grow again.
   if (spec && minReplicas === 0 && !metrics.some(({ object, external }) => object ?? external)) {
     const detail = 'must specify at least one Object or External metric to support scaling to zero replicas';
     errors.push(notPermitted('spec.metrics', detail));
   }
-  if (behavior?.scaleUp) errors.push(...validateRules(behavior.scaleUp, 'spec.behavior.scaleUp'));
-  if (behavior?.scaleDown) errors.push(...validateRules(behavior.scaleDown, 'spec.behavior.scaleDown'));
+  if (behavior?.scaleUp) pushAll(errors, validateRules(behavior.scaleUp, 'spec.behavior.scaleUp'));
+  if (behavior?.scaleDown) pushAll(errors, validateRules(behavior.scaleDown, 'spec.behavior.scaleDown'));
   return errors;
 }
 
@@ -87,7 +88,7 @@ function validateMetric(metric: HpaMetric, path: string): FieldError[] {
   if (!field) errors.push(unsupported(`${path}.type`, type, metricTypes));
   const present = sources.filter((source) => metric[source]);
   const [first] = present;
-  if (first) errors.push(...validateSource({ [first]: metric[first] } as unknown as HpaMetric, `${path}.${first}`));
+  if (first) pushAll(errors, validateSource({ [first]: metric[first] } as unknown as HpaMetric, `${path}.${first}`));
   if (field && !metric[field]) {
     errors.push(required(`${path}.${field}`, 'must populate information for the given metric source'));
   }
@@ -99,11 +100,11 @@ function validateSource({ resource, containerResource, pods, object, external }:
   const named = resource ?? containerResource;
   if (named) {
     const errors = named.name ? [] : [required(`${path}.name`, 'must specify a resource name')];
-    if (containerResource?.name) errors.push(...validateMeasured(containerResource.name, `${path}.name`));
+    if (containerResource?.name) pushAll(errors, validateMeasured(containerResource.name, `${path}.name`));
     if (containerResource?.container)
       errors.push(...invalidWhen(`${path}.container`, containerResource.container, isDns1123Label));
     else if (containerResource) errors.push(required(`${path}.container`, 'must specify a container'));
-    errors.push(...validateTarget(named.target, `${path}.target`));
+    pushAll(errors, validateTarget(named.target, `${path}.target`));
     const { averageUtilization, averageValue } = (named.target ?? {}) as MetricTarget;
     if (averageUtilization == null && averageValue == null) {
       const detail = 'must set either a target raw value or a target utilization';
@@ -120,7 +121,7 @@ function validateSource({ resource, containerResource, pods, object, external }:
   const errors = object ? validateReference(object.describedObject, `${path}.describedObject`) : [];
   if (metric?.name) errors.push(...invalidWhen(`${path}.metric.name`, metric.name, isPathSegment));
   else errors.push(required(`${path}.metric.name`, 'must specify a metric name'));
-  errors.push(...validateTarget(target, `${path}.target`));
+  pushAll(errors, validateTarget(target, `${path}.target`));
   if (averageValue == null && (pods || value == null)) {
     const ofMetric = `must set either a target value ${object ? 'or averageValue' : 'for metric or a per-pod target'}`;
     errors.push(required(`${path}.target.averageValue`, pods ? 'must specify a positive target averageValue' : ofMetric));

@@ -2,6 +2,7 @@
  * Validates policies for when a Job has failed or succeeded early. Source: API reference, "PodFailurePolicy v1 batch", "SuccessPolicy v1
  * batch".
  */
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { JobSpec } from '../../../machinery/kinds/kind-types.ts';
 import { isQualifiedName } from '../../../machinery/values/names.ts';
 import { type FieldError, omitted } from '../../../machinery/values/status.ts';
@@ -45,10 +46,10 @@ export function validateFailurePolicy(spec: JobSpec, path: string): FieldError[]
     if (rule.action === 'FailIndex' && spec.backoffLimitPerIndex == null) {
       errors.push(invalidValue(`${at}.action`, rule.action, 'requires the backoffLimitPerIndex to be set'));
     }
-    errors.push(...checkChoice(`${at}.action`, rule.action, actions));
+    pushAll(errors, checkChoice(`${at}.action`, rule.action, actions));
     const { onExitCodes, onPodConditions = [] } = rule;
-    if (onExitCodes) errors.push(...validateExitCodes(onExitCodes, names, `${at}.onExitCodes`));
-    errors.push(...validateConditions(onPodConditions, `${at}.onPodConditions`));
+    if (onExitCodes) pushAll(errors, validateExitCodes(onExitCodes, names, `${at}.onExitCodes`));
+    pushAll(errors, validateConditions(onPodConditions, `${at}.onPodConditions`));
     if (onExitCodes && onPodConditions.length > 0) {
       errors.push(invalidValue(at, omitted, 'specifying both OnExitCodes and OnPodConditions is not supported'));
     } else if (!onExitCodes && onPodConditions.length === 0) {

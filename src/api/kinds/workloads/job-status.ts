@@ -3,6 +3,7 @@
  * Kubernetes documentation, "Jobs", and the API reference, "JobStatus v1 batch".
  */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { Job } from '../../../machinery/kinds/kind-types.ts';
 import { sameJson } from '../../../machinery/values/same-json.ts';
 import { type FieldError, omitted } from '../../../machinery/values/status.ts';
@@ -160,7 +161,7 @@ function validateProgress({ spec, status }: Job, { status: before }: Job, now: F
   const isEarlier = !!now.startTime && Date.parse(now.startTime) < Date.parse(old.startTime ?? '');
   if (old.startTime && now.startTime !== old.startTime && !spec?.suspend && !resumes) {
     const changed = [required('status.startTime', 'startTime cannot be removed for unsuspended job')];
-    errors.push(...(isEarlier ? externalOnly(changed) : changed));
+    pushAll(errors, isEarlier ? externalOnly(changed) : changed);
   }
   if (old.criteriaMet && !now.criteriaMet) errors.push(ofConditions('cannot disable the SuccessCriteriaMet=True condition'));
   if (old.complete && !old.criteriaMet && now.criteriaMet) {

@@ -1,5 +1,6 @@
 /** Defaults, validation and warnings for the spec of Jobs, also in CronJobs. Source: API reference, "JobSpec v1 batch". */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { JobSpec } from '../../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../../machinery/kinds/types.ts';
 import { setPodSpecDefaults } from '../../../machinery/pods/pod-defaults.ts';
@@ -64,17 +65,17 @@ export function validateJobSpec(spec: JobSpec, path: string): FieldError[] {
   if (spec.maxFailedIndexes != null && spec.backoffLimitPerIndex == null) {
     errors.push(required(`${path}.backoffLimitPerIndex`, 'when maxFailedIndexes is specified'));
   }
-  if (spec.managedBy != null) errors.push(...validateManager(spec.managedBy, `${path}.managedBy`));
+  if (spec.managedBy != null) pushAll(errors, validateManager(spec.managedBy, `${path}.managedBy`));
   const { completionMode: mode } = spec;
   errors.push(...checkOptional(`${path}.completionMode`, mode, completionModes));
   const indexed = mode === 'Indexed';
-  errors.push(...(indexed ? validateIndexed(spec, path) : validateUnindexed(spec, path)));
-  if (spec.podFailurePolicy) errors.push(...validateFailurePolicy(spec, `${path}.podFailurePolicy`));
-  if (spec.successPolicy && indexed) errors.push(...validateSuccessPolicy(spec, `${path}.successPolicy`));
+  pushAll(errors, indexed ? validateIndexed(spec, path) : validateUnindexed(spec, path));
+  if (spec.podFailurePolicy) pushAll(errors, validateFailurePolicy(spec, `${path}.podFailurePolicy`));
+  if (spec.successPolicy && indexed) pushAll(errors, validateSuccessPolicy(spec, `${path}.successPolicy`));
   const { podReplacementPolicy: replacement } = spec;
   const known = spec.podFailurePolicy ? ['Failed'] : replacementPolicies;
   errors.push(...checkOptional(`${path}.podReplacementPolicy`, replacement, known));
-  errors.push(...validateTemplateParts(spec.template ?? {}, `${path}.template`));
+  pushAll(errors, validateTemplateParts(spec.template ?? {}, `${path}.template`));
   return [...errors, ...validateRestart(spec, `${path}.template.spec.restartPolicy`)];
 }
 

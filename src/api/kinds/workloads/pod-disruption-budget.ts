@@ -1,5 +1,6 @@
 /** PodDisruptionBudget: how many pods of an application may be disrupted at the same time. */
 
+import { pushAll } from '../../../lib/collections/push-all.ts';
 import type { PodDisruptionBudget } from '../../../machinery/kinds/kind-types.ts';
 import type { KubeObject, LabelSelector } from '../../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
@@ -81,9 +82,9 @@ function validateSpec(spec: Spec): FieldError[] {
   if (minAvailable != null && maxUnavailable != null) {
     errors.push(invalidValue('spec', spec, 'minAvailable and maxUnavailable cannot be both set'));
   }
-  if (minAvailable != null) errors.push(...validateShare(minAvailable, 'spec.minAvailable'));
-  if (maxUnavailable != null) errors.push(...validateShare(maxUnavailable, 'spec.maxUnavailable'));
-  errors.push(...validateLabelSelector(spec.selector as LabelSelector | undefined, 'spec.selector'));
+  if (minAvailable != null) pushAll(errors, validateShare(minAvailable, 'spec.minAvailable'));
+  if (maxUnavailable != null) pushAll(errors, validateShare(maxUnavailable, 'spec.maxUnavailable'));
+  pushAll(errors, validateLabelSelector(spec.selector as LabelSelector | undefined, 'spec.selector'));
   errors.push(...checkOptional('spec.unhealthyPodEvictionPolicy', policy, ['AlwaysAllow', 'IfHealthyBudget']));
   return errors;
 }

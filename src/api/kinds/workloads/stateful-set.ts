@@ -173,8 +173,8 @@ function validateUnavailable(amount: string | number | undefined, path: string):
 /** The template as its pods will have it: with a volume for each claim, which containers can mount, and with a host name of their own. */
 function withClaims({ template, volumeClaimTemplates = [] }: Spec): Spec['template'] {
   if (!template?.spec) return template;
-  const names = volumeClaimTemplates.map(({ metadata }) => metadata?.name ?? '');
-  const given = (template.spec.volumes ?? []).filter(({ name }) => !names.includes(name));
-  const claimed = [...new Set(names)].map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
+  const names = new Set(volumeClaimTemplates.map(({ metadata }) => metadata?.name ?? ''));
+  const given = (template.spec.volumes ?? []).filter(({ name }) => !names.has(name));
+  const claimed = [...names].map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
   return { ...template, spec: { ...template.spec, hostname: undefined, subdomain: undefined, volumes: [...given, ...claimed] } };
 }

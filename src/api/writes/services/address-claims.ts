@@ -153,8 +153,10 @@ export class ServiceClaims {
       taken.add(portKey(port));
     });
     if (!getsNodePorts(spec)) return;
+    const byNumber = Map.groupBy(spec.ports ?? [], ({ port }) => port);
     for (const port of spec.ports ?? []) {
-      const nodePort = isNew ? spec.ports?.find((other) => other.port === port.port && other.nodePort)?.nodePort : undefined;
+      // The first port of a number has its node port by the time that the others come.
+      const nodePort = isNew ? byNumber.get(port.port)?.find((other) => other.nodePort)?.nodePort : undefined;
       const isOpen = nodePort !== undefined && this.#portProblem({ ...port, nodePort }, taken) === undefined;
       port.nodePort ||= isOpen ? nodePort : this.#freePort(port, taken);
       taken.add(portKey(port));
@@ -235,9 +237,8 @@ function inherit(next: ServiceSpec, previous: ServiceSpec | undefined, isForeign
   }
   if (!mayHaveNodePorts(next)) {
     const old = previous && mayHaveNodePorts(previous) ? previous : undefined;
-    for (const port of next.ports ?? []) {
-      if (old?.ports?.some(({ nodePort }) => nodePort === port.nodePort)) delete port.nodePort;
-    }
+    const released = new Set(old?.ports?.map(({ nodePort }) => nodePort));
+    for (const port of next.ports ?? []) if (released.has(port.nodePort)) delete port.nodePort;
     return;
   }
   // Without node port allocation, a Service keeps only the node ports that it specifies.
@@ -252,11 +253,12 @@ function inherit(next: ServiceSpec, previous: ServiceSpec | undefined, isForeign
 function inheritNodePorts(next: ServicePort[], previous: ServicePort[]): void {
   const given = new Set(next.map(({ nodePort }) => nodePort));
   const left = new Set(previous.filter(({ nodePort }) => nodePort && !given.has(nodePort)));
-  const sameName = (a: ServicePort, b: ServicePort) => (a.name ?? '') === (b.name ?? '');
-  const sameNumber = (a: ServicePort, b: ServicePort) => a.port === b.port && protocolOf(a) === protocolOf(b);
-  for (const isSame of [sameName, sameNumber]) {
+  const nameOf = ({ name }: ServicePort) => name ?? '';
+  const numberOf = (port: ServicePort) => `${port.port}/${protocolOf(port)}`;
+  for (const identityOf of [nameOf, numberOf]) {
+    const candidates = Map.groupBy(left, identityOf);
     for (const port of next) {
-      const old = port.nodePort ? undefined : [...left].find((each) => isSame(each, port));
+      const old = port.nodePort ? undefined : candidates.get(identityOf(port))?.shift();
       if (!old) continue;
       left.delete(old);
       port.nodePort = old.nodePort;

@@ -1,9 +1,10 @@
 /** Chooses the IP families of Services from those of the cluster, as Kubernetes does. */
+
 import { isIP } from 'node:net';
 import { type Family, familyOf } from '../../../lib/net/addresses.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
 import type { ServiceSpec } from '../../kinds/network/service-validation.ts';
-import { duplicate, invalidValue, unsupported } from '../../objects/field-errors.ts';
+import { duplicate, duplicateDetector, invalidValue, unsupported } from '../../objects/field-errors.ts';
 
 const policyField = 'spec.ipFamilyPolicy';
 
@@ -83,10 +84,11 @@ function mismatches(
     const detail = clusterIP ? 'first value must match `clusterIP`' : 'must be empty when `clusterIP` is not specified';
     errors.push(invalidValue(field, clusterIPs, detail));
   }
+  const isRepeated = duplicateDetector<string>();
   for (const [index, family] of ipFamilies.entries()) {
     const at = `spec.ipFamilies[${index}]`;
     if (family !== 'IPv4' && family !== 'IPv6') errors.push(unsupported(at, family, ['IPv4', 'IPv6']));
-    if (ipFamilies.indexOf(family) < index) errors.push(duplicate(at, family));
+    if (isRepeated(family)) errors.push(duplicate(at, family));
   }
   if (clusterIPs[0] === 'None') {
     if (clusterIPs.length > 1) errors.push(invalidValue(field, clusterIPs, "'None' must be the first and only value"));
