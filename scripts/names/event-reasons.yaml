@@ -138,7 +138,7 @@ own:
     AnnotationIgnored: [Warning, another program's annotation has no effect]
     ConfigurationIgnored: [Warning, "the object configures an [add-on](../user/add-ons.md) that a built-in replaces"]
     FieldIgnored: [Warning, a field has no effect]
-    SetAside: [Warning, "a controller hung on the object, and skips it for now"]
+    SetAside: [Warning, "a controller hung or crashed on the object, and skips it for now"]
 
 # Reasons that Kubernetes and its CSI sidecars also record, by area.
 kubernetes:

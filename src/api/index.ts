@@ -1,5 +1,6 @@
 /** Composes the API endpoint of a peer from the registry, the internal clients and the listeners. */
 
+import { noCrashGuard } from '../lib/process/crash-guard.ts';
 import { alertsPath } from '../machinery/diagnosis/active-alerts.ts';
 import { pacerOf } from '../machinery/manifests/pacer.ts';
 import { parseManifestsPath } from '../machinery/manifests/pasted.ts';
@@ -91,6 +92,7 @@ const requestSeats = 300;
 /** Throws ApiError 'BadCidr' or 'DuplicateKind' for invalid options. */
 export function createApi(options: ApiOptions): Api {
   const { store, agents, clock, random, logger, nodeHealth, diskPressure, serviceCidr, nodePortRange, record, explain } = options;
+  const { crashGuard = noCrashGuard } = options;
   const table = new KindTable(options.kinds);
   const claims = new ServiceClaims({ store, clock, random, serviceCidr, nodePortRange });
   const roles = new RoleIndex(store.local);
@@ -105,10 +107,18 @@ export function createApi(options: ApiOptions): Api {
   /** Stops the dependencies of requests. */
   const closed = new AbortController();
   const upstreams = new Upstreams({ agents, clock, closing: closed.signal });
-  const hooks = createWebhooks({ store, clock, random, logger, upstreams, authorizer });
+  const hooks = createWebhooks({ store, clock, random, logger, upstreams, authorizer, crashGuard });
   const conversion = options.conversion ?? webhookConversion(hooks.convert);
-  const defined = new DefinedKinds({ store: store.local, table, logger, clock, conversion, isUnclaimed: isUnclaimedCrd });
-  const policies = new BoundPolicies(store.local);
+  const defined = new DefinedKinds({
+    store: store.local,
+    table,
+    logger,
+    clock,
+    conversion,
+    crashGuard,
+    isUnclaimed: isUnclaimedCrd,
+  });
+  const policies = new BoundPolicies(store.local, crashGuard);
   const admission = new AdmissionChain(
     standardPlugins([
       helmChartAccess,
@@ -303,7 +313,7 @@ export function createApi(options: ApiOptions): Api {
       await bootstrapCluster(first, claims, signal);
       if (isNew) await aggregator.showGroups(first, signal);
     },
-    policyWarnings: ({ spec }) => typeWarnings(spec ?? {}, table),
+    policyWarnings: (policy) => policies.workOnStored(policy, () => typeWarnings(policy.spec ?? {}, table)),
     runAggregator: (signal) => aggregator.run(client(), signal),
     replicateImages: (signal) => replicateImages(images, signal),
     readExtension: (asked) => aggregator.read(asked, systemUser),

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import type { MessagePort, Worker } from 'node:worker_threads';
 import type { HistorySource } from '../history/source.ts';
 import type { Logger } from '../lib/logging/logger.ts';
+import type { CrashGuard } from '../lib/process/crash-guard.ts';
 import type { ThreadRpc } from '../lib/process/thread-rpc.ts';
 import type { WatchedPart } from '../lib/process/watchdog.ts';
 import type { Random } from '../lib/random.ts';
@@ -52,6 +53,8 @@ export interface ApiOptions extends StateBudget {
   nodeHealth: NodeHealth;
   /** Since when a CA key may be compromised. Default: none is. */
   lostSinceMs?: CompromisedSince;
+  /** Default: no policy, webhook or CRD is ever skipped. */
+  crashGuard?: CrashGuard;
   /** Whether a node is a cluster member. Default: all are. */
   isMember?: (nodeName: string) => boolean;
   /** The reason why no new objects can be stored now, for example full disks; undefined when they can. */

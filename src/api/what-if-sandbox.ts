@@ -2,7 +2,9 @@
  * The what-if sandbox: the API with authorization, admission and defaulting, over a copy of the state. Webhooks are called as for
  * a dry run.
  */
+
 import type { Logger } from '../lib/logging/logger.ts';
+import type { CrashGuard } from '../lib/process/crash-guard.ts';
 import type { KindDefinition } from '../machinery/resources/kind.ts';
 import { OverlayState } from '../store/overlay-state.ts';
 import { rbacAuthorizer } from './access/rbac/authorizer.ts';
@@ -31,6 +33,7 @@ export interface PresentParts {
   conversion: ConversionClient;
   serviceCidr: string;
   nodePortRange: { from: number; to: number };
+  crashGuard?: CrashGuard;
   logger: Logger;
 }
 
@@ -44,16 +47,16 @@ const markDryRun: AdmissionPlugin = {
 };
 
 export function whatIfSandboxes(present: PresentParts): Api['openSandbox'] {
-  const { registry, kinds, hooks, conversion, serviceCidr, nodePortRange, logger } = present;
+  const { registry, kinds, hooks, conversion, serviceCidr, nodePortRange, crashGuard, logger } = present;
   return async (signal, user = systemUser) => {
     const { context } = registry;
     await context.store.barrier(signal);
     const store = new OverlayState(context.store.local);
     const table = new KindTable(kinds);
-    const defined = new DefinedKinds({ store, table, logger, conversion });
+    const defined = new DefinedKinds({ store, table, logger, conversion, crashGuard });
     const roles = new RoleIndex(store);
     const references = new PodReferences(store);
-    const policies = new BoundPolicies(store);
+    const policies = new BoundPolicies(store, crashGuard);
     const authorizer = rbacAuthorizer(roles, references);
     const plugins = standardPlugins([
       markDryRun,

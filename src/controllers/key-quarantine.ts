@@ -2,11 +2,12 @@
  * Quarantines keys that blocked a controller, and with it all others. They are skipped until their object changes or a timeout
  * expires, so that neither this leader nor the next blocks again.
  */
-import { createHash } from 'node:crypto';
+
 import type { Clock } from '../lib/time/clock.ts';
 import type { Client } from '../machinery/client/client.ts';
 import type { Work } from '../machinery/client/loop-progress.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
+import { versionOf } from '../machinery/objects/edit-version.ts';
 import { isReason } from '../machinery/values/status.ts';
 
 export interface QuarantinedKey extends Work {
@@ -18,16 +19,6 @@ export interface QuarantinedKey extends Work {
 
 /** How often a skipped key's object is checked, besides whenever the controller would process it. */
 const recheckIntervalMs = 60_000;
-
-/** Changes when the object is edited, but not with its status, which can change by itself. */
-export function versionOf({ status, metadata, ...wanted }: KubeObject & { status?: unknown }): string {
-  const { resourceVersion, managedFields: _, ...kept } = metadata;
-  // Without a status every version counts. For a Secret this reveals nothing of its content.
-  if (status === undefined) return `${metadata.uid}/${resourceVersion}`;
-  return createHash('sha256')
-    .update(JSON.stringify([kept, wanted]))
-    .digest('base64');
-}
 
 export class KeyQuarantine {
   readonly #keys: Map<string, QuarantinedKey>;

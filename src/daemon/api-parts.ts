@@ -59,7 +59,10 @@ export function auditPart({
   return { audit };
 }
 
-interface ApiNeeds extends ReturnType<typeof auditPart>, ReturnType<typeof whyPart>, Pick<ApiOptions, 'parts' | 'threadMetrics'> {
+interface ApiNeeds
+  extends ReturnType<typeof auditPart>,
+    ReturnType<typeof whyPart>,
+    Pick<ApiOptions, 'parts' | 'threadMetrics' | 'crashGuard'> {
   state: StateReplica;
   health: HealthTable;
   disk: DiskSpace;
@@ -126,6 +129,7 @@ export async function apiPart(node: Node & ApiNeeds) {
       },
       routes: () => later.routes,
     }),
+    crashGuard: node.crashGuard,
     parts: node.parts,
     threadMetrics: node.threadMetrics,
     history: history && historySource(history.reader, encryption.clusterKeys),

@@ -10,6 +10,7 @@ import type { BackupPlatform } from '../cluster/backup/index.ts';
 import type { GitopsPlatform } from '../cluster/gitops/index.ts';
 import type { HistoryPlatform } from '../cluster/history/index.ts';
 import type { checkStart } from '../cluster/membership/linux/start-checks.ts';
+import type { Crashes } from '../cluster/problems/index.ts';
 import type { UpgradePlatform } from '../cluster/upgrade/index.ts';
 import type { VipPlatform } from '../cluster/vip/index.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -38,6 +39,8 @@ export interface Platform
   loadPeer(): PeerRunner;
   createAgent(options: AgentOptions, logger: Logger): AgentHandle;
   controllerRunner: ControllerRunner;
+  /** A simulation's crashes leave no trace. */
+  crashes?: Crashes;
   openAudit(
     config: NodeConfig,
     clock: Clock,

@@ -24,7 +24,13 @@ import type { Joining } from '../cluster/membership/node.ts';
 import { migrationPart } from '../cluster/migration/index.ts';
 import { issuerPart, keyRotationPart, pkiCallsPart, workerKeysPart } from '../cluster/pki/index.ts';
 import type { UserAdministration } from '../cluster/pki/users/users.ts';
-import { loopReportPart, type ProblemFinder, problemsPart, workerLoopReportPart } from '../cluster/problems/index.ts';
+import {
+  crashGuardPart,
+  loopReportPart,
+  type ProblemFinder,
+  problemsPart,
+  workerLoopReportPart,
+} from '../cluster/problems/index.ts';
 import { quorumPart } from '../cluster/quorum/index.ts';
 import { settingsPart, workerSettingsPart } from '../cluster/settings/index.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
@@ -96,6 +102,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(historyPart)
   .add(openClusterPart)
   .add(proxyBypassPart)
+  .add(crashGuardPart)
   .add(settingsPart)
   .add(defaultsPart)
   .add(budgetPart)

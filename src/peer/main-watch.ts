@@ -8,6 +8,10 @@ import type { Clock } from '../lib/time/clock.ts';
 export interface MainWatchOptions extends Pick<WatchdogOptions, 'activity'> {
   /** Resolves when the main thread has responded. */
   ask: () => Promise<unknown>;
+  /** Resolves when the I/O threads have responded. */
+  askThreadPool?: () => Promise<unknown>;
+  /** The main thread hangs in its own code, and not on a disk. Called before the process ends. */
+  onSpinning?: () => void;
   readStack: () => Promise<ThreadStack | undefined>;
   /** The kernel's view of the main thread, for when its stack cannot be read. */
   state: () => string;
@@ -19,6 +23,8 @@ export interface MainWatchOptions extends Pick<WatchdogOptions, 'activity'> {
 
 export function watchMainThread({
   ask,
+  askThreadPool,
+  onSpinning,
   activity,
   readStack,
   state,
@@ -27,7 +33,15 @@ export function watchMainThread({
   clock,
   logger,
 }: MainWatchOptions): Watchdog {
+  let hasAnswered = false;
+  const askMain = async () => {
+    hasAnswered = false;
+    await ask();
+    hasAnswered = true;
+  };
   const onSilent = async () => {
+    // Reading the stack pauses the thread.
+    const isRunnable = activity?.()?.isRunnable;
     const seen = await readStack();
     // The main thread may have responded meanwhile.
     if (seen?.debugged || watch.silentMs < silenceMsMax) return;
@@ -37,9 +51,10 @@ export function watchMainThread({
       `the main thread has been unresponsive for ${watch.silentMs / 1000} s: exiting; containers keep running`,
     );
     await yieldLeadership();
+    if (isRunnable && !hasAnswered) onSpinning?.();
     endProcess();
   };
-  const watch = new Watchdog({ clock, ask, activity, onSilent });
+  const watch = new Watchdog({ clock, ask: () => Promise.all([askMain(), askThreadPool?.()]), activity, onSilent });
   watch.start();
   return watch;
 }

@@ -1,8 +1,10 @@
 /** This peer's cache of the admission policies that have bindings. */
+import { type CrashGuard, noCrashGuard } from '../../lib/process/crash-guard.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
 import type { AdmissionContext, AdmissionRequest } from '../admission/types.ts';
 import { followPrefix } from '../objects/follow-prefix.ts';
+import { workOn } from '../objects/guarded-objects.ts';
 import { namespaceKey, objectOf } from '../objects/stored-objects.ts';
 
 export interface Stored<T> {
@@ -21,12 +23,14 @@ const prefix = '/registry/admissionregistration.k8s.io/';
 /** Cached because every write needs them, and most clusters have none. */
 export class BoundPolicies {
   readonly #store: StoreReader;
+  readonly #guard: CrashGuard;
   /** Keyed by type; cleared on any change. */
   readonly #known = new Map<string, Bound<KubeObject, Binding>>();
   readonly #watch: Watch;
 
-  constructor(store: StoreReader) {
+  constructor(store: StoreReader, guard: CrashGuard = noCrashGuard) {
     this.#store = store;
+    this.#guard = guard;
     const clear = () => this.#known.clear();
     this.#watch = followPrefix(store, prefix, { onReset: clear, onEvents: clear });
   }
@@ -39,6 +43,17 @@ export class BoundPolicies {
       this.#known.set(type, bound);
     }
     return bound as Bound<P, B>;
+  }
+
+  /** Runs `task`, which compiles or evaluates the policy. A skipped policy throws StatusError, whatever its failurePolicy is. */
+  workOn<T>({ record }: Stored<KubeObject>, task: () => T): T {
+    return workOn(this.#guard, record, task);
+  }
+
+  /** `workOn` for a ValidatingAdmissionPolicy that may have no binding. */
+  workOnStored<T>({ metadata }: KubeObject, task: () => T): T {
+    const record = this.#store.get(`${prefix}validatingadmissionpolicies/${metadata.name}`);
+    return record ? workOn(this.#guard, record, task) : task();
   }
 
   close(): void {

@@ -63,7 +63,7 @@ export function mutatingAdmissionPolicy(policies: BoundPolicies): AdmissionPlugi
         const fail = (why: string) => failurePolicy !== 'Ignore' && errors.push(`${named} denied request: ${why}`);
         for (const invocation of invocationsOf({ found, binding, request, context, fail })) {
           if (first && !first.again.has(invocation.id)) continue;
-          if (await invoke(invocation, { request, context, fail })) {
+          if (await policies.workOn(found, () => invoke(invocation, { request, context, fail }))) {
             for (const id of round.invoked) round.again.add(id);
             // The built-in plugins must see the change.
             if (!first) request.again = true;

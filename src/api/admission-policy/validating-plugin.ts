@@ -40,7 +40,7 @@ export const validatingAdmissionPolicy = (policies: BoundPolicies): AdmissionPlu
     const auditValues = new Map<string, Set<string>>();
     for (const { found, binding } of policies.of<Policy, Binding>('validating')) {
       const policy = found.object;
-      const { verdicts, annotations } = await judge(found, binding, request, context);
+      const { verdicts, annotations } = await judge(policies, found, binding, request, context);
       for (const verdict of verdicts) {
         if (verdict.actions.includes('Warn')) request.warnings.push(warningOf(verdict));
         if (verdict.actions.includes('Audit')) request.notes.add(failureKey, failureNote(verdict));
@@ -66,11 +66,13 @@ interface Judgement {
 const silent: Judgement = { verdicts: [], annotations: [] };
 
 async function judge(
-  { record, object: policy }: Stored<Policy>,
+  policies: BoundPolicies,
+  found: Stored<Policy>,
   binding: Binding,
   request: AdmissionRequest,
   context: AdmissionContext,
 ): Promise<Judgement> {
+  const { record, object: policy } = found;
   const spec = policy.spec ?? {};
   const { kind } = request.target.resolved;
   const namespace = namespaceOf(request, context);
@@ -91,10 +93,12 @@ async function judge(
     return { verdicts: [problem], annotations: [] };
   }
   const values = requestValues({ request: await requestIn(request, version), version, authorizer: context.access.authorizer });
-  const expressions = expressionsOf(record, policy);
   const results: PolicyVerdict[] = [];
-  for (const params of parameters)
-    results.push(await evaluatePolicy({ spec, expressions, values, namespace, params, slicer: slicerOf(context) }));
+  await policies.workOn(found, async () => {
+    const expressions = expressionsOf(record, policy);
+    for (const params of parameters)
+      results.push(await evaluatePolicy({ spec, expressions, values, namespace, params, slicer: slicerOf(context) }));
+  });
   return {
     verdicts: results
       .flatMap(({ denials }) => denials)

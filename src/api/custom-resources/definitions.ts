@@ -5,15 +5,18 @@
 
 import { hash } from 'node:crypto';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { type CrashGuard, noCrashGuard } from '../../lib/process/crash-guard.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
 import { type CustomResourceDefinition, definitionGroup, isEstablished } from '../../machinery/custom/definition.ts';
 import type { KindDefinition } from '../../machinery/resources/kind.ts';
 import type { StoreReader, StoreRecord, Watch } from '../../store/types.ts';
 import { followPrefix } from '../objects/follow-prefix.ts';
+import { workOn } from '../objects/guarded-objects.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { parseUnmanaged, parseValue } from '../objects/stored-objects.ts';
 import type { ConversionClient } from './conversion.ts';
 import { customKinds } from './custom-kind.ts';
+import { compileRules } from './rules.ts';
 import { StoredSchema } from './stored-schema.ts';
 
 const prefix = `/registry/${definitionGroup}/customresourcedefinitions/`;
@@ -27,6 +30,7 @@ interface DefinedKindsOptions {
   /** Without it, used schemas stay parsed, which suits a short-lived table. */
   clock?: Clock;
   conversion?: ConversionClient | undefined;
+  crashGuard?: CrashGuard | undefined;
   /** Affects the order of the groups in discovery, and which invalid objects may be written. */
   isUnclaimed?: (definition: CustomResourceDefinition) => boolean;
 }
@@ -106,8 +110,10 @@ export class DefinedKinds {
   /** Empty for a CRD that this release cannot serve, so that the others still work. */
   #kindsOf(definition: CustomResourceDefinition, known: Known): KindDefinition[] {
     const load = () => parseUnmanaged(known.record.value, known.record.modRevision) as CustomResourceDefinition;
+    const { crashGuard = noCrashGuard } = this.#options;
+    const compile: typeof compileRules = (schema) => workOn(crashGuard, known.record, () => compileRules(schema));
     const schemaOf = (version: string) => {
-      const schema = new StoredSchema(load, version, known.made);
+      const schema = new StoredSchema(load, version, known.made, compile);
       known.schemas.push(schema);
       return schema;
     };

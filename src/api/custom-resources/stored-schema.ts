@@ -20,11 +20,13 @@ export class StoredSchema {
   readonly digest: string;
   readonly #load: () => CustomResourceDefinition;
   readonly #version: string;
+  readonly #compile: typeof compileRules;
   #parsed: Parsed | undefined;
   #isUsed = false;
 
   /** `load` parses a new copy of the CRD. */
-  constructor(load: () => CustomResourceDefinition, version: string, digest: string) {
+  constructor(load: () => CustomResourceDefinition, version: string, digest: string, compile = compileRules) {
+    this.#compile = compile;
     this.#load = load;
     this.#version = version;
     this.digest = digest;
@@ -48,7 +50,7 @@ export class StoredSchema {
   /** Compiled only for writes. */
   get rules(): RuleCheck | undefined {
     const parsed = this.#use();
-    parsed.compiled ??= { rules: compileRules(parsed.structure) };
+    parsed.compiled ??= { rules: this.#compile(parsed.structure) };
     return parsed.compiled.rules;
   }
 

@@ -2,6 +2,7 @@
 
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import type { CrashGuard } from '../../lib/process/crash-guard.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { LabelSelector } from '../../machinery/kinds/types.ts';
@@ -13,6 +14,7 @@ import { requestIn } from '../admission/versions.ts';
 import type { MatchConditions } from '../admission-policy/match-conditions.ts';
 import { ApiError } from '../errors.ts';
 import { objectMatches } from '../objects/admission-rules.ts';
+import { workOn } from '../objects/guarded-objects.ts';
 import { newUid } from '../objects/object-metadata.ts';
 import { namespaceKey, objectOf } from '../objects/stored-objects.ts';
 import { deniedBy, readReview, reviewBody, reviewRequest, reviewVersion } from './admission-review.ts';
@@ -30,6 +32,7 @@ const dryRunEffects = new Set(['None', 'NoneOnDryRun']);
 export interface HookCallerOptions {
   client: HookClient;
   conditions: MatchConditions;
+  crashGuard: CrashGuard;
   random: Random;
   clock: Clock;
   logger: Logger;
@@ -53,7 +56,11 @@ export class HookCaller {
   }
 
   /** Undefined when the webhook is not called. Rejects with StatusError when that cannot be determined. */
-  async questionFor({ webhook }: Hook, request: AdmissionRequest, context: AdmissionContext): Promise<HookInput | undefined> {
+  async questionFor(
+    { webhook, record }: Hook,
+    request: AdmissionRequest,
+    context: AdmissionContext,
+  ): Promise<HookInput | undefined> {
     const { operation, target, object, oldObject } = request;
     const { kind, version } = target.resolved;
     if (isExempt(kind)) return undefined;
@@ -62,7 +69,7 @@ export class HookCaller {
     if (!found || !namespaceMatchesHook(webhook.namespaceSelector, request, context)) return undefined;
     if (!objectMatches(webhook.objectSelector, [object, oldObject])) return undefined;
     const question = { version: found, request: await requestIn(request, found) };
-    return this.#conditionsHold(webhook, question) ? question : undefined;
+    return workOn(this.#options.crashGuard, record, () => this.#conditionsHold(webhook, question)) ? question : undefined;
   }
 
   /**

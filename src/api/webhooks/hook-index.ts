@@ -48,5 +48,6 @@ function hooksOf(record: StoreRecord): Hook[] {
     configuration: metadata.name,
     id: `${metadata.name}/${webhook.name}/${index}`,
     webhook: webhook as Webhook,
+    record,
   }));
 }

@@ -1,6 +1,7 @@
 /** Composes a peer's webhooks: the admission plugins and the client, which conversion also uses. */
 
 import type { Logger } from '../../lib/logging/logger.ts';
+import { type CrashGuard, noCrashGuard } from '../../lib/process/crash-guard.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { ClusterStore } from '../../store/types.ts';
@@ -30,13 +31,14 @@ interface WebhookOptions {
   logger: Logger;
   upstreams: Upstreams;
   authorizer: Authorizer;
+  crashGuard?: CrashGuard;
 }
 
 export function createWebhooks(options: WebhookOptions): Webhooks {
-  const { store, clock, random, logger, upstreams } = options;
+  const { store, clock, random, logger, upstreams, crashGuard = noCrashGuard } = options;
   const conditions = celMatchConditions(options.authorizer);
   const client = new HookClient({ store, upstreams, clock, random });
-  const shared = { client, conditions, random, clock, logger: logger.child({ part: 'webhooks' }) };
+  const shared = { client, conditions, crashGuard, random, clock, logger: logger.child({ part: 'webhooks' }) };
   const mutating = { index: new HookIndex(store.local, 'mutating'), caller: new HookCaller('mutating', shared) };
   const validating = { index: new HookIndex(store.local, 'validating'), caller: new HookCaller('validating', shared) };
   return {

@@ -1,7 +1,9 @@
 /** The wire format of webhook reviews, and of their configuration with defaults filled in. */
+
 import type { ValidatingWebhookConfiguration } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { Status } from '../../machinery/values/status.ts';
+import type { StoreRecord } from '../../store/types.ts';
 import type { GroupVersionKind } from '../openapi/schemas.ts';
 
 export type Webhook = NonNullable<ValidatingWebhookConfiguration['webhooks']>[number] & {
@@ -14,6 +16,8 @@ export interface Hook {
   /** Unique among the webhooks of a phase. */
   id: string;
   webhook: Webhook;
+  /** The configuration in the store. */
+  record: StoreRecord;
 }
 
 export type Phase = 'mutating' | 'validating';

@@ -4,6 +4,7 @@ import { objectOf } from '../../api/objects/stored-objects.ts';
 import type { User } from '../../api/requests/user.ts';
 import type { Api } from '../../api/types.ts';
 import { NodeError } from '../../lib/node-error.ts';
+import type { CrashGuard } from '../../lib/process/crash-guard.ts';
 import { authenticatedGroup } from '../../machinery/access/credentials.ts';
 import { EventRecorder } from '../../machinery/client/events.ts';
 import { secrets } from '../../machinery/resources/resources.ts';
@@ -23,6 +24,7 @@ import { type Programs, toolsOf } from './tools.ts';
 
 export { scanDirectory } from './directory.ts';
 export { failedHelmCharts, manifestStatus } from './report.ts';
+export { skippedSourceName } from './skipped-sources.ts';
 
 /** The user recorded in an object's history. */
 const user: User = { name: 'system:manifests', groups: ['system:masters', authenticatedGroup] };
@@ -55,9 +57,10 @@ export function clusterOf({ api, store }: { api: Api; store: ClusterStore }): Cl
 }
 
 export function gitopsPart(
-  node: PartContext & GitopsPlatform & { api: Api; encryption: { store: ClusterStore }; shared: SettingsWatcher },
+  node: PartContext &
+    GitopsPlatform & { api: Api; encryption: { store: ClusterStore }; shared: SettingsWatcher; crashGuard: CrashGuard },
 ) {
-  const { api, shared, gitops, paths, host, clock } = node;
+  const { api, shared, gitops, paths, crashGuard, host, clock } = node;
   const { store } = node.encryption;
   const { nodeName, manifestsPath: dir } = node.config;
   const logger = node.logger.child({ part: 'manifests' });
@@ -74,6 +77,7 @@ export function gitopsPart(
       secret: (namespace, name, signal) => api.client(user).get(secrets, name, { namespace, signal }),
       openGit: (access) => gitops.openGit(paths.repositories, access),
       watch: [(listener) => shared.onChange(listener)],
+      crashGuard,
       clock,
       logger,
     });
@@ -85,12 +89,17 @@ export function gitopsPart(
       watch: [(listener) => repositories.onChange(listener), (listener) => shared.onChange(listener)],
       settings: () => shared.now.manifests,
       events: events('kontiki-manifests'),
+      crashGuard,
       clock,
       logger,
     });
     const isDisabled = () => disabledBuiltIns(shared.now.builtIns).includes('helm-controller');
     const helm = { isDisabled, client: api.client(), store: store.local, sandbox: gitops.sandbox, kubeconfig, clock, logger };
-    return [repositories, manifests, new HelmController({ ...helm, kinds: () => api.kinds(), events: events('kontiki-helm') })];
+    return [
+      repositories,
+      manifests,
+      new HelmController({ ...helm, crashGuard, kinds: () => api.kinds(), events: events('kontiki-helm') }),
+    ];
   });
   return { handlers: pruneHandlers(store, clock) };
 }

@@ -1,5 +1,6 @@
 /** The leader's reconciler: applies the files and repositories, and watches both. */
 
+import type { CrashGuard } from '../../lib/process/crash-guard.ts';
 import { Backoff } from '../../lib/time/backoff.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
 import { apiVersionOf, clusterSettings } from '../../machinery/resources/resources.ts';
@@ -24,6 +25,7 @@ import type { Tools } from './manifests/source-tree.ts';
 import { Pruner, type PrunerOptions } from './pruning/pruner.ts';
 import { confirmationRecord } from './pruning/records.ts';
 import { directoriesPrefix, filesPrefix, forgetting, savedFiles } from './saved-files.ts';
+import { sourceInput, unlessSkipped } from './skipped-sources.ts';
 import { clusterIdOf, controlPlane, Summaries, survey, wantedFile } from './survey.ts';
 
 const roundMs = 10_000;
@@ -40,6 +42,7 @@ export interface ManifestsReconcilerOptions extends Omit<PrunerOptions, 'record'
   watch: readonly Source[];
   settings: () => Pick<ManifestsConfig, 'undoChanges' | 'directory'>;
   events: EventRecorder;
+  crashGuard: CrashGuard;
 }
 
 /** What all sources share in one round. */
@@ -75,7 +78,7 @@ export class ManifestsReconciler extends Reconciler {
   }
 
   async #applyAll(signal: AbortSignal): Promise<void> {
-    const { store, cluster, repositories, settings, tools, clock, logger } = this.#options;
+    const { store, cluster, repositories, settings, tools, crashGuard, clock, logger } = this.#options;
     await store.barrier(signal);
     const [saved, present, revision] = [savedFiles(store), controlPlane(store), store.revision];
     const old = superseded(saved, present).slice(0, forgottenAtOnceMax);
@@ -87,7 +90,10 @@ export class ManifestsReconciler extends Reconciler {
     const unread = all.filter((one) => !one.wanted);
     const paused = [...files.filter(({ pause }) => pause).map(({ name }) => fileId(name)), ...unread.map(({ id }) => id)];
     for (const { id, fetchError } of unread) await this.#saveFetchError(id, fetchError, known.get(id), signal);
-    const load = (source: WantedSource, retry: boolean) => this.#summaries.load(source, tools(signal), cluster.kinds, retry);
+    const load = (source: WantedSource, retry: boolean) =>
+      crashGuard.run(sourceInput(source), () =>
+        this.#summaries.load(unlessSkipped(crashGuard, source), tools(signal), cluster.kinds, retry),
+      );
     for (const source of wanted) await load(source, !this.#isWaiting(source));
     for (const file of files) if (file.pause === 'skip') await load(wantedFile(file), false);
     signal.throwIfAborted();
@@ -108,7 +114,10 @@ export class ManifestsReconciler extends Reconciler {
       signal.throwIfAborted();
       logger.warn({ error, source }, 'failed to apply the manifests of a source; retrying');
     };
-    for (const source of wanted) await this.#sync(source, known.get(source.id), round).catch(warnOf(source.id));
+    for (const source of wanted) {
+      const sync = () => this.#sync(source, known.get(source.id), round);
+      await crashGuard.run(sourceInput(source), sync).catch(warnOf(source.id));
+    }
     const ids = new Set([...paused, ...wanted.map(({ id }) => id)]);
     for (const [id, inventory] of known) if (!ids.has(id)) await this.#dropAll(inventory, round).catch(warnOf(id));
     this.#summaries.keepOnly(ids);

@@ -18,6 +18,7 @@ import { nodeDetector, quorumDetector } from './detectors/nodes.ts';
 import { podNetworkDetector } from './detectors/pod-network.ts';
 import { podLimitDetector, requestDetector } from './detectors/ready-but-failing.ts';
 import { routeDetector, serviceDetector } from './detectors/routes.ts';
+import { skippedInputDetector } from './detectors/skipped-inputs.ts';
 import { diskLatencyDetector, networkDetector } from './detectors/slow-network.ts';
 import { stateBudgetDetector } from './detectors/state-budget.ts';
 import { unreachableAddressDetector } from './detectors/unreachable-addresses.ts';
@@ -32,6 +33,7 @@ export const detectors: readonly Detector[] = [
   quorumDetector,
   vipDetector,
   podNetworkDetector,
+  skippedInputDetector,
   loopDetector,
   cloneDetector,
   networkDetector,

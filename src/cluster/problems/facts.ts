@@ -1,9 +1,12 @@
 /** What detectors read: this node's state, and results of earlier evaluations that still hold. */
+
+import { workOn } from '../../api/objects/guarded-objects.ts';
 import { storedList, storedObject } from '../../api/objects/lookups.ts';
 import { objectOf } from '../../api/objects/stored-objects.ts';
 import type { Api } from '../../api/types.ts';
 import type { QuarantinedKey } from '../../controllers/key-quarantine.ts';
 import { TimeSlicer } from '../../lib/async/time-slicer.ts';
+import type { CrashGuard } from '../../lib/process/crash-guard.ts';
 import { asBuffer } from '../../lib/text/bytes.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { NodeLoopFailure } from '../../machinery/diagnosis/failing-loops.ts';
@@ -37,6 +40,7 @@ export interface NodeState {
   failingLoops: () => NodeLoopFailure[];
   alerts: () => AlertRecord;
   stateUsage: () => StateUsage;
+  crashGuard: CrashGuard;
   shared: { ignoredKeys: readonly string[] };
   clock: Clock;
 }
@@ -123,7 +127,9 @@ export class Facts {
       let results: unknown[] | undefined;
       if (record.modRevision <= knownRevision) results = known?.byKey.get(record.key);
       else if (!markers || markers.some((text) => asBuffer(record.value).includes(text)))
-        results = resultsOf(resource, objectOf(record) as T, pure);
+        results = resultsOf(resource, objectOf(record) as T, (object) =>
+          workOn(this.node.crashGuard, record, () => pure(object)),
+        );
       if (results?.length) byKey.set(record.key, results);
     }
 

@@ -27,6 +27,7 @@ export { fillingText, fillingUp } from './detectors/disks.ts';
 export { isNewlyCutOff, nodePrefix } from './detectors/pod-network.ts';
 export { nodeProblems } from './detectors/slow-network.ts';
 export { quarantinedKeys, quarantineMs, quarantineRecords } from './quarantine-record.ts';
+export { type Crashes, crashGuardPart, type SkippedInput } from './skipped-inputs.ts';
 export type { ProblemFinder };
 export { failingLoopsIn };
 
@@ -42,6 +43,7 @@ interface Needs extends PartContext {
   storedAlerts: () => AlertRecord;
   shared: SettingsWatcher;
   stateUsage: NodeState['stateUsage'];
+  crashGuard: NodeState['crashGuard'];
 }
 
 export function problemsPart(node: Needs) {
@@ -62,6 +64,7 @@ export function problemsPart(node: Needs) {
     failingLoops: () => failingLoopsIn(store, health),
     alerts: node.storedAlerts,
     stateUsage: node.stateUsage,
+    crashGuard: node.crashGuard,
     shared,
     clock,
   };

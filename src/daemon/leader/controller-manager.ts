@@ -1,4 +1,5 @@
 /** The controllers and the scheduler, for one term. They reach the cluster only through a message port to the API. */
+
 import type { MessagePort } from 'node:worker_threads';
 import { ThreadClient } from '../../api/clients/thread-client.ts';
 import type { StreamEvents } from '../../api/clients/thread-protocol.ts';
@@ -8,6 +9,7 @@ import { KeyQuarantine, type QuarantinedKey } from '../../controllers/key-quaran
 import { FailingLoops } from '../../lib/async/loop-health.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { ThreadRpc } from '../../lib/process/thread-rpc.ts';
+import type { WorkTrail } from '../../lib/process/work-trail.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { decisionRecorder } from '../../machinery/client/decision-recorder.ts';
@@ -21,11 +23,19 @@ import { SchedulerMetrics } from '../../scheduler/metrics.ts';
 import type { ControllerManagerOptions, ControllerProgress, LeaderCalls } from './controller-protocol.ts';
 import { repeatUntilDone } from './repeat-until-done.ts';
 
+interface ThreadParts {
+  clock: Clock;
+  random: Random;
+  logger: Logger;
+  signal: AbortSignal;
+  trail?: WorkTrail | undefined;
+}
+
 /** It loads, and then waits for the notice `begin`. */
 export function startControllerManager(
   port: MessagePort,
   given: ControllerManagerOptions,
-  { clock, random, logger: output, signal }: { clock: Clock; random: Random; logger: Logger; signal: AbortSignal },
+  { clock, random, logger: output, signal, trail }: ThreadParts,
 ): void {
   const failingLoops = new FailingLoops(clock);
   const logger = failingLoops.attach(output);
@@ -34,7 +44,7 @@ export function startControllerManager(
   nodeHealth.update(given.health);
   let { namespacedResources, credentials } = given;
   const credentialsListeners = new Set<() => void>();
-  const progress = new LoopProgress(clock);
+  const progress = new LoopProgress(clock, trail);
   const metrics = new SchedulerMetrics();
   const eventFlushers = new Map<string, () => Promise<void>>();
 

@@ -44,6 +44,8 @@ export interface ControllerManagerOptions {
   disabled: readonly BuiltIn[] | undefined;
   nodeName: string;
   logLevel: LogLevel;
+  /** Where the thread keeps its WorkTrail, after a crash. */
+  trailFile?: string | undefined;
 }
 
 /** The response to the call `progress`. */

@@ -1,10 +1,10 @@
 /**
- * Handles a controller that hangs. Its key is quarantined in the replicated state, for this leader and the next, and an Event on the
+ * Handles a controller that hangs, or crashes repeatedly. Its key is quarantined in the replicated state, for this leader and the next, and an Event on the
  * object says so. After two stalls within an hour this node may be the cause, so it transfers leadership.
  */
 
 import { quarantineMs, quarantineRecords } from '../../cluster/problems/index.ts';
-import { type QuarantinedKey, versionOf } from '../../controllers/key-quarantine.ts';
+import type { QuarantinedKey } from '../../controllers/key-quarantine.ts';
 import { errorCode, KontikiError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, timeoutSignal } from '../../lib/time/clock.ts';
@@ -12,6 +12,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { EventRecorder } from '../../machinery/client/events.ts';
 import type { Work } from '../../machinery/client/loop-progress.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
+import { versionOf } from '../../machinery/objects/edit-version.ts';
 import type { ClusterStore } from '../../store/types.ts';
 
 const recordOf = ({ loop, key }: Pick<Work, 'loop' | 'key'>) => quarantineRecords.at(`${loop}/${key}`);
@@ -51,7 +52,7 @@ export class ControllerStalls {
     const again = nowMs - this.#lastMs < quarantineMs;
     this.#lastMs = again ? Number.NEGATIVE_INFINITY : nowMs;
     if (!again) return;
-    logger.warn({}, 'the controllers hung twice on this leader: transferring leadership, if there is another voter');
+    logger.warn({}, 'the controllers stalled twice on this leader: transferring leadership, if there is another voter');
     await handOver();
   }
 
@@ -72,7 +73,7 @@ export class ControllerStalls {
     if (!object) return;
     const recorder = new EventRecorder({ client, component: 'kontiki', clock, logger, signal });
     const message =
-      `${work.loop} hung on this object and blocked all controllers. It skips the object until you change it, ` +
+      `${work.loop} hung or crashed on this object and blocked all controllers. It skips the object until you change it, ` +
       `or until ${new Date(untilMs).toISOString()} at the latest. Fix or delete the object. After any change, such as a new annotation, ${work.loop} retries.`;
     recorder.record(object, 'Warning', 'SetAside', message);
     await recorder.flush();

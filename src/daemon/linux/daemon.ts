@@ -1,4 +1,5 @@
 /** The entry point of a control-plane node or a worker: prepares the data directory, and runs the daemon on the real platform. */
+
 import { finishStaging, isStaged } from '../../cluster/backup/recovery/linux/staging.ts';
 import { requireDataDisk } from '../../cluster/membership/join/bootstrap-check.ts';
 import { membershipAtStart } from '../../cluster/membership/membership-file.ts';
@@ -12,6 +13,7 @@ import { NodeError } from '../../lib/node-error.ts';
 import type { LoadingThread } from '../../peer/linux/loading-thread.ts';
 import { Daemon, type DaemonOptions } from '../daemon.ts';
 import type { Platform } from '../platform.ts';
+import { type CrashWatch, watchCrashes } from './crash-watch.ts';
 import { LinuxDiskSpace } from './disk-space.ts';
 import { linuxPlatform } from './platform.ts';
 
@@ -62,13 +64,20 @@ async function start(options: Options): Promise<Pick<Daemon, 'beginHostShutdown'
   // This comes first: on a full disk nothing can be written before the reserve is released.
   const disk = new LinuxDiskSpace(dataDir, logger.child({ part: 'disk' }));
   takeLock(paths);
+  let watch: CrashWatch | undefined;
+  const release = () => {
+    watch?.close();
+    releaseLock(paths);
+  };
   try {
     finishStaging(dataDir);
-    const daemon = new Daemon({ ...options, ...platform, paths, disk, clock, logger: nodeLogger });
+    // The nodes of a simulation share one process.
+    if (!options.platform) watch = watchCrashes({ paths, files, controllerRunner: platform.controllerRunner, clock, logger });
+    const daemon = new Daemon({ ...options, ...platform, ...watch?.parts, paths, disk, clock, logger: nodeLogger });
     await daemon.start(note);
-    return { beginHostShutdown: () => daemon.beginHostShutdown(), stop: () => daemon.stop().finally(() => releaseLock(paths)) };
+    return { beginHostShutdown: () => daemon.beginHostShutdown(), stop: () => daemon.stop().finally(release) };
   } catch (error) {
-    releaseLock(paths);
+    release();
     throw error;
   }
 }

@@ -2,7 +2,9 @@
  * Tracks what a thread's controllers are working on, and how long each has made no progress. The current key propagates across
  * awaits, so interrupting a blocked thread reveals which key it was processing.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { WorkTrail } from '../../lib/process/work-trail.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Resource } from '../resources/resources.ts';
 
@@ -47,10 +49,12 @@ export function recordProgress(): void {
 
 export class LoopProgress {
   readonly #clock: Clock;
+  readonly #trail: WorkTrail | undefined;
   readonly #loops = new Map<string, Set<Running>>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, trail?: WorkTrail) {
     this.#clock = clock;
+    this.#trail = trail;
   }
 
   /** The controller is reported from now on, even while idle. */
@@ -64,7 +68,8 @@ export class LoopProgress {
     const entry = { work, gotOnMs: this.#clock.monotonicMs() };
     loop.add(entry);
     try {
-      await running.run({ entry, clock: this.#clock }, task);
+      const trail = this.#trail;
+      await running.run({ entry, clock: this.#clock }, trail ? () => trail.run(() => work, task) : task);
     } finally {
       loop.delete(entry);
     }

@@ -5,8 +5,10 @@
 
 import { once } from 'node:events';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
+import { pathsOf } from '../../config/paths.ts';
 import { FileLogStorage } from '../../consensus/index.ts';
 import { cloneRefusalHandler } from '../../data-dir/clone-file.ts';
+import { recordCrash } from '../../data-dir/linux/crash-file.ts';
 import { linuxHost } from '../../host/linux/index.ts';
 import { keepThreadRealTime } from '../../host/linux/processes/real-time.ts';
 import { assert } from '../../lib/assert.ts';
@@ -64,7 +66,9 @@ const { peer, port } = await runNodePeer(host, options, {
 void cloned.promise.then(({ message, code }) => port.notify('fatal', { message, code }));
 
 const mainWatch = watchMainThread({
-  ask: () => Promise.all([port.call('alive', null), threadPoolAnswers()]),
+  ask: () => port.call('alive', null),
+  askThreadPool: threadPoolAnswers,
+  onSpinning: () => recordCrash(pathsOf(options.dataDir).crashFile, logger),
   activity: () => activityOf(process.pid),
   readStack: () => mainThreadStack(host.clock),
   state: () => describeProcess(process.pid),

@@ -1,10 +1,11 @@
 /** The keys that controllers skip, and what is known of their progress. */
 
 import * as assert from 'uvu/assert';
-import { KeyQuarantine, versionOf } from '../../../src/controllers/key-quarantine.ts';
+import { KeyQuarantine } from '../../../src/controllers/key-quarantine.ts';
 import { deferred } from '../../../src/lib/async/deferred.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
 import { currentWork, LoopProgress, recordProgress } from '../../../src/machinery/client/loop-progress.ts';
+import { versionOf } from '../../../src/machinery/objects/edit-version.ts';
 import { pods } from '../../../src/machinery/resources/resources.ts';
 import { notFound } from '../../../src/machinery/values/status.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

@@ -1,9 +1,11 @@
 /** The peer thread's watchdog for the main thread, and the reverse. */
+
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { Session } from 'node:inspector';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
 import { deferred } from '../../../src/lib/async/deferred.ts';
@@ -48,7 +50,7 @@ async function outcome(seen: ThreadStack | undefined, answersMeanwhile = false):
     ask: () => new Promise<void>((resolve) => (answer = resolve)),
     readStack: async () => {
       if (answersMeanwhile) answer();
-      await Promise.resolve();
+      await setImmediate();
       return seen;
     },
     state: () => 'waits for a device',
@@ -59,6 +61,7 @@ async function outcome(seen: ThreadStack | undefined, answersMeanwhile = false):
   });
   answer();
   await clock.advance(silenceMsMax + 2_000);
+  await setImmediate();
   watch.stop();
   return steps;
 }
@@ -69,6 +72,30 @@ test('a thread blocked in the kernel is terminated too; one under a debugger, or
   assert.equal(await outcome({ ...seen, debugged: false }), ['handed over', 'ended']);
   assert.equal(await outcome({ ...seen, debugged: true }), []);
   assert.equal(await outcome({ ...seen, debugged: false }, true), []);
+});
+
+test("a hung disk is not the fault of the main thread's work", async () => {
+  const never = () => new Promise(() => {});
+  async function isBlamed(isRunnable: boolean, silent: 'ask' | 'askThreadPool'): Promise<boolean> {
+    const clock = new ManualClock();
+    const steps: string[] = [];
+    watchMainThread({
+      ...{ ask: async () => {}, [silent]: never },
+      activity: () => ({ isRunnable, ranMs: clock.monotonicMs() }),
+      readStack: async () => undefined,
+      state: () => '',
+      yieldLeadership: async () => {},
+      onSpinning: () => steps.push('blamed'),
+      endProcess: () => steps.push('ended'),
+      clock,
+      logger: silentLogger,
+    });
+    await clock.until(() => steps.includes('ended'), 'the end of the process', starvedMsMax);
+    return steps.includes('blamed');
+  }
+  assert.is(await isBlamed(true, 'ask'), true);
+  assert.is(await isBlamed(false, 'ask'), false);
+  assert.is(await isBlamed(true, 'askThreadPool'), false);
 });
 
 test('a peer thread that hangs is ended, which ends the daemon', async () => {

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { errorMessage } from '../../../lib/errors.ts';
 import { releasedLogFields } from '../../../lib/logging/codecs.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
+import { type CrashGuard, skippedText } from '../../../lib/process/crash-guard.ts';
 import { unescaped } from '../../../lib/text/escapes.ts';
 import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
 import type { Secret } from '../../../machinery/kinds/types.ts';
@@ -13,6 +14,7 @@ import type { WantedSource } from '../applying.ts';
 import type { Access, GitSession } from '../linux/git.ts';
 import { pathFrom } from '../manifests/files.ts';
 import { hashOf } from '../saved-files.ts';
+import { sourceInput } from '../skipped-sources.ts';
 import type { RepositoryState } from '../survey.ts';
 import { type Commit, fetchCommit, latestHead } from './commit.ts';
 
@@ -25,6 +27,7 @@ export interface RepositoriesOptions {
   secret: (namespace: string, name: string, signal: AbortSignal) => Promise<Secret>;
   watch?: readonly Source[];
   openGit: (access: Access) => GitSession;
+  crashGuard: CrashGuard;
   clock: Clock;
   logger: Logger;
 }
@@ -101,12 +104,17 @@ export class Repositories extends Reconciler {
     }
   }
 
-  async #latest({ config: { git: configured = '', branch, secret }, commit }: Known, signal: AbortSignal): Promise<Commit> {
+  async #latest({ config, commit }: Known, signal: AbortSignal): Promise<Commit> {
+    const { git: configured = '', branch, secret } = config;
+    const { crashGuard } = this.#options;
     const { url, access } = withoutUser(configured, await this.#access(configured, secret, signal));
     const git = this.#options.openGit(access);
     try {
       const head = await latestHead(git, url, branch, signal);
-      return commit?.hash === head.hash ? commit : await fetchCommit(git, url, head, signal);
+      if (commit?.hash === head.hash) return commit;
+      const input = sourceInput({ id: `git/${repositoryName(config)}`, version: versionOf(head.hash, config) });
+      if (crashGuard.isSkipped(input)) throw new Error(skippedText);
+      return await crashGuard.run(input, () => fetchCommit(git, url, head, signal));
     } finally {
       git.close();
     }
@@ -134,12 +142,15 @@ function withoutUser(url: string, access: Access): { url: string; access: Access
   return { url: `${scheme}${rest}`, access: { ...access, username: unescaped(user), password: access.password ?? '' } };
 }
 
-export function wantedCommit(name: string, { git, path }: RepositoryConfig, commit: Commit): WantedSource {
+const versionOf = (hash: string, { path }: RepositoryConfig): string => `${hash}:${path}`;
+
+export function wantedCommit(name: string, config: RepositoryConfig, commit: Commit): WantedSource {
+  const { git, path } = config;
   const { branch, hash, subject, files } = commit;
   const short = hash.slice(0, 8);
   return {
     id: `git/${name}`,
-    version: `${hash}:${path}`,
+    version: versionOf(hash, config),
     title: `${branch} ${short} (${subject})`,
     program: `${name} ${short}`,
     // A URL may contain a token.

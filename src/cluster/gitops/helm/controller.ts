@@ -1,8 +1,10 @@
 /** The leader's controller for HelmCharts. Only the deletion of a HelmChart uninstalls its release (docs/adr/0051-real-gitops-programs.md). */
 
 import { servesHelmCharts } from '../../../api/helm-chart-access.ts';
+import { objectInput } from '../../../api/objects/guarded-objects.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
+import type { CrashGuard } from '../../../lib/process/crash-guard.ts';
 import { cutText } from '../../../lib/text/cut-text.ts';
 import { Backoff } from '../../../lib/time/backoff.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
@@ -31,6 +33,7 @@ const finalizer = 'kontiki.io/helm-release';
 
 export interface HelmControllerOptions extends HelmContext {
   clock: Clock;
+  crashGuard: CrashGuard;
   /** Then releases stay as they are, also if their HelmChart is deleted. */
   isDisabled?: () => boolean;
 }
@@ -69,7 +72,7 @@ export class HelmController extends Reconciler {
     const errors: unknown[] = [];
     for (const chart of items.filter(({ metadata }) => !running.has(metadata.uid ?? ''))) {
       try {
-        await this.#sync(chart, items, signal);
+        await this.#guarded(chart, () => this.#sync(chart, items, signal));
       } catch (error) {
         signal.throwIfAborted();
         // A change of the chart starts another round.
@@ -79,6 +82,16 @@ export class HelmController extends Reconciler {
       }
     }
     if (errors.length > 0) throw errors[0];
+  }
+
+  /** Does nothing for a chart that the daemon has crashed on, so its release stays as it is. */
+  async #guarded({ metadata }: HelmChart, work: () => Promise<void>): Promise<void> {
+    const { store, crashGuard } = this.#options;
+    const record = store.get(`${prefix}${helmCharts.resource}/${metadata.namespace}/${metadata.name}`);
+    if (!record) return work();
+
+    const input = objectInput(record);
+    if (!crashGuard.isSkipped(input)) await crashGuard.run(input, work);
   }
 
   async #sync(chart: HelmChart, all: readonly HelmChart[], signal: AbortSignal): Promise<void> {
@@ -138,7 +151,7 @@ export class HelmController extends Reconciler {
     const last = this.#failures.get(uid);
     const failure = last?.attempt === attempt ? last : undefined;
     if (this.#runs.size >= runsMax || clock.monotonicMs() < (failure?.againMs ?? 0)) return;
-    const run = work()
+    const run = this.#guarded(chart, work)
       .catch((error: unknown) => {
         const backoff = failure?.backoff ?? new Backoff(retryMsMin, retryMsMax);
         this.#failures.set(uid, { attempt, againMs: clock.monotonicMs() + backoff.nextMs(), backoff });

@@ -1,4 +1,4 @@
-/** Objects that a controller skips because it hung on them. */
+/** Objects that a controller skips because it hung or crashed on them. */
 import { KeyQuarantine } from '../../../controllers/key-quarantine.ts';
 import { timeoutSignal } from '../../../lib/time/clock.ts';
 import type { Problem } from '../../../machinery/diagnosis/problems.ts';
@@ -26,7 +26,7 @@ export const controllerDetector: Detector = {
         name: 'ObjectSkipped',
         severity: 'warning',
         about: loop,
-        cause: `${loop} hung on ${key}, and skips it for an hour`,
+        cause: `${loop} hung or crashed on ${key}, and skips it for an hour`,
         fix: 'fix or delete the object; after any change, the controller retries',
         sinceMs: untilMs - quarantineMs,
         afterMs: 0,

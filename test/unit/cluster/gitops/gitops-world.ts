@@ -19,6 +19,7 @@ import { manifestStatus } from '../../../../src/cluster/gitops/report.ts';
 import { hashOf } from '../../../../src/cluster/gitops/saved-files.ts';
 import type { RepositoryState } from '../../../../src/cluster/gitops/survey.ts';
 import { toolsOf } from '../../../../src/cluster/gitops/tools.ts';
+import { crashGuardOf } from '../../../../src/cluster/problems/skipped-inputs.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { NodeError } from '../../../../src/lib/node-error.ts';
 import { EventRecorder } from '../../../../src/machinery/client/events.ts';
@@ -30,6 +31,7 @@ import { memberKey } from '../../../../src/records/cluster-records.ts';
 import type { PruneResult } from '../../../../src/rpc/messages/gitops.ts';
 import { inlinePacer } from '../../../support/inline-pacer.ts';
 import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
+import { noCrashes } from '../problems/skipping.ts';
 
 const { signal } = new AbortController();
 export const namespace = 'shop';
@@ -182,6 +184,7 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
         },
       ],
       settings: () => settings,
+      crashGuard: crashGuardOf(store, noCrashes),
       events: new EventRecorder({ client, component: 'manifests', clock, logger: silentLogger }),
       clock,
       logger: {

@@ -1,7 +1,9 @@
 /** How each problem is caused. views.test.ts looks for it in every view. */
 
+import { objectInput } from '../../../../src/api/objects/guarded-objects.ts';
 import { unaskedRecord } from '../../../../src/cluster/defaults/record.ts';
 import type { NodeState } from '../../../../src/cluster/problems/facts.ts';
+import { version } from '../../../../src/lib/version.ts';
 import type { BackendCounters, PodCounters } from '../../../../src/machinery/diagnosis/counters.ts';
 import type { NodeLoopFailure } from '../../../../src/machinery/diagnosis/failing-loops.ts';
 import { problemObject } from '../../../../src/machinery/diagnosis/problems.ts';
@@ -392,6 +394,16 @@ export const cases: Case[] = [
     detector: 'virtual IP',
     problem: 'VirtualIpDown',
     state: () => ({ leaderVip: async () => ({ address: '192.0.2.9', failure: { type: 'own', node: 'a' } }) }),
+  },
+  {
+    detector: 'skipped input',
+    problem: 'InputSkipped',
+    state: ({ store }) => {
+      const input = objectInput(store.get('/registry/core/namespaces/shop')!);
+      const value = Buffer.from(JSON.stringify({ id: input.id, version: input.version(), release: version }));
+      const list = (prefix: string) => (prefix === '/kontiki/skipped-inputs/' ? { records: [{ value }] } : store.list(prefix));
+      return { store: { list, get: (key: string) => store.get(key) } as NodeState['store'] };
+    },
   },
   {
     detector: 'controllers',

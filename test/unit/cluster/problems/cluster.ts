@@ -15,6 +15,7 @@ import { ProblemFinder } from '../../../../src/cluster/problems/finder.ts';
 import { listProblems, problemsForNodes, storedOrder } from '../../../../src/cluster/problems/index.ts';
 import { LoopHealth } from '../../../../src/lib/async/loop-health.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import { noCrashGuard } from '../../../../src/lib/process/crash-guard.ts';
 import { type ActiveAlertList, alertsPath } from '../../../../src/machinery/diagnosis/active-alerts.ts';
 import type { QuorumLoss } from '../../../../src/machinery/diagnosis/quorum-loss.ts';
 import type { KubeObject } from '../../../../src/machinery/kinds/types.ts';
@@ -64,6 +65,7 @@ export async function problemCluster(
     failingLoops: () => [],
     alerts: () => record,
     stateUsage: () => ({ usedBytes: 74, budget: { bytes: 100 }, limitBytes: 100 }),
+    crashGuard: noCrashGuard,
     shared: { ignoredKeys: [] },
     clock,
   };

@@ -1,5 +1,8 @@
 /** The controller thread: it works through this thread's registry, and its exit and stalls are detected. */
 
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
 import { createApi } from '../../../../src/api/index.ts';
@@ -10,6 +13,7 @@ import { quarantinedKeys } from '../../../../src/cluster/problems/index.ts';
 import type { ControllerRunner } from '../../../../src/daemon/leader/controller-protocol.ts';
 import { ControllerStalls } from '../../../../src/daemon/leader/controller-stalls.ts';
 import { type RunControllersOptions, runControllers } from '../../../../src/daemon/leader/run-controllers.ts';
+import { tracingCrashes } from '../../../../src/daemon/linux/controller-crashes.ts';
 import { controllerThreadRunner } from '../../../../src/daemon/linux/controller-runner.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { deferred } from '../../../../src/lib/async/deferred.ts';
@@ -274,6 +278,42 @@ test("controllers that hang outside any key's reconcile are terminated; the seco
     it.term.abort();
     await it.api.close();
   }
+});
+
+test('the key on which the thread runs out of memory twice is set aside', async () => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), 'ktk-trail-'));
+  const clock = systemClock;
+  const start: typeof startThread = (_, options) =>
+    new Worker(new URL('./spinning-controllers.ts', import.meta.url), {
+      ...options,
+      resourceLimits: { maxOldGenerationSizeMb: 128 },
+    });
+  const tracing = { path: join(dir.path, 'trail'), haveControllersCrashed: false, clock };
+  const it = await started({ controllerRunner: tracingCrashes(controllerThreadRunner(clock, start), tracing) });
+  try {
+    const { client, options, store } = it;
+    const stalls = new ControllerStalls({ store, client, handOver: async () => {}, clock, logger: silentLogger });
+    const keysAfter = async (ended: Promise<void>) => {
+      await ended.catch((error: unknown) => stalls.take(error));
+      return quarantinedKeys(store, clock).map(({ loop, key }) => `${loop} ${key}`);
+    };
+    await client.create(r.replicaSets, replicaSet('grow') as never, { namespace: 'default' });
+    assert.equal(await keysAfter(it.ended), []);
+    assert.equal(await keysAfter(runControllers(options, it.term.signal)), ['replicaset default/grow']);
+  } finally {
+    it.term.abort();
+    await it.api.close();
+  }
+});
+
+test('the key on which the thread has ended the previous daemon is reported once, by the next term', () => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), 'ktk-trail-'));
+  const path = join(dir.path, 'trail');
+  writeFileSync(path, '{"loop":"job","key":"a/b"}\nthe rest of a longer line');
+  const runner = tracingCrashes(() => ({}) as never, { path, haveControllersCrashed: true, clock: systemClock });
+  const start = () => runner({} as never, () => {});
+  assert.throws(start, ({ fields }: KontikiError) => (fields.work as { key: string }).key === 'a/b');
+  start();
 });
 
 test.run();

@@ -1,6 +1,6 @@
 /**
- * The controller thread with three defects: creating a pod for an object named `spin` loops forever, for `wait` it blocks
- * forever, and an event for `stray` never returns either. Each announces itself first.
+ * The controller thread with four defects: creating a pod for an object named `spin` loops forever, for `wait` it blocks
+ * forever, and an event for `stray` never returns either. Each of these announces itself first. A pod for `grow` fills the heap.
  */
 import { parentPort } from 'node:worker_threads';
 import { ThreadClient } from '../../../../src/api/clients/thread-client.ts';
@@ -11,6 +11,7 @@ ThreadClient.prototype.create = function (resource, object, options) {
   const { generateName } = (object as { metadata: { generateName?: string } }).metadata;
   if (resource.resource === 'pods' && generateName === 'spin-') spinForEver();
   if (resource.resource === 'pods' && generateName === 'wait-') return waitForEver();
+  if (resource.resource === 'pods' && generateName === 'grow-') fillHeap();
   return create.call(this, resource, object, options) as never;
 };
 
@@ -34,6 +35,9 @@ function waitForEver(): Promise<never> {
   announce();
   return new Promise(() => {});
 }
+
+/** 400 MB, so that a thread which outlives its limit does not take the host's memory. */
+const fillHeap = (): unknown => Array.from({ length: 50_000 }, () => new Array(1_000).fill(0.5));
 
 function spinForEver(): never {
   announce();

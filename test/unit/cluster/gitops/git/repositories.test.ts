@@ -1,4 +1,5 @@
 /** Real repositories on this disk, read by git as from a server. */
+
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,6 +10,7 @@ import { Git } from '../../../../../src/cluster/gitops/linux/git.ts';
 import { contentsAt } from '../../../../../src/cluster/gitops/manifests/source-tree.ts';
 import type { RepositoryState } from '../../../../../src/cluster/gitops/survey.ts';
 import { silentLogger } from '../../../../../src/lib/logging/logger.ts';
+import { noCrashGuard, skippedText } from '../../../../../src/lib/process/crash-guard.ts';
 import { systemClock } from '../../../../../src/lib/time/clock.ts';
 import type { RepositoryConfig } from '../../../../../src/machinery/settings/repositories.ts';
 import { inlinePacer } from '../../../../support/inline-pacer.ts';
@@ -52,6 +54,7 @@ function repositoryAt(dir: string) {
 async function withRepositories(
   configs: RepositoryConfig[],
   run: (root: string, next: (change?: () => void) => Promise<RepositoryState[]>) => Promise<void>,
+  crashGuard = noCrashGuard,
 ): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'kontiki-git-'));
   const dir = join(root, 'own');
@@ -60,6 +63,7 @@ async function withRepositories(
     configured: () => configs,
     secret,
     openGit: (access) => new Git(dir, access),
+    crashGuard,
     clock: systemClock,
     logger: silentLogger,
   });
@@ -192,6 +196,21 @@ test('read errors are reported, without the password', async () => {
     const branch = await next(() => configs.splice(0, 1, { git, path: '', branch: 'none' }));
     assert.equal(branch, [{ id: 'git/empty', mode: 'confirm', fetchError: 'branch none not found' }]);
   });
+});
+
+test('a commit that a daemon has crashed on is not read, and the next one is', async () => {
+  const configs: RepositoryConfig[] = [{ git: '', path: '' }];
+  let bad = '';
+  const run: Parameters<typeof withRepositories>[1] = async (root, next) => {
+    const home = repositoryAt(join(root, 'home'));
+    configs[0]!.git = `file://${join(root, 'home')}`;
+    bad = home.commit('Begin', { 'a.yaml': map('a') });
+    const [skipped] = await next();
+    assert.equal([skipped?.wanted, skipped?.fetchError], [undefined, skippedText]);
+    const [fixed] = await next(() => home.commit('Fix', { 'a.yaml': map('b') }));
+    assert.ok(fixed?.wanted);
+  };
+  await withRepositories(configs, run, { ...noCrashGuard, isSkipped: (input) => input.version().startsWith(bad) });
 });
 
 test.run();

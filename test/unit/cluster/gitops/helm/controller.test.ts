@@ -1,9 +1,11 @@
 /** Who may write a HelmChart, and when Helm runs. test/system/gitops runs the real Helm. */
 
 import * as assert from 'uvu/assert';
+import { objectInput } from '../../../../../src/api/objects/guarded-objects.ts';
 import { HelmController } from '../../../../../src/cluster/gitops/helm/controller.ts';
 import { failedHelmCharts } from '../../../../../src/cluster/gitops/report.ts';
 import { failingHelmCharts } from '../../../../../src/cluster/problems/detectors/gitops.ts';
+import { crashGuardOf } from '../../../../../src/cluster/problems/skipped-inputs.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logging/logger.ts';
 import {
@@ -17,6 +19,7 @@ import * as r from '../../../../../src/machinery/resources/resources.ts';
 import { ifFound } from '../../../../../src/machinery/values/status.ts';
 import { test } from '../../../../support/uvu.ts';
 import { type WholeCluster, withWholeCluster } from '../../../controllers/whole-cluster.ts';
+import { noCrashes, skip } from '../../problems/skipping.ts';
 
 const namespace = 'default';
 const crd = 'helmcharts.helm.cattle.io';
@@ -38,6 +41,7 @@ const withController = (run: (world: World) => Promise<void>) =>
     const controller = new HelmController({
       ...{ client, store, clock, logger: silentLogger, events: { record() {} }, kubeconfig: async () => '' },
       isDisabled: () => helm.isDisabled,
+      crashGuard: crashGuardOf(store, noCrashes),
       kinds: () => cluster.api.kinds(),
       async sandbox({ commands }) {
         const [, verb = '', ...args] = commands.at(-1)!;
@@ -277,6 +281,19 @@ test('a PVC that another release declares leaves the manifest that Helm uninstal
     await client.delete(helmCharts, 'a', { namespace });
     await clock.until(() => runs.includes('uninstall'), 'Helm uninstalls');
     assert.is(decodeRelease(chart, await client.get(r.secrets, 'release-1', { namespace }))?.manifest, '');
+  });
+});
+
+test('a chart that a daemon has crashed on is left alone, until it is changed or deleted', async () => {
+  await withController(async ({ client, store, clock, runs, create, state }) => {
+    await create('a', { valuesSecrets: [{ name: 'values', keys: ['v'] }] });
+    await skip(store, objectInput(store.get(`/registry/${helmCharts.group}/helmcharts/${namespace}/a`)!));
+    await client.create(r.secrets, { metadata: { name: 'values' }, stringData: { v: 'a: 1' } }, { namespace });
+    await clock.advance(30_000);
+    assert.equal(runs, []);
+    await client.delete(helmCharts, 'a', { namespace });
+    await clock.advance(30_000);
+    assert.is(await state('a'), 'gone');
   });
 });
 
