@@ -10,10 +10,8 @@ const one = (fields: string, rest = '', given?: Given) =>
   converted(`services:\n  a: {image: x, ${fields}}\n${rest}`.replaceAll('§', '$'), given);
 const volumesOf = (found: ReturnType<typeof one>) => podOf(found, 'Deployment/a').spec!.volumes;
 
-test('a project name without a valid character gets a warning and a valid name', () => {
-  const found = one('', 'name: магазин');
-  assert.equal(notesOf(found), ['3 name']);
-  assert.is(objectOf(found, 'Service/a').metadata.annotations?.['kontiki.io/dns-aliases'], 'compose-a-1');
+test('a project name without a valid character is refused', () => {
+  assert.throws(() => one('', 'name: магазин'), /is no project name/);
 });
 
 test('forms that Compose takes are accepted', () => {
