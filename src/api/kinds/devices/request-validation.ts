@@ -1,5 +1,7 @@
 /** What a ResourceClaim asks for: requests, constraints between their devices, configuration for drivers. */
+
 import { CelError, type CelProgram, celCosts, compileDeviceSelector, deviceSelectorCost } from '../../../cel/index.ts';
+import { withStepLimit } from '../../../lib/step-limit.ts';
 import type {
   DeviceClaim,
   DeviceClass,
@@ -60,7 +62,19 @@ export function requestNamesOf({ requests = [] }: DeviceClaim): ReadonlySet<stri
 }
 
 /** `path` is that of `devices`. */
+/** Bounds the compilation of all selectors of a claim. Beyond it, the claim is refused. */
+const selectorStepsMax = 20_000_000;
+
 export function validateDeviceClaim(claim: DeviceClaim, path: string): FieldError[] {
+  const why = `compiling the selectors takes more than ${selectorStepsMax} steps; use fewer or simpler ones`;
+  return withStepLimit(
+    selectorStepsMax,
+    () => claimErrors(claim, path),
+    () => [notPermitted(`${path}.requests`, why)],
+  );
+}
+
+function claimErrors(claim: DeviceClaim, path: string): FieldError[] {
   const names = requestNamesOf(claim);
   return [
     ...validateItems(claim.requests, requestsMax, `${path}.requests`, validateRequest, ({ name }) => name),

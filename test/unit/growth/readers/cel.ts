@@ -1,4 +1,5 @@
 /** CEL expressions and regular expressions. */
+import { validateDeviceClaim } from '../../../../src/api/kinds/devices/request-validation.ts';
 import { CelBudget, CelEnvironment, CelError, celCosts, celTypes } from '../../../../src/cel/index.ts';
 import { containsMatch } from '../../../../src/lib/regex/index.ts';
 import { PatternError } from '../../../../src/lib/regex/syntax.ts';
@@ -82,4 +83,19 @@ const patterns: Reader<string> = {
   samples: ['(?i)^(?P<a>[^a-c\\d[:alpha:]]+?|\\pL{1,3})*\\b$', '(?s-m:.\\x{1F600}\\101\\Q.*\\E)|\\P{Greek}{2,}\\z'],
 };
 
-export const readers: Reader<string>[] = [expressions, patterns];
+const claims: Reader<string> = {
+  name: 'device selectors of a claim',
+  read(expression) {
+    const exactly = {
+      deviceClassName: 'gpu',
+      allocationMode: 'ExactCount',
+      count: 1,
+      selectors: Array(32).fill({ cel: { expression } }),
+    };
+    return validateDeviceClaim({ requests: Array.from({ length: 32 }, (_, index) => ({ name: `r${index}`, exactly })) }, 'spec');
+  },
+  isRefusal: () => false,
+  growths: [nested('types that double', 2, (n) => `[1]${'.map(x, {x: x})'.repeat(n)} == []`, { sizeAtLimit: 20 })],
+};
+
+export const readers: Reader<string>[] = [expressions, patterns, claims];
