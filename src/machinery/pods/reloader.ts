@@ -1,5 +1,5 @@
 /** Reads the annotations of Stakater's Reloader as its function ShouldReload does. Pure. */
-import { containsMatch, patternComplaint } from '../../lib/regex/index.ts';
+import { compiled, containsMatch, patternComplaint } from '../../lib/regex/index.ts';
 import type { KubeObject, PodTemplateSpec } from '../kinds/types.ts';
 import { parseGoBool } from '../values/go-format.ts';
 
@@ -32,9 +32,25 @@ export function reloadRule({ metadata, spec }: Annotated, kind: 'ConfigMap' | 'S
     auto: auto.some((value) => parseGoBool(value ?? '')),
     search: search === 'true',
     names: listed.filter(isName),
-    patterns: listed.filter((one) => !isName(one) && isPattern(one)),
+    patterns: usablePatterns(listed),
     excluded: listIn(own[`${kind.toLowerCase()}s.exclude.${reloaderDomain}/reload`]),
   };
+}
+
+/** Each pattern is matched against all names in the namespace. Those beyond either limit are ignored, with a warning. */
+const patternsMax = 100;
+const instructionsMax = 2_000;
+
+function usablePatterns(listed: readonly string[]): string[] {
+  let instructions = 0;
+  const valid = listed
+    .filter((one) => !isName(one))
+    .slice(0, patternsMax)
+    .filter(isPattern);
+  return valid.filter((pattern) => {
+    instructions += compiled(anchored(pattern)).steps.length;
+    return instructions <= instructionsMax;
+  });
 }
 
 export const matchesPattern = (name: string, pattern: string): boolean => containsMatch(name, anchored(pattern));
@@ -66,8 +82,12 @@ function problemOf(key: string, value: string, inTemplate: boolean): string | un
     return inTemplate ? 'it belongs on the workload, not in the pod template' : undefined;
   if (/^\/(match|ignore)$/.test(option)) return 'it belongs on a ConfigMap or Secret';
   if (!/^(configmap|secret)\.\/reload$/.test(option)) return 'it is not supported';
-  const invalid = listIn(value).find((one) => !isPattern(one));
-  return invalid && `${JSON.stringify(invalid)} is not a valid regular expression`;
+  const listed = listIn(value);
+  const usable = new Set(usablePatterns(listed));
+  const ignored = listed.find((one) => !isName(one) && !usable.has(one));
+  if (ignored === undefined) return undefined;
+  if (!isPattern(ignored)) return `${JSON.stringify(ignored)} is not a valid regular expression`;
+  return `${JSON.stringify(ignored)} exceeds the limit of ${patternsMax} regular expressions with ${instructionsMax} instructions in all; list names instead`;
 }
 
 const isWrittenByReloader = (key: string) => /\/(last-reloaded-from|paused-at)$/.test(key);

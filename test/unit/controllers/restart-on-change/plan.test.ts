@@ -15,7 +15,7 @@ import {
 } from '../../../../src/controllers/restart-on-change/plan.ts';
 import type { Workload } from '../../../../src/controllers/workload.ts';
 import type { PodSpec, Secret } from '../../../../src/machinery/kinds/types.ts';
-import { isReloader } from '../../../../src/machinery/pods/reloader.ts';
+import { ignoredReloaderAnnotations, isReloader, reloadRule } from '../../../../src/machinery/pods/reloader.ts';
 import { test } from '../../../support/uvu.ts';
 
 const everyReference: PodSpec = {
@@ -173,6 +173,14 @@ test('digests distinguish content, and reveal nothing without their key', () => 
   const others = new Digests(Buffer.alloc(32, 2));
   assert.is.not(others.of(secret('db', 'MTIz')), digest);
   assert.is.not(others.id, digests.id);
+});
+
+test('patterns beyond the limits are ignored with a warning, and names still count', () => {
+  const annotations = { 'configmap.reloader.stakater.com/reload': 'web-.*,(.?){1000},db' };
+  const workload = { kind: 'Deployment', metadata: { name: 'web', annotations } };
+  const { names, patterns } = reloadRule(workload, 'ConfigMap');
+  assert.equal([names, patterns], [['db'], ['web-.*']]);
+  assert.is(ignoredReloaderAnnotations(workload).length, 1);
 });
 
 test.run();
