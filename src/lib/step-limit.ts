@@ -15,6 +15,9 @@ export function countSteps(steps: number): void {
   if (counter.left < 0) throw new OutOfSteps();
 }
 
+/** The steps that the innermost limit still allows. */
+export const stepsLeft = (): number => counter.left;
+
 /** The result of `work`, or of `exceeded` if `work` was stopped at the limit. The steps also count for enclosing limits. */
 export function withStepLimit<T>(stepsMax: number, work: () => T, exceeded: () => T): T {
   const outer = counter.left;

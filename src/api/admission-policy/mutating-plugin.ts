@@ -11,6 +11,7 @@ import { copyJson } from '../../machinery/values/copy.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import { failure, forbidden } from '../../machinery/values/status.ts';
 import { hasOwnForm, takeChanged } from '../admission/changed-object.ts';
+import { slicerOf } from '../admission/slicer.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from '../admission/types.ts';
 import { requestIn } from '../admission/versions.ts';
 import { mutationsOf } from '../expressions/mutations.ts';
@@ -21,7 +22,6 @@ import { isExempt, matchedVersion } from './matching.ts';
 import { MutationFailure, mutated } from './mutate.ts';
 import { ConfigurationProblem, parametersOf } from './parameters.ts';
 import { objectsIn, requestValues } from './request-variables.ts';
-import { slicerOf } from './slicer.ts';
 
 /** One policy with one binding and one parameter object. */
 interface Invocation {

@@ -6,6 +6,7 @@ import type {
 } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { failure, forbidden, type StatusError, type StatusReason } from '../../machinery/values/status.ts';
+import { slicerOf } from '../admission/slicer.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from '../admission/types.ts';
 import { requestIn } from '../admission/versions.ts';
 import { expressionsOf } from '../expressions/expressions.ts';
@@ -15,7 +16,6 @@ import { type Denial, evaluatePolicy, type PolicyVerdict } from './evaluate.ts';
 import { isExempt, matchedVersion } from './matching.ts';
 import { ConfigurationProblem, parametersOf } from './parameters.ts';
 import { requestValues } from './request-variables.ts';
-import { slicerOf } from './slicer.ts';
 
 type Actions = readonly string[];
 

@@ -3,6 +3,7 @@
  * version. They share the keys in the store.
  */
 
+import { type Pausing, runAtOnce } from '../../lib/async/pausing.ts';
 import { isObject, type JsonObject } from '../../lib/collections/json.ts';
 import {
   type CustomResourceDefinition,
@@ -65,7 +66,7 @@ function customKind(
   const hasStatus = version.subresources?.status !== undefined;
   const { scale } = version.subresources ?? {};
   const replicasErrors = scale && replicasCheck(scale);
-  const validate = (object: KubeObject, previous?: KubeObject): FieldError[] => {
+  function* validatePausing(object: KubeObject, previous?: KubeObject): Pausing<FieldError[]> {
     const errors = [
       ...valueErrors(object, schema.structure, previous),
       ...embeddedErrors(object as unknown as JsonObject, schema.structure),
@@ -73,8 +74,9 @@ function customKind(
     ];
     const { rules } = schema;
     if (!rules) return errors;
-    return [...errors, ...(errors.some(({ type }) => blocking.has(type)) ? [unchecked] : rules(object, previous))];
-  };
+    return [...errors, ...(errors.some(({ type }) => blocking.has(type)) ? [unchecked] : yield* rules(object, previous))];
+  }
+  const validate = (object: KubeObject, previous?: KubeObject) => runAtOnce(validatePausing(object, previous));
   return {
     group: spec.group,
     kind: names.kind,
@@ -98,6 +100,7 @@ function customKind(
     },
     validate,
     validateStatusUpdate: validate,
+    validatePausing,
     warnings: finalizerWarnings,
     columns: columnsOf(version.additionalPrinterColumns),
     selectableFields: selectableFields(version),

@@ -18,8 +18,9 @@ import {
   NoSuchOverload,
   optionalOf,
 } from '../../cel/index.ts';
+import { type Pausing, runAtOnce } from '../../lib/async/pausing.ts';
 import { isObject, type JsonObject } from '../../lib/collections/json.ts';
-import { countSteps, withStepLimit } from '../../lib/step-limit.ts';
+import { countSteps, stepsLeft, withStepLimit } from '../../lib/step-limit.ts';
 import { itemSchema, type JsonSchema, memberSchema, type ValidationRule } from '../../machinery/custom/json-schema.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { FieldError } from '../../machinery/values/status.ts';
@@ -27,12 +28,14 @@ import { errorsMax, firstErrors } from './error-lists.ts';
 import { unchangedDetector } from './unchanged.ts';
 
 /** Call it only when the object matches its schema's types and sizes. */
-export type RuleCheck = (object: KubeObject, previous?: KubeObject) => FieldError[];
+export type RuleCheck = (object: KubeObject, previous?: KubeObject) => Pausing<FieldError[]>;
 type ValueCheck = (value: unknown, previous?: unknown) => FieldError[];
 
 const messageLengthMax = 5 * 1024;
 /** Bounds the work for one object that the cost units miss. It leaves room for the whole budget of ordinary rules. */
 const stepsMax = 100_000_000;
+/** The rules for one object pause after about this many steps. */
+const stepsPerPause = 500_000;
 const outOfBudget = 'validation failed due to running out of cost budget, no further validation rules will be run';
 
 export interface CompiledRule {
@@ -139,47 +142,70 @@ function withoutRules(schema: JsonSchema): JsonSchema {
 /** Undefined when the schema has no rules. */
 export function compileRules(schema: JsonSchema): RuleCheck | undefined {
   const root = nodeOf(schema, true);
-  return root && checkOf(root);
+  return root && ((object, previous) => new Run().check(object, previous, root));
 }
 
 /** Compiles the rules for one part of a schema. `isResource`: the values are whole objects. */
 export function compileValueRules(schema: JsonSchema, isResource: boolean): ValueCheck {
   const root = nodeOf(schema, isResource);
-  return root ? checkOf(root) : () => [];
+  return (value, previous) => (root ? runAtOnce(new Run().check(value, previous, root)) : []);
 }
 
-const checkOf =
-  (root: Node): ValueCheck =>
-  (value, previous) =>
-    new Run().check(value, previous, root);
+/** A value that has rules. */
+interface Position {
+  value: unknown;
+  previous: unknown;
+  node: Node;
+  path: string;
+  unchanged: boolean;
+}
 
 /** Evaluates all rules on one object, with a shared budget. Once it is used up, the rest is skipped. */
 class Run {
   readonly #budget = new CelBudget(celCosts.perObject);
   readonly #errors: FieldError[] = [];
   readonly #isUnchanged = unchangedDetector();
+  readonly #positions: Position[] = [];
+  #stepsLeft = stepsMax;
   #over = false;
 
-  check(object: unknown, previous: unknown, root: Node): FieldError[] {
-    const detail = `${outOfBudget}: more than ${stepsMax} steps; make the object smaller or the rules simpler`;
-    withStepLimit(
-      stepsMax,
-      () => this.#visit(object, previous, root, '', false),
-      () => void this.#errors.unshift({ type: 'Invalid', field: '<nil>', value: root.schema.type ?? '', detail }),
-    );
+  *check(object: unknown, previous: unknown, root: Node): Pausing<FieldError[]> {
+    this.#limited(root, () => this.#visit(object, previous, root, '', false));
+    let pauseAt = stepsMax - stepsPerPause;
+    for (const position of this.#positions) {
+      for (const rule of position.node.rules) {
+        if (this.#over || this.#errors.length >= errorsMax) return firstErrors(this.#errors);
+        if (this.#stepsLeft < pauseAt) {
+          pauseAt = this.#stepsLeft - stepsPerPause;
+          yield;
+        }
+        this.#limited(root, () => this.#apply(rule, position));
+      }
+    }
     return firstErrors(this.#errors);
   }
 
-  /** `same`: an enclosing value is unchanged. */
+  /** A step limit cannot span a pause, so each piece of work gets the steps that are left. */
+  #limited(root: Node, work: () => void): void {
+    const counted = () => {
+      const before = stepsLeft();
+      countSteps(5);
+      work();
+      this.#stepsLeft -= before - stepsLeft();
+    };
+    withStepLimit(this.#stepsLeft, counted, () => {
+      const detail = `${outOfBudget}: more than ${stepsMax} steps; make the object smaller or the rules simpler`;
+      this.#errors.unshift({ type: 'Invalid', field: '<nil>', value: root.schema.type ?? '', detail });
+      this.#over = true;
+    });
+  }
+
+  /** Collects the positions. `same`: an enclosing value is unchanged. */
   #visit(value: unknown, previous: unknown, node: Node, path: string, same: boolean): void {
-    if (this.#over || value === null || value === undefined) return;
+    if (value === null || value === undefined) return;
     const unchanged = same || (previous !== undefined && this.#isUnchanged(value, previous));
-    countSteps(10 + node.rules.length);
-    for (const rule of node.rules) {
-      if (this.#over) return;
-      this.#apply(rule, { value, previous, node, path, unchanged });
-      if (this.#errors.length >= errorsMax) this.#over = true;
-    }
+    countSteps(50);
+    if (node.rules.length > 0) this.#positions.push({ value, previous, node, path, unchanged });
     for (const part of node.allOf) this.#visit(value, previous, part, path, unchanged);
     if (Array.isArray(value)) this.#visitItems(value, previous, node, path, unchanged);
     else if (isObject(value)) this.#visitMembers(value, previous, node, path, unchanged);
@@ -208,10 +234,7 @@ class Run {
     }
   }
 
-  #apply(
-    compiled: CompiledRule,
-    position: { value: unknown; previous: unknown; node: Node; path: string; unchanged: boolean },
-  ): void {
+  #apply(compiled: CompiledRule, position: Position): void {
     const { rule, program, usesOldSelf } = compiled;
     const { value, previous, node, path, unchanged } = position;
     if (usesOldSelf && (previous === undefined || previous === null) && !rule.optionalOldSelf) return;

@@ -33,24 +33,35 @@ export function uniqueErrors(...lists: (readonly FieldError[])[]): FieldError[] 
   return [...seen.values()];
 }
 
-/** `previous` is the object before an update. */
-export function objectErrors(kind: KindDefinition, object: KubeObject, previous?: KubeObject): FieldError[] {
+/** `previous` is the object before an update. `found`: the result of the kind's `validatePausing`. */
+export function objectErrors(
+  kind: KindDefinition,
+  object: KubeObject,
+  previous?: KubeObject,
+  found?: FieldError[],
+): FieldError[] {
   const { namespaced, nameCheck = isDns1123Subdomain, anyFinalizers } = kind;
   const rules = { namespaced, anyFinalizers, nameCheck: (name: string) => nameCheck(name, object, previous) };
-  return [...validateMetadata(object.metadata, rules), ...(kind.validate?.(object, previous) ?? [])];
+  return [...validateMetadata(object.metadata, rules), ...(found ?? kind.validate?.(object, previous) ?? [])];
 }
 
 /** The new errors of a changed object. Existing errors are ignored, since the object may predate the rule. */
-export function errorsOfChange(kind: KindDefinition, next: KubeObject, previous: KubeObject): FieldError[] {
-  const errors = objectErrors(kind, next, previous);
+export function errorsOfChange(kind: KindDefinition, next: KubeObject, previous: KubeObject, found?: FieldError[]): FieldError[] {
+  const errors = objectErrors(kind, next, previous, found);
   // Custom resources have their own ratcheting rules.
   return kind.definitionKey === undefined ? withoutOld(errors, () => objectErrors(kind, previous, previous)) : errors;
 }
 
 /** The same for the status. Only rules that are newer than a stored status may find fault with it. */
-export function errorsOfStatus(kind: KindDefinition, next: KubeObject, previous: KubeObject, subresource: string): FieldError[] {
+export function errorsOfStatus(
+  kind: KindDefinition,
+  next: KubeObject,
+  previous: KubeObject,
+  subresource: string,
+  found?: FieldError[],
+): FieldError[] {
   const of = (object: KubeObject) => kind.validateStatusUpdate?.(object, previous, subresource) ?? [];
-  return withoutOld(of(next), () => of(previous).filter((error) => error.externalOnly));
+  return withoutOld(found ?? of(next), () => of(previous).filter((error) => error.externalOnly));
 }
 
 /** Forbidden changes. A stored object may lack a default that is newer than it, and getting that is no change. */

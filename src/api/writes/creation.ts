@@ -1,11 +1,13 @@
 /** Plans the write that creates an object, for every verb that can. */
 
+import { runInSlices } from '../../lib/async/pausing.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
 import { admitIntoNamespace } from '../admission/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
+import { slicerOf } from '../admission/slicer.ts';
 import { firstWarnings } from '../objects/first-warnings.ts';
 import { respell } from '../objects/go-spelling.ts';
 import { groupResource } from '../objects/kind-table.ts';
@@ -63,8 +65,9 @@ export async function planCreation(
   if (target.user === systemUser && isUnclaimedDefinition(kind, next)) establish(next as CustomResourceDefinition, wallMs);
   admitRoleWrite(context.access, { user: target.user, kind, next, previous: undefined });
   const claims = isServiceKind(kind) ? context.claims.claim(next, undefined) : undefined;
+  const found = kind.validatePausing && (await runInSlices(kind.validatePausing(next), slicerOf(context)));
   const errors = uniqueErrors(
-    withEarlier(claims?.errors, objectErrors(kind, next)),
+    withEarlier(claims?.errors, objectErrors(kind, next, undefined, found)),
     kind.validateCreate?.(next) ?? [],
     target.resolved.version.validate?.(next, undefined) ?? [],
   );

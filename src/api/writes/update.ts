@@ -1,5 +1,6 @@
 /** PUT to an object or its status. */
 
+import { runInSlices } from '../../lib/async/pausing.ts';
 import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../machinery/resources/kind.ts';
@@ -9,6 +10,7 @@ import type { StoreRecord } from '../../store/types.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
 import { isNamespaceKind, namespaceFinalizers } from '../admission/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
+import { slicerOf } from '../admission/slicer.ts';
 import { firstWarnings } from '../objects/first-warnings.ts';
 import { respell } from '../objects/go-spelling.ts';
 import { groupResource } from '../objects/kind-table.ts';
@@ -125,8 +127,9 @@ async function planMain(
   const claims = isServiceKind(kind) ? context.claims.claim(next, current) : undefined;
   countGeneration(next, current, kind);
   await context.turns.afterStep(target.lane);
+  const found = kind.validatePausing && (await runInSlices(kind.validatePausing(next, current), slicerOf(context)));
   const errors = uniqueErrors(
-    withEarlier(claims?.errors, errorsOfChange(kind, next, current)),
+    withEarlier(claims?.errors, errorsOfChange(kind, next, current, found)),
     validateMetadataUpdate(next.metadata, current.metadata),
     errorsOfUpdate(kind, next, current),
     target.resolved.version.validate?.(next, current) ?? [],
@@ -157,10 +160,11 @@ async function planStatus(
     kind.setDefaults?.(object);
   });
   kind.prepareStatus?.(next, current, { nowMs: context.clock.wallMs(), subresource });
+  const found = kind.validatePausing && (await runInSlices(kind.validatePausing(next, current), slicerOf(context)));
   const errors = uniqueErrors(
     validateMetadata(next.metadata, { namespaced: kind.namespaced, nameCheck: () => [], anyFinalizers: true }),
     validateMetadataUpdate(next.metadata, current.metadata),
-    errorsOfStatus(kind, next, current, subresource),
+    errorsOfStatus(kind, next, current, subresource, found),
   );
   refuseInvalid(kind, target.name, options, errors);
   await context.admission.validate(request, context);

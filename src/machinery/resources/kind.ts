@@ -3,6 +3,7 @@
  * code for all kinds.
  */
 
+import type { Pausing } from '../../lib/async/pausing.ts';
 import type { KubeObject, Scale } from '../kinds/types.ts';
 import type { StructShape } from '../patches/apply/shapes.ts';
 import type { FieldError } from '../values/status.ts';
@@ -146,6 +147,8 @@ export interface KindDefinition<T extends KubeObject = KubeObject> {
   validateCreate?(object: T): FieldError[];
   /** Refuses changes that are not allowed. Runs after `validate`. */
   validateUpdate?(next: T, previous: T): FieldError[];
+  /** For kinds whose validation may be long: writes call it in place of `validate` and `validateStatusUpdate`. */
+  validatePausing?(object: T, previous?: T): Pausing<FieldError[]>;
   /** Warnings about a valid object: `path.to.field: message`. Not called for the status. */
   warnings?(next: T, previous: T | undefined): string[];
   /** Changes the object before `validateStatusUpdate`: restores fields that this subresource cannot change. */

@@ -30,6 +30,13 @@ test('a value that takes too long to validate is refused, unless it is unchanged
   assert.equal(kind.validate!({ ...slow(), metadata: { name: 'a', labels: { b: 'c' } } }, slow()), []);
 });
 
+test('the rules for a large object pause, and those for a small one do not', () => {
+  const kind = kindOf({ type: 'array', items: { type: 'integer', 'x-kubernetes-validations': [{ rule: 'self > 0' }] } });
+  const pauses = (count: number) => [...kind.validatePausing!(widget(Array(count).fill(1)))].length;
+  assert.is(pauses(100), 0);
+  assert.ok(pauses(50_000) > 5);
+});
+
 test('a long name is not repeated in many errors', () => {
   const kind = kindOf({ type: 'object', additionalProperties: { type: 'array', items: { type: 'string' } } });
   assert.is(kind.validate!(widget({ ['a'.repeat(1 << 20)]: Array(100).fill(1) })).length, 1);

@@ -16,6 +16,7 @@ import { networkAttachmentDefinition } from '../../../../src/api/network-attachm
 import { objectErrors } from '../../../../src/api/objects/refused-object.ts';
 import { snapshotDefinitions } from '../../../../src/api/snapshot-definitions.ts';
 import { traefikDefinitions } from '../../../../src/api/traefik/definitions.ts';
+import { runAtOnce } from '../../../../src/lib/async/pausing.ts';
 import { type CustomResourceDefinition, compareVersions } from '../../../../src/machinery/custom/definition.ts';
 import type { JsonSchema } from '../../../../src/machinery/custom/json-schema.ts';
 import type { KubeObject } from '../../../../src/machinery/kinds/types.ts';
@@ -27,6 +28,10 @@ import { kindsOf } from './kinds-of.ts';
 const test = suite('schemas of user-defined kinds');
 const lines = (errors: FieldError[]) => errors.map((error) => `${error.field}: ${fieldErrorBody(error)}`);
 const of = (spec: JsonSchema): JsonSchema => ({ type: 'object', properties: { spec } });
+function rulesOf(schema: JsonSchema) {
+  const check = compileRules(schema);
+  return check && ((object: KubeObject, previous?: KubeObject) => runAtOnce(check(object, previous)));
+}
 const text: JsonSchema = { type: 'string' };
 const number: JsonSchema = { type: 'integer' };
 
@@ -459,7 +464,7 @@ test('rules that were accepted once stay so as long as their schema does', () =>
 
 test('a member of an atomic map is compared with what it was', () => {
   const major = { ...number, 'x-kubernetes-validations': [{ rule: 'self >= oldSelf', message: 'only up' }] };
-  const check = compileRules(of({ type: 'object', 'x-kubernetes-map-type': 'atomic', properties: { major } }));
+  const check = rulesOf(of({ type: 'object', 'x-kubernetes-map-type': 'atomic', properties: { major } }));
   const object = (value: number) => ({
     apiVersion: 'example.com/v1',
     kind: 'Note',
@@ -470,7 +475,7 @@ test('a member of an atomic map is compared with what it was', () => {
 });
 
 test('rules see the old object, report path and reason, and do not repeat errors that were tolerated', () => {
-  const check = compileRules(
+  const check = rulesOf(
     of({
       type: 'object',
       properties: {
@@ -501,7 +506,7 @@ test('rules see the old object, report path and reason, and do not repeat errors
 test('a rule that forbids changes also compares what the schema preserves without types', () => {
   const free: JsonSchema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
   const rules = [{ rule: 'self == oldSelf', message: 'fixed' }];
-  const check = compileRules(of({ ...free, 'x-kubernetes-validations': rules }))!;
+  const check = rulesOf(of({ ...free, 'x-kubernetes-validations': rules }))!;
   const object = (spec: object) => ({ metadata: { name: 'a' }, spec }) as unknown as KubeObject;
   const [before, fixed] = [object({ a: { b: [1] } }), ['spec: Invalid value: "object": fixed']];
   assert.equal(lines(check(object({ a: { b: [1] } }), before)), []);
@@ -512,7 +517,7 @@ test('a rule that forbids changes also compares what the schema preserves withou
 test('to a rule a nullable field that is null is missing', () => {
   const size: JsonSchema = { type: 'string', nullable: true };
   const rules = [{ rule: '!has(self.size) || self.size.size() > 2', message: 'short' }];
-  const check = compileRules(of({ type: 'object', properties: { size }, 'x-kubernetes-validations': rules }))!;
+  const check = rulesOf(of({ type: 'object', properties: { size }, 'x-kubernetes-validations': rules }))!;
   const object = (spec: object) => ({ metadata: { name: 'a' }, spec }) as unknown as KubeObject;
   assert.equal(lines(check(object({ size: null }))), []);
   assert.equal(lines(check(object({ size: '' }))), ['spec: Invalid value: "object": short']);
@@ -523,7 +528,7 @@ test('rules see the metadata that the schema of an embedded resource describes',
   const inner = { kind: text, apiVersion: text, metadata: { type: 'object', properties } };
   const rules = [{ rule: "self.metadata.namespace == 'a'", message: 'elsewhere' }];
   const embedded = { type: 'object', 'x-kubernetes-embedded-resource': true, properties: inner };
-  const check = compileRules(of({ ...embedded, 'x-kubernetes-validations': rules }))!;
+  const check = rulesOf(of({ ...embedded, 'x-kubernetes-validations': rules }))!;
   const object = (namespace: string) => ({ metadata: { name: 'a' }, spec: { metadata: { namespace } } }) as unknown as KubeObject;
   assert.equal(lines(check(object('a'))), []);
   assert.equal(lines(check(object('b'))), ['spec: Invalid value: "object": elsewhere']);
@@ -610,7 +615,7 @@ test('rules see what defaults have filled in', () => {
       { rule: 'self.min <= self.max', messageExpression: "string(self.min) + ' > ' + string(self.max)" },
     ],
   });
-  const check = compileRules(schema)!;
+  const check = rulesOf(schema)!;
   const problems = (fields: object) => {
     const object = fields as KubeObject;
     defaultCustom(object, schema);

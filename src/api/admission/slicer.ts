@@ -1,6 +1,6 @@
-/** Policies may be many and slow, so their evaluation yields to the event loop. */
+/** Policies and rules may be many and slow, so their evaluation yields to the event loop. */
 import { TimeSlicer } from '../../lib/async/time-slicer.ts';
-import type { AdmissionContext } from '../admission/types.ts';
+import type { AdmissionContext } from './types.ts';
 
 const slicers = new WeakMap<AdmissionContext['clock'], TimeSlicer>();
 
