@@ -1,6 +1,6 @@
 /** CEL's functions for regular expressions: matches, find, findAll. */
 
-import { codePointsOf, compiled, patternComplaint } from '../../lib/regex/index.ts';
+import { codePointsOf, compiled, containsMatch, patternComplaint } from '../../lib/regex/index.ts';
 import { PikeVm } from '../../lib/regex/pike-vm.ts';
 import { countSteps } from '../../lib/step-limit.ts';
 import { costExceeded } from '../budget.ts';
@@ -13,9 +13,13 @@ export function programSize(pattern: string): number {
   return patternComplaint(pattern) === undefined ? compiled(pattern).steps.length : 0;
 }
 
-function matcherFor(pattern: string, prefix: string): PikeVm {
+function checkPattern(pattern: string, prefix: string): void {
   const problem = patternComplaint(pattern);
   if (problem !== undefined) throw evaluationError(prefix + problem);
+}
+
+function matcherFor(pattern: string): PikeVm {
+  checkPattern(pattern, 'Illegal regex: ');
   return new PikeVm(compiled(pattern));
 }
 
@@ -28,20 +32,21 @@ const textOf = (points: Int32Array, start: number, end: number) => {
 
 /** Whether the text contains a match. Throws CelError for an invalid pattern. */
 export function matches(text: string, pattern: string): boolean {
-  return matcherFor(pattern, '').search(codePointsOf(text), 0, true) !== undefined;
+  checkPattern(pattern, '');
+  return containsMatch(text, pattern);
 }
 
 /** The first match, or an empty string. */
 export function find(text: string, pattern: string): string {
   const points = codePointsOf(text);
-  const match = matcherFor(pattern, 'Illegal regex: ').search(points, 0, false);
+  const match = matcherFor(pattern).search(points, 0, false);
   return match ? textOf(points, match.start, match.end) : '';
 }
 
 /** Finds at most `most` matches without overlap; all if it is negative. */
 export function findAll(text: string, pattern: string, most: number): string[] {
   const points = codePointsOf(text);
-  const matcher = matcherFor(pattern, 'Illegal regex: ');
+  const matcher = matcherFor(pattern);
   const found: string[] = [];
   let previousEnd = -1;
   for (let from = 0; from <= points.length && (most < 0 || found.length < most); ) {

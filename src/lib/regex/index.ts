@@ -2,12 +2,15 @@
 
 import { ByteCache } from '../collections/byte-cache.ts';
 import { countSteps } from '../step-limit.ts';
+import { hasMatch } from './lazy-dfa.ts';
 import { PikeVm, type Program, programOf } from './pike-vm.ts';
 import { PatternError, parsePattern } from './syntax.ts';
 
 const cacheBytesMax = 4 << 20;
 /** An estimate of the heap that a step, or a character of a class, takes. */
 const stepBytes = 100;
+/** A shorter text does not repay the DFA's states. */
+const longTextMin = 4_096;
 const programs = new ByteCache<string, Program>(cacheBytesMax);
 
 /** Throws PatternError for an invalid pattern. */
@@ -44,5 +47,6 @@ export function codePointsOf(text: string): Int32Array {
 
 /** Whether the text contains a match. Throws PatternError for an invalid pattern. */
 export function containsMatch(text: string, pattern: string): boolean {
-  return new PikeVm(compiled(pattern)).search(codePointsOf(text), 0, true) !== undefined;
+  const [program, points] = [compiled(pattern), codePointsOf(text)];
+  return points.length >= longTextMin ? hasMatch(program, points) : new PikeVm(program).search(points, 0, true) !== undefined;
 }

@@ -153,7 +153,7 @@ export interface Match {
 
 const isWord = (point: number | undefined) => point !== undefined && word(point);
 
-function holds(assertion: Assertion, points: Int32Array, at: number): boolean {
+export function holds(assertion: Assertion, points: Int32Array, at: number): boolean {
   switch (assertion) {
     case 'textStart':
       return at === 0;
