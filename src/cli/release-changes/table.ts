@@ -9,6 +9,7 @@ import { unavailableApiServices } from './api-services.ts';
 import { convertedWorkloads, mistypedComposeKeys, oldComposeProjects, unnamedComposeProjects } from './compose.ts';
 import { lackingHostKeys } from './git-host-keys.ts';
 import { writingToHostPaths } from './host-paths.ts';
+import { oversizedObjects } from './object-sizes.ts';
 import { lackingInBackups } from './partial-backups.ts';
 import type { Finder } from './survey.ts';
 import { withUncheckedTags } from './unchecked-tags.ts';
@@ -54,6 +55,12 @@ export const releaseChanges: readonly ReleaseChange[] = [
     change: 'with imagePullPolicy Always, the pods of a new revision or Job wait while their registry is unreachable',
     fix: 'make the registry reachable, set imagePullPolicy: IfNotPresent, or import the image on the nodes',
     affected: withUncheckedTags,
+  },
+  {
+    name: 'object-sizes',
+    change: 'an object with too many values, list items or containers can be changed, but not created again',
+    fix: 'split these objects',
+    affected: oversizedObjects,
   },
   {
     name: 'compose-convert',
