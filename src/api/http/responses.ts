@@ -17,6 +17,7 @@ import { columnDefinitions, type IncludeObject, partialObject, rowCells, shownAs
 import type { Exchange } from '../requests/exchange.ts';
 import type { Outcome } from '../requests/types.ts';
 import { ByteBuilder } from './byte-builder.ts';
+import { isIndentable, oneLine } from './indentation.ts';
 import { acceptsOnlyProtobuf, type Form, type Reader } from './negotiation.ts';
 import { networkJson } from './network-json.ts';
 import { networkPart } from './network-part.ts';
@@ -186,8 +187,8 @@ function* indentedChunks(options: ListSending, member: string, entries: Entry[])
   let isFirst = true;
   for (const entry of consumed(entries)) {
     addEntry(bytes, options, entry);
-    const list = { [member]: [parsed(bytes.take())] };
-    const text = isFirst ? encode({ ...head, ...list }, form) : encode(list, form).then((all) => all.subarray(opening.length));
+    const list = listOfOne(isFirst ? head : {}, member, parsed(bytes.take()), form);
+    const text = isFirst ? list : list.then((all) => all.subarray(opening.length));
     isFirst = false;
 
     const isLast = entries.length === 0;
@@ -195,6 +196,14 @@ function* indentedChunks(options: ListSending, member: string, entries: Entry[])
       ? text
       : text.then((all) => Buffer.concat([all.subarray(0, all.length - closing.length), Buffer.from(separator)]));
   }
+}
+
+async function listOfOne(head: object, member: string, item: unknown, form: Form): Promise<Buffer> {
+  if (isIndentable(item)) return indented({ ...head, [member]: [item] }, form);
+
+  const frame = await indented({ ...head, [member]: [0] }, form);
+  const at = frame.lastIndexOf('0');
+  return Buffer.concat([frame.subarray(0, at), Buffer.from(oneLine(item)), frame.subarray(at + 1)]);
 }
 
 function addEntry(bytes: ByteBuilder, { form: { view, reader }, resolved, nowMs }: ListSending, entry: Entry): void {
@@ -253,8 +262,12 @@ function addPartial(bytes: ByteBuilder, entry: Entry): void {
 
 export async function encode(value: unknown, form: Pick<Form, 'encoding' | 'pretty'>): Promise<Buffer> {
   if (form.encoding === 'protobuf') return encodeProtobuf(value as KubeObject);
-  if (form.encoding === 'yaml') return Buffer.from(await yamlAside(JSON.stringify(value)));
-  return encodeJson(value, form);
+  if (form.encoding === 'json' && !form.pretty) return encodeJson(value);
+  return isIndentable(value) ? indented(value, form) : Buffer.from(`${oneLine(value)}\n`);
+}
+
+async function indented(value: unknown, { encoding }: Pick<Form, 'encoding'>): Promise<Buffer> {
+  return encoding === 'yaml' ? Buffer.from(await yamlAside(JSON.stringify(value))) : encodeJson(value, { pretty: true });
 }
 
 export const encodeJson = (value: unknown, { pretty = false } = {}): Buffer =>
