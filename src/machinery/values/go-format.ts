@@ -3,11 +3,28 @@ import type { LabelSelector } from '../kinds/types.ts';
 
 /** Decoded JSON: `map[a:1 b:[x y]]`, keys sorted. */
 export function goShape(value: unknown): string {
-  if (value === null || value === undefined) return '<nil>';
-  if (Array.isArray(value)) return `[${value.map(goShape).join(' ')}]`;
-  if (typeof value !== 'object') return String(value);
-  const members = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
-  return `map[${members.map(([key, member]) => `${key}:${goShape(member)}`).join(' ')}]`;
+  // Joining at each level would copy the text once for each level.
+  const parts: string[] = [];
+  addShape(value, parts);
+  return parts.join('');
+}
+
+function addShape(value: unknown, parts: string[]): void {
+  if (typeof value !== 'object' || value === null) {
+    parts.push(String(value ?? '<nil>'));
+    return;
+  }
+
+  const isList = Array.isArray(value);
+  const members = isList ? value.entries() : Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  parts.push(isList ? '[' : 'map[');
+  let separator = '';
+  for (const [key, member] of members) {
+    parts.push(isList ? separator : `${separator}${key}:`);
+    addShape(member, parts);
+    separator = ' ';
+  }
+  parts.push(']');
 }
 
 /** A label selector as events show it; `nil` when there is none. */
