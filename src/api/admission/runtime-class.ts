@@ -7,7 +7,7 @@ import type { RuntimeClass } from '../../machinery/kinds/kind-types.ts';
 import type { PodSpec, Toleration } from '../../machinery/kinds/types.ts';
 import { canonicalizeQuantities } from '../../machinery/pods/pod-defaults.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
-import { sameJson } from '../../machinery/values/same-json.ts';
+import { jsonKey, sameJson } from '../../machinery/values/same-json.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { storedObject } from '../objects/lookups.ts';
 import { isNewPod, refusal } from './lookups.ts';
@@ -70,5 +70,6 @@ function mergedSelector(request: AdmissionRequest, spec: PodSpec, added: Record<
 }
 
 function mergedTolerations(own: Toleration[] = [], added: Toleration[]): Toleration[] {
-  return [...own, ...copyJson(added.filter((toleration) => !own.some((known) => sameJson(known, toleration))))];
+  const known = new Set(own.map(jsonKey));
+  return [...own, ...copyJson(added.filter((toleration) => !known.has(jsonKey(toleration))))];
 }

@@ -32,3 +32,6 @@ export function sortedJson(value: unknown): unknown {
   const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
   return Object.fromEntries(fields.map(([name, field]) => [name, sortedJson(field)]));
 }
+
+/** A text that is equal for values that are `sameJson`, to find them in a Set. */
+export const jsonKey = (value: unknown): string => JSON.stringify(sortedJson(value), (_, member) => member ?? undefined);
