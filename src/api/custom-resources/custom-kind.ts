@@ -5,6 +5,7 @@
 
 import { type Pausing, runAtOnce } from '../../lib/async/pausing.ts';
 import { isObject, type JsonObject } from '../../lib/collections/json.ts';
+import { countSteps } from '../../lib/step-limit.ts';
 import {
   type CustomResourceDefinition,
   compareVersions,
@@ -232,7 +233,12 @@ function columnOf({ name, type, format, description, priority, jsonPath }: Print
     priority: (priority ?? 0) as 0 | 1,
     cell(object, nowMs) {
       const [value] = find?.(object) ?? [];
-      return value === undefined ? null : cellOf(type, value, nowMs);
+      if (value === undefined) return null;
+      const cell = cellOf(type, value, nowMs);
+      // Many columns may each show the same large value.
+      const text = typeof value === 'string' ? value : cell;
+      if (typeof text === 'string') countSteps(2 * text.length);
+      return cell;
     },
   };
 }

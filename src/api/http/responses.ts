@@ -78,7 +78,7 @@ interface ListSending {
 
 /** Consumes the entries: a record that is replaced meanwhile holds its value in memory. */
 export async function sendList(exchange: Exchange, options: ListSending): Promise<void> {
-  const { form } = options;
+  const { form, turns, lane } = options;
   const chunks = form.encoding === 'protobuf' ? await protobufChunks(options) : textChunks(options);
   const first: Buffer[] = [];
   let length = 0;
@@ -87,6 +87,7 @@ export async function sendList(exchange: Exchange, options: ListSending): Promis
     first.push(chunk);
     length += chunk.length;
     if (length > wholeBytesMax) return exchange.stream(200, form.contentType, withYields(first, chunks, options));
+    if (turns.over()) await turns.next(lane);
   }
   return exchange.send(200, form.contentType, first.length === 1 ? (first[0] as Buffer) : Buffer.concat(first, length));
 }
@@ -169,7 +170,8 @@ function* compactChunks(options: ListSending, member: string, entries: Entry[]):
     if (comma) bytes.ascii(',');
     comma = true;
     addEntry(bytes, options, entry);
-    if (bytes.length >= chunkBytes) yield bytes.take();
+    // A short row may take long, because of a CRD's printer columns.
+    if (bytes.length >= chunkBytes || (member === 'rows' && options.turns.over())) yield bytes.take();
   }
   bytes.text(']}\n');
   yield bytes.take();

@@ -1,10 +1,14 @@
 /** Tables for `kubectl get`: the server computes the cells, so all clients show the same. */
 
+import { withStepLimit } from '../../lib/step-limit.ts';
 import type { KubeObject, Scale } from '../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../machinery/resources/kind.ts';
 import { ageColumn, integerColumn, nameColumn } from '../objects/columns.ts';
 import type { ResolvedKind } from '../objects/kind-table.ts';
 import { fromStorage } from '../objects/stored-objects.ts';
+
+/** Bounds the printer columns of a CRD for one object. Further cells are empty. */
+const rowStepsMax = 10_000_000;
 
 export type IncludeObject = 'None' | 'Metadata' | 'Object';
 
@@ -41,7 +45,16 @@ export function tableRow(resolved: ResolvedKind, object: KubeObject, include: In
 }
 
 export function rowCells(resolved: ResolvedKind, object: KubeObject, nowMs: number): unknown[] {
-  return resolved.kind.columns.map((column) => column.cell(object, nowMs));
+  const { columns } = resolved.kind;
+  const cells: unknown[] = [];
+  return withStepLimit(
+    rowStepsMax,
+    () => {
+      for (const column of columns) cells.push(column.cell(object, nowMs));
+      return cells;
+    },
+    () => columns.map((_, index) => cells[index] ?? null),
+  );
 }
 
 /** Only the metadata. */
