@@ -3,7 +3,7 @@
  * for these requests. Pure: trial allocations are undone before it returns.
  */
 
-import { withStepLimit } from '../../lib/step-limit.ts';
+import { stepsLeft, withStepLimit } from '../../lib/step-limit.ts';
 import { type DevicePool, factOf, isUsableOn, type OfferedDevice } from '../../machinery/devices/pools.ts';
 import type { DeviceUsage, DeviceUse } from '../../machinery/devices/usage.ts';
 import type { DeviceShortage } from '../../machinery/diagnosis/decisions.ts';
@@ -48,13 +48,14 @@ interface Option {
   constraints: readonly DeviceConstraint[];
 }
 
-/** The devices for all claims, or the request that cannot be satisfied. The classes must exist. */
+/** The devices for all claims, or the request that cannot be satisfied. The classes must exist. Adds the selectors' steps to `spent`. */
 export function allocate(
   claims: readonly ResourceClaim[],
   node: Pick<Node, 'metadata'>,
   offer: Offer,
+  spent = { steps: 0 },
 ): Choice[] | DeviceShortage {
-  return new Search(claims, node, offer).run();
+  return new Search(claims, node, offer, spent).run();
 }
 
 class Search {
@@ -68,7 +69,7 @@ class Search {
   #trials = 0;
   #error: { option: Option; message: string } | undefined;
 
-  constructor(claims: readonly ResourceClaim[], node: Pick<Node, 'metadata'>, offer: Offer) {
+  constructor(claims: readonly ResourceClaim[], node: Pick<Node, 'metadata'>, offer: Offer, spent: { steps: number }) {
     this.#offer = offer;
     const pools = offer.pools.filter(({ isComplete }) => isComplete);
     this.#devices = pools.flatMap(({ devices }) => devices.filter((device) => isUsableOn(device, node)));
@@ -79,11 +80,15 @@ class Search {
     );
     const options = this.#requests.flat();
     const message = `the selectors take more than ${selectorStepsMax} steps for the devices of a node; use fewer or simpler ones`;
-    withStepLimit(
+    spent.steps += withStepLimit(
       selectorStepsMax,
-      () => this.#findCandidates(options),
+      () => {
+        this.#findCandidates(options);
+        return selectorStepsMax - stepsLeft();
+      },
       () => {
         this.#error ??= { option: options[0] as Option, message };
+        return selectorStepsMax;
       },
     );
   }

@@ -14,6 +14,16 @@ export const elsewhere: Failure = {
   unresolvable: true,
 };
 
+/** An attempt does not yield between nodes. After this many steps of selectors, it chooses among the nodes that it has checked. */
+const attemptStepsMax = 200_000_000;
+const unchecked: Failure = {
+  filter: name,
+  reasons: [
+    `not checked: the device selectors took more than ${attemptStepsMax} steps on other nodes; use fewer or simpler ones`,
+  ],
+  unresolvable: true,
+};
+
 export interface DeviceFailure extends Failure {
   devices: DeviceShortage;
 }
@@ -36,18 +46,20 @@ export const dynamicResources: Filter = {
       return selector ? [selector.nodeSelectorTerms] : [];
     });
     const gone = new Set<string>();
+    const spent = { steps: 0 };
     return {
       test({ node }) {
         if (!terms.every((each) => matchesRequired(each, node))) return elsewhere;
         const extended = mayNeedMore ? servedByClasses(pod, devices, (resource) => isPlugged(node, resource)) : undefined;
         const all = extended ? [...waiting, extendedClaim(pod, extended.requests)] : waiting;
         if (all.length === 0) return undefined;
+        if (spent.steps > attemptStepsMax) return unchecked;
         const offer = {
           pools: devices.pools(),
           usage: devices.usage(gone),
           deviceClass: (of: string) => devices.deviceClass(of),
         };
-        const found = allocate(all, node, offer);
+        const found = allocate(all, node, offer, spent);
         return Array.isArray(found) ? undefined : failureOf(found);
       },
       // The claims of a pod that is evicted are free once it has ended.
