@@ -178,11 +178,12 @@ async function nodeFailures(sources: Sources): Promise<Answer & FailuresAnswer> 
 
 async function accessPaths(namespace: string | undefined, sources: Sources): Promise<Answer & AccessPathsAnswer> {
   const found = await entryPoints(namespace, sources);
-  const why = found.entrances.flatMap(({ kind, name, ways, problems }) => [
+  const why = found.entrances.flatMap(({ kind, name, ways, moreWays, problems }) => [
     ...ways.map(
       ({ address, service, port, ready }) =>
         `${address} routes through Service ${service}:${port} to ${counted(ready, 'ready pod')}`,
     ),
+    ...(moreWays ? [`${kind} ${name}: ${counted(moreWays, 'more path')} not shown`] : []),
     ...problems.map((problem) => `${kind} ${name}: ${problem}`),
   ]);
   if (namespace && found.entrances.length === 0) why.push(`only the namespace ${namespace} was searched`);

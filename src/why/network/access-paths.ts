@@ -40,12 +40,16 @@ export interface EntryPoint {
   namespace: string;
   name: string;
   ways: AccessPath[];
+  /** The number of paths that are left out. */
+  moreWays?: number;
   problems: string[];
   /** Problems that affect only the paths to one Service, by Service. */
   problemsOf?: OfServices;
 }
 
 const entryPointsMax = 200;
+/** For an entry point whose paths are a product, such as addresses times Services. */
+const waysMax = 1_000;
 const usualPorts: Record<string, number> = { http: 80, https: 443 };
 
 /** `namespace` restricts the result. */
@@ -95,6 +99,7 @@ export async function entryPoints(
 class ServiceBackends {
   readonly #services: ReadonlyMap<string, Service>;
   readonly #slices: ReadonlyMap<string, readonly EndpointSlice[]>;
+  readonly #ready = new Map<ServicePort, number>();
 
   constructor(services: readonly Service[], slices: readonly EndpointSlice[]) {
     this.#services = new Map(services.map((service) => [`${service.metadata.namespace}/${service.metadata.name}`, service]));
@@ -131,16 +136,32 @@ class ServiceBackends {
 
   way(address: string, namespace: string, service: string, wanted: string | number | undefined): AccessPath {
     const found = this.port(namespace, service, wanted);
-    const slices = (this.#slices.get(`${namespace}/${service}`) ?? []).filter(
-      (slice) => found && hasServicePort(slice, found.port),
-    );
+    const ready = found ? this.#readyOn(`${namespace}/${service}`, found.port) : 0;
+    return { address, namespace, service, port: String(wanted ?? ''), ready };
+  }
+
+  #readyOn(serviceKey: string, port: ServicePort): number {
+    const known = this.#ready.get(port);
+    if (known !== undefined) return known;
+
+    const slices = (this.#slices.get(serviceKey) ?? []).filter((slice) => hasServicePort(slice, port));
     const ready = new Set(
       slices.flatMap(({ endpoints }) =>
         (endpoints ?? []).flatMap(({ addresses, conditions }) => (conditions?.ready === false ? [] : (addresses[0] ?? []))),
       ),
     );
-    return { address, namespace, service, port: String(wanted ?? ''), ready: ready.size };
+    this.#ready.set(port, ready.size);
+    return ready.size;
   }
+}
+
+type Paths = Pick<EntryPoint, 'ways' | 'moreWays'>;
+
+/** Adds `count` paths. Those beyond the limit are only counted. */
+function addPaths(paths: Paths, count: number, pathAt: (index: number) => AccessPath): void {
+  const listed = Math.min(count, waysMax - paths.ways.length);
+  for (let index = 0; index < listed; index++) paths.ways.push(pathAt(index));
+  if (listed < count) paths.moreWays = (paths.moreWays ?? 0) + count - listed;
 }
 
 const named = ({ metadata }: KubeObject, { group, resource, kind }: r.Resource) => ({
@@ -177,12 +198,13 @@ async function ofIngressRoute(
 ): Promise<EntryPoint> {
   const { namespace = '' } = route.metadata;
 
-  const ways: AccessPath[] = [];
+  const paths: Paths = { ways: [] };
   const dead = new Map<string, string>();
   const addresses = addressesOf(route);
   for (const [index, rule] of (route.spec?.routes ?? []).entries()) {
     for (const { name, port } of rule.services ?? []) {
-      ways.push(...addresses[index]!.map((address) => behind.way(address, namespace, name, port)));
+      const own = addresses[index]!;
+      addPaths(paths, own.length, (at) => behind.way(own[at]!, namespace, name, port));
       const why = await behind.failure(namespace, name, port, sources);
       if (why) dead.set(name, why);
     }
@@ -190,7 +212,7 @@ async function ofIngressRoute(
 
   const problems = [...(await ingressRouteMistakes(route, sources)), ...dead.values()];
   const problemsOf = groupedByService([...dead].map(([service, why]) => ({ service, why })));
-  return { ...named(route, resource), ways, problems, problemsOf };
+  return { ...named(route, resource), ...paths, problems, problemsOf };
 }
 
 async function ofRoute(
@@ -213,7 +235,7 @@ async function ofRoute(
   const origins = [
     ...new Set(parents.flatMap(({ listeners }) => listeners.flatMap((listener) => originsOf(listener, hostnames)))),
   ];
-  const accessPaths: AccessPath[] = [];
+  const accessPaths: Paths = { ways: [] };
   const dead = new Map<string, string>();
   const problems = new Set([...routeRefusals(route), ...parents.flatMap(listenerProblems), ...parents.flatMap(addressRefusals)]);
   if (parents.length === 0) problems.add('none of its parentRefs is an existing Gateway that you have permission to read');
@@ -221,13 +243,14 @@ async function ofRoute(
     const paths = [...new Set(matches.length > 0 ? matches.map(({ path }) => path?.value ?? '') : [''])];
     for (const { name, port, kind = 'Service', namespace: home = namespace } of backendRefs) {
       if (kind !== 'Service') continue;
-      for (const origin of origins) for (const path of paths) accessPaths.push(behind.way(origin + path, home, name, port));
+      const addressAt = (at: number) => `${origins[Math.floor(at / paths.length)]}${paths[at % paths.length]}`;
+      addPaths(accessPaths, origins.length * paths.length, (at) => behind.way(addressAt(at), home, name, port));
       const why = await behind.failure(home, name, port, sources);
       if (why) dead.set(name, why);
     }
   }
   const problemsOf = groupedByService([...dead].map(([service, why]) => ({ service, why })));
-  return { ...named(route, resource), ways: accessPaths, problems: [...problems, ...dead.values()], problemsOf };
+  return { ...named(route, resource), ...accessPaths, problems: [...problems, ...dead.values()], problemsOf };
 }
 
 function originsOf({ protocol, hostname, port }: Listener, hostnames: readonly string[] | undefined): string[] {
@@ -273,13 +296,14 @@ async function ofService(service: Service, behind: ServiceBackends, sources: Sou
   const { metadata, spec, status } = service;
   const { namespace = '', name } = metadata;
   const balanced = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, hostname }) => ip ?? hostname ?? []);
-  const accessPaths = (spec?.ports ?? []).flatMap(({ port, nodePort, protocol = 'TCP' }) => {
-    const scheme = protocol.toLowerCase();
-    const addresses = balanced.map((address) => `${scheme}://${address.includes(':') ? `[${address}]` : address}:${port}`);
-    if (addresses.length === 0 && nodePort) addresses.push(`${scheme}://*:${nodePort}`);
-    return addresses.map((address) => behind.way(address, namespace, name, port));
-  });
+  const hosts = balanced.map((address) => (address.includes(':') ? `[${address}]` : address));
+  const accessPaths: Paths = { ways: [] };
+  for (const { port, nodePort, protocol = 'TCP' } of spec?.ports ?? []) {
+    const wayAt = (address: string) => behind.way(`${protocol.toLowerCase()}://${address}`, namespace, name, port);
+    if (hosts.length > 0) addPaths(accessPaths, hosts.length, (at) => wayAt(`${hosts[at]}:${port}`));
+    else if (nodePort) addPaths(accessPaths, 1, () => wayAt(`*:${nodePort}`));
+  }
   const missing = await missingBackends(service, sources);
   const problems = missing && !missing.isIdle ? [`${missing.state}: ${missing.why[0]}`] : [];
-  return { ...named(service, r.services), ways: accessPaths, problems };
+  return { ...named(service, r.services), ...accessPaths, problems };
 }
