@@ -31,16 +31,46 @@ export const pluginsOf = ({ metadata }: KubeObject) => namesIn(metadata.annotati
 
 const isGlobal = ({ metadata }: KubeObject) => metadata.labels?.global === 'true';
 
-/** Objects of a class that does not exist here were migrated from elsewhere, and apply to all classes. */
-function countsFor({ metadata }: KubeObject, className: string | undefined, { classes }: KongView): boolean {
-  const own = metadata.annotations?.[classAnnotation] ?? '';
-  return own === className || !classes.includes(own);
+interface OfClass {
+  ofAll: KongPlugin[];
+  consumers: ConsumersSpec['all'];
 }
 
-/** `draft.plugins` lists the Ingress's plugins, then its Service's. Among plugins of one kind the most specific wins. */
-export function applyPlugins(draft: Draft, className: string | undefined, view: KongView): void {
+interface Index {
+  /** By `namespace/name`. */
+  plugins: Map<string, KongPlugin>;
+  clusterPlugins: Map<string, KongPlugin>;
+  classes: Set<string>;
+  byClass: Map<string | undefined, OfClass>;
+}
+
+/** A view never changes, and serves all Ingresses. */
+const indexes = new WeakMap<KongView, Index>();
+
+function indexOf(view: KongView): Index {
+  const index = indexes.get(view) ?? {
+    plugins: new Map(view.plugins.map((one) => [`${one.metadata.namespace}/${one.metadata.name}`, one])),
+    clusterPlugins: new Map(view.clusterPlugins.map((one) => [one.metadata.name, one])),
+    classes: new Set(view.classes),
+    byClass: new Map(),
+  };
+  indexes.set(view, index);
+  return index;
+}
+
+/** Objects of a class that does not exist here were migrated from elsewhere, and apply to all classes. */
+function countsFor({ metadata }: KubeObject, className: string | undefined, view: KongView): boolean {
+  const own = metadata.annotations?.[classAnnotation] ?? '';
+  return own === className || !indexOf(view).classes.has(own);
+}
+
+/** The global plugins and the consumers of a class. */
+function ofClass(className: string | undefined, view: KongView): OfClass {
+  const { byClass } = indexOf(view);
+  const known = byClass.get(className);
+  if (known) return known;
+
   const ofAll = view.clusterPlugins.filter((one) => isGlobal(one) && countsFor(one, className, view));
-  if (draft.plugins.length + ofAll.length === 0) return;
   const consumers = view.consumers
     .filter((one) => countsFor(one, className, view))
     // Per-consumer restrictions are not enforced, so consumers that have any are excluded.
@@ -50,6 +80,14 @@ export function applyPlugins(draft: Draft, className: string | undefined, view: 
       namespace: metadata.namespace ?? '',
       secrets: credentials,
     }));
+  byClass.set(className, { ofAll, consumers });
+  return { ofAll, consumers };
+}
+
+/** `draft.plugins` lists the Ingress's plugins, then its Service's. Among plugins of one kind the most specific wins. */
+export function applyPlugins(draft: Draft, className: string | undefined, view: KongView): void {
+  const { ofAll, consumers } = ofClass(className, view);
+  if (draft.plugins.length + ofAll.length === 0) return;
   draft.consumers = { list: unnamedList, all: consumers };
   const known = new Set<string>();
   for (const level of [...draft.plugins.map((names) => names.flatMap((name) => needed(name, draft, view))), ofAll]) {
@@ -85,9 +123,10 @@ function needed(name: string, draft: Draft, view: KongView): KongPlugin[] {
   return plugin ? [plugin] : [];
 }
 
-const found = (name: string, namespace: string | undefined, { plugins, clusterPlugins }: KongView) =>
-  plugins.find(({ metadata }) => metadata.name === name && metadata.namespace === namespace) ??
-  clusterPlugins.find(({ metadata }) => metadata.name === name);
+function found(name: string, namespace: string | undefined, view: KongView): KongPlugin | undefined {
+  const { plugins, clusterPlugins } = indexOf(view);
+  return plugins.get(`${namespace}/${name}`) ?? clusterPlugins.get(name);
+}
 
 /** Why routes that use this plugin would deny all requests; at most one sentence. */
 export function pluginRefusals(plugin: KongPlugin): string[] {
