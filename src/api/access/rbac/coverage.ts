@@ -13,13 +13,21 @@ const comparedMax = 10_000_000;
 const longName = 64;
 
 /** The parts of `wanted` that no rule of `owned` covers, split as finely as possible. */
-export function missingRules(owned: readonly PolicyRule[], wanted: readonly PolicyRule[]): PolicyRule[] {
+export const missingRules = (owned: readonly PolicyRule[], wanted: readonly PolicyRule[]): PolicyRule[] =>
+  checkCoverage(owned, wanted).missing;
+
+/** If the check stopped early, `limit` says where, and the last missing rule is the first unchecked one. */
+export function checkCoverage(
+  owned: readonly PolicyRule[],
+  wanted: readonly PolicyRule[],
+): { missing: PolicyRule[]; limit?: string } {
   const held = owned.map(heldRule);
   const missing: PolicyRule[] = [];
   let [count, compared, missingLength] = [0, 0, 0];
   for (const rule of wanted) {
     for (const piece of pieces(rule)) {
-      if (++count > piecesMax || compared > comparedMax) return [...missing, piece];
+      if (++count > piecesMax) return { missing: [...missing, piece], limit: `${piecesMax} permissions` };
+      if (compared > comparedMax) return { missing: [...missing, piece], limit: `${comparedMax} comparisons with held rules` };
       const cost = 1 + Math.floor((piece.resources?.[0]?.length ?? 0) / longName);
       const isCovered = held.some((candidate) => {
         compared += piece.nonResourceURLs ? 1 + candidate.pathsLength : cost;
@@ -28,10 +36,10 @@ export function missingRules(owned: readonly PolicyRule[], wanted: readonly Poli
       if (isCovered) continue;
       missing.push(piece);
       missingLength += JSON.stringify(piece).length;
-      if (missingLength > listedLengthMax) return missing;
+      if (missingLength > listedLengthMax) return { missing };
     }
   }
-  return missing;
+  return { missing };
 }
 
 /** Splits a rule into rules with one verb and one resource (with at most one name) or one path. */

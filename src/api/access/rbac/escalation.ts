@@ -8,7 +8,7 @@ import { forbidden, notFound } from '../../../machinery/values/status.ts';
 import { groupResource } from '../../objects/kind-table.ts';
 import { type Authorizer, mastersGroup } from '../../requests/authorization.ts';
 import type { User } from '../../requests/user.ts';
-import { describeRules, missingRules, quoteList } from './coverage.ts';
+import { checkCoverage, describeRules, missingRules, quoteList } from './coverage.ts';
 import type { RoleIndex } from './role-index.ts';
 
 const everything: PolicyRule[] = [
@@ -70,11 +70,14 @@ function demandRules(
   { metadata }: KubeObject,
   wanted: readonly PolicyRule[],
 ): void {
-  const missing = missingRules(roles.rules(user, metadata.namespace), wanted);
+  const { missing, limit } = checkCoverage(roles.rules(user, metadata.namespace), wanted);
   if (missing.length === 0) return;
   const who = `user ${JSON.stringify(user.name)} (groups=${quoteList(user.groups)})`;
   const why = `${who} is attempting to grant RBAC permissions not currently held:\n${describeRules(missing).join('\n')}`;
-  throw forbidden(groupResource(kind), metadata.name, why);
+  const stopped = limit
+    ? `\nthe check stopped after ${limit}, and the rest counts as not held; split the role, or ask for the verb "escalate" or "bind" on it`
+    : '';
+  throw forbidden(groupResource(kind), metadata.name, why + stopped);
 }
 
 function withoutMetadata(object: KubeObject): object {
