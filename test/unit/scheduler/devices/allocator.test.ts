@@ -5,9 +5,11 @@ import { seededRandom } from '../../../../src/lib/random.ts';
 import type { Device, DeviceClaim, ResourceClaim, ResourceSlice } from '../../../../src/machinery/kinds/device-types.ts';
 import { allocationOf } from '../../../../src/scheduler/devices/allocation.ts';
 import { allocate } from '../../../../src/scheduler/devices/allocator.ts';
+import { dynamicResources } from '../../../../src/scheduler/filters/dynamic-resources.ts';
+import type { Check } from '../../../../src/scheduler/types.ts';
 import { test } from '../../../support/uvu.ts';
 import { nodeOf } from '../decide.ts';
-import { asking, claimOf, classOf, devicesOf, driver, exactly, gpus, holding, sliceOf } from './offers.ts';
+import { asking, claimOf, classOf, devicesOf, driver, exactly, gpus, holding, podWith, sliceOf } from './offers.ts';
 
 const node = nodeOf('a');
 const classes = [
@@ -215,6 +217,16 @@ test('the selectors for one node have a common limit', () => {
   const selectors = [{ cel: { expression: 'lists.range(20000).all(i, i >= 0)' } }];
   assert.match(outcome([sliceOf(gpus(2))], [claimOf('claim', asking({ selectors }))]), /^gpu=gpu-0$/);
   assert.match(outcome([sliceOf(gpus(100))], [claimOf('claim', asking({ selectors }))]), /^gpu: 0 of 0, /);
+});
+
+test('the selectors of one attempt have a common limit', () => {
+  // Known results still count, by the length of their expression.
+  const selectors = Array(32).fill({ cel: { expression: `true${' '.repeat(6_000)}` } });
+  const claims = [claimOf('claim', asking({ selectors }))];
+  const devices = devicesOf({ slices: [sliceOf(gpus(128))], classes, claims });
+  const check = dynamicResources.prepare({ pod: podWith('claim') } as never, { devices } as never) as Check;
+  const fits = Array.from({ length: 500 }, () => check.test({ node } as never) === undefined);
+  assert.equal([fits[0], fits[100], fits.at(-1)], [true, true, false]);
 });
 
 test.run();

@@ -129,4 +129,14 @@ test('ready pods whose EndpointSlice is refused are not called unready', async (
   assert.match(text, 'over its quota');
 });
 
+test('paths beyond the limit are only counted', async () => {
+  const ports = Array.from({ length: 50 }, (_, index) => ({ name: `p${index}`, port: index + 1 }));
+  const status = { loadBalancer: { ingress: ports.map(({ port }) => ({ ip: `192.0.2.${port}` })) } };
+  const { entrances } = await accessPathsAmong([
+    r.services,
+    { metadata: home('web'), spec: { type: 'LoadBalancer', ports }, status },
+  ]);
+  assert.equal([entrances[0]?.ways.length, entrances[0]?.moreWays], [1_000, 1_500]);
+});
+
 test.run();

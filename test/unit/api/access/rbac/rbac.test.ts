@@ -1,7 +1,7 @@
 /** Table tests of RBAC rules, rule coverage and indexed decisions. */
 
 import * as assert from 'uvu/assert';
-import { describeRules, missingRules } from '../../../../../src/api/access/rbac/coverage.ts';
+import { checkCoverage, describeRules, missingRules } from '../../../../../src/api/access/rbac/coverage.ts';
 import { autoUpdateAnnotation } from '../../../../../src/api/access/rbac/default-roles.ts';
 import { reconcileDefaultRoles } from '../../../../../src/api/access/rbac/reconcile.ts';
 import { ruleAllowsPath, ruleAllowsResource } from '../../../../../src/api/access/rbac/rules.ts';
@@ -115,6 +115,13 @@ for (const [owned, wanted, missing] of coverage) {
     assert.equal(describeRules(missingRules(owned, wanted)), missing);
   });
 }
+
+test('a check that stops early tells its limit', () => {
+  const many = Array.from({ length: 5_000 }, (_, index) => `r${index}`);
+  const held = many.map((name) => rule(['get'], [name]));
+  assert.ok(checkCoverage(held, held).limit);
+  assert.is(checkCoverage([], held.slice(0, 1)).limit, undefined);
+});
 
 test('rules that multiply beyond all bounds are taken as missing, soon', () => {
   const many = Array.from({ length: 1_000 }, (_, index) => `r${index}`);
