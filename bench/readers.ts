@@ -1,6 +1,6 @@
 /** `npm run bench -- readers [FILE…]`: the CPU time of each reader of users' text, for the costliest inputs that its limits admit. */
-import { costMs } from '../test/unit/growth/costs.ts';
-import { readerFiles, readersIn } from '../test/unit/growth/reader.ts';
+import { costMs } from '../test/unit/input-growth/costs.ts';
+import { readerFiles, readersIn } from '../test/unit/input-growth/reader.ts';
 
 const files = process.argv.slice(2);
 

@@ -278,7 +278,7 @@ for (const file of ['src', 'test', 'bench', 'scripts']
 }
 
 /** Directories of test/unit that test several modules of src, scripts, or the tools of long tests. */
-const otherTests = ['test/unit/long', 'test/unit/scripts', 'test/unit/release', 'test/unit/docs', 'test/unit/growth'];
+const otherTests = ['test/unit/long', 'test/unit/scripts', 'test/unit/release', 'test/unit/docs', 'test/unit/input-growth'];
 
 for (const file of filesBelow('test/unit').filter((path) => path.endsWith('.test.ts'))) {
   const tested = dirname(file).replace('test/unit', 'src');

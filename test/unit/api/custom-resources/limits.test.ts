@@ -1,4 +1,4 @@
-/** What happens at the limits of CRDs and their objects. How costs grow below them is in test/unit/growth. */
+/** What happens at the limits of CRDs and their objects. How costs grow below them is in test/unit/input-growth. */
 import * as assert from 'uvu/assert';
 import { validateDefinition } from '../../../../src/api/custom-resources/definition-validation.ts';
 import type { CustomResourceDefinition } from '../../../../src/machinery/custom/definition.ts';

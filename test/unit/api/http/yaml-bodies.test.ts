@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert';
 import { readYaml } from '../../../../src/machinery/bodies/yaml-text.ts';
 import { suite } from '../../../support/uvu.ts';
-import { repeated } from '../../growth/reader.ts';
+import { repeated } from '../../input-growth/reader.ts';
 import { at, patch, yaml } from '../bad-input/case.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
 
