@@ -27,6 +27,22 @@ export interface Reader<Input = unknown> {
   samples?: Input[];
 }
 
+const growthIn =
+  (dimension: Growth<unknown>['dimension']) =>
+  <Input>(name: string, size: number, input: Growth<Input>['input'], more = {}): Growth<Input> => ({
+    dimension,
+    name,
+    size,
+    input,
+    ...more,
+  });
+
+export const length = growthIn('length');
+export const depth = growthIn('depth');
+export const references = growthIn('references');
+export const nested = growthIn('nested references');
+export const refused = { mayBeRefused: true } as const;
+
 export const readerFiles = globSync(`${import.meta.dirname}/readers/*.ts`)
   .map((path) => basename(path, '.ts'))
   .sort();

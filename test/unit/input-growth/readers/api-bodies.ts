@@ -7,19 +7,8 @@ import { decodeProtobuf, magic } from '../../../../src/api/protobuf/decoding.ts'
 import { encodeProtobuf } from '../../../../src/api/protobuf/encoding.ts';
 import { bytesField } from '../../../../src/machinery/bodies/protobuf-wire.ts';
 import { StatusError } from '../../../../src/machinery/values/status.ts';
-import { type Growth, type Reader, repeated } from '../reader.ts';
+import { depth, length, nested, type Reader, references, refused, repeated } from '../reader.ts';
 
-const growth =
-  (dimension: Growth<unknown>['dimension']) =>
-  <Input>(name: string, size: number, input: (n: number) => Input, more = {}): Growth<Input> => ({
-    dimension,
-    name,
-    size,
-    input,
-    ...more,
-  });
-const [length, depth, references] = [growth('length'), growth('depth'), growth('references')];
-const refused = { mayBeRefused: true } as const;
 const isRefusal = (error: unknown) => error instanceof StatusError;
 const listOf = <T>(count: number, item: (index: number) => T) => Array.from({ length: count }, (_, index) => item(index));
 
@@ -91,7 +80,7 @@ const jsonPatch: Reader<Patching> = {
       (n): Patching => [{ a: {} }, listOf(n, () => ({ op: 'copy', from: '/a', path: '/a/a' }))],
       refused,
     ),
-    growth('nested references')(
+    nested(
       'copies that double',
       100,
       (n): Patching => [{ a: [] }, listOf(n, () => ({ op: 'copy', from: '/a', path: '/a/-' }))],

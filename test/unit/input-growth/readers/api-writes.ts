@@ -3,7 +3,7 @@ import { describeRules, missingRules } from '../../../../src/api/access/rbac/cov
 import type { PolicyRule } from '../../../../src/machinery/kinds/types.ts';
 import { StatusError } from '../../../../src/machinery/values/status.ts';
 import { testRegistry } from '../../api/widgets.ts';
-import type { Growth, Reader } from '../reader.ts';
+import { length, type Reader, refused } from '../reader.ts';
 
 const { client } = await testRegistry();
 const resourceOf = (kind: string) => ({
@@ -14,16 +14,8 @@ const resourceOf = (kind: string) => ({
   namespaced: kind !== 'Node',
 });
 const options = { namespace: 'default', dryRun: true };
-const refused = { mayBeRefused: true } as const;
 const isRefusal = (error: unknown) => error instanceof StatusError && error.code < 500;
 
-const length = <Input>(name: string, size: number, input: (n: number) => Input, more = {}): Growth<Input> => ({
-  dimension: 'length',
-  name,
-  size,
-  input,
-  ...more,
-});
 const listOf = <T>(count: number, item: (name: string, index: number) => T) =>
   Array.from({ length: count }, (_, index) => item(`a${index}`, index));
 const keys = (count: number, value = '') => Object.fromEntries(listOf(count, (name) => [name, value]));

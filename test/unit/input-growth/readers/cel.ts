@@ -3,24 +3,7 @@ import { validateDeviceClaim } from '../../../../src/api/kinds/devices/request-v
 import { CelBudget, CelEnvironment, CelError, celCosts, celTypes } from '../../../../src/cel/index.ts';
 import { containsMatch } from '../../../../src/lib/regex/index.ts';
 import { PatternError } from '../../../../src/lib/regex/syntax.ts';
-import { type Growth, type Reader, repeated } from '../reader.ts';
-
-const growth =
-  (dimension: Growth<string>['dimension']) =>
-  (name: string, size: number, input: (size: number) => string, more: Partial<Growth<string>> = {}): Growth<string> => ({
-    dimension,
-    name,
-    size,
-    input,
-    ...more,
-  });
-const [length, depth, references, nested] = [
-  growth('length'),
-  growth('depth'),
-  growth('references'),
-  growth('nested references'),
-];
-const refused = { mayBeRefused: true } as const;
+import { depth, length, nested, type Reader, references, refused, repeated } from '../reader.ts';
 
 /** Runs `test` n times, with a list and a text whose sizes also grow with n. */
 const loop = (n: number, test: string) =>

@@ -2,12 +2,11 @@
 import { baseImagesOf } from '../../../../src/cli/compose/dockerfile.ts';
 import { ComposeError } from '../../../../src/compose/errors.ts';
 import { converted } from '../../compose/project-of.ts';
-import { type Growth, type Reader, repeated } from '../reader.ts';
+import { type Growth, type Reader, refused, repeated } from '../reader.ts';
 
 type Files = Record<string, string>;
 
 const isRefusal = (error: unknown) => error instanceof ComposeError;
-const refused = { mayBeRefused: true } as const;
 const read = (files: Files) => converted(files['compose.yaml']!, { files, isLenient: true, deployed: [] });
 
 const web = (fields = '') => `services: {web: {image: a, ${fields}}}`;

@@ -6,24 +6,8 @@ import type { JsonSchema } from '../../../../src/machinery/custom/json-schema.ts
 import type { KubeObject } from '../../../../src/machinery/kinds/types.ts';
 import { type FieldError, invalid, StatusError } from '../../../../src/machinery/values/status.ts';
 import { definitionOf, kindsOf } from '../../api/custom-resources/kinds-of.ts';
-import type { Growth, Reader } from '../reader.ts';
+import { depth, length, nested, type Reader, references, refused } from '../reader.ts';
 
-const growth =
-  (dimension: Growth<unknown>['dimension']) =>
-  <Input>(name: string, size: number, input: (size: number) => Input, more = {}): Growth<Input> => ({
-    dimension,
-    name,
-    size,
-    input,
-    ...more,
-  });
-const [length, depth, references, nested] = [
-  growth('length'),
-  growth('depth'),
-  growth('references'),
-  growth('nested references'),
-];
-const refused = { mayBeRefused: true } as const;
 const isRefusal = (error: unknown) => error instanceof StatusError;
 
 const times = <T>(count: number, make: (index: number) => T): T[] => Array.from({ length: count }, (_, index) => make(index));

@@ -8,14 +8,13 @@ import { ManifestError } from '../../../../src/machinery/errors.ts';
 import { packRelease } from '../../../../src/machinery/helm/helm-releases.ts';
 import { outlinesIn, releaseOutliner } from '../../../../src/machinery/helm/release-outlines.ts';
 import { inlinePacer } from '../../../support/inline-pacer.ts';
-import { type Growth, type Reader, repeated } from '../reader.ts';
+import { type Growth, type Reader, refused, repeated } from '../reader.ts';
 
 type Tree = [path: string, text: string][];
 
 const identity = await generateIdentity();
 const tools: Tools = { pacer: inlinePacer, kustomize: async () => Buffer.alloc(0), ageKeys: async () => [identity] };
 const isRefusal = (error: unknown) => error instanceof ManifestError;
-const refused = { mayBeRefused: true } as const;
 const growth = <Input>(
   dimension: Growth<Input>['dimension'],
   name: string,

@@ -15,18 +15,10 @@ import { canonicalQuantity } from '../../../../src/machinery/values/quantity.ts'
 import { StatusError } from '../../../../src/machinery/values/status.ts';
 import { countIndexes, IndexSet } from '../../../../src/machinery/workloads/job-indexes.ts';
 import { errorsIn, lastSymptom } from '../../../../src/why/diagnosis/symptoms.ts';
-import { type Growth, type Reader, repeated } from '../reader.ts';
+import { type Growth, length, type Reader, refused, repeated } from '../reader.ts';
 
 const isRefusal = (error: unknown) => [StatusError, ImageError, AgentError].some((type) => error instanceof type);
-const refused = { mayBeRefused: true } as const;
 
-const length = (name: string, size: number, input: Growth<string>['input'], more = {}): Growth<string> => ({
-  dimension: 'length',
-  name,
-  size,
-  input,
-  ...more,
-});
 const reader = (
   name: string,
   read: (text: string) => unknown,

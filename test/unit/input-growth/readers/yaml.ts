@@ -1,15 +1,7 @@
 /** YAML, as requests, manifests and Compose files are read. */
 import { readYaml, type YamlLocation, YamlProblem } from '../../../../src/machinery/bodies/yaml-text.ts';
-import { type Growth, type Reader, repeated } from '../reader.ts';
+import { type Growth, length, type Reader, refused, repeated } from '../reader.ts';
 
-const length = (name: string, size: number, input: Growth<string>['input'], more = {}): Growth<string> => ({
-  dimension: 'length',
-  name,
-  size,
-  input,
-  ...more,
-});
-const refused = { mayBeRefused: true } as const;
 /** Kubernetes allows this indentation, and the library does not, so the text is read a second time. */
 const loose = 'loose: [\nx]\n';
 
