@@ -18,6 +18,7 @@ const unowned: Record<string, string> = {
 /** Why these do not accumulate with age. */
 const exempt: Record<string, string> = {
   'src/backup/volumes/random-access.ts': 'lives for one restore',
+  'src/cluster/gitops/survey.ts': 'mirrors the live sources',
   'src/machinery/client/event-correlation.ts': 'limits one entry of a BoundedMap',
   'src/network/ingress/referenced-objects.ts': 'mirrors the live Ingresses',
   'src/scheduler/placed-pods.ts': 'is emptied when the placed pods change',

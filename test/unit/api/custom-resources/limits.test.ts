@@ -24,8 +24,10 @@ test('an object to which defaults add too much is refused, and a stored one is r
 });
 
 test('a value that takes too long to validate is refused, unless it is unchanged', () => {
-  const kind = kindOf({ type: 'string', pattern: '(a?){1000}b' });
-  const slow = () => widget(`${'a'.repeat(100_000)}b`);
+  const kind = kindOf({ type: 'string', pattern: '1[01]{1000}b' });
+  // No run of digits repeats, so the matcher cannot reuse a state.
+  const digits = Array.from({ length: 10_000 }, (_, index) => index.toString(2)).join('');
+  const slow = () => widget(`${digits}${'1'.repeat(1_001)}b`);
   assert.equal(places(kind.validate!(slow())), ['TooLong <nil>']);
   assert.equal(kind.validate!({ ...slow(), metadata: { name: 'a', labels: { b: 'c' } } }, slow()), []);
 });

@@ -26,7 +26,8 @@ test('other requests are served while a body with 18,000 aliases is read', async
 
   let served = 0;
   while (!isDone) if ((await it.request('/version')).code === 200) served++;
-  assert.is((await created).code, 201);
+  // Its list is longer than a ConfigMap may have, which shows only once it is read.
+  assert.is((await created).code, 413);
   assert.ok(served > 10, `${served} requests`);
 });
 
