@@ -9,8 +9,9 @@ import type { Pod } from '../../machinery/kinds/types.ts';
 import type { Verb } from '../../machinery/resources/kind.ts';
 import { badRequest, notFound } from '../../machinery/values/status.ts';
 import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
+import { LargeWrites, slowWriteBytes } from '../flow-control/large-writes.ts';
 import { groupResource, type ResolvedKind, verbsOf } from '../objects/kind-table.ts';
-import { toStorage } from '../objects/stored-objects.ts';
+import { keyOf, toStorage } from '../objects/stored-objects.ts';
 import { forward } from '../proxy/forward.ts';
 import { proxiedPath, proxyTarget } from '../proxy/targets.ts';
 import { BundledWatches } from '../reads/bundled-watch.ts';
@@ -44,6 +45,15 @@ const patchTypes: Record<string, PatchType> = {
   'application/apply-patch+yaml': 'apply',
 };
 
+function patchTypeOf(exchange: Exchange, { kind }: ResolvedKind): PatchType {
+  const contentType = mediaType(exchange.header('content-type'));
+  // Custom resources do not support strategic merge patches, since only apply knows how their lists merge.
+  const offered = Object.entries(patchTypes).filter(([, one]) => one !== 'strategic' || kind.definitionKey === undefined);
+  const type = offered.find(([name]) => name === contentType)?.[1];
+  if (!type) throw unsupportedMediaType(offered.map(([name]) => name));
+  return type;
+}
+
 const optionsKinds: Record<string, string | undefined> = { create: 'CreateOptions', patch: 'PatchOptions' };
 
 export interface ResourceRequest {
@@ -74,6 +84,7 @@ export class ResourceHandler {
   /** Time slicing for watch events and long lists. */
   readonly #slicer: TimeSlicer;
   readonly #unread: UnreadWatches;
+  readonly #largeWrites: LargeWrites;
 
   constructor(options: { registry: Registry; agents: AgentConnector; upstreams: Upstreams; logger: Logger }) {
     this.#upstreams = options.upstreams;
@@ -81,6 +92,7 @@ export class ResourceHandler {
     this.#bundles = new BundledWatches(options.registry.context);
     this.#slicer = new TimeSlicer(options.registry.context.clock);
     this.#unread = new UnreadWatches(options.registry.context.clock);
+    this.#largeWrites = new LargeWrites(options.registry.context.clock);
     this.#agents = options.agents;
     this.#logger = options.logger;
   }
@@ -126,8 +138,9 @@ export class ResourceHandler {
         if (target.resolved.kind.namespaced && target.namespace === undefined) throw methodNotAllowed();
         formOf(request);
         const options = writeOptions(exchange, 'CreateOptions');
-        const body = await this.#body(request, target.resolved.kind.kind, options);
-        return this.#sendOutcome(request, target, options, this.#registry.create(target, body, options));
+        return this.#write(request, target, options, async (body, to) =>
+          this.#registry.create(to, await decodeObject(body, exchange, to.resolved.kind.kind, options), options),
+        );
       }
       case 'deletecollection': {
         if (target.resolved.kind.namespaced && target.namespace === undefined) throw methodNotAllowed();
@@ -161,16 +174,18 @@ export class ResourceHandler {
     }
     const options = writeOptions(exchange, optionsKinds[verb] ?? 'UpdateOptions');
     if (verb === 'patch') {
-      const patch = await this.#patch(exchange, target, options);
-      return this.#sendOutcome(request, target, options, this.#registry.patch(target, patch, options));
+      const type = patchTypeOf(exchange, resolved);
+      return this.#write(request, target, options, async (body, to) =>
+        this.#registry.patch(to, { type, body: await decodePatch(body, exchange, type, options) }, options),
+      );
     }
     const { body: own } = (subresource && subresourceOf(resolved.kind, subresource)) || {};
-    const body = await this.#body(request, own?.gvk.kind ?? resolved.kind.kind, options);
-    if (verb === 'update') {
-      return this.#sendOutcome(request, target, options, this.#registry.update(target, body, options));
-    }
-    if (verb !== 'create' || !subresource) throw methodNotAllowed();
-    return this.#sendOutcome(request, target, options, this.#registry.createSubresource(target, body, options));
+    return this.#write(request, target, options, async (bytes, to) => {
+      const body = await decodeObject(bytes, exchange, own?.gvk.kind ?? resolved.kind.kind, options);
+      if (verb === 'update') return this.#registry.update(to, body, options);
+      if (verb !== 'create' || !subresource) throw methodNotAllowed();
+      return this.#registry.createSubresource(to, body, options);
+    });
   }
 
   /** POST to `bindings`: the older way to bind, with the pod's name in the body. */
@@ -179,7 +194,9 @@ export class ResourceHandler {
     const pods = this.#registry.context.table.find('', route.version, 'pods');
     if (!pods || route.group !== '' || route.resource !== 'bindings' || verb !== 'create') throw unknownResource();
     formOf(request);
-    const body = await this.#body(request, 'Binding');
+    const bytes = await readBody(exchange);
+    await this.#registry.context.turns.next(request.lane);
+    const body = await decodeObject(bytes, exchange, 'Binding');
     const name = isObject(body) && isObject(body.metadata) ? body.metadata.name : undefined;
     if (typeof name !== 'string' || !name || !route.namespace) throw badRequest('a Binding needs metadata.name and a namespace');
     const target: NamedTarget = {
@@ -292,30 +309,25 @@ export class ResourceHandler {
     }
   }
 
-  async #body({ exchange, lane }: ResourceRequest, kind: string, options?: WriteOptions): Promise<unknown> {
-    const bytes = await readBody(exchange);
-    // Dozens of requests may have arrived at the same moment.
-    await this.#registry.context.turns.next(lane);
-    return decodeObject(bytes, exchange, kind, options);
-  }
-
-  async #patch(
-    exchange: Exchange,
-    { resolved, lane }: Target,
+  /** Reads the body, and waits for the write's turn. `write` gets the target with the lane for its size. */
+  async #write<T extends Target & { name?: string }>(
+    request: ResourceRequest,
+    target: T,
     options: WriteOptions,
-  ): Promise<{ type: PatchType; body: unknown }> {
-    const contentType = mediaType(exchange.header('content-type'));
-    // Custom resources do not support strategic merge patches, since only apply knows how their lists merge.
-    const offered = Object.entries(patchTypes).filter(
-      ([, one]) => one !== 'strategic' || resolved.kind.definitionKey === undefined,
-    );
-    const type = offered.find(([name]) => name === contentType)?.[1];
-    if (!type) {
-      throw unsupportedMediaType(offered.map(([name]) => name));
-    }
-    const bytes = await readBody(exchange);
-    await this.#registry.context.turns.next(lane);
-    return { type, body: await decodePatch(bytes, exchange, type, options) };
+    write: (body: Buffer, target: T) => Promise<Outcome>,
+  ): Promise<void> {
+    const { store, turns } = this.#registry.context;
+    const { resolved, namespace, name, user } = target;
+    const body = await readBody(request.exchange);
+    const stored = name === undefined ? undefined : store.get(keyOf(resolved.kind, namespace, name));
+    const bytes = body.length + (stored?.value.length ?? 0);
+    const sized = bytes < slowWriteBytes ? target : { ...target, lane: `${target.lane}/slow` };
+
+    return this.#largeWrites.run(user.name, bytes, request.signal, async () => {
+      // Dozens of requests may have arrived at the same moment.
+      await turns.next(sized.lane);
+      await this.#sendOutcome(request, sized, options, write(body, sized));
+    });
   }
 
   async #sendOutcome(
@@ -332,7 +344,7 @@ export class ResourceHandler {
       if (options.warnings.length > 0) request.exchange.addHeader('warning', warningHeaders(options.warnings));
     }
     // Dozens of writes may have completed at the same moment.
-    await this.#registry.context.turns.next(request.lane);
+    await this.#registry.context.turns.next(target.lane ?? request.lane);
     await this.#sendObject(request, target, outcome.code, outcome);
   }
 
