@@ -5,7 +5,7 @@
 
 import { isObject } from '../../lib/collections/json.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { isDeep, jsonDepthMax } from '../../machinery/bodies/depth.ts';
+import { isDeep, jsonDepthMax, tooDeepText } from '../../machinery/bodies/depth.ts';
 import { readJson } from '../../machinery/bodies/exact-json.ts';
 import { countValuesInText, duplicateKeys, jsonProblem } from '../../machinery/bodies/json-text.ts';
 import { bodyValuesMax, overLimit } from '../../machinery/bodies/value-count.ts';
@@ -43,7 +43,7 @@ export async function decodeObject(body: Buffer, request: Request, kind: string,
       const { parsed, complaint } = parseJson(text);
       if (complaint !== undefined) throw unrecognized(`couldn't get version/kind; json parse error: ${complaint}`);
       value = parsed;
-      if (nestedDeeply(text, value)) throw unrecognized(`couldn't get version/kind; json parse error: ${tooDeep}`);
+      if (nestedDeeply(text, value)) throw unrecognized(`couldn't get version/kind; json parse error: ${tooDeepText}`);
       if (wanted(options)) complain(options, duplicateKeys(text, value).map(duplicateField));
       break;
     }
@@ -82,7 +82,7 @@ export async function decodePatch(body: Buffer, request: Request, type: PatchTyp
     const goType = list ? '[]handlers.jsonPatchOp' : 'map[string]interface {}';
     throw badRequest(`${prefix}json: cannot unmarshal ${typeName(parsed)} into Go value of type ${goType}`);
   }
-  if (nestedDeeply(text, parsed)) throw badRequest(`${prefix}${tooDeep}`);
+  if (nestedDeeply(text, parsed)) throw badRequest(`${prefix}${tooDeepText}`);
   if (!wanted(options)) return parsed;
   const duplicates = duplicateKeys(text, parsed).map((path) => `${list ? 'json patch ' : ''}${duplicateField(path)}`);
   if (duplicates.length > 0 && options.fieldValidation === 'Strict') {
@@ -124,7 +124,7 @@ function parseJson(text: string): { parsed?: unknown; complaint?: string } {
   if (text.length > bodyValuesMax && countValuesInText(text) > bodyValuesMax) {
     // A text of opening brackets gets Kubernetes' error.
     const complaint = jsonProblem(text.slice(0, bodyValuesMax));
-    if (complaint === tooDeep) return { complaint };
+    if (complaint === tooDeepText) return { complaint };
     throw overLimit('the request body', bodyValuesMax, 'values');
   }
   try {
@@ -134,8 +134,6 @@ function parseJson(text: string): { parsed?: unknown; complaint?: string } {
     return { complaint: jsonProblem(text) ?? error.message };
   }
 }
-
-const tooDeep = 'exceeded max depth';
 
 /** Everything that handles the value later recurses, so the depth is limited. A short text cannot be deep. */
 function nestedDeeply(text: string, value: unknown): boolean {

@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { setOwnProperty } from '../../lib/collections/own-property.ts';
-import { checkDepth, jsonDepthMax } from '../../machinery/bodies/depth.ts';
+import { checkDepth, jsonDepthMax, tooDeepText } from '../../machinery/bodies/depth.ts';
 import { bodyValuesMax, countValues, overLimit } from '../../machinery/bodies/value-count.ts';
 import { decoderWords } from '../../machinery/schemas/type-errors.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
@@ -123,7 +123,7 @@ class Document {
       .split('/', segmentsMax + 2)
       .slice(1)
       .map(unescaped);
-    if (segments.length > segmentsMax) throw badRequest('exceeded max depth');
+    if (segments.length > segmentsMax) throw badRequest(tooDeepText);
     const last = segments.pop();
     let container = this.root as Container;
     for (const segment of segments) {

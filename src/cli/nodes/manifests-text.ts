@@ -1,12 +1,12 @@
 /** The GitOps section of `kontiki status`. */
 
 import { counted, listed } from '../../machinery/values/words.ts';
-import type { ManifestStatus } from '../../rpc/messages/gitops.ts';
+import { type ManifestStatus, tooLargeText } from '../../rpc/messages/gitops.ts';
 
 const pauses = {
   skip: 'is skipped because of its .skip file',
   unreadable: 'cannot be read; its objects are kept',
-  large: 'is too large (over 3 MiB compressed); the previous version stays applied',
+  large: `${tooLargeText}. The previous version stays applied`,
   open: 'is ignored because it is world-writable: chmod o-w the file and its directories',
   missing:
     'is missing, but so is its directory, or that was replaced: its objects are kept. To prune them, put an empty file there',

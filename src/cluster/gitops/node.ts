@@ -10,7 +10,7 @@ import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { pacerOf } from '../../machinery/manifests/pacer.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
-import type { Pause } from '../../rpc/messages/gitops.ts';
+import { contentBytesMax, fileBytesMax, type Pause } from '../../rpc/messages/gitops.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { Reconciler } from '../part.ts';
 import { appliedSources, fileId } from './applied-sources.ts';
@@ -40,9 +40,6 @@ import {
 const scanIntervalMs = 2_000;
 /** Most nodes have no manifests, and each scan wakes another process. */
 const emptyScanIntervalMs = 10_000;
-const fileBytesMax = 16 << 20;
-/** The limit of one transaction. */
-const contentBytesMax = 3 << 20;
 const operationsMax = 128;
 const problemsMax = 10;
 

@@ -44,8 +44,11 @@ export function manifestStatus(store: StoreReader): ManifestStatus[] {
   };
   const present = controlPlane(store);
   const files = fileSources(savedFiles(store), present);
-  const ofFiles = files.map(({ name, on, differing, pause }): ManifestStatus => {
-    return { name, kind: 'file', on, differing: differing.length > 0 ? differing : undefined, pause, ...about(fileId(name)) };
+  const ofFiles = files.map(({ name, file, on, differing, pause }): ManifestStatus => {
+    const status = about(fileId(name));
+    // The inventory changes only when a sync ends.
+    const isDone = status.isDone && (pause !== undefined || applied.get(fileId(name))?.version === file.hash);
+    return { name, kind: 'file', on, differing: differing.length > 0 ? differing : undefined, pause, ...status, isDone };
   });
   const others = [...applied.keys()].filter((id) => !files.some(({ name }) => fileId(name) === id));
   const rest = others.map((id): ManifestStatus => {

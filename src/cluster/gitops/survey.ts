@@ -7,7 +7,7 @@ import { bytesOf, ManifestReader, type ParsedDocuments } from '../../machinery/m
 import type { PruneMode } from '../../machinery/settings/repositories.ts';
 import { holdsState, settingsRecord } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
-import type { Pause } from '../../rpc/messages/gitops.ts';
+import { type Pause, tooLargeText } from '../../rpc/messages/gitops.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { type AppliedSource, appliedSources, fileId, type Inventory, sourceName } from './applied-sources.ts';
 import { type Cluster, inventoryObjectOf, type Summary, type WantedSource } from './applying.ts';
@@ -129,7 +129,7 @@ export class Summaries {
 
 const pauses: Record<Exclude<Pause, 'skip'>, string> = {
   unreadable: 'cannot be read',
-  large: 'is too large',
+  large: tooLargeText,
   open: 'is world-writable',
   missing: 'is missing, and its directory is missing or was replaced',
 };

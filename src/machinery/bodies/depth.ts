@@ -6,10 +6,11 @@ import { badRequest } from '../values/status.ts';
 
 /** Deeper JSON and YAML gets 400. */
 export const jsonDepthMax = 500;
+export const tooDeepText = `exceeded max depth of ${jsonDepthMax}`;
 
 /** Throws StatusError 400 when `value` is nested more than `jsonDepthMax` deep. */
 export function checkDepth(value: unknown): void {
-  if (isDeep(value)) throw badRequest('exceeded max depth');
+  if (isDeep(value)) throw badRequest(tooDeepText);
 }
 
 /** True when `value` is nested deeper than `jsonDepthMax`. Recurses no further than that. */

@@ -2,7 +2,7 @@
  * Finds what JSON.parse does not report: the position of syntax errors, with kube-apiserver's messages, and duplicate keys. Pure.
  * Sources: RFC 8259; messages observed from API servers.
  */
-import { jsonDepthMax } from './depth.ts';
+import { jsonDepthMax, tooDeepText } from './depth.ts';
 import { listedLengthMax } from './listed-problems.ts';
 
 /** The maximum number of duplicate keys reported per body. */
@@ -146,7 +146,7 @@ class Scanner {
     if (character === '{' || character === '[') {
       this.#at++;
       this.#levels.push({ keys: character === '{' ? new Set() : undefined, key: '', index: 0 });
-      if (this.#levels.length > depthMax) throw new Malformed('exceeded max depth');
+      if (this.#levels.length > depthMax) throw new Malformed(tooDeepText);
       this.#space();
       if (this.#text[this.#at] === (character === '{' ? '}' : ']')) {
         this.#at++;

@@ -15,7 +15,7 @@ import {
   type Pair,
   type Scalar,
 } from 'yaml';
-import { jsonDepthMax } from './depth.ts';
+import { jsonDepthMax, tooDeepText } from './depth.ts';
 import { jsonInteger } from './exact-json.ts';
 import { duplicatesMax } from './json-text.ts';
 
@@ -29,7 +29,7 @@ export class YamlProblem extends Error {
   line?: number;
 }
 
-export const tooDeep = (): YamlProblem => new YamlProblem(`yaml: exceeded max depth of ${jsonDepthMax}`);
+export const tooDeep = (): YamlProblem => new YamlProblem(`yaml: ${tooDeepText}`);
 
 /** An unquoted number or word such as `off`. Only the consumer knows whether it is meant as a string. */
 export class Unquoted {
@@ -108,8 +108,8 @@ export class NodePreparation {
 
   #expanded(alias: Alias, depth: number): Node {
     const { node, extent } = this.#anchors.get(alias.source) ?? {};
-    if (!node) throw new YamlProblem(`yaml: unknown anchor '${alias.source}' referenced`);
-    if (!extent) throw new YamlProblem(`yaml: anchor '${alias.source}' value contains itself`);
+    if (!node) throw this.#problem(alias, `unknown anchor '${alias.source}' referenced`);
+    if (!extent) throw this.#problem(alias, `anchor '${alias.source}' value contains itself`);
     if (this.#isInKey && isCollection(node)) throw this.#problem(alias, 'invalid map key');
 
     this.#reach(depth + extent.height);

@@ -5,7 +5,7 @@
 
 import { isObject } from '../../lib/collections/json.ts';
 import { isBase64 } from '../../lib/text/bytes.ts';
-import { jsonDepthMax } from '../bodies/depth.ts';
+import { jsonDepthMax, tooDeepText } from '../bodies/depth.ts';
 import { parseGoDuration } from '../values/duration.ts';
 import { quantityProblem } from '../values/quantity.ts';
 import { timeProblem } from '../values/timestamps.ts';
@@ -179,7 +179,7 @@ class Checker {
   object(value: unknown, of: Schema, location: FieldLocation): void {
     if (value === null || value === undefined) return;
     if (!isObject(value)) this.#mismatch(value, location, of.name.split('.').slice(1).join('.'), 'struct');
-    else if (location.depth > jsonDepthMax) this.#fail('exceeded max depth');
+    else if (location.depth > jsonDepthMax) this.#fail(tooDeepText);
     else this.#fields(value, of, location);
   }
 

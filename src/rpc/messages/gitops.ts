@@ -12,6 +12,12 @@ export type PendingReason =
  */
 export type Pause = 'skip' | 'unreadable' | 'large' | 'open' | 'missing';
 
+/** A larger file of the manifests directory is paused. */
+export const fileBytesMax = 16 << 20;
+/** The same for its compressed size. It is the limit of one transaction. */
+export const contentBytesMax = 3 << 20;
+export const tooLargeText = `is too large (over ${fileBytesMax >> 20} MiB, or ${contentBytesMax >> 20} MiB compressed): split it`;
+
 /** An object that a source has dropped and that still exists. */
 export interface PendingObject {
   /** The id of its source. */

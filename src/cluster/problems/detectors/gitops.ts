@@ -3,7 +3,7 @@
 import { type Problem, problemObject } from '../../../machinery/diagnosis/problems.ts';
 import { helmCharts } from '../../../machinery/helm/helm-charts.ts';
 import { listed } from '../../../machinery/values/words.ts';
-import type { FailedHelmChart, ManifestStatus } from '../../../rpc/messages/gitops.ts';
+import { type FailedHelmChart, type ManifestStatus, type Pause, tooLargeText } from '../../../rpc/messages/gitops.ts';
 import { failedHelmCharts } from '../../gitops/index.ts';
 import type { Detector } from '../detector.ts';
 
@@ -45,9 +45,16 @@ export const failingHelmCharts = (charts: readonly FailedHelmChart[]): Problem[]
     afterMs: manifestsMs,
   }));
 
+const pauses: Record<Pause, string | undefined> = {
+  skip: undefined,
+  unreadable: 'its file is unreadable',
+  large: `its file ${tooLargeText}`,
+  open: 'its file is world-writable',
+  missing: 'its file is missing',
+};
+
 export function notApplied({ name, kind, problems, failure, pause, unread, isHung }: ManifestStatus): Problem[] {
-  const isHidden = pause !== undefined && pause !== 'skip';
-  const why = problems[0] ?? failure ?? unread?.[0] ?? (isHidden ? 'its file is unreadable or missing' : undefined);
+  const why = problems[0] ?? failure ?? unread?.[0] ?? (pause && pauses[pause]);
   if (why === undefined) return [];
   return [
     {

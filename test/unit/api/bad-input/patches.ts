@@ -197,7 +197,7 @@ export const patches: BadInput[] = [
   [
     'a merge patch nested too deeply',
     patch(here, 'merge', `${'{"a":'.repeat(2_000)}1${'}'.repeat(2_000)}`),
-    [400, 'BadRequest', 'error decoding patch: exceeded max depth'],
+    [400, 'BadRequest', 'error decoding patch: exceeded max depth of 500'],
   ],
   [
     'a strategic patch that is a list',

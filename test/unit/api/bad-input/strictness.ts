@@ -138,7 +138,7 @@ export const strictness: BadInput[] = [
     [
       400,
       'BadRequest',
-      "the object provided is unrecognized (must be of type ConfigMap): yaml: unknown anchor 'nothing' referenced (6d657461646174613a202a6e6f7468696e670a)",
+      "the object provided is unrecognized (must be of type ConfigMap): yaml: line 1: unknown anchor 'nothing' referenced (6d657461646174613a202a6e6f7468696e670a)",
     ],
   ],
   [

@@ -168,7 +168,7 @@ export const types: BadInput[] = [
     [
       400,
       'BadRequest',
-      'the object provided is unrecognized (must be of type ConfigMap): couldn\'t get version/kind; json parse error: exceeded max depth ({"metadata":{"name":"deep"},"d ...)',
+      'the object provided is unrecognized (must be of type ConfigMap): couldn\'t get version/kind; json parse error: exceeded max depth of 500 ({"metadata":{"name":"deep"},"d ...)',
     ],
   ],
   [
@@ -177,7 +177,7 @@ export const types: BadInput[] = [
     [
       400,
       'BadRequest',
-      'the object provided is unrecognized (must be of type ConfigMap): couldn\'t get version/kind; json parse error: exceeded max depth ({"metadata":{"name":"deep"},"d ...)',
+      'the object provided is unrecognized (must be of type ConfigMap): couldn\'t get version/kind; json parse error: exceeded max depth of 500 ({"metadata":{"name":"deep"},"d ...)',
     ],
   ],
   [

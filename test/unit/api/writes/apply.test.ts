@@ -169,7 +169,7 @@ test('requests that cannot be an apply are refused', async () => {
   assert.match(await refuse(widget({}, { name: 'b' })), /^400 the name of the object \(b\) does not match/);
   assert.match(await refuse([]), /^400 /);
   const deep = JSON.parse(`${'{"a":'.repeat(600)}1${'}'.repeat(600)}`) as object;
-  assert.is(await refuse(widget(deep)), '400 exceeded max depth');
+  assert.is(await refuse(widget(deep)), '400 exceeded max depth of 500');
   assert.match(
     (await failureOf(client.create(widgets, { metadata: { name: 'a' } }, as('x'.repeat(129))))).message,
     /^CreateOptions.meta.k8s.io "" is invalid: fieldManager: Too long/,

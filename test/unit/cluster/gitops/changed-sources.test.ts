@@ -45,6 +45,23 @@ test('a refused change applies and prunes nothing, and names the line to which i
   });
 });
 
+test('a changed file is not done until the leader has applied it', async () => {
+  await withGitOps(async (world) => {
+    const isDone = () => manifestStatus(world.store)[0]?.isDone;
+    await workFor(world, map('a', '1'));
+    const states = [isDone()];
+
+    await world.restart(async () => {
+      world.nodes.a.write('all.yaml', map('a', '2'));
+      await world.poll();
+      await world.poll();
+      states.push(isDone());
+    });
+    await world.settle();
+    assert.equal([...states, isDone()], [true, false, true]);
+  });
+});
+
 test('a changed CRD is refused if it invalidates an unchanged object', async () => {
   await withGitOps(async (world) => {
     const file = (isServed: boolean) => `${map('a')}apiVersion: apiextensions.k8s.io/v1

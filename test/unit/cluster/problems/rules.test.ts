@@ -79,11 +79,13 @@ test('rejected or unreadable manifests alert; those deliberately set aside do no
     of('off.yaml', { pause: 'skip' }),
     of('bad.yaml', { isDone: false, problems: ['bad.yaml:3: no', 'bad.yaml:4: no'] }),
     of('away.yaml', { pause: 'missing' }),
+    of('big.yaml', { pause: 'large' }),
     of('home', { kind: 'git', failure: 'no answer' }),
   ].flatMap(notApplied);
   assert.equal(causes(found), [
     'failed to apply the manifests of bad.yaml: bad.yaml:3: no',
-    'failed to apply the manifests of away.yaml: its file is unreadable or missing',
+    'failed to apply the manifests of away.yaml: its file is missing',
+    'failed to apply the manifests of big.yaml: its file is too large (over 16 MiB, or 3 MiB compressed): split it',
     'failed to apply the manifests of home: no answer',
   ]);
 });

@@ -146,7 +146,7 @@ test('values that Kubernetes treats as a missing field are dropped, and others s
 test('an endlessly nested object is refused, not traversed', () => {
   let deep: object = {};
   for (let level = 0; level < 2000; level++) deep = { not: deep };
-  assert.equal(checkObject(deep, 'apiextensions.v1.JSONSchemaProps').errors, ['exceeded max depth']);
+  assert.equal(checkObject(deep, 'apiextensions.v1.JSONSchemaProps').errors, ['exceeded max depth of 500']);
 });
 
 test('old versions take numbers of 64 bits where the current ones do', () => {
