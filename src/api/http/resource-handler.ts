@@ -1,7 +1,7 @@
 /** Handles authorized resource requests: parses options and body, calls the registry, and encodes the response. */
 
 import type { Readable } from 'node:stream';
-import { TimeSlicer } from '../../lib/async/time-slicer.ts';
+import { slowLane, TimeSlicer } from '../../lib/async/time-slicer.ts';
 import { isObject } from '../../lib/collections/json.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { DeleteOptions, PatchType } from '../../machinery/client/client.ts';
@@ -321,7 +321,7 @@ export class ResourceHandler {
     const body = await readBody(request.exchange);
     const stored = name === undefined ? undefined : store.get(keyOf(resolved.kind, namespace, name));
     const bytes = body.length + (stored?.value.length ?? 0);
-    const sized = bytes < slowWriteBytes ? target : { ...target, lane: `${target.lane}/slow` };
+    const sized = bytes < slowWriteBytes ? target : { ...target, lane: slowLane(target.lane) };
 
     return this.#largeWrites.run(user.name, bytes, request.signal, async () => {
       // Dozens of requests may have arrived at the same moment.

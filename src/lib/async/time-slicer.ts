@@ -21,6 +21,13 @@ const overdueMs = 10;
 /** A slice also ends after this many clock reads, in case the clock does not advance. */
 const clockReadsMax = 1_000;
 
+/** A shorter round of the event loop had nothing to do. */
+const idleRoundMs = 0.2;
+const slowSuffix = '/slow';
+
+/** For the tasks of a lane whose steps may take long. Others do not wait behind them, and catch up after each step. */
+export const slowLane = (lane = ''): string => `${lane}${slowSuffix}`;
+
 export class TimeSlicer {
   readonly #clock: Clock;
   readonly #sliceMsMax: number;
@@ -32,6 +39,8 @@ export class TimeSlicer {
   readonly #waiting = new Map<string, (() => void)[]>();
   /** An admitted caller has not finished its synchronous work, whose duration is still unknown. */
   #letIn = false;
+  /** Until then, slow lanes run only if the thread is idle. */
+  #catchUpEndMs = 0;
 
   constructor(clock: Clock, { keepsUp = false } = {}) {
     this.#clock = clock;
@@ -71,7 +80,20 @@ export class TimeSlicer {
   /** Called between the steps of a task. Yields only if they were slow, so that a short task runs in one piece. */
   afterStep(lane?: string): Promise<void> | undefined {
     if (!this.over() || this.#clock.monotonicMs() - this.#startedMs! < overdueMs) return undefined;
-    return this.next(lane);
+    return lane?.endsWith(slowSuffix) ? this.#afterCatchUp(lane) : this.next(lane);
+  }
+
+  /** Other work gets as much time as the step took. It needs many rounds, and each would otherwise include such a step. */
+  async #afterCatchUp(lane: string): Promise<void> {
+    let nowMs = this.#clock.monotonicMs();
+    this.#catchUpEndMs = nowMs + (nowMs - this.#startedMs!);
+    let roundMs: number;
+    do {
+      await new Promise((resolve) => setImmediate(resolve));
+      roundMs = this.#clock.monotonicMs() - nowMs;
+      nowMs += roundMs;
+    } while (roundMs > idleRoundMs && nowMs < this.#catchUpEndMs);
+    await this.next(lane);
   }
 
   #takeNext(): (() => void) | undefined {

@@ -1,7 +1,7 @@
 /** Long work yields between time slices. */
 
 import * as assert from 'uvu/assert';
-import { TimeSlicer } from '../../../../src/lib/async/time-slicer.ts';
+import { slowLane, TimeSlicer } from '../../../../src/lib/async/time-slicer.ts';
 import { test } from '../../../support/uvu.ts';
 
 /** Each clock read advances time by `stepMs`. */
@@ -123,6 +123,27 @@ test('slices that keep up grow with the rest of the round, up to a limit', async
   for (const othersMs of [0, 6, 100]) most.push(await mostInRound(othersMs, { keepsUp: true }));
   assert.equal(most, [1, 3, 6]);
   assert.is(await mostInRound(100), 1);
+});
+
+test('after a slow step, other work gets as much time, but an idle thread does not wait', async () => {
+  async function roundsAfterStep(otherWorkMs: number): Promise<number> {
+    let [nowMs, rounds, isWaiting] = [0, 0, true];
+    const slicer = new TimeSlicer({ wallMs: () => 0, monotonicMs: () => nowMs, setTimer: () => ({ cancel: () => undefined }) });
+    const work = () => {
+      rounds++;
+      nowMs += otherWorkMs;
+      if (isWaiting) setImmediate(work);
+    };
+
+    await slicer.next(slowLane());
+    nowMs += 100;
+    setImmediate(work);
+    await slicer.afterStep(slowLane());
+    isWaiting = false;
+    return rounds;
+  }
+
+  assert.equal([await roundsAfterStep(5), await roundsAfterStep(0)], [20, 1]);
 });
 
 test.run();
