@@ -58,6 +58,7 @@ export const slowTests = [
   'test/unit/controllers/volume-replicas/shared-volumes.test.ts',
   'test/unit/daemon/leader/run-controllers.test.ts',
   'test/unit/daemon/linux/crash-watch.test.ts',
+  'test/unit/input-growth/growth.test.ts',
   'test/unit/lib/process/source-lines.test.ts',
   'test/unit/machinery/patches/apply/field-set.test.ts',
   'test/unit/machinery/schemas/type-file.test.ts',
