@@ -23,8 +23,11 @@ test('a hung agent is reported with its stack, killed, and restarted', async () 
     });
     const code = await new Promise((resolve) => child.once('close', resolve));
     assert.is(code, 0, text);
-    // A busy process may just be waiting for the disk, such as for a page of its binary.
-    assert.match(text, /"level":"error".*"code":"AgentUnresponsive","silentMs":30000,"pid":\d+,"state":"(is busy|waits[^"]*)"/);
+    // A busy process may just be waiting for the disk or its garbage collector. Such a round counts in full, and can pass 30 s.
+    assert.match(
+      text,
+      /"level":"error".*"code":"AgentUnresponsive","silentMs":3[01]\d{3},"pid":\d+,"state":"is (busy|sleeping|blocked)/,
+    );
     assert.match(text, /at spinForEver \(.*hanging-agent\.ts:\d+:\d+\)/);
     assert.match(text, /"code":"AgentExited"/);
   } finally {
