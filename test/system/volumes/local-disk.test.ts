@@ -42,7 +42,7 @@ test.before(async () => {
 test.after(async () => {
   const loops = () => execFileSync('losetup', ['--list', '--noheadings', '--output', 'BACK-FILE'], { encoding: 'utf8' });
   await until('no loop device is left', () => !loops().includes(root));
-  await removeTree(root, executor);
+  await removeTree(root, executor, { isPrivate: true });
   await executor.close();
 });
 

@@ -81,7 +81,7 @@ test.before(async () => {
 test.after(async () => {
   stop.abort(new Error('end of test'));
   await Promise.all([...nodes.values()].map(({ ended }) => ended));
-  await removeTree(root, executor);
+  await removeTree(root, executor, { isPrivate: true });
   await executor.close();
 });
 

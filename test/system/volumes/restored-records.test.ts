@@ -117,7 +117,7 @@ test.after(async () => {
   await Promise.all(ended);
   for (const { dataDir } of agents.values())
     await new DetachedProcess({ executor, file: join(dataDir, 'mirror.json') }).end('SIGKILL');
-  await removeTree(root, executor);
+  await removeTree(root, executor, { isPrivate: true });
   await executor.close();
 });
 
