@@ -51,7 +51,8 @@ export function watchMainThread({
       `the main thread has been unresponsive for ${watch.silentMs / 1000} s: exiting; containers keep running`,
     );
     await yieldLeadership();
-    if (isRunnable && !hasAnswered) onSpinning?.();
+    // A spinning thread may just be waiting for its garbage collector. One that waits for a disk has no stack to read.
+    if ((isRunnable || seen) && !hasAnswered) onSpinning?.();
     endProcess();
   };
   const watch = new Watchdog({ clock, ask: () => Promise.all([askMain(), askThreadPool?.()]), activity, onSilent });

@@ -76,13 +76,13 @@ test('a thread blocked in the kernel is terminated too; one under a debugger, or
 
 test("a hung disk is not the fault of the main thread's work", async () => {
   const never = () => new Promise(() => {});
-  async function isBlamed(isRunnable: boolean, silent: 'ask' | 'askThreadPool'): Promise<boolean> {
+  async function isBlamed(isRunnable: boolean, silent: 'ask' | 'askThreadPool', seen?: ThreadStack): Promise<boolean> {
     const clock = new ManualClock();
     const steps: string[] = [];
     watchMainThread({
       ...{ ask: async () => {}, [silent]: never },
       activity: () => ({ isRunnable, ranMs: clock.monotonicMs() }),
-      readStack: async () => undefined,
+      readStack: async () => seen,
       state: () => '',
       yieldLeadership: async () => {},
       onSpinning: () => steps.push('blamed'),
@@ -96,6 +96,7 @@ test("a hung disk is not the fault of the main thread's work", async () => {
   assert.is(await isBlamed(true, 'ask'), true);
   assert.is(await isBlamed(false, 'ask'), false);
   assert.is(await isBlamed(true, 'askThreadPool'), false);
+  assert.is(await isBlamed(false, 'ask', { stack: [], note: undefined, debugged: false }), true, 'it waits for its collector');
 });
 
 test('a peer thread that hangs is ended, which ends the daemon', async () => {
