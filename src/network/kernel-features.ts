@@ -85,7 +85,7 @@ export function sampleRules(family: Family): string[] {
     masqueradePart(cidr, [cidr]),
     hostPortPart([{ protocol: 'tcp', hostPort: 80, podIp: ip, port: 80 }]),
     new ServiceRules().change(frontends, []).part,
-    new PolicyRules().change([{ ip, ingress: [{ pods: { name: 'pods', ips: [ip] } }] }], new Map()).part,
+    new PolicyRules(family).change([{ ip, ingress: [{ pods: { name: 'pods', ips: [ip] } }] }], new Map()).part,
     { lines: dnsRules({ address: serviceIp, udp: 1, tcp: 2, metrics: 3 }) },
   ];
   const elements = parts.flatMap(({ sets = [], maps = [] }) =>

@@ -78,7 +78,7 @@ export class FamilyNetwork {
   /** The Service CIDRs that have a route. */
   #serviceRanges: readonly string[] = [];
   readonly #services = new ServiceRules();
-  readonly #policies = new PolicyRules();
+  readonly #policies: PolicyRules;
   #isolations: readonly PodIsolation[] = [];
   #dnsListener: DnsListener | undefined;
   #clientRules: readonly string[] = [];
@@ -98,6 +98,7 @@ export class FamilyNetwork {
     this.#findsDirect = direct && !pluginRanges;
     this.#pluginRanges = pluginRanges?.filter((range) => familyOf(range) === family);
     this.#table = new NftTable(executor, family);
+    this.#policies = new PolicyRules(family);
   }
 
   get range(): PodRange {

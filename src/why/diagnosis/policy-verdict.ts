@@ -35,11 +35,8 @@ interface Verdict extends Explanation {
 export function judge(from: End, to: End, packet: Packet, view: PolicyView & { nodes?: readonly Node[] }): Verdict {
   const same = from.pod !== undefined && from.ip === to.ip;
   const byNode = !from.pod && from.node !== undefined && to.pod !== undefined;
-  const toOwnNode = from.pod !== undefined && !to.pod && to.node !== undefined && from.node === to.node;
   const always =
-    (same && 'a pod can always reach itself') ||
-    (byNode && 'nodes can always reach pods, for probes and Ingress traffic') ||
-    (toOwnNode && 'a pod can always reach its own node');
+    (same && 'a pod can always reach itself') || (byNode && 'nodes can always reach pods, for probes and Ingress traffic');
   if (always) return { state: 'passes', why: [always], fixes: [] };
   const passedBy: string[] = [];
   for (const [end, peer, direction] of [

@@ -21,6 +21,7 @@ test.before(async () => {
     node.run('ip', 'address', 'add', `${v6(node)}/64`, 'dev', 'eth0', 'nodad');
     node.run('ip', 'link', 'add', 'docker0', 'type', 'bridge');
   }
+  await speakers.add(one!.netnsFile, 'node', 8_081);
 });
 test.after(async () => {
   for (const server of servers) server.kill();
@@ -37,6 +38,7 @@ test('a cluster of one family gets the second: new pods have both, old ones go o
   const old = nodes.pod('old');
   const before = await one!.network.attach('old', old);
   assert.equal(before.ips, [before.ip]);
+  assert.not.match(one!.run('ip', 'address', 'show', 'dev', 'kontiki0'), 'inet6', 'no policy would guard a link-local address');
   await one!.network.setServices([], ['10.43.0.0/16', 'fd43::/112']);
   await Promise.all(members.map((node) => node.network.start(podCidr(node), node.nodeIp)));
   const peers = members.map((node) => ({
@@ -121,6 +123,21 @@ test('services, node ports, host ports and policies hold for IPv6', async () => 
   assert.is(await ask(a!.netnsFile, b!.ips[1]!), 'ECONNREFUSED');
   assert.is(await ask(a!.netnsFile, b!.ips[0]!), `b ${a!.ips[0]}`, 'each family has its own rules');
   assert.match(await ask(one!.netnsFile, b!.ips[1]!), 'b ', 'probes pass');
+  await one!.network.setPolicies([]);
+});
+
+test('egress rules hold towards the own node in both families, and neighbor discovery and probes pass', async () => {
+  const [a] = pods;
+  const linkLocal = /inet6 (fe80:[^/]+)/.exec(one!.run('ip', 'address', 'show', 'dev', 'kontiki0'))![1];
+  const toNode = (host: string) => ask(a!.netnsFile, host, 8_081);
+  assert.is(await toNode(v6(one!)), `node ${a!.ips[1]}`);
+
+  await one!.network.setPolicies(a!.ips.map((ip) => ({ ip, egress: [] })));
+  one!.run('ip', 'neighbour', 'flush', 'dev', 'kontiki0');
+  run('nsenter', `--net=${a!.netnsFile}`, 'ip', 'neighbour', 'flush', 'dev', 'eth0');
+  for (const ip of a!.ips) assert.match(await ask(one!.netnsFile, ip), 'a ');
+  for (const host of [one!.nodeIp, v6(one!), 'fd98:0:0:1::1', `${linkLocal}%eth0`])
+    assert.is(await toNode(host), 'ECONNREFUSED', host);
   await one!.network.setPolicies([]);
 });
 

@@ -139,21 +139,45 @@ test('policies apply to the pod behind a Service; a pod reaches itself, and node
   for (const { nodeIp } of members) assert.is(probe(outside, nodeIp, 30_080), 'hello', nodeIp);
 });
 
-test('a pod without egress reaches only its own node, and `why` reports that', async () => {
-  const { name, pod, ip, host } = podOf('y/a');
+test("egress rules hold towards all nodes, also the pod's own and through a Service, and `why` agrees", async () => {
+  const source = podOf('y/a');
+  const { name, pod, ip, host } = source;
   const servers = members.map(({ netnsFile }) =>
     spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', program], { stdio: ['pipe', 'pipe', 'inherit'] }),
   );
+  const backends = [{ ip: host.nodeIp, port: 80 }];
+  const frontends = [
+    { ip: '10.43.0.1', protocol: 'tcp', port: 443, backends },
+    { protocol: 'tcp', port: 30_443, public: true, backends },
+  ] as const;
+  const targets: [string, number][] = [
+    [host.nodeIp, 80],
+    ['10.43.0.1', 443],
+    [host.nodeIp, 30_443],
+    [host.nodeIp, 81],
+    [host.podCidr.replace('0/24', '1'), 80],
+    [members.find((one) => one !== host)!.nodeIp, 80],
+  ];
+  const egress = [{ to: [{ ipBlock: { cidr: `${host.nodeIp}/32` } }], ports: [{ port: 80 }] }];
+  const spec = { podSelector: {}, policyTypes: ['Egress'], egress };
+  const toNode = { metadata: { name: 'node', namespace: 'y' }, spec } as unknown as NetworkPolicy;
+
   try {
     await Promise.all(servers.map(({ stdout }) => once(stdout, 'data')));
-    await enforce(closed);
-    const view = { policies: closed, namespaces, pods: [...pods.values()] };
-    for (const to of members) {
-      const isOwn = to === host;
-      assert.equal(await ask(podOf('y/a'), [[to.nodeIp, 80]]), [isOwn ? 'open' : 'ECONNREFUSED']);
-      const target = { name: to.name, ip: to.nodeIp, node: to.name };
-      const verdict = judge({ name, pod, ip, node: host.name }, target, { protocol: 'tcp', port: 80 }, view);
-      assert.is(verdict.state, isOwn ? 'passes' : 'refused');
+    await host.network.setServices(frontends, ['10.43.0.0/16']);
+    for (const [policies, openCount] of [
+      [[], targets.length],
+      [closed, 0],
+      [[...closed, toNode], 3],
+    ] as [NetworkPolicy[], number][]) {
+      await enforce(policies);
+      const expected = targets.map((_, index) => (index < openCount ? 'open' : 'ECONNREFUSED'));
+      assert.equal(await ask(source, targets), expected);
+
+      const view = { policies, namespaces, pods: [...pods.values()] };
+      const node = { name: host.name, ip: host.nodeIp, node: host.name };
+      const verdict = judge({ name, pod, ip, node: host.name }, node, { protocol: 'tcp', port: 80 }, view);
+      assert.is(verdict.state, openCount > 0 ? 'passes' : 'refused');
     }
   } finally {
     for (const server of servers) server.kill();

@@ -16,7 +16,7 @@ export function dnsRules(listener: DnsListener | undefined): string[] {
   const chains = {
     dns_in: 'prerouting priority raw',
     dns_out: 'output priority raw',
-    // Runs after the host firewall, which expects the standard ports.
+    // Runs after the host firewall and NetworkPolicies, which expect the standard ports.
     dns_asked: 'input priority 10',
   };
   return [
@@ -37,7 +37,6 @@ function rulesFor({ address, udp, tcp, metrics }: DnsListener): string[] {
     { protocol: 'tcp', asked: metricsPort, own: metrics },
   ];
   return [
-    `add map ${table} policies_out { type ipv4_addr : verdict; }`,
     `add rule ${table} dns_in ${asked} notrack`,
     // For queries from the node itself, both directions pass all hooks.
     `add rule ${table} dns_in ${answered} notrack`,
@@ -47,8 +46,6 @@ function rulesFor({ address, udp, tcp, metrics }: DnsListener): string[] {
     ),
     `add rule ${table} dns_out ${asked} notrack`,
     `add rule ${table} dns_out ${answered} notrack`,
-    // In other distributions DNS runs in pods, so NetworkPolicies apply.
-    `add rule ${table} dns_asked ${asked} ip saddr vmap @policies_out`,
     ...listening.map(
       (each) =>
         `add rule ${table} dns_asked ip daddr ${address} ${each.protocol} dport ${each.asked} ${each.protocol} dport set ${each.own}`,

@@ -1,6 +1,7 @@
 /**
  * The nftables rules for NetworkPolicies. Each forwarded packet is checked against the sending pod's rules, then the receiving
- * pod's. Traffic from nodes is not checked, so probes and Ingress requests always pass. Pods with equal rules share a chain, and
+ * pod's. A packet for the node itself, also for its DNS, is checked against the sender's. Traffic from nodes is not checked, so
+ * probes and Ingress requests always pass, and so do their replies. Pods with equal rules share a chain, and
  * rules that select the same pods share a set, so a new pod is a new element in a few sets. Chains and sets are numbered and
  * reused, because kernels before 6.2 cannot delete one together with its last reference. Pure, except that it remembers the
  * applied rules.
@@ -13,6 +14,7 @@
  * packets of such an address are dropped, and TCP repeats them. Knowing every pod instead would take a watch of all namespaces.
  */
 
+import type { Family } from '../../../lib/net/addresses.ts';
 import { addressText, mergeRanges, numberText } from '../addresses/ranges.ts';
 import { bridgeName } from '../links/bridge.ts';
 import type { Allowance, AllowedPort, PodIsolation } from '../types.ts';
@@ -33,6 +35,8 @@ const fixed = [
   `flush chain ${table} policy_refuse`,
   `flush chain ${table} policy_delay`,
   `flush chain ${table} policies`,
+  // A late or repeated packet of an allowed connection can be invalid. A reset would end that connection.
+  `add rule ${table} policy_refuse ct state invalid drop`,
   // If the kernel filters bridged frames, a reset bypasses address translation, and a service's client would not recognize it.
   `add rule ${table} policy_refuse ct status dnat reject with icmp type port-unreachable`,
   `add rule ${table} policy_refuse meta l4proto tcp reject with tcp reset`,
@@ -46,6 +50,21 @@ const fixed = [
   `add rule ${table} policies iifname != ${bridgeName} ip saddr @other_gateways accept`,
   `add rule ${table} policies ip saddr vmap @policies_out`,
   `add rule ${table} policies ip daddr vmap @policies_in`,
+];
+
+const neighbourRules = [
+  'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept',
+  // Policies do not know a pod's link-local address, from which it could reach the node.
+  `iifname ${bridgeName} ip saddr fe80::/10 meta l4proto != ipv6-icmp goto policy_refuse`,
+];
+
+/** The chain for packets to the node. It runs before the one that rewrites the ports of the DNS. */
+const nodeChain = (family: Family) => [
+  `add chain ${table} policies_node { type filter hook input priority filter; }`,
+  `flush chain ${table} policies_node`,
+  ...['ct state established,related accept', ...(family === 'IPv6' ? neighbourRules : []), 'ip saddr vmap @policies_out'].map(
+    (rule) => `add rule ${table} policies_node ${rule}`,
+  ),
 ];
 
 const delayRule = `iifname != ${bridgeName} ip saddr @pod_ranges jump policy_delay\n`;
@@ -66,6 +85,11 @@ export class PolicyRules {
   #applied: Map<string, string> | undefined;
   readonly #sets = new Names(setPrefix);
   readonly #chains = new Names('policy');
+  readonly #family: Family;
+
+  constructor(family: Family = 'IPv4') {
+    this.#family = family;
+  }
 
   /**
    * Returns the part for the kernel, and the function to call after it was applied. `present` is what the table has: sets and chains of an
@@ -76,7 +100,7 @@ export class PolicyRules {
     const before = this.#applied;
     const changed = [...chains].filter(([name, rules]) => before?.get(name) !== rules);
     const lines = [
-      ...(before ? [] : fixed),
+      ...(before ? [] : [...fixed, ...nodeChain(this.#family)]),
       ...[...sets.keys()].flatMap((name) => (present.has(name) ? [] : [`add set ${table} ${name} { type ipv4_addr; }`])),
       ...changed.flatMap(([name, rules]) => [
         `add chain ${table} ${name}`,
