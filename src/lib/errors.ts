@@ -22,6 +22,8 @@ export function errorMessage(error: unknown): string {
     const [first, second] = [errorMessage(error.suppressed), errorMessage(error.error)];
     return first === second ? first : `${first}; the cleanup also failed: ${second}`;
   }
+  // Node.js gives no message of its own when all addresses of a host fail.
+  if (error instanceof AggregateError && !error.message) return error.errors.map(errorMessage).join('; ');
   return error instanceof Error ? error.message : String(error);
 }
 

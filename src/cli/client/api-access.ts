@@ -140,8 +140,10 @@ export const namespaceOf = ({ namespace, ...options }: AccessOptions): string =>
 export function accessError(error: unknown, { url }: Pick<RemoteServer, 'url'>): CliError {
   const fix = 'to get new ones, run kontiki kubeconfig on a node of your cluster';
   let text = failureText(error);
-  if (isUnknownCaError(error)) text = `the API server at ${url} belongs to a different cluster than these credentials: ${fix}`;
-  if (isReason(error, 'Unauthorized')) text = `these credentials have expired or were revoked: ${fix}`;
+  if (isUnknownCaError(error))
+    text = `the API server at ${url} belongs to a different cluster than these credentials: ${fix} (${text})`;
+  if (isReason(error, 'Unauthorized'))
+    text = `these credentials have expired or were revoked: ${fix}. For an OIDC token, kontiki logs on the node has the reason`;
   return commandFailed(text, error);
 }
 

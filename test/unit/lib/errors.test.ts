@@ -18,4 +18,8 @@ test('an error whose cleanup fails too is reported by all its causes, the first 
     assert.match(text, /^first.*second.*third$/);
 });
 
+test('a connection that fails at every address is reported by each failure', () => {
+  assert.is(errorMessage(new AggregateError([new Error('refused'), new Error('no route')])), 'refused; no route');
+});
+
 test.run();

@@ -1,6 +1,9 @@
 /** Resolves a kubeconfig's cluster and user: its current context, or the options' overrides. */
 
 import { readFileSync } from 'node:fs';
+import type { AgentOptions } from 'node:https';
+import { isIP } from 'node:net';
+import { checkServerIdentity } from 'node:tls';
 import { errorMessage } from '../../../lib/errors.ts';
 import { agentThrough } from '../../../lib/http/agent.ts';
 import { proxyFor } from '../../../lib/net/proxy.ts';
@@ -60,16 +63,26 @@ export function serverOf(cluster: Cluster, user: User, environment: NodeJS.Proce
   }
   if (!ca && !unchecked) trustSystemCas();
   const proxy = cluster['proxy-url'] ? urlOf(cluster['proxy-url'], 'proxy-url') : proxyFor(url, environment);
+  const name = cluster['tls-server-name'] ?? '';
+  const byAddress = addressCheck(name.replace(/^\[(.*)\]$/, '$1'));
   return {
     url: url.href.replace(/\/$/, ''),
     ca,
     cert: contentOf(user['client-certificate-data'], user['client-certificate']),
     key: contentOf(user['client-key-data'], user['client-key']),
-    servername: cluster['tls-server-name'],
+    servername: byAddress ? '' : name || undefined,
     ...(unchecked && { rejectUnauthorized: false }),
-    ...(proxy && { agent: agentThrough(proxy, url) }),
+    ...((proxy || byAddress) && { agent: agentThrough(proxy, url, { keepAlive: true, ...byAddress }) }),
     credentials: credentialsOf(user, ca ? { ...cluster, 'certificate-authority-data': base64(ca) } : cluster),
   };
+}
+
+/**
+ * SNI cannot carry an IP address (RFC 6066, 3), but a certificate can. The check is an option of the agent, since Node.js reuses
+ * no connection of a request that brings its own.
+ */
+function addressCheck(name: string): AgentOptions | undefined {
+  return isIP(name) ? { checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate) } : undefined;
 }
 
 export const caOf = (cluster: Cluster): string | undefined =>

@@ -5,7 +5,9 @@ import http from 'node:http';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import * as assert from 'uvu/assert';
 import { type AccessOptions, withApi } from '../../../../../src/cli/client/api-access.ts';
+import { openSocket } from '../../../../../src/cli/client/container-session.ts';
 import type { Cluster, User } from '../../../../../src/cli/client/kubeconfig/file.ts';
+import { serverOf } from '../../../../../src/cli/client/kubeconfig/login.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { test } from '../../../../support/uvu.ts';
 import { kubeconfigOf, type World, withMockApi } from './mock-api.ts';
@@ -128,8 +130,30 @@ test('a proxy of the kubeconfig or the environment, the name in the certificate,
     assert.match(wrong, 'other.example');
     await askedBy(world, { server: cluster.server, 'insecure-skip-tls-verify': true, 'tls-server-name': 'other.example' }, {});
     const unknown = await askedBy(world, { server: cluster.server }, {}).then(String, errorMessage);
-    assert.match(unknown, /belongs to a different cluster/);
+    assert.match(unknown, /belongs to a different cluster.*self-signed certificate/);
     assert.is(world.asked.length, 6);
+  }));
+
+test('an IP address as tls-server-name is checked against the certificate', () =>
+  withMockApi({}, async (world) => {
+    const named = (name: string) => ({ ...world.cluster, server: `https://localhost:${world.port}`, 'tls-server-name': name });
+    await withApi({ kubeconfig: world.write('config', kubeconfigOf('a', named('127.0.0.1'), {})) }, async (api) => {
+      await api.ask('GET', '/');
+      await api.ask('GET', '/');
+    });
+    assert.is(new Set(world.asked.map(({ from }) => from)).size, 1, 'the connection is reused');
+    for (const other of ['127.0.0.2', '::1', '[::1]'])
+      assert.match(await askedBy(world, named(other), {}).then(String, errorMessage), /IP: \S+ is not in the cert's list/);
+    assert.is(world.asked.length, 2);
+
+    // The mock answers the WebSocket's handshake with 200, once TLS has succeeded.
+    for (const [name, expected] of [
+      ['127.0.0.1', /200/],
+      ['127.0.0.2', /cert's list/],
+    ] as const) {
+      const [error] = await once(await openSocket(serverOf(named(name), {}), '/', []), 'error');
+      assert.match(errorMessage(error), expected);
+    }
   }));
 
 test('of several files the first decides, and options name other parts', () =>
