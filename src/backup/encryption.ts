@@ -16,7 +16,7 @@ const chunksAtOnce = 16;
 /** Far more than any number of recipients needs. */
 const headerBytesMax = 64 << 10;
 const recipientPattern = /^age1[ac-hj-np-z02-9]{58}$/;
-const keyPattern = /AGE-SECRET-KEY-1[AC-HJ-NP-Z02-9]{58}/g;
+const keyPattern = /AGE-SECRET-KEY-(?:PQ-)?1[AC-HJ-NP-Z02-9]{58}/g;
 
 const library = () => import('age-encryption');
 
@@ -50,7 +50,7 @@ export async function isRecipient(text: string): Promise<boolean> {
   }
 }
 
-/** The secret keys in a text, such as a file of `age-keygen`. */
+/** The classic and post-quantum secret keys in a text, such as a file of `age-keygen`. */
 export const secretsIn = (text: string): string[] => text.toUpperCase().match(keyPattern) ?? [];
 
 export const isEncrypted = (head: Uint8Array): boolean => firstLine.equals(head.subarray(0, firstLine.length));

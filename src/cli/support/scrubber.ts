@@ -11,7 +11,7 @@ const patterns: readonly [RegExp, string][] = [
   [/^(?=.*[A-Z])[A-Za-z0-9+/]{60,}={0,2}$/g, redacted],
   [/\bkontiki\.[0-9a-f]{32}\.[0-9a-f]{8}\.[0-9a-f]{32}/g, redacted],
   [/(?<![\w-])eyJ[\w-]{8,}(?:\.[\w-]*){0,4}/g, redacted],
-  [/AGE-SECRET-KEY-1[A-Z0-9]+/g, redacted],
+  [/AGE-SECRET-KEY-(?:PQ-)?1[A-Z0-9]+/g, redacted],
   [/\b(?:AKIA|ASIA)[A-Z0-9]{16}\b/g, redacted],
   [/(:\/\/)[^\s"]{1,2048}@/g, `$1${redacted}@`],
   // A proxy may be given without a scheme. An image's digest is no host.

@@ -2,10 +2,12 @@
  * Applies the objects of one file or repository: all of them, or none if a dry run rejects one. Only a version that was applied
  * without error drops objects from the inventory. pruning/plan.ts decides what happens to those.
  */
+
 import { objectOf } from '../../api/objects/stored-objects.ts';
 import { poll } from '../../lib/async/poll.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { destroy } from '../../lib/removal.ts';
+import { redacted } from '../../lib/text/reason-text.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import { ManifestError } from '../../machinery/errors.ts';
@@ -25,7 +27,6 @@ import { dependents } from './dependents.ts';
 import { fieldManager, isAutoscaled, ownedBy } from './field-owners.ts';
 import { dropping, type Lineages, pruneRiskBetween } from './inventory.ts';
 import type { Files } from './manifests/files.ts';
-import { redacted } from './manifests/sops/index.ts';
 import { type Contents, ifManifestError, otherToolProblem } from './manifests/source-tree.ts';
 import { hashOf } from './saved-files.ts';
 

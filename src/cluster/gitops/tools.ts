@@ -1,6 +1,5 @@
 /** Connects the reading of manifests to kustomize and to the Secret with the age keys. */
 
-import { secretsIn } from '../../backup/encryption.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -14,6 +13,8 @@ import type { Tools } from './manifests/source-tree.ts';
 /** A build that takes longer fails, and is retried. */
 const buildMsMax = 120_000;
 const root = '/source/';
+/** kustomize ends every error of Helm with its temporary directories, and with a wrong guess. */
+const helmSuffix = / with env=\[[^\]]*\] \(is 'helm' installed\?\)/g;
 
 export interface Programs {
   sandbox: Sandbox;
@@ -39,13 +40,13 @@ export const toolsOf = (
       return await sandbox(job, signal);
     } catch (error) {
       if (errorCode(error) !== 'ProgramFailed') throw error;
-      const lines = errorMessage(error).replaceAll(root, '').split('\n');
+      const lines = errorMessage(error).replaceAll(root, '').replace(helmSuffix, '').split('\n');
       // Its deprecation warnings are comments.
       return { failure: lines.filter((line) => !line.startsWith('#')).join(' ') };
     }
   },
   async ageKeys() {
     const secret = await ifFound(client.get(secrets, sopsSecret.name, { namespace: sopsSecret.namespace, signal }));
-    return Object.values(secret?.data ?? {}).flatMap((value) => secretsIn(Buffer.from(value, 'base64').toString()));
+    return Object.values(secret?.data ?? {}).map((value) => Buffer.from(value, 'base64').toString());
   },
 });

@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
+import { generateHybridIdentity, identityToRecipient } from 'age-encryption';
 import * as assert from 'uvu/assert';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { linuxGitops } from '../../../src/cluster/gitops/linux/index.ts';
@@ -222,6 +223,24 @@ test('SOPS files give the objects that were encrypted', async () => {
   assert.equal(await read({ 's.yaml': Buffer.from(`\ufeff${partial.replaceAll('\n', '\r\n')}`, 'utf16le') }), objectsOf(secret));
   const [first] = objectsOf(secret);
   assert.equal(await read({ 's.json': sops('s.json', JSON.stringify(first)) }), [first]);
+});
+
+test('a post-quantum key decrypts, and a key that is of no use is explained', async () => {
+  const hybrid = await generateHybridIdentity();
+  const recipient = await identityToRecipient(hybrid);
+  const tree = { 's.yaml': encrypted(scratch, recipient, 's.yaml', secret) };
+  assert.equal(await read(tree, '', [`${key.secret}\r\n# public key: ${recipient}\r\n${hybrid}\r\n`]), objectsOf(secret));
+
+  const mistyped = hybrid.replace(/.$/, (last) => (last === 'Q' ? 'P' : 'Q'));
+  for (const [keyFile, expected] of [
+    [key.secret, recipient.slice(0, 40)],
+    [mistyped, 'checksum'],
+    ['AGE-PLUGIN-YUBIKEY-1QQ', 'plugins'],
+  ] as const) {
+    const message = await refusal(read(tree, '', [keyFile]));
+    assert.match(message, expected);
+    assert.not.match(message, /kubectl create|AGE-/);
+  }
 });
 
 test('kustomize gets env files, binary files and patches decrypted', async () => {

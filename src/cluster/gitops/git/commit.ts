@@ -38,14 +38,17 @@ export async function latestHead(git: GitSession, url: string, branch: string | 
   const ref = refs.find((one) => hashes.has(one));
   if (ref) return { branch: branch ?? link ?? 'HEAD', hash: hashes.get(ref)!, ref: ref.replace('^{}', '') };
   if (branch === undefined) throw failed('the repository is empty');
-  if (/^[0-9a-f]{40}$/i.test(branch)) return { branch: 'commit', hash: branch.toLowerCase(), ref: branch };
-  const hint = /^[0-9a-f]{7,}$/i.test(branch) ? '; a commit needs all 40 digits of its hash' : '';
+  if (/^(?:[0-9a-f]{40}|[0-9a-f]{64})$/i.test(branch)) return { branch: 'commit', hash: branch.toLowerCase(), ref: branch };
+  const hint = /^[0-9a-f]{7,}$/i.test(branch) ? '; a commit needs all 40 digits of its hash, or 64 with SHA-256' : '';
   throw failed(`branch ${branch} not found${hint}`);
 }
 
-export async function fetchCommit(git: GitSession, url: string, { branch, ref }: Head, signal: AbortSignal): Promise<Commit> {
+export async function fetchCommit(git: GitSession, url: string, head: Head, signal: AbortSignal): Promise<Commit> {
+  const { branch, ref } = head;
   const here = ['--git-dir=repository'];
-  await git.run(['init', '--quiet', '--bare', 'repository'], signal);
+  // git fetches only into a repository with the server's hash function. Before 2.28 it lacks this option.
+  const format = head.hash.length === 64 ? ['--object-format=sha256'] : [];
+  await git.run(['init', '--quiet', '--bare', ...format, 'repository'], signal);
   await git.run([...here, 'fetch', '--quiet', '--depth=1', '--no-tags', url, `+${ref}:refs/kontiki/head`], signal);
   const about = (await git.run([...here, 'log', '-1', '--format=%H %s', 'refs/kontiki/head'], signal)).toString();
   const [, hash = '', subject = ''] = /^(\S+) (.*)$/m.exec(about) ?? [];

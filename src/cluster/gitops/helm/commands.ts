@@ -1,5 +1,6 @@
 /** Turns a HelmChart into the commands and files for Helm, with the meaning that k3s gives its fields. Pure. */
 
+import { registryOf } from '../../../images/registry/registries.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { type HelmChart, type HelmValues, targetNamespaceOf } from '../../../machinery/helm/helm-charts.ts';
 import { durationMs } from '../../../machinery/values/duration.ts';
@@ -42,8 +43,19 @@ function jobOf(chart: HelmChart, kubeconfig: string, commands: string[][], files
     hasNetwork: true,
     directHost: /server: https:\/\/(\S+)/.exec(kubeconfig)?.[1],
     timeoutMs: timeoutFactor * Math.max(timeoutMsMin, durationMs(timeout)),
+    failureText,
   };
 }
+
+/** Warnings come before Helm's error, and could crowd it out. `repo update` prints its reason only to the standard output. */
+function failureText(errors: string, output: string): string {
+  const error = errors.slice(Math.max(0, errors.search(/^Error: /m))).trim();
+  const reason = /^\.\.\.Unable to get an update .*\n\t(.*)/m.exec(output)?.[1];
+  return reason ? `${error}: ${reason}` : error;
+}
+
+/** Helm looks for the login of Docker Hub under the name that `docker login` gives it. */
+const loginKeyOf = (registry: string) => (registryOf(registry) === 'docker.io' ? 'https://index.docker.io/v1/' : registry);
 
 export const uninstallJob = (chart: HelmChart, kubeconfig: string): SandboxJob =>
   jobOf(chart, kubeconfig, [['uninstall', chart.metadata.name, '--ignore-not-found', '--wait']]);
@@ -99,7 +111,7 @@ export function chartJob(
   }
   const registry = /^oci:\/\/([^/]+)/.exec(source)?.[1];
   const login = { auth: Buffer.from(`${auth.username}:${auth.password}`).toString('base64') };
-  const logins = registry && auth.password && JSON.stringify({ auths: { [registry]: login } });
+  const logins = registry && auth.password && JSON.stringify({ auths: { [loginKeyOf(registry)]: login } });
   file('registry/config.json', referenced.dockerConfig ?? logins);
   const options = {
     version: spec.chartContent || isSecretUrl ? undefined : spec.version,

@@ -5,14 +5,13 @@ import { objectInput } from '../../../api/objects/guarded-objects.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import type { CrashGuard } from '../../../lib/process/crash-guard.ts';
-import { cutText } from '../../../lib/text/cut-text.ts';
+import { reasonText, redacted } from '../../../lib/text/reason-text.ts';
 import { Backoff } from '../../../lib/time/backoff.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { type HelmChart, helmCharts, helmGroup, helmWarnings, targetNamespaceOf } from '../../../machinery/helm/helm-charts.ts';
 import { sameJson } from '../../../machinery/values/same-json.ts';
 import { ifFound, isReason } from '../../../machinery/values/status.ts';
 import { Reconciler, records } from '../../part.ts';
-import { redacted } from '../manifests/sops/index.ts';
 import type { Referenced } from './commands.ts';
 import { type HelmContext, ReleaseOperations } from './operations.ts';
 import { isManaged, isSameRelease, managedBy, ownerAmong, self, unmanaged } from './ownership.ts';
@@ -198,7 +197,7 @@ export class HelmController extends Reconciler {
 
   async #report(chart: HelmChart, reason: string, text: string, hash: string | undefined, signal: AbortSignal): Promise<void> {
     const { client, events } = this.#options;
-    const message = cutText(text, messageLengthMax);
+    const message = reasonText(text, messageLengthMax);
     const isFailed = reason === 'Failed' || reason === 'Aborted';
     const condition = (type: string, holds: boolean) => ({ type, status: holds ? 'True' : 'False', reason, message });
     const conditions = [condition('Ready', reason === 'Deployed'), condition('Failed', isFailed)];

@@ -1,5 +1,6 @@
 /** Reads the HelmChartConfig, Secrets and ConfigMap of a HelmChart. */
 
+import { tryParse } from '../../../lib/collections/json.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { readYamlAside } from '../../../machinery/bodies/yaml-aside.ts';
 import { YamlProblem } from '../../../machinery/bodies/yaml-text.ts';
@@ -35,6 +36,12 @@ async function scalarsIn(texts: readonly string[], signal: AbortSignal): Promise
   return found;
 }
 
+/** Helm quotes a malformed login of a Docker configuration, after decoding it. */
+function loginsIn(dockerConfig = ''): string[] {
+  const { auths } = (tryParse(dockerConfig) ?? {}) as { auths?: Record<string, { auth?: unknown } | null> };
+  return Object.values(auths ?? {}).map((entry) => Buffer.from(String(entry?.auth ?? ''), 'base64').toString());
+}
+
 /** Rejects if something is missing. */
 export async function referencesOf(client: Client, { metadata, spec = {} }: HelmChart, signal: AbortSignal): Promise<Referenced> {
   const options = { namespace: metadata.namespace ?? '', signal };
@@ -65,12 +72,19 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
   }
   const caName = spec.repoCAConfigMap?.name;
   const { data: cas = {} } = caName ? await client.get(configMaps, caName, options) : {};
+  const auth = await secret(spec.authSecret?.name);
+  const dockerConfig = (await secret(spec.dockerRegistrySecret?.name))['.dockerconfigjson'];
   return {
     config,
     values,
-    secretTexts: async () => [...(await scalarsIn(secretValues, signal)), ...[spec.repo, spec.chart].flatMap(credentialsIn)],
-    auth: await secret(spec.authSecret?.name),
-    dockerConfig: (await secret(spec.dockerRegistrySecret?.name))['.dockerconfigjson'],
+    secretTexts: async () => [
+      ...(await scalarsIn(secretValues, signal)),
+      ...[spec.repo, spec.chart].flatMap(credentialsIn),
+      ...loginsIn(dockerConfig),
+      auth.password ?? '',
+    ],
+    auth,
+    dockerConfig,
     caCertificates: [spec.repoCA ?? '', ...Object.values(cas)].filter(Boolean),
     configHash: hashOf(JSON.stringify([metadata.uid, spec, config, watched])),
   };

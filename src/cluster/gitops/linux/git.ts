@@ -8,6 +8,8 @@ import { proxyFor, proxyVariables } from '../../../lib/net/proxy.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { oomScores, withOomScore } from '../../../lib/process/oom-score.ts';
 import { removeScratchSync } from '../../../lib/removal.ts';
+import { bothEnds } from '../../../lib/text/reason-text.ts';
+import { gitFailureText } from '../git/failure-text.ts';
 
 /** The credentials for a Git server. */
 export interface Access {
@@ -22,7 +24,8 @@ export interface Access {
 /** The largest pack, in blocks of 512 bytes as `ulimit` counts: 256 MiB. */
 const fileBlocksMax = 512 * 1024;
 const outputBytesMax = 64 << 20;
-const problemMax = 4_096;
+/** A longer error output loses its middle. */
+const problemMax = 16_384;
 
 const settings = `[core]
 	hooksPath = /dev/null
@@ -40,6 +43,8 @@ const settings = `[core]
 [fetch]
 	unpackLimit = 1
 	recurseSubmodules = false
+[init]
+	defaultObjectFormat = sha1
 [gc]
 	auto = 0
 [maintenance]
@@ -63,11 +68,14 @@ export class Git {
   /** A private home directory, deleted with this session. */
   readonly #home: string;
   readonly #environment: Record<string, string>;
+  readonly #secret: string;
 
   /** `dir`: a writable directory. */
   constructor(dir: string, { key, knownHosts = '', username = 'git', password }: Access) {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     this.#home = mkdtempSync(join(dir, 'fetch-'));
+    // With an empty password, the user name is a token.
+    this.#secret = firstLine(password === '' ? username : (password ?? '')) ?? '';
     const write = (name: string, content: string, mode = 0o600) => {
       const file = join(this.#home, name);
       writeFileSync(file, content, { mode });
@@ -78,7 +86,7 @@ export class Git {
     if (password !== undefined) write('credentials', `username=${firstLine(username)}\npassword=${firstLine(password)}\n`);
 
     const hosts = write('known_hosts', `${knownHosts.trimEnd()}\n`);
-    const identity = key === undefined ? 'none' : write('key', `${key.trimEnd()}\n`);
+    const identity = key === undefined ? 'none' : write('ssh-privatekey', `${key.trimEnd()}\n`);
     const options = {
       BatchMode: 'yes',
       ConnectTimeout: '10',
@@ -131,13 +139,15 @@ export class Git {
         else pieces.push(piece);
       });
       child.stderr.setEncoding('utf8').on('data', (text: string) => {
-        problem = (problem + text).slice(-problemMax);
+        problem = bothEnds(problem + text, problemMax);
       });
       child.once('error', fail);
       child.once('close', (code) => {
         signal.removeEventListener('abort', onAbort);
-        if (code === 0) resolve(Buffer.concat(pieces));
-        else reject(new NodeError('GitFailed', code === 127 ? 'git is not installed: apt install git' : summarize(problem)));
+        if (code === 0) return resolve(Buffer.concat(pieces));
+        // The files there are named after the keys of the Secret, and the directory's name changes with each poll.
+        const text = gitFailureText(problem.replaceAll(`${this.#home}/`, ''), this.#secret);
+        reject(new NodeError('GitFailed', code === 127 ? 'git is not installed: apt install git' : text));
       });
       // It may exit without reading.
       child.stdin.on('error', () => undefined).end(input);
@@ -158,10 +168,4 @@ function proxyEnvironment(args: readonly string[]): Record<string, string> {
   const login = proxy.username && `${proxy.username}:${proxy.password}@`;
   const scheme = proxy.protocol.replace('socks5:', 'socks5h:');
   return { all_proxy: `${scheme}//${login}${proxy.host}${port}`, no_proxy: exceptions.join() };
-}
-
-/** Joins the last lines of the error output. */
-function summarize(problem: string): string {
-  const lines = problem.split('\n').map((line) => line.trim());
-  return lines.filter(Boolean).slice(-3).join(' ') || 'git failed, or the repository is larger than 256 MiB';
 }

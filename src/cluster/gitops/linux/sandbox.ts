@@ -11,6 +11,7 @@ import { spawn } from '../../../host/linux/processes/spawn.ts';
 import { proxyVariables } from '../../../lib/net/proxy.ts';
 import { trustSystemCas } from '../../../lib/net/system-trust.ts';
 import { NodeError } from '../../../lib/node-error.ts';
+import { bothEnds } from '../../../lib/text/reason-text.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { notInstalled } from './find-program.ts';
 
@@ -18,7 +19,7 @@ import { notInstalled } from './find-program.ts';
 const memoryBytesMax = 1 << 30;
 const filesBytesMax = 256 << 20;
 const outputBytesMax = 32 << 20;
-/** Only the end of a longer error output is kept. */
+/** A longer error output loses its middle. */
 const errorLengthMax = 16_384;
 /**
  * Distributions assign this ID to no account. Any process of the same user can read the sandbox's files through /proc, and many
@@ -38,6 +39,8 @@ export interface SandboxJob {
   /** A host that is reached without the node's HTTP proxy. */
   directHost?: string | undefined;
   timeoutMs: number;
+  /** Makes the message of a failure, for a program that does not only print the reason to its error output. */
+  failureText?: (errors: string, output: string) => string;
 }
 
 /** Returns the standard output. Rejects with NodeError 'ProgramFailed' and the error output, or with the signal's reason. */
@@ -105,14 +108,17 @@ export const sandboxWith =
       child.stderr.setEncoding('utf8').on('data', (text: string) => {
         // Go prints all its stacks after this line.
         if (/^(?:fatal error|runtime): .*(?:out of|allocate) memory/m.test(text)) exceed(`${memoryBytesMax >> 20} MiB of memory`);
-        errors = (errors + text).slice(-errorLengthMax);
+        errors = bothEnds(errors + text, errorLengthMax);
       });
       child.once('error', (error) => kill(new NodeError('ProgramFailed', `cannot start perl: ${error.message}`)));
       child.once('close', (code) => {
         timer.cancel();
         signal.removeEventListener('abort', onAbort);
-        if (code === 0 && failure === undefined) resolve(Buffer.concat(output));
-        else reject(failure ?? new NodeError('ProgramFailed', errors.trim() || `${name} ended with status ${code}`));
+        if (failure !== undefined) return reject(failure);
+        const printed = Buffer.concat(output);
+        if (code === 0) return resolve(printed);
+        const text = job.failureText?.(errors, printed.toString('utf8', 0, errorLengthMax)) ?? errors;
+        reject(new NodeError('ProgramFailed', text.trim() || `${name} ended with status ${code}`));
       });
       // The exit status shows why it has stopped reading.
       child.stdin.on('error', () => undefined).end(input);

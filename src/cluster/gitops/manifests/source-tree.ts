@@ -1,5 +1,6 @@
 /** Reads a source: a single file, or a directory with its kustomization or else all manifests below it. */
 
+import { reasonText } from '../../../lib/text/reason-text.ts';
 import { decodeText } from '../../../lib/text/text-encoding.ts';
 import { ManifestError, ManifestLimitError } from '../../../machinery/errors.ts';
 import { ManifestReader } from '../../../machinery/manifests/manifest-reader.ts';
@@ -8,7 +9,7 @@ import { isChartPart, isManifestFile, type Manifest, manifestText } from '../../
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { type Files, filesBelow } from './files.ts';
 import { inputsOf, kustomizationIn } from './kustomization.ts';
-import { redacted, refuseCiphertext, Sops } from './sops/index.ts';
+import { refuseCiphertext, Sops } from './sops/index.ts';
 
 /** A file that may be the result of an accident. `renamed`: it looks like a manifest, but its name is ignored. */
 export interface Suspect {
@@ -74,7 +75,7 @@ export async function contentsAt(
   } catch (error) {
     if (error instanceof ManifestLimitError) throw error;
     const { location, why } = ifManifestError(error);
-    throw new ManifestError(location, redacted(why, contents.secrets).slice(0, failureLengthMax));
+    throw new ManifestError(location, reasonText(why, failureLengthMax, contents.secrets));
   }
   return contents;
 }

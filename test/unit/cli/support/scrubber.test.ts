@@ -22,6 +22,7 @@ test('credentials are recognized by their shape, in text and in JSON lines', () 
     'body {"clientSecret":"MARK"}',
     'got eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJ4In0.MARK',
     'AGE-SECRET-KEY-1MARK',
+    'AGE-SECRET-KEY-PQ-1MARK',
     'id AKIAMARK000000000000',
     '-----BEGIN PRIVATE KEY-----\nMARK\n-----END PRIVATE KEY-----',
     `${'A'.repeat(60)}MARK`,

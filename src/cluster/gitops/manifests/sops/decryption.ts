@@ -1,10 +1,12 @@
 /** Decrypts one SOPS file with given age keys. Pure. */
 
 import { createDecipheriv, createHash } from 'node:crypto';
+import { secretsIn } from '../../../../backup/encryption.ts';
 import { isQuickYaml } from '../../../../machinery/bodies/yaml-aside.ts';
 import { YamlProblem } from '../../../../machinery/bodies/yaml-text.ts';
 import { ManifestError } from '../../../../machinery/errors.ts';
 import type { Parser } from '../../../../machinery/manifests/pacer.ts';
+import { listed } from '../../../../machinery/values/words.ts';
 import { binaryOutput, dotenvOutput, jsonOutput, yamlOutput } from './output.ts';
 import {
   type Collection,
@@ -32,14 +34,17 @@ const recipientsMax = 200;
 const pathLengthMax = 8_192;
 /** Indentation can make the plaintext of a deep file much larger than the file. Larger plaintext is refused. */
 const plainBytesMax = 32 << 20;
-/** Trying a key on a recipient takes about a millisecond. */
+/** Trying a classic key on a recipient takes about a millisecond, and a post-quantum key many times as long. */
 const quickKeysMax = 3;
+const areQuick = (keys: readonly string[]) => keys.length <= quickKeysMax && !keys.some((key) => key.includes('-PQ-'));
+/** A message shows the start of a public key, since a post-quantum one has 2,000 characters. */
+const recipientStart = /^(?:age1|ssh-)[\w +/-]{0,58}/;
 
 export interface SopsRequest {
   text: string;
   file: string;
   use: 'text' | 'data';
-  keys: readonly string[];
+  keyFiles: readonly string[];
 }
 
 /** Without `plain`, the file is not encrypted. */
@@ -50,9 +55,9 @@ export const mayBeEncrypted = (text: string): boolean => isDotenv(text) || (text
 
 export const sopsParser: Parser<SopsRequest, Promise<SopsResult>> = {
   name: 'sops',
-  isQuick: ({ text, keys }) => isQuickYaml(text) && keys.length <= quickKeysMax,
-  async parse({ text, file, use, keys }) {
-    const decryption = new Decryption(keys);
+  isQuick: ({ text, keyFiles }) => isQuickYaml(text) && areQuick(keyFiles.flatMap(secretsIn)),
+  async parse({ text, file, use, keyFiles }) {
+    const decryption = new Decryption(keyFiles);
     try {
       const plain = await (use === 'data' ? decryption.closestPlaintext(text, file) : decryption.plaintext(text, file, 'values'));
       if (plain && plain.length > plainBytesMax) throw new UnsupportedForm(`more than ${plainBytesMax >> 20} MiB of plaintext`);
@@ -69,10 +74,10 @@ export const sopsParser: Parser<SopsRequest, Promise<SopsResult>> = {
 
 class Decryption {
   readonly secrets = new Set<string>();
-  readonly #keys: readonly string[];
+  readonly #keyFiles: readonly string[];
 
-  constructor(keys: readonly string[]) {
-    this.#keys = keys;
+  constructor(keyFiles: readonly string[]) {
+    this.#keyFiles = keyFiles;
   }
 
   async closestPlaintext(text: string, file: string): Promise<Buffer | undefined> {
@@ -113,7 +118,7 @@ class Decryption {
 
   /** Decrypts in place, and verifies the MAC. */
   async #decrypt(roots: readonly Collection[], metadata: Metadata, file: string, isExact: boolean): Promise<void> {
-    const key = await this.#dataKey(metadata.values.join(), file);
+    const key = await this.#dataKey(metadata.values, file);
     const changed = (what: string) => new ManifestError({ file }, `${what}: the file was changed without sops`);
     const isPartial = metadata.macOnlyEncrypted === 'true';
     const mac = createHash('sha512').update(isPartial ? partialMacPrefix : '');
@@ -158,28 +163,53 @@ class Decryption {
     if (expected.bytes.toString() !== mac.digest('hex').toUpperCase()) throw changed('MAC mismatch');
   }
 
-  async #dataKey(stanzas: string, file: string): Promise<Uint8Array> {
+  async #dataKey(values: readonly string[], file: string): Promise<Uint8Array> {
     const refuse = (why: string) => new ManifestError({ file }, `cannot decrypt this SOPS file: ${why}`);
-    const armored = stanzas.match(/-----BEGIN AGE ENCRYPTED FILE-----[^-]*-----END AGE ENCRYPTED FILE-----/g) ?? [];
+    const armored = values.join().match(/-----BEGIN AGE ENCRYPTED FILE-----[^-]*-----END AGE ENCRYPTED FILE-----/g) ?? [];
     if (armored.length === 0) throw refuse('only age keys are supported');
     if (armored.length > recipientsMax)
       throw refuse(`it has more than ${recipientsMax} recipients; remove some with sops rotate`);
+    const { namespace, name } = sopsSecret;
+    if (this.#keyFiles.length === 0)
+      throw refuse(`run kubectl create secret generic ${name} -n ${namespace} --from-file=age.agekey=KEY_FILE`);
+
     const { Decrypter, armor } = await import('age-encryption');
-    const keys = this.#keys;
-    for (const [identity, stanza] of keys.flatMap((one) => armored.map((text) => [one, text] as const))) {
+    const decrypter = new Decrypter();
+    const keys = this.#keyFiles.flatMap(secretsIn);
+    let damaged = 0;
+    for (const key of keys) {
       try {
-        const decrypter = new Decrypter();
-        decrypter.addIdentity(identity);
+        decrypter.addIdentity(key);
+      } catch {
+        // The library's message would quote the key.
+        damaged++;
+      }
+    }
+
+    let hasShare = false;
+    for (const stanza of armored) {
+      try {
         const key = await decrypter.decrypt(armor.decode(stanza));
-        // A share of a key that is split among key groups is longer.
         if (key.length === 32) return key;
+        // A share of a key that is split among key groups is longer.
+        hasShare = true;
       } catch {
         // This stanza is for another recipient.
       }
     }
-    const { namespace, name } = sopsSecret;
-    if (keys.length > 0) throw refuse(`no age key in the Secret ${namespace}/${name} fits it`);
-    throw refuse(`run kubectl create secret generic ${name} -n ${namespace} --from-file=age.agekey=KEY_FILE`);
+    if (hasShare) throw refuse('several key groups are not supported');
+
+    const secret = `the Secret ${namespace}/${name}`;
+    const unsupported = 'SSH keys, keys of plugins and keys with a passphrase are not supported';
+    if (keys.length === 0) throw refuse(`${secret} has no complete key of age-keygen; ${unsupported}`);
+    const recipients = values.flatMap((value) => recipientStart.exec(value) ?? []);
+    const notes = [
+      `no age key in ${secret} fits it`,
+      ...(damaged > 0 ? ['a key there has a wrong checksum'] : []),
+      ...(recipients.length > 0 ? [`it is encrypted for ${listed(recipients)}`] : []),
+      ...(recipients.some((one) => /^(?:ssh-|age1(?!pq1)[a-z]+1)/.test(one)) ? [unsupported] : []),
+    ];
+    throw refuse(notes.join('; '));
   }
 }
 

@@ -11,6 +11,7 @@ import { operatorKind } from './tree.ts';
 export { sopsSecret } from './decryption.ts';
 
 interface SopsTools {
+  /** The values of the Secret with the age keys. Each may hold several, as a file of `age-keygen` does. */
   ageKeys(): Promise<readonly string[]>;
   pacer: Pacer;
 }
@@ -34,7 +35,7 @@ export class Sops {
     const { text } = decodeText(content);
     if (!mayBeEncrypted(text)) return content;
 
-    const result = await pacer.run(sopsParser, { text, file, use, keys: await ageKeys() });
+    const result = await pacer.run(sopsParser, { text, file, use, keyFiles: await ageKeys() });
     if ('problem' in result) throw new ManifestError({ file }, result.problem);
     for (const secret of result.secrets) this.secrets.add(secret);
     const { plain } = result;
@@ -54,24 +55,4 @@ export function refuseCiphertext({ object, file, line }: Manifest): void {
     { file, line },
     `${object.kind} ${object.metadata.name} holds SOPS ciphertext that cannot be decrypted: encrypt the whole file with sops`,
   );
-}
-
-/** Removes decrypted values from the message of another program, also line by line, in base64 and as Go prints bytes. */
-export function redacted(message: string, secrets: Iterable<string>): string {
-  const forms = new Set<string>();
-  const add = (form: string) => {
-    const text = form.trim();
-    if (text.length > 3 && text.length <= message.length) forms.add(text).add(JSON.stringify(text).slice(1, -1));
-  };
-  let hasSecrets = false;
-  for (const secret of secrets) {
-    hasSecrets = true;
-    add(secret);
-    if (secret.length <= message.length) add(Buffer.from(secret).toString('base64'));
-    if (secret.includes('\n')) secret.split('\n').forEach(add);
-  }
-  if (!hasSecrets) return message;
-
-  const longestFirst = [...forms].sort((a, b) => b.length - a.length);
-  return longestFirst.reduce((text, form) => text.replaceAll(form, '***'), message).replace(/\[\d+(?: \d+){3,}\]/g, '***');
 }

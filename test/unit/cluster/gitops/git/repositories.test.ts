@@ -28,7 +28,7 @@ function read(state: RepositoryState | undefined) {
   });
 }
 
-function repositoryAt(dir: string) {
+function repositoryAt(dir: string, format = 'sha1') {
   mkdirSync(dir);
   const git = (...args: string[]) => {
     const who = ['-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', '-c', 'commit.gpgsign=false'];
@@ -36,7 +36,7 @@ function repositoryAt(dir: string) {
       .toString()
       .trim();
   };
-  git('init', '--quiet', '--initial-branch=trunk');
+  git('init', '--quiet', '--initial-branch=trunk', `--object-format=${format}`);
   return {
     git,
     commit(subject: string, files: Record<string, string>) {
@@ -125,25 +125,26 @@ test('the latest commit of a branch, as manifests or as a kustomization', async 
   });
 });
 
-test('a tag or a commit pins the version', async () => {
-  const configs: RepositoryConfig[] = [];
-  await withRepositories(configs, async (root, next) => {
-    const home = repositoryAt(join(root, 'home'));
-    const git = `file://${join(root, 'home')}`;
-    const first = home.commit('One', { 'a.yaml': map('one') });
-    home.git('tag', 'light');
-    home.git('tag', '--message', 'Release', 'v1.0');
-    const hash = home.git('rev-parse', 'HEAD');
-    home.commit('Two', { 'a.yaml': map('two') });
-    const at = async (branch: string) => (await next(() => configs.splice(0, 1, { git, path: '', branch })))[0];
-    for (const [branch, shown] of [['light'], ['v1.0'], [hash, 'commit']] as [string, string?][]) {
-      const state = await at(branch);
-      assert.is(state?.wanted?.title, `${shown ?? branch} ${first} (One)`);
-      assert.is((await read(state)).manifests[0]?.object.metadata.name, 'one');
-    }
-    assert.match((await at(first))?.fetchError ?? '', 'all 40 digits');
+for (const format of ['sha1', 'sha256'])
+  test(`a tag or a commit pins the version, with ${format}`, async () => {
+    const configs: RepositoryConfig[] = [];
+    await withRepositories(configs, async (root, next) => {
+      const home = repositoryAt(join(root, 'home'), format);
+      const git = `file://${join(root, 'home')}`;
+      const first = home.commit('One', { 'a.yaml': map('one') });
+      home.git('tag', 'light');
+      home.git('tag', '--message', 'Release', 'v1.0');
+      const hash = home.git('rev-parse', 'HEAD');
+      home.commit('Two', { 'a.yaml': map('two') });
+      const at = async (branch: string) => (await next(() => configs.splice(0, 1, { git, path: '', branch })))[0];
+      for (const [branch, shown] of [['light'], ['v1.0'], [hash, 'commit']] as [string, string?][]) {
+        const state = await at(branch);
+        assert.is(state?.wanted?.title, `${shown ?? branch} ${first} (One)`);
+        assert.is((await read(state)).manifests[0]?.object.metadata.name, 'one');
+      }
+      assert.match((await at(first))?.fetchError ?? '', 'all 40 digits');
+    });
   });
-});
 
 test('files up to 16 MiB are read; larger ones, symlinks, submodules and LFS pointers are reported', async () => {
   const configs: RepositoryConfig[] = [{ git: '', path: 'app' }];

@@ -25,6 +25,11 @@ async function gitServer(root: string): Promise<{ server: Server; port: number; 
   const request = { commonName: 'localhost', organizations: [], usage: 'server' as const, days: 1, names: ['localhost'] };
   const server = createServer(await issueCertificate(ca, request, linuxHost()), (asked, answer) => {
     const expected = `Basic ${Buffer.from(`ann:${password}`).toString('base64')}`;
+    if (asked.headers.authorization === expected && asked.url?.startsWith('/blocked')) {
+      const reason = `the token ${password} has expired\u001b[2J\n${'see the manual\n'.repeat(5_000)}`;
+      answer.writeHead(403, { 'content-type': 'text/plain' }).end(reason);
+      return;
+    }
     if (asked.headers.authorization !== expected) {
       answer.writeHead(401, { 'www-authenticate': 'Basic realm="git"' }).end();
       return;
@@ -71,7 +76,8 @@ async function withHome(run: (root: string) => Promise<void>): Promise<void> {
     mkdirSync(home);
     const git = (...args: string[]) =>
       execFileSync('git', ['-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', ...args], { cwd: home });
-    git('init', '--quiet', '--initial-branch=main');
+    // The transports also have to agree on the hash function.
+    git('init', '--quiet', '--initial-branch=main', '--object-format=sha256');
     writeFileSync(join(home, 'a.yaml'), 'a');
     git('add', 'a.yaml');
     git('commit', '--quiet', '--message', 'Begin');
@@ -107,6 +113,11 @@ test('a password for https', async () => {
       assert.match(refused, 'Authentication failed');
       assert.not.match(refused, 'another');
       assert.match(await readBy({}, url, root), 'could not read Username');
+      const blocked = await readBy({ username: 'ann', password }, `https://localhost:${port}/blocked`, root);
+      assert.match(blocked, /^remote: the token \*\*\* has expired\\u001b.* 403$/);
+      assert.ok(blocked.length <= 1_000);
+      delete process.env.GIT_SSL_CAINFO;
+      assert.match(await readBy({}, url, root), /certificate/);
     } finally {
       server.close();
     }
