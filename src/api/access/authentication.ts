@@ -8,12 +8,13 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { bearerToken, hasExpired, certifiedUser as userOfCertificate } from '../../machinery/access/credentials.ts';
-import { unauthorized } from '../../machinery/values/status.ts';
+import { failure, unauthorized } from '../../machinery/values/status.ts';
 import type { User } from '../requests/user.ts';
 import { anonymous, authenticated, tokenProtocolPrefix } from '../requests/user.ts';
 import { sessionSecret } from './page-request.ts';
 import type { SessionUsers } from './session-users.ts';
 import { type BootstrapTokensContext, bootstrapTokenUser } from './tokens/bootstrap-tokens.ts';
+import type { Refusal } from './tokens/id-token-claims.ts';
 import type { OpenIdProvider } from './tokens/open-id-provider.ts';
 import { apiAudiences, type ServiceAccountTokens } from './tokens/service-account-tokens.ts';
 
@@ -42,25 +43,40 @@ export class Authenticator {
 
     const secret = sessionSecret(request, this.#sessions.cookieName);
     if (secret === undefined) return anonymous;
-    return this.#sessions.userOf(secret, (token) => this.userOfToken(token, signal), signal);
+    return this.#sessions.userOf(secret, (token) => this.userOfSignIn(token, signal), signal);
   }
 
-  /** StatusError 401 for an invalid token. */
+  /** StatusError 401 for an invalid token. As in Kubernetes, API clients get no reason. */
   async userOfToken(token: string, signal: AbortSignal): Promise<User> {
+    const found = await this.#check(token, signal);
+    if (!found || 'why' in found) throw unauthorized();
+    return found;
+  }
+
+  /** For the dashboard, which shows why an OIDC token is refused. StatusError 401. */
+  async userOfSignIn(token: string, signal: AbortSignal): Promise<User> {
+    const found = await this.#check(token, signal);
+    if (!found) throw unauthorized();
+    if ('why' in found) throw failure(401, 'Unauthorized', `the OIDC token was refused: ${found.why}`);
+    return found;
+  }
+
+  async #check(token: string, signal: AbortSignal): Promise<User | Refusal | undefined> {
     const other = await userOfOtherToken(this.#others, token, signal);
-    if (other) return other;
-    const verified = await this.#tokens.verify(token, apiAudiences, signal);
-    if (!verified) throw unauthorized();
-    return verified.user;
+    return other ?? (await this.#tokens.verify(token, apiAudiences, signal))?.user;
   }
 }
 
 export type OtherTokens = BootstrapTokensContext & { openId: Pick<OpenIdProvider, 'userOf'> | undefined };
 
 /** Authenticates a token that is not a service account token. Such tokens are valid for this API only. */
-export async function userOfOtherToken(others: OtherTokens, token: string, signal?: AbortSignal): Promise<User | undefined> {
+export async function userOfOtherToken(
+  others: OtherTokens,
+  token: string,
+  signal?: AbortSignal,
+): Promise<User | Refusal | undefined> {
   const person = (await bootstrapTokenUser(others, token, signal)) ?? (await others.openId?.userOf(token));
-  return person && authenticated(person);
+  return person && ('why' in person ? person : authenticated(person));
 }
 
 export function tokenOf(request: IncomingMessage): string | undefined {

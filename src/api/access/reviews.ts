@@ -105,6 +105,7 @@ async function reviewToken(context: ReviewContext, target: Target, { spec }: Que
   const newcomer = wanted.some((audience) => apiAudiences.includes(audience))
     ? await userOfOtherToken(context, token, target.signal)
     : undefined;
+  if (newcomer && 'why' in newcomer) return { user: {}, error: `[invalid bearer token, oidc: ${newcomer.why}]` };
   const verified = newcomer
     ? { user: newcomer, audiences: wanted.filter((audience) => apiAudiences.includes(audience)) }
     : await context.tokens.verify(token, wanted, target.signal);

@@ -26,10 +26,12 @@ export class SessionUsers {
     if (!identity) throw unauthorized();
     if (!('token' in identity)) return identity.user;
     const { flow } = this.#provider;
+    if (!identity.refreshToken || !flow) return userOfToken(identity.token);
     try {
-      return await userOfToken(identity.token);
+      // An expiry is routine here, and would be logged as a refusal.
+      if (!flow.hasExpired(identity.token)) return await userOfToken(identity.token);
     } catch (error) {
-      if (!identity.refreshToken || !flow || !isReason(error, 'Unauthorized')) throw error;
+      if (!isReason(error, 'Unauthorized')) throw error;
     }
     const renewal = this.#renewals.get(secret) ?? this.#renew(secret, identity.token, identity.refreshToken, flow);
     this.#renewals.set(secret, renewal);
@@ -52,7 +54,7 @@ export class SessionUsers {
       // Another node may have refreshed it concurrently.
       const now = await this.#sessions.identityOf(secret, signal, true);
       if (now && 'token' in now && now.token !== token) return now.token;
-      throw unauthorized();
+      throw error;
     }
   }
 }

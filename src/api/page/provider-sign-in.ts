@@ -1,15 +1,16 @@
 /** OIDC sign-in: `/ui/openid` redirects to the provider, which redirects back to `/ui/openid/callback`. */
 import { tryParse } from '../../lib/collections/json.ts';
-import { StatusError, unauthorized } from '../../machinery/values/status.ts';
+import { failure, StatusError, unauthorized } from '../../machinery/values/status.ts';
 import type { Authenticator } from '../access/authentication.ts';
 import { cookie, cookieIn } from '../access/page-request.ts';
-import type { OpenIdFlow, PendingSignIn } from '../access/tokens/open-id-flow.ts';
+import type { Authorization, OpenIdFlow, PendingSignIn } from '../access/tokens/open-id-flow.ts';
 import type { OpenIdProvider } from '../access/tokens/open-id-provider.ts';
 import type { DashboardSessions } from '../access/tokens/page-sessions.ts';
 import type { Exchange } from '../requests/exchange.ts';
 
 /** Timeout for signing in at the provider. */
 const signInTimeoutSeconds = 900;
+const notBegun = 'this sign-in took over 15 minutes, or began in another tab or at another address: try again';
 
 export class ProviderSignIn {
   readonly #provider: Pick<OpenIdProvider, 'flow'>;
@@ -53,7 +54,7 @@ export class ProviderSignIn {
     this.#send(exchange, await this.#flow.begin(callbackOf(exchange)));
   }
 
-  #send(exchange: Exchange, { address, begun }: { address: string; begun: PendingSignIn }): void {
+  #send(exchange: Exchange, { address, begun }: Authorization): void {
     const value = Buffer.from(JSON.stringify(begun)).toString('base64url');
     // The callback is a cross-site navigation, which a SameSite=Strict cookie does not survive.
     exchange.setHeader('set-cookie', cookie(this.#begunCookie, value, { seconds: signInTimeoutSeconds, sameSite: 'Lax' }));
@@ -64,14 +65,10 @@ export class ProviderSignIn {
     const { query, signal } = exchange;
     const begun = decode(cookieIn(exchange.request, this.#begunCookie));
     // Without this check, a crafted link could show the user arbitrary text.
-    if (!begun || query.get('state') !== begun.state) throw unauthorized();
-    const error = query.get('error');
-    if (error !== null) {
-      const description = query.get('error_description') ?? '';
-      return this.#send(exchange, await this.#flow.refused(error, description, callbackOf(exchange), begun));
-    }
-    const tokens = await this.#flow.finish(query.get('code') ?? '', callbackOf(exchange), begun);
-    const { name } = await this.#authenticator.userOfToken(tokens.token, signal);
+    if (!begun || query.get('state') !== begun.state) throw failure(401, 'Unauthorized', notBegun);
+    const tokens = await this.#flow.finish(query, callbackOf(exchange), begun);
+    if ('address' in tokens) return this.#send(exchange, tokens);
+    const { name } = await this.#authenticator.userOfSignIn(tokens.token, signal);
     const secret = await this.#sessions.open(name, tokens, signal);
     exchange.setHeader('set-cookie', [cookie(this.#sessions.cookieName, secret), cookie(this.#begunCookie, '')]);
     redirect(exchange, '/ui/');

@@ -72,7 +72,7 @@ export class SignIn {
     try {
       const secret =
         code === undefined
-          ? await this.#sessions.open((await this.#authenticator.userOfToken(token, signal)).name, { token }, signal)
+          ? await this.#sessions.open((await this.#authenticator.userOfSignIn(token, signal)).name, { token }, signal)
           : await this.#sessions.redeem(code, signal);
       if (secret === undefined) throw failure(401, 'Unauthorized', codeRefused);
       this.#giveCookie(exchange, secret);

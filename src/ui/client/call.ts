@@ -1,5 +1,6 @@
 /** API requests to the node that served the dashboard. */
 import { signal } from '@preact/signals';
+import { tryParse } from '../../lib/collections/json.ts';
 
 /** An error response, with the server's message. */
 export class ServerFailure extends Error {
@@ -15,6 +16,9 @@ export const isUnauthorized = (error: unknown) => error instanceof ServerFailure
 
 /** False once the server rejects the session. Undefined: not known yet. */
 export const signedIn = signal<boolean | undefined>(undefined);
+
+/** Why the server has last rejected a session or a sign-in, if it has said more than the status. */
+export const rejection = signal<string | undefined>(undefined);
 
 /** CSRF protection: no cross-origin page can send this header. */
 const ownPage = { 'kontiki-page': '1' };
@@ -38,8 +42,12 @@ export async function ask(path: string, { method = 'GET', body, type, accept, si
   const sent = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
   const answer = await reach(path, { method, headers, body: sent ?? null, signal: signal ?? null });
   if (answer.ok) return answer;
-  if (answer.status === 401) signedIn.value = false;
-  throw new ServerFailure(answer.status, messageOf(await answer.text(), answer.status));
+  const text = await answer.text();
+  if (answer.status === 401) {
+    rejection.value = detailsOf(text);
+    signedIn.value = false;
+  }
+  throw new ServerFailure(answer.status, messageOf(text, answer.status));
 }
 
 const pauseMs = 300;
@@ -57,6 +65,11 @@ async function reach(path: string, init: RequestInit): Promise<Response> {
 
 export async function call<T>(path: string, options?: Ask): Promise<T> {
   return (await (await ask(path, options)).json()) as T;
+}
+
+function detailsOf(text: string): string | undefined {
+  const { message, reason } = (tryParse(text) ?? {}) as { message?: string; reason?: string };
+  return message === reason ? undefined : message;
 }
 
 function messageOf(text: string, code: number): string {

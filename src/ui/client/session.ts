@@ -2,7 +2,7 @@
 
 import { signal } from '@preact/signals';
 import { sessionCodec } from '../../machinery/codecs.ts';
-import { call, ServerFailure, signedIn } from './call.ts';
+import { call, rejection, ServerFailure, signedIn } from './call.ts';
 import { prepare } from './failover.ts';
 
 export interface SessionUser {
@@ -20,6 +20,7 @@ export async function readSession(): Promise<void> {
   try {
     currentUser.value = sessionCodec.decode<SessionUser>(await call('/ui/session'));
     signedIn.value = true;
+    rejection.value = undefined;
     await prepare(currentUser.value.nodes);
   } catch (error) {
     if (!(error instanceof ServerFailure)) throw error;

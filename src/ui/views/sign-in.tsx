@@ -1,17 +1,17 @@
 import { useState } from 'preact/hooks';
-import { isUnauthorized } from '../client/call.ts';
+import { isUnauthorized, rejection } from '../client/call.ts';
 import { usePolled } from '../client/polling.ts';
 import { refusal, signIn } from '../client/session.ts';
 
 export function SignIn() {
-  const [failure, setFailure] = useState(refusal);
+  const [failure, setFailure] = useState(refusal ?? rejection.peek());
   const { answer } = usePolled<{ hasProvider: boolean }>('/ui/ways');
   const submit = async (event: SubmitEvent) => {
     event.preventDefault();
     const token = String(new FormData(event.target as HTMLFormElement).get('token'));
     setFailure(undefined);
     await signIn({ token }).catch((error: Error) =>
-      setFailure(isUnauthorized(error) ? 'This token is not valid, or has expired.' : error.message),
+      setFailure(isUnauthorized(error) ? (rejection.peek() ?? 'This token is not valid, or has expired.') : error.message),
     );
   };
   return (

@@ -3,11 +3,13 @@
  * never reach the browser. Sources: OpenID Connect Core 1.0 and Discovery 1.0, RFC 6749 and RFC 7636.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { cutText } from '../../../lib/text/cut-text.ts';
-import { failure, unauthorized } from '../../../machinery/values/status.ts';
+import { errorMessage } from '../../../lib/errors.ts';
+import { failure, type StatusError } from '../../../machinery/values/status.ts';
 import { type ClientAuthMethod, clientAuthMethods } from './client-secret.ts';
+import { googleIssuer, textsOf } from './id-token-claims.ts';
 import { untrustedParts } from './jwt.ts';
 import type { OpenId } from './open-id.ts';
+import { type Answer, endpointIn, errorIn, unexpected } from './open-id-requests.ts';
 import { scopeAttempts } from './scopes.ts';
 
 /** State that the browser keeps until the callback. */
@@ -24,12 +26,21 @@ export interface ProviderTokens {
   refreshToken?: string;
 }
 
-interface About {
-  authorization_endpoint?: string;
-  token_endpoint?: string;
-  scopes_supported?: string[];
-  token_endpoint_auth_methods_supported?: string[];
+/** Where the browser goes next. */
+export interface Authorization {
+  address: string;
+  begun: PendingSignIn;
 }
+
+interface About {
+  authorizationUrl: string;
+  tokenUrl: string;
+  scopeSets: string[][];
+  authMethods: string[] | undefined;
+}
+
+/** Google gives a refresh token only for these, and has no scope `offline_access`. */
+const googleOffline = { access_type: 'offline', prompt: 'consent' };
 
 export class OpenIdFlow {
   readonly #openId: OpenId;
@@ -40,109 +51,131 @@ export class OpenIdFlow {
     this.#openId = openId;
   }
 
-  /** Returns the authorization URL. StatusError 503 when the provider is unreachable. */
-  async begin(redirectUri: string, attempt = 0): Promise<{ address: string; begun: PendingSignIn }> {
+  /** StatusError 503 when the provider is unreachable. */
+  async begin(redirectUri: string, attempt = 0): Promise<Authorization> {
+    const { clientId, issuerUrl } = this.#openId.settings;
     const about = await this.#about();
     const random = () => randomBytes(32).toString('base64url');
     const begun = { state: random(), nonce: random(), verifier: random(), attempt };
-    const address = new URL(about.authorization_endpoint ?? '');
+    const address = new URL(about.authorizationUrl);
     const query = {
       response_type: 'code',
-      client_id: this.#openId.settings.clientId,
+      client_id: clientId,
       redirect_uri: redirectUri,
-      scope: (this.#attempts(about)[attempt] ?? ['openid']).join(' '),
+      scope: (about.scopeSets[attempt] ?? ['openid']).join(' '),
       state: begun.state,
       nonce: begun.nonce,
       code_challenge: createHash('sha256').update(begun.verifier).digest('base64url'),
       code_challenge_method: 'S256',
+      ...(issuerUrl === googleIssuer && googleOffline),
     };
     for (const [name, value] of Object.entries(query)) address.searchParams.set(name, value);
     return { address: address.href, begun };
   }
 
   /**
-   * Handles an error callback. Restarts with fewer scopes if the client may not have all; otherwise StatusError 401 with the
-   * provider's message.
+   * Handles the provider's redirect. Exchanges the code for tokens, or restarts with fewer scopes if the client or the user may not
+   * have all. StatusError 401 with the provider's reason.
    */
-  async refused(
-    error: string,
-    description: string,
-    redirectUri: string,
-    { attempt = 0 }: PendingSignIn,
-  ): ReturnType<OpenIdFlow['begin']> {
-    const next = attempt + 1;
-    if (error === 'invalid_scope' && next < this.#attempts(await this.#about()).length) return this.begin(redirectUri, next);
-    throw refusal(error, description);
+  async finish(query: URLSearchParams, redirectUri: string, begun: PendingSignIn): Promise<ProviderTokens | Authorization> {
+    const { nonce, verifier, attempt = 0 } = begun;
+    const about = await this.#about();
+    const hasFewer = attempt + 1 < about.scopeSets.length;
+    if (query.has('error')) {
+      if (query.get('error') === 'invalid_scope' && hasFewer) return this.begin(redirectUri, attempt + 1);
+      throw this.#rejected('redirect', errorIn(Object.fromEntries(query)));
+    }
+
+    const secrets = { code: query.get('code') ?? '', code_verifier: verifier };
+    const reply = await this.#exchange(about, { grant_type: 'authorization_code', redirect_uri: redirectUri }, secrets);
+    // Keycloak finds only now that a user lacks the role offline_access.
+    if (reply.json.error === 'not_allowed' && hasFewer && about.scopeSets[attempt]?.includes('offline_access'))
+      return this.begin(redirectUri, attempt + 1);
+
+    const tokens = this.#tokensIn(reply, 'code');
+    const claims = untrustedParts(tokens.token)?.claims;
+    const unreadable = 'is encrypted, unsigned or longer than 16 KiB: change that at the provider';
+    if (claims?.nonce === nonce) return tokens;
+    throw this.#failure(401, 'nonce', `the provider's ID token ${claims ? 'has a wrong claim nonce' : unreadable}`);
   }
 
-  /** Exchanges the authorization code for tokens. StatusError 401 when the provider rejects it. */
-  async finish(code: string, redirectUri: string, { nonce, verifier }: PendingSignIn): Promise<ProviderTokens> {
-    const tokens = await this.#ask({
-      grant_type: 'authorization_code',
-      code,
-      redirect_uri: redirectUri,
-      code_verifier: verifier,
-    });
-    const claims = untrustedParts(tokens.token)?.claims;
-    if (claims?.nonce !== nonce) throw unauthorized();
-    const { usernameClaim } = this.#openId.settings;
-    if (typeof claims[usernameClaim] === 'string') return tokens;
-    const fix = 'configure the provider to include it in the ID token, or change openId.usernameClaim';
-    throw failure(401, 'Unauthorized', `the ID token of the OIDC provider has no claim ${usernameClaim}: ${fix}`);
+  hasExpired(token: string): boolean {
+    return this.#openId.hasExpired(token);
   }
 
   /** StatusError 401 when the provider no longer grants access. */
   async refresh(refreshToken: string): Promise<ProviderTokens> {
-    return { refreshToken, ...(await this.#ask({ grant_type: 'refresh_token', refresh_token: refreshToken })) };
+    const reply = await this.#exchange(await this.#about(), { grant_type: 'refresh_token' }, { refresh_token: refreshToken });
+    return { refreshToken, ...this.#tokensIn(reply, 'refresh') };
   }
 
-  #attempts({ scopes_supported }: About): string[][] {
-    return scopeAttempts(this.#openId.settings, scopes_supported);
-  }
-
-  async #ask(form: Record<string, string>): Promise<ProviderTokens> {
-    const { code, answer } = await this.#exchange(form);
-    if (code >= 500) throw unreachable(`it responded with ${code}`);
-    if (code !== 200 || typeof answer.id_token !== 'string') {
-      throw refusal(textOf(answer.error) || 'it returned no id_token', textOf(answer.error_description));
-    }
-    return { token: answer.id_token, ...(typeof answer.refresh_token === 'string' && { refreshToken: answer.refresh_token }) };
+  #tokensIn({ json: { id_token: token, refresh_token: refreshToken }, error }: Reply, step: string): ProviderTokens {
+    if (error || typeof token !== 'string') throw this.#rejected(step, error || 'it returned no id_token');
+    return { token, ...(typeof refreshToken === 'string' && { refreshToken }) };
   }
 
   /** A provider accepts one auth method per client, but may also advertise those of other clients. */
-  async #exchange(form: Record<string, string>): ReturnType<OpenId['ask']> {
-    const { clientId, clientSecret } = this.#openId.settings;
-    const { token_endpoint = '', token_endpoint_auth_methods_supported: supported } = await this.#about();
-    const methods = clientAuthMethods({ clientId, secret: clientSecret?.(), supported, known: this.#authMethod?.name });
-    for (const [index, way] of methods.entries()) {
-      const sent = new URLSearchParams({ ...form, ...way.members });
-      const given = await this.#reached(this.#openId.ask(token_endpoint, sent, way.authorization));
-      if (given.answer.error === 'invalid_client' && index < methods.length - 1) continue;
-      this.#authMethod = way;
-      return given;
+  #exchange({ tokenUrl, authMethods }: About, form: Record<string, string>, secrets: Record<string, string>): Promise<Reply> {
+    return this.#reached(async () => {
+      const { settings, requests } = this.#openId;
+      const secret = settings.clientSecret?.();
+      const methods = clientAuthMethods({
+        clientId: settings.clientId,
+        secret,
+        supported: authMethods,
+        known: this.#authMethod?.name,
+      });
+      for (const [index, way] of methods.entries()) {
+        const sent = new URLSearchParams({ ...form, ...secrets, ...way.members });
+        const answer = await requests.ask(tokenUrl, sent, way.authorization);
+        if (answer.json?.error === 'invalid_client' && index < methods.length - 1) continue;
+        this.#authMethod = way;
+        return replyOf(tokenUrl, answer, [...Object.values(secrets), secret ?? '', way.authorization?.split(' ')[1] ?? '']);
+      }
+      throw new Error('it offers no supported client authentication method');
+    });
+  }
+
+  #about(): Promise<About> {
+    return this.#reached(async () => {
+      const about = await this.#openId.requests.about();
+      const list = (name: string) => (Array.isArray(about[name]) ? textsOf(about[name]) : undefined);
+      return {
+        authorizationUrl: endpointIn(about, 'authorization_endpoint'),
+        tokenUrl: endpointIn(about, 'token_endpoint'),
+        scopeSets: scopeAttempts(this.#openId.settings, list('scopes_supported')),
+        authMethods: list('token_endpoint_auth_methods_supported'),
+      };
+    });
+  }
+
+  async #reached<T>(request: () => Promise<T>): Promise<T> {
+    try {
+      return await request();
+    } catch (error) {
+      throw this.#failure(503, 'request', `the request to the OIDC provider failed: ${errorMessage(error)}`);
     }
-    throw unreachable('it offers no supported client authentication method');
   }
 
-  async #about(): Promise<About> {
-    return (await this.#reached(this.#openId.about())) as About;
+  #rejected(step: string, reason: string): StatusError {
+    return this.#failure(401, step, `the OIDC provider rejected the sign-in: ${reason}`);
   }
 
-  async #reached<T>(answer: Promise<T>): Promise<T> {
-    return answer.catch((error: Error) => Promise.reject(unreachable(error.message)));
+  #failure(code: 401 | 503, step: string, why: string): StatusError {
+    this.#openId.warn(step, { code: 'OidcSignInFailed', step, why }, 'an OIDC sign-in to the dashboard failed');
+    return failure(code, code === 401 ? 'Unauthorized' : 'ServiceUnavailable', why);
   }
 }
 
-const textOf = (value: unknown) => (typeof value === 'string' ? value : '');
-const unreachable = (why: string) => failure(503, 'ServiceUnavailable', `the request to the OIDC provider failed: ${why}`);
+/** The token endpoint's decision. `error` is empty unless it refuses. */
+interface Reply {
+  json: Record<string, unknown>;
+  error: string;
+}
 
-const wordsMax = 500;
-
-/** An error with the provider's human-readable message. */
-function refusal(error: string, description: string) {
-  const why = [error, description]
-    .filter(Boolean)
-    .join(': ')
-    .replace(/[\s\p{Cc}]+/gu, ' ');
-  return failure(401, 'Unauthorized', `the OIDC provider rejected the sign-in: ${cutText(why, wordsMax)}`);
+/** Throws if the provider has made no decision, so that an outage ends no session. */
+function replyOf(address: string, answer: Answer, secrets: readonly string[]): Reply {
+  const { code, json } = answer;
+  if (!json || code >= 500 || code === 429) throw new Error(unexpected(address, answer, secrets));
+  return { json, error: errorIn(json, secrets) || (code === 200 ? '' : unexpected(address, answer, secrets)) };
 }

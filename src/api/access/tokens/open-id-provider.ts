@@ -2,14 +2,15 @@
 
 import type { OpenIdSettings } from '../../../machinery/settings/open-id.ts';
 import type { User } from '../../requests/user.ts';
-import { OpenId } from './open-id.ts';
+import type { Refusal } from './id-token-claims.ts';
+import { OpenId, type OpenIdContext } from './open-id.ts';
 import { OpenIdFlow } from './open-id-flow.ts';
 
 export class OpenIdProvider {
-  readonly #around: ConstructorParameters<typeof OpenId>[1];
+  readonly #around: OpenIdContext;
   #now: { openId: OpenId; flow: OpenIdFlow } | undefined;
 
-  constructor(settings: OpenIdSettings | undefined, around: ConstructorParameters<typeof OpenId>[1]) {
+  constructor(settings: OpenIdSettings | undefined, around: OpenIdContext) {
     this.#around = around;
     this.use(settings);
   }
@@ -24,7 +25,7 @@ export class OpenIdProvider {
     return this.#now?.flow;
   }
 
-  async userOf(token: string): Promise<User | undefined> {
+  async userOf(token: string): Promise<User | Refusal | undefined> {
     return this.#now?.openId.userOf(token);
   }
 }

@@ -4,43 +4,96 @@
  */
 
 import { createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto';
+import { isObject } from '../../../lib/collections/json.ts';
+import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { OpenIdSettings } from '../../../machinery/settings/open-id.ts';
 import type { User } from '../../requests/user.ts';
-import type { Destination } from '../../upstream/destinations.ts';
 import type { Upstreams } from '../../upstream/upstream.ts';
+import { isExpired, issuerOf, quoted, type Refusal, textsOf, userIn } from './id-token-claims.ts';
 import { type Claims, untrustedParts, verifyToken } from './jwt.ts';
+import { endpointIn, OpenIdRequests } from './open-id-requests.ts';
 
-/** Time and size limits for the provider's response. Beyond them, tokens with unknown keys are rejected. */
-const requestTimeoutMs = 5_000;
-const answerBytesMax = 1024 * 1024;
 /** Minimum interval between key fetches triggered by tokens with an unknown signature. */
 const refetchIntervalMs = 10_000;
-const clockSkewSeconds = 60;
+/** Anybody can cause a refusal. In this time each is logged once, and only so many different ones. */
+const logWindowMs = 60_000;
+const logLinesMax = 100;
+
+export interface OpenIdContext {
+  upstreams: Pick<Upstreams, 'ask'>;
+  clock: Clock;
+  logger: Logger;
+}
 
 export class OpenId {
   readonly settings: OpenIdSettings;
-  readonly #around: { upstreams: Upstreams; clock: Clock; logger: Logger };
+  readonly requests: OpenIdRequests;
+  readonly #around: OpenIdContext;
   #keys: readonly { id: string | undefined; key: KeyObject }[] = [];
+  /** Why the last fetch of the keys has failed. */
+  #keysFailure: string | undefined;
   #reading: Promise<void> | undefined;
   #readMs = Number.NEGATIVE_INFINITY;
+  #logged = { sinceMs: Number.NEGATIVE_INFINITY, topics: new Set<string>() };
 
-  constructor(settings: OpenIdSettings, around: { upstreams: Upstreams; clock: Clock; logger: Logger }) {
+  constructor(settings: OpenIdSettings, around: OpenIdContext) {
     this.settings = settings;
+    this.requests = new OpenIdRequests(settings, around.upstreams);
     this.#around = around;
   }
 
-  /** Undefined when the token is not valid, or the provider's keys cannot be fetched. */
-  async userOf(token: string): Promise<User | undefined> {
-    if (untrustedParts(token)?.claims.iss !== this.settings.issuerUrl) return undefined;
+  /** Logs a refusal. Undefined for what cannot be an ID token. */
+  async userOf(token: string): Promise<User | Refusal | undefined> {
+    const parts = untrustedParts(token);
+    if (!parts) return undefined;
+    const { issuerUrl } = this.settings;
+    const { iss, sub } = parts.claims;
+    if (issuerOf(parts.claims) !== issuerUrl) {
+      if (textsOf(sub)[0]?.startsWith('system:serviceaccount:')) return undefined;
+      return this.#refuse({ claim: 'iss', why: `its claim iss is ${quoted(iss)}, but openId.issuerUrl is "${issuerUrl}"` });
+    }
+    if (!/^[ERP]S(?:256|384|512)$/.test(parts.algorithm)) {
+      const fix = 'give the provider an RSA or ECDSA signing key';
+      return this.#refuse({ claim: 'alg', why: `its algorithm (alg) is ${quoted(parts.algorithm)}: ${fix}` });
+    }
+
     let claims = this.#verified(token);
     if (!claims) {
       // The token may be signed with a new key, possibly under the id of an old one.
       await this.#readKeys();
       claims = this.#verified(token);
     }
-    return claims && this.#isGood(claims) ? this.#userIn(claims) : undefined;
+    if (!claims) {
+      const why = this.#keysFailure
+        ? `the provider's signing keys cannot be fetched: ${this.#keysFailure}`
+        : `no signing key of the provider fits its signature; its key ID (kid) is ${quoted(parts.keyId)}`;
+      return this.#refuse({ claim: 'kid', why });
+    }
+    const user = userIn(claims, this.settings, this.#around.clock.wallMs());
+    return 'why' in user ? this.#refuse(user, quoted(sub)) : user;
+  }
+
+  hasExpired(token: string): boolean {
+    return isExpired(untrustedParts(token)?.claims ?? {}, this.#around.clock.wallMs());
+  }
+
+  /** Logs once a minute for each `topic`, which must not hold text that an anonymous client can choose. */
+  warn(topic: string, fields: { code: string; why: string } & Record<string, unknown>, message: string): void {
+    const { clock, logger } = this.#around;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#logged.sinceMs >= logWindowMs) this.#logged = { sinceMs: nowMs, topics: new Set() };
+    const { topics } = this.#logged;
+    if (topics.has(topic) || topics.size >= logLinesMax) return;
+    topics.add(topic);
+    logger.warn({ ...fields, issuer: this.settings.issuerUrl }, message);
+  }
+
+  /** `subject`: only of a token whose signature is valid. */
+  #refuse(refusal: Refusal, subject?: string): Refusal {
+    this.warn(`${refusal.claim} ${subject}`, { code: 'OidcTokenRefused', ...refusal, subject }, 'refused an OIDC token');
+    return refusal;
   }
 
   #verified(token: string): Claims | undefined {
@@ -49,34 +102,15 @@ export class OpenId {
     );
   }
 
-  #isGood(claims: Claims): boolean {
-    const { clientId, requiredClaims } = this.settings;
-    const seconds = this.#around.clock.wallMs() / 1_000;
-    const { exp, nbf = 0, aud } = claims;
-    if (typeof exp !== 'number' || exp + clockSkewSeconds <= seconds) return false;
-    if (typeof nbf !== 'number' || nbf - clockSkewSeconds > seconds) return false;
-    if (!textsOf(aud).includes(clientId)) return false;
-    return Object.entries(requiredClaims).every(([name, value]) => claims[name] === value);
-  }
-
-  #userIn(claims: Claims): User | undefined {
-    const { issuerUrl, usernameClaim, groupsClaim = '', groupsPrefix } = this.settings;
-    const name = claims[usernameClaim];
-    if (typeof name !== 'string' || name === '') return undefined;
-    const isEmail = usernameClaim === 'email';
-    if (isEmail && (claims.email_verified ?? true) !== true) return undefined;
-    const prefix = this.settings.usernamePrefix ?? (isEmail ? '' : `${issuerUrl}#`);
-    return { name: `${prefix}${name}`, groups: textsOf(claims[groupsClaim]).map((group) => `${groupsPrefix}${group}`) };
-  }
-
   /** Concurrent callers share one request. */
   async #readKeys(): Promise<void> {
     const { clock, logger } = this.#around;
     if (!this.#reading && clock.monotonicMs() - this.#readMs < refetchIntervalMs) return;
     this.#reading ??= this.#fetchKeys()
-      .catch((error: unknown) =>
-        logger.warn({ error, issuer: this.settings.issuerUrl }, 'failed to fetch the signing keys of the OIDC issuer'),
-      )
+      .catch((error: unknown) => {
+        this.#keysFailure = errorMessage(error);
+        logger.warn({ error, issuer: this.settings.issuerUrl }, 'failed to fetch the signing keys of the OIDC issuer');
+      })
       .finally(() => {
         this.#reading = undefined;
         this.#readMs = clock.monotonicMs();
@@ -84,18 +118,11 @@ export class OpenId {
     await this.#reading;
   }
 
-  /** The provider's discovery document. Rejects when the provider is unreachable. */
-  async about(): Promise<Record<string, unknown>> {
-    const { issuerUrl } = this.settings;
-    const about = await this.#get(`${issuerUrl.replace(/\/$/, '')}/.well-known/openid-configuration`);
-    if (about.issuer !== issuerUrl) throw new Error(`issuer mismatch: the discovery document has ${about.issuer}`);
-    return about;
-  }
-
   async #fetchKeys(): Promise<void> {
-    const about = await this.about();
-    const { keys } = (await this.#get(String(about.jwks_uri))) as { keys?: (JsonWebKey & { kid?: string })[] };
-    const usable = (keys ?? []).filter(({ kty, use = 'sig' }) => use === 'sig' && (kty === 'RSA' || kty === 'EC'));
+    const { keys } = await this.requests.get(endpointIn(await this.requests.about(), 'jwks_uri'));
+    const all = [keys].flat().filter(isObject) as (JsonWebKey & { kid?: string })[];
+    const usable = all.filter(({ kty, use = 'sig' }) => use === 'sig' && (kty === 'RSA' || kty === 'EC'));
+    this.#keysFailure = undefined;
     this.#keys = usable.flatMap((jwk) => {
       try {
         return [{ id: jwk.kid, key: createPublicKey({ key: jwk, format: 'jwk' }) }];
@@ -109,43 +136,4 @@ export class OpenId {
       }
     });
   }
-
-  async #get(address: string): Promise<Record<string, unknown>> {
-    const { code, answer } = await this.ask(address);
-    if (code !== 200) throw new Error(`${address} responded with ${code}`);
-    return answer;
-  }
-
-  /** Sends the form, if any. Rejects when there is no response or it is not JSON. */
-  async ask(
-    address: string,
-    form?: URLSearchParams,
-    authorization?: string,
-  ): Promise<{ code: number; answer: Record<string, unknown> }> {
-    const { ca } = this.settings;
-    const url = new URL(address);
-    const { protocol, hostname, host, port, pathname, search } = url;
-    if (protocol !== 'https:') throw new Error(`${address} is insecure: https is required`);
-    const endpoint = (): Destination => ({ type: 'address', host: hostname, port: Number(port || 443), url });
-    const server = { key: `issuer:${host}`, destination: endpoint, tls: { serverName: hostname, ...(ca ? { ca: ca() } : {}) } };
-    const { code, body } = await this.#around.upstreams.ask(server, {
-      method: form ? 'POST' : 'GET',
-      path: `${pathname}${search}`,
-      headers: {
-        host,
-        accept: 'application/json',
-        ...(form && { 'content-type': 'application/x-www-form-urlencoded' }),
-        ...(authorization && { authorization }),
-      },
-      body: Buffer.from(form?.toString() ?? ''),
-      bytesMax: answerBytesMax,
-      signal: AbortSignal.timeout(requestTimeoutMs),
-    });
-    return { code, answer: JSON.parse(body.toString('utf8')) as Record<string, unknown> };
-  }
-}
-
-/** A claim holds one string or a list. */
-function textsOf(claim: unknown): string[] {
-  return [claim].flat().filter((text) => typeof text === 'string');
 }

@@ -121,7 +121,7 @@ test('what the provider has against a sign-in is shown in its words', async () =
   assert.match((await wrong.signIn()).end, /^#refused=the OIDC provider rejected the sign-in: invalid_client: /);
   await wrong.close();
   const claim = await world({}, { usernameClaim: 'nickname' });
-  assert.match((await claim.signIn()).end, /^#refused=the ID token of the OIDC provider has no claim nickname: /);
+  assert.match((await claim.signIn()).end, /^#refused=.*claim nickname is missing/);
   await claim.close();
 });
 

@@ -81,6 +81,30 @@ test('a token that has another audience, is expired, unsigned or lacks a require
   await close();
 });
 
+test('the sign-in page and a TokenReview name the claim of a refusal, and other clients learn nothing', async () => {
+  const { it, provider, close } = await world({ usernameClaim: 'email' });
+  const token = provider.token({ email: 'ann@example.com', email_verified: false });
+  const headers = { 'content-type': 'application/json', 'kontiki-page': '1' };
+  const post = (body: object) => ({ method: 'POST', headers, body: JSON.stringify(body) });
+  const page = await it.request('/ui/session', post({ token }), it.agents.nobody);
+  const review = await it.request('/apis/authentication.k8s.io/v1/tokenreviews', post({ spec: { token } }));
+  const api = await it.request('/api', { headers: { authorization: `Bearer ${token}` } }, it.agents.nobody);
+  assert.equal(
+    [page, review, api].map(({ code, text }) => `${code} ${text.includes('email_verified')}`),
+    ['401 true', '201 true', '401 false'],
+  );
+  assert.not.match(review.text, '"authenticated"');
+  await close();
+});
+
+test('a provider with an unknown CA is reported with the reason of TLS', async () => {
+  const other = await testCa();
+  const { it, close } = await world({ ca: () => other.ca });
+  const { headers } = await it.request('/ui/openid', {}, it.agents.nobody);
+  assert.match(decodeURIComponent(String(headers.location)), /openid-configuration: .*certificate.*openId\.caFile/);
+  await close();
+});
+
 test('a new key of the provider is found, but not asked for again and again', async () => {
   const { provider, clock, whoIs, close } = await world({ usernamePrefix: '' });
   assert.equal(await whoIs(provider.token()), ['ann', 'system:authenticated']);
@@ -181,7 +205,7 @@ test('the web page signs in at the provider, which hands the tokens to the daemo
   const seconds = clock.wallMs() / 1_000;
   provider.give({ id_token: provider.token({ nonce: sent.nonce, exp: seconds + 60 }), refresh_token: 'again' });
   const foreign = await ask(`/ui/openid/callback?code=x&state=${sent.state}`);
-  assert.equal(foreign.headers.location, '/ui/#refused=Unauthorized');
+  assert.match(String(foreign.headers.location), /^\/ui\/#refused=/);
   const back = await ask(`/ui/openid/callback?code=x&state=${sent.state}`, cookiesOf(begun.headers));
   assert.is(back.headers.location, '/ui/');
   const form = Object.fromEntries(provider.exchanges.at(-1) ?? []);
@@ -197,7 +221,9 @@ test('the web page signs in at the provider, which hands the tokens to the daemo
   assert.is(provider.exchanges.at(-1)?.get('refresh_token'), 'again');
   await clock.advance(1_200_000);
   provider.give({ error: 'invalid_grant', error_description: 'ann has left' });
-  assert.is((await ask('/ui/session', session)).code, 401);
+  const ended = await ask('/ui/session', session);
+  assert.is(ended.code, 401);
+  assert.match(ended.text, 'ann has left');
   await close();
 });
 
