@@ -3,6 +3,7 @@ import { AgentError } from '../../../../src/agent/errors.ts';
 import { containerEnvironment } from '../../../../src/agent/runtime/env.ts';
 import { parseEnvFile } from '../../../../src/agent/runtime/env-file.ts';
 import { kubeconfigIn } from '../../../../src/cli/client/kubeconfig/file.ts';
+import { gitFailureText } from '../../../../src/cluster/gitops/git/failure-text.ts';
 import { parseSchedule } from '../../../../src/controllers/cronjob/schedule.ts';
 import { ImageError } from '../../../../src/images/errors.ts';
 import { parseReference } from '../../../../src/images/reference.ts';
@@ -50,6 +51,13 @@ function environmentOf({ container, size = 0 }: { container: Partial<Container>;
 const times = <T>(count: number, make: (index: number) => T): T[] => Array.from({ length: count }, (_, index) => make(index));
 
 export const readers: Reader[] = [
+  reader(
+    'error output of git',
+    (text) => gitFailureText(text, 'secret'),
+    ["remote: no\nfatal: unable to access 'https://ann@example.com/a?b=c': 403\n"],
+    length('lines', 2_000, (n) => 'remote: a secret\n'.repeat(n)),
+    length('URLs without an end', 20_000, (n) => '://a'.repeat(n)),
+  ),
   reader(
     'quantity',
     canonicalQuantity,
