@@ -35,7 +35,7 @@ export const messageParsers: Record<string, string> = {
   'src/machinery/bodies/yaml-text.ts': 'the YAML parser',
   'src/doctor/firewall.ts': 'the languages of nftables and iptables',
   'src/cluster/pki/certificate-requests.ts': "Kubernetes' names for what a certificate may be used for",
-  'src/cluster/gitops/git/failure-text.ts': 'git, ssh and curl',
+  'src/cluster/gitops/linux/git-failure.ts': 'git, ssh and curl',
   'src/cluster/gitops/helm/commands.ts': 'Helm',
   'src/cluster/gitops/tools.ts': 'kustomize',
   'src/cluster/gitops/linux/sandbox.ts': "Go's runtime",

@@ -11,6 +11,7 @@ export { imageCollectorPart, imageSharingPart, type NodeImages, openImages, type
 
 export { ImageError, isImageError } from './errors.ts';
 export { formatReference, imageIdOf, parseReference, type Reference, repositoryName } from './reference.ts';
+export { registryOf } from './registry/registries.ts';
 export type {
   Image,
   ImageConfig,

@@ -1,6 +1,6 @@
 /** Turns a HelmChart into the commands and files for Helm, with the meaning that k3s gives its fields. Pure. */
 
-import { registryOf } from '../../../images/registry/registries.ts';
+import { registryOf } from '../../../images/index.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { type HelmChart, type HelmValues, targetNamespaceOf } from '../../../machinery/helm/helm-charts.ts';
 import { durationMs } from '../../../machinery/values/duration.ts';

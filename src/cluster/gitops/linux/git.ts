@@ -9,7 +9,7 @@ import { NodeError } from '../../../lib/node-error.ts';
 import { oomScores, withOomScore } from '../../../lib/process/oom-score.ts';
 import { removeScratchSync } from '../../../lib/removal.ts';
 import { bothEnds } from '../../../lib/text/reason-text.ts';
-import { gitFailureText } from '../git/failure-text.ts';
+import { gitFailureText } from './git-failure.ts';
 
 /** The credentials for a Git server. */
 export interface Access {

@@ -3,7 +3,7 @@ import { AgentError } from '../../../../src/agent/errors.ts';
 import { containerEnvironment } from '../../../../src/agent/runtime/env.ts';
 import { parseEnvFile } from '../../../../src/agent/runtime/env-file.ts';
 import { kubeconfigIn } from '../../../../src/cli/client/kubeconfig/file.ts';
-import { gitFailureText } from '../../../../src/cluster/gitops/git/failure-text.ts';
+import { gitFailureText } from '../../../../src/cluster/gitops/linux/git-failure.ts';
 import { parseSchedule } from '../../../../src/controllers/cronjob/schedule.ts';
 import { ImageError } from '../../../../src/images/errors.ts';
 import { parseReference } from '../../../../src/images/reference.ts';
