@@ -107,7 +107,7 @@ export const longOnlyTests = [
   'test/system/manual/quick-start.test.ts',
   'test/system/membership/membership.test.ts',
   'test/system/network-probe/probe.test.ts',
-  'test/system/network/acme-dns.test.ts',
+  'test/system/network/acme.test.ts',
   'test/system/network/firewall.test.ts',
   'test/system/network/ipv6-only.test.ts',
   'test/system/network/mesh.test.ts',

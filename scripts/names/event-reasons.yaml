@@ -96,6 +96,7 @@ own:
     CertificateMissing: [Warning, a TLS Secret is missing or unusable]
     CertificateNotIssued: [Warning, "an ACME order has failed, and will be retried"]
     CertificateOrderWaiting: [Warning, "the namespace has reached its bound of ACME orders, or its quota of Secrets"]
+    CertificateRenewalAdvised: [Normal, "the CA asks for an early renewal, as before it revokes a certificate"]
     ClassNotServed: [Warning, "the built-in controller is disabled, or the class has an invalid node selector"]
     EntryPointMissing: [Warning, an IngressRoute has no entry point that is served]
     ExternalIPUnavailable: [Warning, "another holds the address or port of an [external IP](behavior/services.md#external-ips)"]

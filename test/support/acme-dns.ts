@@ -1,6 +1,7 @@
 /**
  * A real CA and DNS provider for DNS-01, in a network namespace of the test: pebble, and BIND with a public and an internal view
- * of example.test. In the public view, `_acme-challenge.alias.example.test` is a CNAME into another zone.
+ * of example.test. In the public view, `_acme-challenge.alias.example.test` is a CNAME into another zone, and
+ * `web.example.test` is a SoloNode, for HTTP-01.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -121,7 +122,7 @@ export class AcmeDns {
         # Only a resolver follows a CNAME into another zone. With its own root zone, it asks no other server.
         recursion yes; allow-recursion { any; };
         ${zone('public', '.', `public.provider.test. A ${publicIp}`)}
-        ${zone('public', 'example.test', '_acme-challenge.alias CNAME alias.provider.test.\n*.failing CNAME home.provider.test.', updates)}
+        ${zone('public', 'example.test', '_acme-challenge.alias CNAME alias.provider.test.\n*.failing CNAME home.provider.test.\nweb A 10.99.0.1', updates)}
         ${zone('public', 'provider.test', servers, updates)}
       };`;
     writeFileSync(this.resolvConf, `nameserver ${internalIp}\n`);
@@ -137,13 +138,14 @@ export class AcmeDns {
     const pebble = {
       listenAddress: `${publicIp}:14000`,
       managementListenAddress: `${publicIp}:15000`,
+      httpPort: 80,
       certificate: this.trustFile,
       privateKey,
     };
     const config = this.#write('pebble.json', JSON.stringify({ pebble }));
     // This chain is longer than one termination message.
     const env = { PEBBLE_CHAIN_LENGTH: '4', PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '0', PEBBLE_AUTHZREUSE: '0' };
-    this.#spawn(['pebble', '-config', config, '-dnsserver', `${publicIp}:53`], env);
+    this.#spawn(['pebble', '-strict', '-config', config, '-dnsserver', `${publicIp}:53`], env);
   }
 
   #write(name: string, text: string): string {

@@ -3,22 +3,24 @@
  * proved, so with a shared one, any namespace could order by HTTP-01 what was granted to another for DNS-01.
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { SharedWork } from '../../lib/async/shared-work.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { bindingAnnotation, contactAnnotation, directoryAnnotation, usesDns } from '../../routing/ingress/acme.ts';
 import { acmeNamespace, shortDigest, textIn } from '../../routing/ingress/acme-orders.ts';
 import type { ControllerContext } from '../context.ts';
 import { AcmeClient } from './client.ts';
-import { bindingIn } from './plan.ts';
+import { bindingIn, directoryOf } from './plan.ts';
 import { encoded, readSecret } from './secrets.ts';
 
 /** Holds the account URL on the account's Secret. */
 const accountAnnotation = 'kontiki.io/acme-account';
 
-export const directoryOf = ({ metadata }: KubeObject): string => metadata.annotations?.[directoryAnnotation] ?? '';
-
 export const accountName = (directory: string, challenge: 'http-01' | 'dns-01'): string =>
   `acme-account-${shortDigest(directory)}${challenge === 'dns-01' ? '-dns' : ''}`;
+
+const accountNameOf = (ownerClass: KubeObject) =>
+  accountName(directoryOf(ownerClass), usesDns(ownerClass) ? 'dns-01' : 'http-01');
 
 interface Account {
   name: string;
@@ -29,7 +31,7 @@ interface Account {
 /** Creates the key on first use. */
 export async function accountOf({ client }: ControllerContext, ownerClass: KubeObject, signal: AbortSignal): Promise<Account> {
   const directory = directoryOf(ownerClass);
-  const name = accountName(directory, usesDns(ownerClass) ? 'dns-01' : 'http-01');
+  const name = accountNameOf(ownerClass);
   const held = await readSecret(client, acmeNamespace, name, signal);
   if (held?.data?.key)
     return { name, key: createPrivateKey(textIn(held, 'key')), url: held.metadata.annotations?.[accountAnnotation] };
@@ -42,21 +44,42 @@ export async function accountOf({ client }: ControllerContext, ownerClass: KubeO
   return { name, key };
 }
 
-export async function acmeClientOf(context: ControllerContext, ownerClass: KubeObject, signal: AbortSignal): Promise<AcmeClient> {
-  const { client, clock } = context;
-  const { [contactAnnotation]: contact, [bindingAnnotation]: secret } = ownerClass.metadata.annotations ?? {};
-  const { name, key, url } = await accountOf(context, ownerClass, signal);
+export class Accounts {
+  readonly #context: ControllerContext;
+  /** Concurrent orders share a registration, since its binding may be single-use. */
+  readonly #registrations = new SharedWork<string>();
 
-  return new AcmeClient({
-    directory: directoryOf(ownerClass),
-    key,
-    account: url,
-    onAccount: async (address, signal) => {
-      const metadata = { annotations: { [accountAnnotation]: address } };
-      await client.patch(r.secrets, name, 'merge', { metadata }, { namespace: acmeNamespace, signal });
-    },
-    clock,
-    ...(contact ? { contact } : {}),
-    binding: async (signal) => (secret ? bindingIn(secret, await readSecret(client, acmeNamespace, secret, signal)) : undefined),
-  });
+  constructor(context: ControllerContext) {
+    this.#context = context;
+  }
+
+  /** Makes sure that the CA knows the account. Returns its URL. */
+  register(ownerClass: KubeObject, signal: AbortSignal): Promise<string> {
+    return this.#registrations.run(accountNameOf(ownerClass), signal, async (signal) =>
+      this.#client(ownerClass, await accountOf(this.#context, ownerClass, signal)).register(signal),
+    );
+  }
+
+  async clientOf(ownerClass: KubeObject, signal: AbortSignal): Promise<AcmeClient> {
+    const account = await accountOf(this.#context, ownerClass, signal);
+    return this.#client(ownerClass, { ...account, url: account.url ?? (await this.register(ownerClass, signal)) });
+  }
+
+  #client(ownerClass: KubeObject, { name, key, url }: Account): AcmeClient {
+    const { client, clock } = this.#context;
+    const { [contactAnnotation]: contact, [bindingAnnotation]: secret } = ownerClass.metadata.annotations ?? {};
+    return new AcmeClient({
+      directory: directoryOf(ownerClass),
+      key,
+      account: url,
+      onAccount: async (address, signal) => {
+        const metadata = { annotations: { [accountAnnotation]: address } };
+        await client.patch(r.secrets, name, 'merge', { metadata }, { namespace: acmeNamespace, signal });
+      },
+      clock,
+      contact,
+      binding: async (signal) =>
+        secret ? bindingIn(secret, await readSecret(client, acmeNamespace, secret, signal)) : undefined,
+    });
+  }
 }

@@ -22,10 +22,11 @@ import { accountOf } from './accounts.ts';
 import { thumbprintOf } from './client.ts';
 import { Orders } from './orders.ts';
 import { requestOf } from './plan.ts';
-import { NamespaceRoundRobin } from './round-robin.ts';
 
 /** Time for a new host and the account to reach every node. */
 const settleMs = 3_000;
+/** Of a namespace's steps. One holds a worker only for its requests, never while an order waits. */
+const concurrency = 8;
 const resyncIntervalMs = 30_000;
 const resyncKey = 'resync';
 
@@ -35,19 +36,16 @@ export function acmeController(context: ControllerContext): Controller {
   const classes = context.informer(r.ingressClasses);
   const orders = new Orders(context);
   let hasResumed = false;
-  const controller = queueController(context, { name: 'acme', concurrency: 1, reconcile });
+  const controller = queueController(context, { name: 'acme', concurrency, reconcile });
   const { queue } = controller;
-  const roundRobin = new NamespaceRoundRobin((target) => queue.add(target));
   classes.onChange(() => queue.add(resyncKey));
   ingresses.onChange(({ object, previous = object }) => [object, previous].some(asksForCertificate) && queue.add(resyncKey));
 
   async function reconcile(key: string, signal: AbortSignal): Promise<void> {
     if (key === resyncKey) return resync(signal);
 
-    await roundRobin.run(key, async () => {
-      const nextMs = await orders.step(key, signal);
-      if (nextMs !== undefined) queue.addAfter(key, nextMs);
-    });
+    const nextMs = await orders.step(key, signal);
+    if (nextMs !== undefined) queue.addAfter(key, nextMs);
   }
 
   /** Finds the requested certificates and publishes the accounts to the nodes. */

@@ -1,11 +1,11 @@
 /** The Job in which lego solves DNS-01 for one order, and its outcome (ADR 100). Pure. */
-import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { Job } from '../../machinery/kinds/kind-types.ts';
 import type { Container, KubeObject, Pod, Secret } from '../../machinery/kinds/types.ts';
 import { bindingAnnotation, providerAnnotation } from '../../routing/ingress/acme.ts';
 import { acmeNamespace, type Issued, type Order, orderLabel } from '../../routing/ingress/acme-orders.ts';
 import { accountName } from './accounts.ts';
 import { chainParts, legoScript, legoTimeoutMs, returnPart } from './lego-script.ts';
+import { isComplete } from './plan.ts';
 
 /** Class annotation naming a Secret in kube-system with lego's environment variables. */
 export const credentialsAnnotation = 'kontiki.io/acme-dns-credentials';
@@ -16,13 +16,15 @@ const flagsAnnotation = 'kontiki.io/acme-dns-flags';
 const defaultImage = 'goacme/lego:v4.35.2';
 /** An attempt fails if lego has not started by then. */
 export const startTimeoutMs = 10 * 60_000;
+/** How long lego waits for a CA that is signing. After its own 30 s it would lose the certificate. */
+const signingTimeoutMs = 20 * 60_000;
 const nobody = 65_534;
 
-export type Attempt = NonNullable<Order['job']>;
-export type Outcome = { issued: Issued } | { reason: string };
+export type JobAttempt = NonNullable<Order['job']>;
+export type Outcome = { issued: Issued } | { reason: string | Error };
 
 /** `owner` is the order's Secret. */
-export function legoJob({ name, csr }: Attempt, directory: string, ownerClass: KubeObject, owner: Secret): Job {
+export function legoJob({ name, csr }: JobAttempt, directory: string, ownerClass: KubeObject, owner: Secret): Job {
   const settings = ownerClass.metadata.annotations ?? {};
   const credentials = settings[credentialsAnnotation] ?? '';
   const server = new URL(directory);
@@ -76,12 +78,14 @@ export function legoJob({ name, csr }: Attempt, directory: string, ownerClass: K
 
 function flagsOf(settings: Record<string, string>): string[] {
   const resolvers = settings[resolversAnnotation]?.match(/[^\s,]+/g) ?? [];
+  const own = wordsOf(settings[flagsAnnotation] ?? '');
   return [
     `--dns=${settings[providerAnnotation]}`,
     ...resolvers.map((resolver) => `--dns.resolvers=${resolver}`),
     // lego insists on this flag if the CA requires a binding, even for an account that exists.
     ...(settings[bindingAnnotation] ? ['--eab'] : []),
-    ...wordsOf(settings[flagsAnnotation] ?? ''),
+    ...(own.some((word) => word.startsWith('--cert.timeout')) ? [] : [`--cert.timeout=${signingTimeoutMs / 1_000}`]),
+    ...own,
   ];
 }
 
@@ -91,7 +95,7 @@ function wordsOf(text: string): string[] {
 }
 
 /** Undefined while the attempt may still succeed. */
-export function outcomeOf(attempt: Attempt, job: Job, pod: Pod | undefined, nowMs: number): Outcome | undefined {
+export function outcomeOf(attempt: JobAttempt, job: Job, pod: Pod | undefined, nowMs: number): Outcome | undefined {
   const { initContainerStatuses = [], containerStatuses = [], conditions = [], phase, message } = pod?.status ?? {};
   const lego = initContainerStatuses[0]?.state;
   if (phase === 'Succeeded') {
@@ -113,17 +117,6 @@ export function outcomeOf(attempt: Attempt, job: Job, pod: Pod | undefined, nowM
 
   const cause = lego?.waiting?.message ?? conditions.find(({ type }) => type === 'PodScheduled')?.message;
   return { reason: `lego's pod did not start: ${cause ?? `see the Events of Job ${acmeNamespace}/${attempt.name}`}` };
-}
-
-function isComplete({ chain, key }: Issued): boolean {
-  try {
-    return (
-      chain.trimEnd().endsWith('-----END CERTIFICATE-----') && new X509Certificate(chain).checkPrivateKey(createPrivateKey(key))
-    );
-  } catch {
-    // Not a certificate, which the caller reports.
-    return false;
-  }
 }
 
 /** What follows the last progress line of lego's log, or the help text that it prints for a wrong flag. */

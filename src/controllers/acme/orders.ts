@@ -1,5 +1,7 @@
 /** Advances orders one step at a time. Each step is stored before the next one, so any leader can continue. */
+import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { periodLeftMs } from '../../lib/time/stored-time.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
 import type { Secret } from '../../machinery/kinds/types.ts';
@@ -9,6 +11,7 @@ import { ifFound, isReason } from '../../machinery/values/status.ts';
 import { bindingAnnotation, usesDns, type WantedCertificate } from '../../routing/ingress/acme.ts';
 import {
   acmeNamespace,
+  type HttpAttempt,
   type Issued,
   type Order,
   orderIn,
@@ -18,12 +21,15 @@ import {
   textIn,
 } from '../../routing/ingress/acme-orders.ts';
 import type { ControllerContext } from '../context.ts';
-import { ControllerError } from '../errors.ts';
-import { acmeClientOf, directoryOf } from './accounts.ts';
+import { Accounts } from './accounts.ts';
 import { OrderBudget, type Wait } from './budget.ts';
-import { type Attempt, credentialsAnnotation, legoJob, type Outcome, outcomeOf, startTimeoutMs } from './lego-job.ts';
-import { dueInMs, mustWait, pauseAfterMs, refusalOf, renewalMs, requestOf } from './plan.ts';
-import { encoded, fullQuota, readSecret, writeCertificate, writeOrder } from './secrets.ts';
+import { AcmeError } from './connection.ts';
+import { pollOrder } from './http-order.ts';
+import { credentialsAnnotation, type Outcome } from './lego-job.ts';
+import { runJob } from './lego-run.ts';
+import { backoffLeftMs, directoryOf, dueInMs, mustWait, refusalOf, renewalMs, requestOf } from './plan.ts';
+import { certificateId, type RenewalAdvice, RenewalInfo } from './renewal-info.ts';
+import { encoded, fullQuota, readSecret, secretOfClass, writeCertificate, writeOrder } from './secrets.ts';
 
 /** Secrets are not watched, and one with a valid certificate may be deleted. */
 const secretPollIntervalMs = 5 * 60_000;
@@ -46,23 +52,29 @@ export class Orders {
   wanted: ReadonlyMap<string, WantedCertificate> = new Map();
   readonly #context: ControllerContext;
   readonly #recorder: EventRecorder;
-  /** The targets that have a Job. */
+  /** The targets that have a running attempt. */
   readonly #running = new Set<string>();
   /** The targets whose failed order is stored. */
   readonly #failed = new Set<string>();
   readonly #budget: OrderBudget;
+  readonly #accounts: Accounts;
+  readonly #renewalInfo: RenewalInfo;
+  /** By namespace: guards its budget and its quota. No request to a CA runs under it. */
+  readonly #mutex = new KeyedMutex();
 
   constructor(context: ControllerContext) {
     this.#context = context;
     this.#recorder = context.recorder('certificate-controller');
     this.#budget = new OrderBudget(context, (target) => this.wanted.has(target));
+    this.#accounts = new Accounts(context);
+    this.#renewalInfo = new RenewalInfo(context);
   }
 
   /** Returns the targets of the orders that earlier leaders left, and `NAMESPACE/` for each count of orders. */
   async resume(signal: AbortSignal): Promise<string[]> {
     const { items } = await this.#context.client.list(r.secrets, { namespace: acmeNamespace, labelSelector: orderLabel, signal });
     const orders = items.flatMap((secret) => orderIn(secret) ?? []);
-    for (const { target, job } of orders) if (job) this.#running.add(target);
+    for (const { target, job, http } of orders) if (job ?? http) this.#running.add(target);
     for (const { target, failure } of orders) if (failure) this.#failed.add(target);
 
     const counted = await this.#budget.namespaces(signal);
@@ -74,20 +86,15 @@ export class Orders {
     const { client, clock } = this.#context;
     const record = await readSecret(client, acmeNamespace, orderName(target), signal);
     const stored = orderIn(record);
-    if (stored?.job) this.#running.add(target);
+    if (stored?.job ?? stored?.http) this.#running.add(target);
     else this.#running.delete(target);
 
     const one = this.wanted.get(target);
-    if (!one) {
-      await this.#close(stored, signal);
-      const { namespace = '' } = splitKey(target);
-      const isInUse = this.wanted.values().some((other) => other.namespace === namespace);
-      return isInUse || (await this.#budget.forget(namespace, signal)) ? undefined : orderWindowMs;
-    }
+    if (!one) return this.#forget(target, stored, signal);
 
     const directory = directoryOf(one.ownerClass);
     const held = await readSecret(client, one.namespace, one.secret, signal);
-    const inMs = dueInMs(held, one.hosts, directory, clock.wallMs());
+    const { inMs, replaces, advice } = await this.#renewalOf(target, one, held, stored, signal);
     // A missing grant is reported at once, not only when the renewal is due.
     const refusal = refusalOf(one);
     if (inMs === undefined || (inMs > 0 && !refusal)) {
@@ -96,39 +103,77 @@ export class Orders {
     }
 
     const isCurrent = !refusal && stored && isFor(stored, one);
+    if (isCurrent && stored.issued) {
+      const { issued } = stored;
+      return this.#mutex.run(one.namespace, () => this.#deliver(one, stored, issued, held, signal));
+    }
+    if (isCurrent && stored.http) return this.#pollOrder(one, stored, stored.http, held, signal);
     if (isCurrent && record && stored.job) {
-      const outcome = await this.#runJob(one, stored.job, record, signal);
+      const outcome = await runJob(this.#context, this.#accounts, one.ownerClass, stored.job, record, signal);
       return outcome ? this.#endJob(one, stored, outcome, held, signal) : jobPollIntervalMs;
     }
-    if (isCurrent && stored.issued) return this.#deliver(one, stored, stored.issued, held, signal);
 
     const inputs = await this.#inputsOf(one, signal);
     const failure = stored?.failure;
-    const order: Order = { target, hosts: one.hosts, directory, inputs, failure };
-    const pauseMs = failure && stored.inputs === inputs ? failure.lastMs + pauseAfterMs(failure.count) - clock.wallMs() : 0;
+    const order: Order = { target, hosts: one.hosts, directory, inputs, replaces, failure };
+    const pauseMs = failure && stored.inputs === inputs ? backoffLeftMs(failure, clock.wallMs()) : 0;
     if (pauseMs > 0) return Math.min(pauseMs, backoffPollIntervalMs);
 
     await this.#deleteJob(stored, signal);
-    return refusal ? this.#fail(one, order, refusal, signal) : this.#start(one, order, held, signal);
+    this.#running.delete(target);
+    if (refusal) return this.#fail(one, order, refusal, signal);
+
+    if (advice) {
+      const page = advice.explanationURL ? `: ${advice.explanationURL.slice(0, reasonLengthMax)}` : '';
+      const message = `The CA asks to renew the certificate in Secret ${one.secret} early${page}`;
+      this.#recorder.record(one.owner, 'Normal', 'CertificateRenewalAdvised', message);
+    }
+    return this.#mutex.run(one.namespace, () => this.#start(one, order, held, signal));
+  }
+
+  async #forget(target: string, stored: Order | undefined, signal: AbortSignal): Promise<number | undefined> {
+    await this.#close(stored, signal);
+    this.#renewalInfo.forget(target);
+    const { namespace = '' } = splitKey(target);
+    if (this.wanted.values().some((other) => other.namespace === namespace)) return undefined;
+    return (await this.#mutex.run(namespace, () => this.#budget.forget(namespace, signal))) ? undefined : orderWindowMs;
+  }
+
+  /** `inMs` is as that of `dueInMs`, unless the CA gives `advice` for an earlier time. */
+  async #renewalOf(
+    target: string,
+    one: WantedCertificate,
+    held: Secret | undefined,
+    stored: Order | undefined,
+    signal: AbortSignal,
+  ): Promise<{ inMs: number | undefined; replaces?: string | undefined; advice?: RenewalAdvice }> {
+    const { clock } = this.#context;
+    const directory = directoryOf(one.ownerClass);
+    const inMs = dueInMs(held, one.hosts, directory, clock.wallMs());
+    if (!held || inMs === undefined) return { inMs };
+
+    const replaces = await certificateId(textIn(held, 'tls.crt'));
+    if (inMs === 0 || !replaces) return { inMs, replaces };
+    // A renewal that has begun goes on, also if the next leader gets no advice.
+    if (stored?.replaces === replaces && isFor(stored, one)) return { inMs: 0, replaces };
+
+    const advice = await this.#renewalInfo.adviceFor(target, replaces, directory, signal);
+    const advisedInMs = Math.max(0, (advice.renewMs ?? Number.POSITIVE_INFINITY) - clock.wallMs());
+    return advisedInMs === 0 ? { inMs: 0, replaces, advice } : { inMs: Math.min(inMs, advisedInMs) };
   }
 
   async #inputsOf(one: WantedCertificate, signal: AbortSignal): Promise<string> {
     const secrets = await Promise.all(
-      [credentialsAnnotation, bindingAnnotation].map((key) => this.#secretOfClass(one, key, signal)),
+      [credentialsAnnotation, bindingAnnotation].map((key) => secretOfClass(this.#context.client, one.ownerClass, key, signal)),
     );
     return shortDigest(JSON.stringify([requestOf(one), secrets.map((secret) => secret?.data)]));
   }
 
-  async #secretOfClass({ ownerClass }: WantedCertificate, annotation: string, signal: AbortSignal): Promise<Secret | undefined> {
-    const name = ownerClass.metadata.annotations?.[annotation];
-    return name ? readSecret(this.#context.client, acmeNamespace, name, signal) : undefined;
-  }
-
   async #start(one: WantedCertificate, order: Order, held: Secret | undefined, signal: AbortSignal): Promise<number> {
-    const running = [...this.#running].flatMap((target) => this.wanted.get(target) ?? []);
-    if (mustWait(one, running)) return waitPollIntervalMs;
+    const running = () => [...this.#running].flatMap((target) => this.wanted.get(target) ?? []);
+    if (mustWait(one, running())) return waitPollIntervalMs;
 
-    const quotaWait = held ? undefined : await this.#quotaWait(one, running, signal);
+    const quotaWait = held ? undefined : await this.#quotaWait(one, running(), signal);
     if (quotaWait) return this.#wait(one, quotaWait);
 
     const duplicate = usesDns(one.ownerClass) && (await this.#duplicateOf(one, signal));
@@ -137,36 +182,54 @@ export class Orders {
     const wait = await this.#budget.spend(one, held, signal);
     if (wait) return this.#wait(one, wait);
 
-    // The CA is asked only if the result can be stored. Otherwise nothing would limit the attempts.
-    await writeOrder(this.#context.client, { ...order, inputs: '' }, signal);
+    const { signingRequest } = await import('../../machinery/access/signing-request.ts');
+    const { csr, key } = await signingRequest(one.hosts);
+    const attempt = { startedMs: this.#context.clock.wallMs(), key, csr: encoded(csr) };
+    const started = usesDns(one.ownerClass)
+      ? { job: { ...attempt, name: `acme-${shortDigest(attempt.csr)}` } }
+      : { http: attempt };
+    // Another namespace may have started meanwhile.
+    if (mustWait(one, running())) return waitPollIntervalMs;
 
-    let progress: Pick<Order, 'job' | 'issued'>;
-    try {
-      progress = await this.#attempt(one, signal);
-    } catch (error) {
-      if (signal.aborted) throw error;
-      return this.#fail(one, order, errorMessage(error), signal);
-    }
-
-    await writeOrder(this.#context.client, { ...order, ...progress }, signal);
-    if (progress.issued) return this.#accept(one, order, progress.issued, held, signal);
     this.#running.add(order.target);
+    // The CA is asked only in later steps, once it is clear that the result can be stored.
+    await writeOrder(this.#context.client, { ...order, ...started }, signal);
     return 0;
   }
 
-  /** Delivers in the same step, so that the quota counts the Secret before the namespace's next order. */
-  async #accept(
+  async #pollOrder(
     one: WantedCertificate,
     order: Order,
-    issued: Issued,
+    attempt: HttpAttempt,
     held: Secret | undefined,
     signal: AbortSignal,
   ): Promise<number> {
-    await this.#budget.noteIssued(one, renewalMs(issued.chain), signal);
-    return this.#deliver(one, { ...order, issued }, issued, held, signal);
+    const { client, clock } = this.#context;
+    const pausedMs = attempt.pause ? periodLeftMs(attempt.pause.fromMs, attempt.pause.forMs, clock.wallMs()) : 0;
+    if (pausedMs > 0) return Math.min(pausedMs, backoffPollIntervalMs);
+
+    const connect = () => this.#accounts.clientOf(one.ownerClass, signal);
+    const save = (http: HttpAttempt) => writeOrder(client, { ...order, http }, signal);
+    const result = await pollOrder({ order, attempt, connect, save, clock }, signal);
+    if ('issued' in result) return this.#accept(one, { ...order, http: undefined }, result.issued, held, signal);
+
+    const { http, error } = result;
+    if (error) await this.#fail(one, { ...order, http }, error, signal);
+    else await writeOrder(client, { ...order, http }, signal);
+    return Math.min(http?.pause?.forMs ?? backoffPollIntervalMs, backoffPollIntervalMs);
   }
 
-  /** The Secrets that running Jobs will add count too. */
+  /** Delivers in the same step, so that the quota counts the Secret before the namespace's next order. */
+  #accept(one: WantedCertificate, order: Order, issued: Issued, held: Secret | undefined, signal: AbortSignal): Promise<number> {
+    return this.#mutex.run(one.namespace, async () => {
+      await writeOrder(this.#context.client, { ...order, issued }, signal);
+      this.#running.delete(order.target);
+      await this.#budget.noteIssued(one, renewalMs(issued.chain), signal);
+      return this.#deliver(one, { ...order, issued }, issued, held, signal);
+    });
+  }
+
+  /** The Secrets that running attempts will add count too. */
   async #quotaWait(
     { namespace }: WantedCertificate,
     running: WantedCertificate[],
@@ -187,22 +250,6 @@ export class Orders {
     return Math.min(waitMs, budgetPollIntervalMs);
   }
 
-  /** Orders by HTTP-01, or prepares a Job. */
-  async #attempt(one: WantedCertificate, signal: AbortSignal): Promise<Pick<Order, 'job' | 'issued'>> {
-    const { signingRequest } = await import('../../machinery/access/signing-request.ts');
-    const { csr, key } = await signingRequest(one.hosts);
-    const ca = await acmeClientOf(this.#context, one.ownerClass, signal);
-    if (!usesDns(one.ownerClass)) return { issued: { chain: await ca.order(one.hosts, csr, signal), key } };
-
-    if (!(await this.#secretOfClass(one, credentialsAnnotation, signal))) {
-      const fix = `the class's annotation ${credentialsAnnotation} must name a Secret in ${acmeNamespace}`;
-      throw new ControllerError('AcmeRefused', `The DNS provider's credentials were not found: ${fix}`, {});
-    }
-    await ca.register(signal);
-    const name = `acme-${shortDigest(encoded(csr))}`;
-    return { job: { name, startedMs: this.#context.clock.wallMs(), key, csr: encoded(csr) } };
-  }
-
   /** A fresh certificate of the namespace for the same names. Many routes name one wildcard, and CAs limit duplicates. */
   async #duplicateOf(one: WantedCertificate, signal: AbortSignal): Promise<Issued | undefined> {
     const { client, clock } = this.#context;
@@ -216,7 +263,8 @@ export class Orders {
 
       const held = await readSecret(client, namespace, secret, signal);
       const isFresh = dueInMs(held, hosts, directory, clock.wallMs());
-      if (isFresh) return { chain: textIn(held, 'tls.crt'), key: textIn(held, 'tls.key') };
+      const chain = textIn(held, 'tls.crt');
+      if (isFresh && !this.#renewalInfo.isDue(await certificateId(chain))) return { chain, key: textIn(held, 'tls.key') };
     }
     return undefined;
   }
@@ -235,35 +283,10 @@ export class Orders {
       return nextMs;
     }
 
+    // The Job has the only copy of the chain until the order has it.
     await writeOrder(this.#context.client, { ...ended, ...outcome }, signal);
     await this.#deleteJob(order, signal);
     return this.#accept(one, ended, outcome.issued, held, signal);
-  }
-
-  async #runJob(
-    { ownerClass }: WantedCertificate,
-    attempt: Attempt,
-    record: Secret,
-    signal: AbortSignal,
-  ): Promise<Outcome | undefined> {
-    const { client, clock } = this.#context;
-    const options = { namespace: acmeNamespace, signal };
-    const job = await ifFound(client.get(r.jobs, attempt.name, options));
-    if (job) {
-      const { items } = await client.list(r.pods, { ...options, labelSelector: `${orderLabel}=${attempt.name}` });
-      const pod = items.find(({ metadata }) => metadata.ownerReferences?.[0]?.uid === job.metadata.uid);
-      return outcomeOf(attempt, job, pod, clock.wallMs());
-    }
-
-    try {
-      await client.create(r.jobs, legoJob(attempt, directoryOf(ownerClass), ownerClass, record), options);
-      return undefined;
-    } catch (error) {
-      // After other errors, the Job may exist.
-      const isRefused = isReason(error, 'Forbidden') || isReason(error, 'Invalid');
-      if (!isRefused && clock.wallMs() - attempt.startedMs < startTimeoutMs) throw error;
-      return { reason: `Failed to create lego's Job: ${errorMessage(error)}` };
-    }
   }
 
   async #deliver(
@@ -283,24 +306,34 @@ export class Orders {
     const message = `Stored a new certificate for ${one.hosts.join(', ')} in Secret ${one.secret}`;
     this.#recorder.record(one.owner, 'Normal', 'CertificateIssued', message);
     await this.#close(order, signal);
-    return secretPollIntervalMs;
+    // The CA's renewal information is due.
+    return backoffPollIntervalMs;
   }
 
-  async #fail({ owner, namespace }: WantedCertificate, order: Order, cause: string, signal: AbortSignal): Promise<number> {
+  /** An attempt that is still in `order` goes on. */
+  async #fail(
+    { owner, namespace }: WantedCertificate,
+    order: Order,
+    cause: string | Error,
+    signal: AbortSignal,
+  ): Promise<number> {
     const { client, clock } = this.#context;
     const lastMs = clock.wallMs();
     const { count = 0, firstMs = lastMs } = order.failure ?? {};
-    const reason = cause.slice(0, reasonLengthMax);
+    const reason = errorMessage(cause).slice(0, reasonLengthMax);
+    const retryAfterMs = cause instanceof AcmeError ? cause.retryAfterMs : 0;
 
     this.#recorder.record(owner, 'Warning', 'CertificateNotIssued', `${reason}. This will be retried`);
 
     const others = [...this.#failed].filter((target) => target !== order.target && splitKey(target).namespace === namespace);
-    if (others.length >= failuresMax && !order.issued) {
+    if (others.length >= failuresMax && !order.issued && !order.http?.url) {
       await this.#close(order, signal);
       return orderWindowMs;
     }
 
-    await writeOrder(client, { ...order, failure: { count: count + 1, firstMs, lastMs, reason } }, signal);
+    const failure = { count: order.http ? count || 1 : count + 1, firstMs, lastMs, reason, retryAfterMs };
+    await writeOrder(client, { ...order, failure }, signal);
+    if (!order.http) this.#running.delete(order.target);
     this.#failed.add(order.target);
     return backoffPollIntervalMs;
   }
@@ -309,6 +342,7 @@ export class Orders {
     if (!order) return;
     await this.#deleteJob(order, signal);
     await ifFound(this.#context.client.delete(r.secrets, orderName(order.target), { namespace: acmeNamespace, signal }));
+    this.#running.delete(order.target);
     this.#failed.delete(order.target);
   }
 
@@ -316,6 +350,5 @@ export class Orders {
     if (!order?.job) return;
     const options = { namespace: acmeNamespace, propagationPolicy: 'Background', signal } as const;
     await ifFound(this.#context.client.delete(r.jobs, order.job.name, options));
-    this.#running.delete(order.target);
   }
 }

@@ -1,13 +1,17 @@
 /** Decides when to order a certificate. Pure. */
-import { X509Certificate } from 'node:crypto';
-import type { Secret } from '../../machinery/kinds/types.ts';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { periodLeftMs } from '../../lib/time/stored-time.ts';
+import type { KubeObject, Secret } from '../../machinery/kinds/types.ts';
 import { directoryAnnotation, thumbprintAnnotation, usesDns, type WantedCertificate } from '../../routing/ingress/acme.ts';
 import { grantsAnnotation, whyNotGranted } from '../../routing/ingress/acme-grants.ts';
-import { ControllerError } from '../errors.ts';
+import type { Issued, Order } from '../../routing/ingress/acme-orders.ts';
 import type { AccountBinding } from './client.ts';
+import { AcmeError } from './connection.ts';
 
 /** Marks Secrets that the cluster manages, and lists the certificate's hosts. Other Secrets are unmanaged. */
 export const hostsAnnotation = 'kontiki.io/acme-hosts';
+
+export const directoryOf = ({ metadata }: KubeObject): string => metadata.annotations?.[directoryAnnotation] ?? '';
 
 const dayMs = 86_400_000;
 
@@ -43,6 +47,21 @@ export function renewalMs(chain: string): number {
 /** CAs allow few failures per hour. */
 export const pauseAfterMs = (failures: number) => Math.min(dayMs / 4, 60_000 * 4 ** (failures - 1));
 
+export function backoffLeftMs({ count, lastMs, retryAfterMs = 0 }: NonNullable<Order['failure']>, nowMs: number): number {
+  return periodLeftMs(lastMs, Math.max(pauseAfterMs(count), retryAfterMs), nowMs);
+}
+
+/** Whether the chain has only certificates (RFC 8555, 11.4), and begins with one for the key. */
+export function isComplete({ chain, key }: Issued): boolean {
+  if (!chain.trimEnd().endsWith('-----END CERTIFICATE-----') || /-----BEGIN (?!CERTIFICATE-----)/.test(chain)) return false;
+  try {
+    return new X509Certificate(chain).checkPrivateKey(createPrivateKey(key));
+  } catch {
+    // Not a certificate, which the caller reports.
+    return false;
+  }
+}
+
 export function refusalOf({ ownerClass, namespace, hosts }: WantedCertificate): string | undefined {
   if (!usesDns(ownerClass)) return undefined;
   return whyNotGranted(ownerClass.metadata.annotations?.[grantsAnnotation] ?? '', namespace, hosts);
@@ -60,9 +79,17 @@ export function requestOf(one: WantedCertificate | undefined): string | undefine
 /** Per namespace and class. Further orders wait, so that no namespace fills the nodes with pods outside its quota. */
 const jobsMax = 5;
 
-/** Orders of a class also take turns for a name: some providers replace its TXT record instead of adding one. */
+/** Whether the order would disturb a running one. */
 export function mustWait(one: WantedCertificate, running: readonly WantedCertificate[]): boolean {
-  const ofClass = running.filter(({ ownerClass }) => ownerClass.metadata.uid === one.ownerClass.metadata.uid);
+  const alike = running.filter(({ ownerClass }) => usesDns(ownerClass) === usesDns(one.ownerClass));
+  if (!usesDns(one.ownerClass)) {
+    // Let's Encrypt gives an account one order for the same names, and that is signed for one key.
+    const requested = ({ ownerClass, hosts }: WantedCertificate) => [directoryOf(ownerClass), ...hosts].join();
+    return alike.some((other) => requested(other) === requested(one));
+  }
+
+  // Some providers replace a name's TXT record instead of adding one.
+  const ofClass = alike.filter(({ ownerClass }) => ownerClass.metadata.uid === one.ownerClass.metadata.uid);
   const domainsOf = ({ hosts }: WantedCertificate) => hosts.map((host) => host.replace(/^\*\./, ''));
   const busy = new Set(ofClass.flatMap(domainsOf));
   if (domainsOf(one).some((domain) => busy.has(domain))) return true;
@@ -70,7 +97,7 @@ export function mustWait(one: WantedCertificate, running: readonly WantedCertifi
   return ofClass.filter(({ namespace }) => namespace === one.namespace).length >= jobsMax;
 }
 
-/** Reads the CA-issued binding. Throws ControllerError 'AcmeRefused' if the Secret is incomplete. */
+/** Reads the CA-issued binding. Throws an AcmeError if the Secret is incomplete. */
 export function bindingIn(name: string, secret: Secret | undefined): AccountBinding {
   const text = (key: string) =>
     Buffer.from(secret?.data?.[key] ?? '', 'base64')
@@ -79,5 +106,5 @@ export function bindingIn(name: string, secret: Secret | undefined): AccountBind
   const [keyId, hmacKey] = [text('key-id'), Buffer.from(text('hmac-key'), 'base64url')];
   if (keyId && hmacKey.length > 0) return { keyId, hmacKey };
   const why = secret ? 'lacks key-id or hmac-key' : 'does not exist';
-  throw new ControllerError('AcmeRefused', `Cannot use external account binding: Secret kube-system/${name} ${why}`, {});
+  throw new AcmeError(`the external account binding's Secret kube-system/${name} ${why}`);
 }

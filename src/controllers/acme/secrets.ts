@@ -1,7 +1,7 @@
 /** Reads and writes the Secrets of certificates and of their orders. */
 import type { Client } from '../../machinery/client/client.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
-import type { Secret } from '../../machinery/kinds/types.ts';
+import type { KubeObject, Secret } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { quantityValue } from '../../machinery/values/quantity.ts';
 import { ifFound } from '../../machinery/values/status.ts';
@@ -13,6 +13,17 @@ export const encoded = (text: string | Buffer): string => Buffer.from(text).toSt
 
 export const readSecret = (client: Client, namespace: string, name: string, signal: AbortSignal): Promise<Secret | undefined> =>
   ifFound(client.get(r.secrets, name, { namespace, signal }));
+
+/** The Secret in kube-system that an annotation of a class names. */
+export async function secretOfClass(
+  client: Client,
+  { metadata }: KubeObject,
+  annotation: string,
+  signal: AbortSignal,
+): Promise<Secret | undefined> {
+  const name = metadata.annotations?.[annotation];
+  return name ? readSecret(client, acmeNamespace, name, signal) : undefined;
+}
 
 /** The name of a ResourceQuota that has no room for `count` more Secrets. */
 export async function fullQuota(

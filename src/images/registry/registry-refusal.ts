@@ -26,10 +26,3 @@ function reasonIn(text: string): string | undefined {
   const messages = Array.isArray(errors) ? errors.map((error) => error?.message || error?.code) : [details ?? message];
   return messages.filter((each) => typeof each === 'string').join('; ');
 }
-
-/** The delay in a Retry-After header (RFC 9110, 10.2.3): seconds or a date. 0 when it is missing or invalid. */
-export function retryAfterMs({ headers }: RegistryResponse, nowMs: number): number {
-  const text = headers['retry-after']?.trim() ?? '';
-  const ms = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - nowMs;
-  return Math.max(ms || 0, 0);
-}

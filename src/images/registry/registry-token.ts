@@ -4,9 +4,10 @@
  */
 import { tryParse } from '../../lib/collections/json.ts';
 import { sharesCredentials } from '../../lib/http/client.ts';
+import { retryAfterMs } from '../../lib/http/retry-after.ts';
 import type { PullCredentials } from '../types.ts';
 import { askRegistry, RateLimit, type RegistryRequest, type RegistryResponse, TransientError } from './registry-connections.ts';
-import { reasonOf, retryAfterMs } from './registry-refusal.ts';
+import { reasonOf } from './registry-refusal.ts';
 
 export interface Challenge {
   /** The scheme in lower case: basic, bearer. */

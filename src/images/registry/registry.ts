@@ -6,6 +6,7 @@
 
 import { isObject, tryParse } from '../../lib/collections/json.ts';
 import { sharesCredentials } from '../../lib/http/client.ts';
+import { retryAfterMs } from '../../lib/http/retry-after.ts';
 import { isLoopback } from '../../lib/net/proxy.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
@@ -25,7 +26,7 @@ import {
   TransientError,
   Unreachable,
 } from './registry-connections.ts';
-import { reasonOf, retryAfterMs } from './registry-refusal.ts';
+import { reasonOf } from './registry-refusal.ts';
 import { basicAuthorization, parseChallenges, requestToken } from './registry-token.ts';
 import { type Rewrite, rewritten } from './rewrites.ts';
 

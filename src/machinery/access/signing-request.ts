@@ -1,4 +1,4 @@
-/** Generates a key and its CSR. Loaded only where certificates are requested, to save memory. */
+/** What requesting a certificate needs beyond node:crypto. Loaded only where certificates are requested, to save memory. */
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
@@ -34,3 +34,7 @@ export async function signingRequest(
   const key = x509.PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey), 'PRIVATE KEY');
   return { csr: Buffer.from(request.rawData), key: `${key}\n` };
 }
+
+/** The ID of the key that signed the certificate, in hex. */
+export const authorityKeyId = (der: Uint8Array): string | undefined =>
+  new x509.X509Certificate(new Uint8Array(der)).getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;

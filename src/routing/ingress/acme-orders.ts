@@ -12,11 +12,33 @@ export interface Order {
   directory: string;
   /** A digest of what the last attempt depended on. A change ends the back-off. */
   inputs: string;
-  /** The running attempt. `key` is the certificate's private key, which lego never gets. `csr` is DER in base64. */
-  job?: { name: string; startedMs: number; key: string; csr: string } | undefined;
+  /** The certificate that it renews, by its ID at the CA. */
+  replaces?: string | undefined;
+  /** The running attempt by DNS-01. lego never gets its key. */
+  job?: (Attempt & { name: string }) | undefined;
+  /** The running attempt by HTTP-01. */
+  http?: HttpAttempt | undefined;
   /** Kept until it is stored in the target. */
   issued?: Issued | undefined;
-  failure?: { count: number; firstMs: number; lastMs: number; reason: string } | undefined;
+  /** `count` is that of the failed attempts, and at least 1. `retryAfterMs` is the CA's. */
+  failure?: { count: number; firstMs: number; lastMs: number; reason: string; retryAfterMs?: number } | undefined;
+}
+
+export interface Attempt {
+  startedMs: number;
+  /** The certificate's private key. */
+  key: string;
+  /** DER in base64. */
+  csr: string;
+}
+
+export interface HttpAttempt extends Attempt {
+  /** The order at the CA. It is stored before the CSR is sent, so that no signed certificate is lost. */
+  url?: string;
+  /** The CA has been asked to validate all hosts. */
+  hasResponded?: boolean;
+  /** The CA is not asked again during this time. */
+  pause?: { fromMs: number; forMs: number };
 }
 
 /** In PEM. */

@@ -102,8 +102,8 @@ async function failedOrders(facts: Facts): Promise<Problem[]> {
   return (await facts.once(secretsOfRoutes)).flatMap((secret) => {
     const order = storedOrder(facts.node.store, secret);
     const failure = order?.failure;
-    // Orders are retried several times a day, unless ACME was turned off.
-    if (!failure || facts.nowMs - failure.lastMs > day) return [];
+    // Orders are retried each day, unless ACME was turned off.
+    if (!failure || facts.nowMs - failure.lastMs > 2 * day) return [];
 
     return {
       id: notIssuedId(secret),

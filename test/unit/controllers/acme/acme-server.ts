@@ -1,4 +1,4 @@
-/** A small ACME CA (RFC 8555) on loopback, as strict as a client can observe. It validates http-01 at `hostPort`. */
+/** A small ACME CA (RFC 8555) on loopback, as strict as a client can observe. It validates http-01 at `hostPort`, if any. */
 import 'reflect-metadata';
 import { createHash, createHmac, createPublicKey, type JsonWebKey, verify, webcrypto } from 'node:crypto';
 import { once } from 'node:events';
@@ -16,7 +16,11 @@ interface Order {
   valid: Set<string>;
   problem?: string;
   chain?: string;
+  replaces?: string;
 }
+
+/** Replaces the response to a request. `what` is the first part of its path. */
+export type Override = (what: string) => { status: number; body: unknown; headers?: Record<string, string> } | 'hang' | undefined;
 
 /** External account binding credentials, without which the CA creates no account. */
 export interface ExternalAccount {
@@ -36,7 +40,7 @@ function isBound(
   return signature === expected && isDeepStrictEqual(decode(payload), jwk);
 }
 
-export async function acmeCa(hostPort: () => number, validMs: number, customer?: ExternalAccount) {
+export async function acmeCa(hostPort: (() => number) | undefined, validMs: number, customer?: ExternalAccount) {
   const nonces = new Set<string>();
   const accounts: { jwk: JsonWebKey; thumbprint: string }[] = [];
   const orders: Order[] = [];
@@ -44,6 +48,15 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
   let serial = 1;
   let refusedNonces = 0;
   let refusedOrders = 0;
+  const requests: string[] = [];
+  const control = {
+    override: (() => undefined) as Override,
+    /** Signed orders stay `processing` while this is set. It is their Retry-After. */
+    signingSeconds: 0,
+    /** By the certificate's ID. */
+    windows: new Map<string, { start: Date; end: Date }>(),
+    nowMs: Date.now,
+  };
 
   async function sign(order: Order, csr: string): Promise<string> {
     const request = new x509.Pkcs10CertificateRequest(Buffer.from(csr, 'base64url'));
@@ -56,10 +69,11 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
       ...{
         subject: 'CN=acme',
         issuer: 'CN=authority',
-        serialNumber: String(++serial).padStart(2, '0'),
+        serialNumber: (0x80 + ++serial).toString(16),
+        extensions: [new x509.AuthorityKeyIdentifierExtension('69885b6b')],
         signingAlgorithm: algorithm,
       },
-      ...{ notBefore: new Date(Date.now() - 1_000), notAfter: new Date(Date.now() + validMs) },
+      ...{ notBefore: new Date(control.nowMs() - 1_000), notAfter: new Date(control.nowMs() + validMs) },
       ...{ publicKey: request.publicKey, signingKey: keys.privateKey as never },
     });
     return `${certificate.toString('pem')}\n`;
@@ -68,7 +82,7 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
   const proofOf = async (host: string, token: string) => {
     const request = ask({
       host: '127.0.0.1',
-      port: hostPort(),
+      port: hostPort?.(),
       path: `/.well-known/acme-challenge/${token}`,
       headers: { host },
     }).end();
@@ -93,9 +107,25 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
       response.end(typeof body === 'string' ? body : JSON.stringify(body));
     };
     const problem = (type: string, detail: string) => answer(400, { type: `urn:ietf:params:acme:error:${type}`, detail });
+    const [, what = '', number, host = ''] = request.url!.split('/');
+    requests.push(what);
+    const overridden = control.override(what);
+    if (overridden === 'hang') return;
+    if (overridden) return answer(overridden.status, overridden.body, overridden.headers);
+
+    if (what === 'renewal') {
+      const suggestedWindow = control.windows.get(number!);
+      return suggestedWindow ? answer(200, { suggestedWindow }, { 'retry-after': '3600' }) : answer(404, {});
+    }
     if (url.endsWith('/directory')) {
       const meta = { externalAccountRequired: customer !== undefined };
-      return answer(200, { newNonce: at('/nonce'), newAccount: at('/account'), newOrder: at('/order'), meta });
+      return answer(200, {
+        newNonce: at('/nonce'),
+        newAccount: at('/account'),
+        newOrder: at('/new'),
+        renewalInfo: at('/renewal'),
+        meta,
+      });
     }
     if (request.method === 'HEAD') return answer(200, '');
     const { protected: header, payload, signature } = JSON.parse(await readAll(request));
@@ -113,7 +143,6 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
     // The first nonce is rejected as stale, as any client sees now and then.
     if (!nonces.delete(nonce) || refusedNonces++ === 0) return problem('badNonce', 'too old');
     const body = payload ? decode(payload) : undefined;
-    const [, what, number, host = ''] = request.url!.split('/');
     if (what === 'account') {
       const known = accounts.findIndex((one) => one && isDeepStrictEqual(one.jwk, jwk));
       if (known >= 0) {
@@ -129,8 +158,11 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
       accounts.push({ jwk, thumbprint });
       return answer(201, { status: 'valid' }, { location: at(`/known/${accounts.length - 1}`) });
     }
-    if (what === 'order' && !number)
-      orders.push({ hosts: body.identifiers.map(({ value }: { value: string }) => value), valid: new Set() });
+    if (what === 'new') {
+      const { identifiers, replaces } = body;
+      if (replaces && orders.some((one) => one.replaces === replaces)) return problem('alreadyReplaced', 'it has a successor');
+      orders.push({ hosts: identifiers.map(({ value }: { value: string }) => value), valid: new Set(), replaces });
+    }
     const index = number ? Number(number) : orders.length - 1;
     const order = orders[index]!;
     // The first order is not ready at once, as at CAs that delegate validation.
@@ -139,8 +171,9 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
     if (what === 'finalize') order.chain = await sign(order, body.csr);
     if (what === 'certificate') return answer(200, order.chain ?? '');
     if (what === 'challenge') {
-      const found = await proofOf(host, `token-${index}`);
-      if (found === `token-${index}.${account.thumbprint}`) order.valid.add(host);
+      const expected = `token-${index}.${account.thumbprint}`;
+      const found = hostPort ? await proofOf(host, `token-${index}`) : expected;
+      if (found === expected) order.valid.add(host);
       else order.problem = `${host} answers ${found}`;
       return answer(200, {});
     }
@@ -156,11 +189,13 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
     }
     const authorizations = order.hosts.map((one) => at(`/authorization/${index}/${one}`));
     const certificate = order.chain ? { certificate: at(`/certificate/${index}`) } : {};
-    const status = order.chain ? 'valid' : order.valid.size === order.hosts.length ? 'ready' : 'pending';
+    const signedStatus = control.signingSeconds ? 'processing' : 'valid';
+    const unsignedStatus = order.valid.size === order.hosts.length ? 'ready' : order.problem ? 'invalid' : 'pending';
+    const pause = order.chain && control.signingSeconds ? { 'retry-after': String(control.signingSeconds) } : undefined;
     answer(
       200,
-      { status, authorizations, finalize: at(`/finalize/${index}`), ...certificate },
-      { location: at(`/order/${index}`) },
+      { status: order.chain ? signedStatus : unsignedStatus, authorizations, finalize: at(`/finalize/${index}`), ...certificate },
+      { location: at(`/order/${index}`), ...pause },
     );
   });
   server.listen(0, '127.0.0.1');
@@ -169,8 +204,10 @@ export async function acmeCa(hostPort: () => number, validMs: number, customer?:
     directory: `http://127.0.0.1:${(server.address() as AddressInfo).port}/directory`,
     orders,
     accounts,
+    requests,
+    control,
     /** Forgets all accounts, as after a reinstall. */
     forgetAccounts: () => accounts.fill(undefined as never),
-    close: () => server.close(),
+    close: () => server.close().closeAllConnections(),
   };
 }

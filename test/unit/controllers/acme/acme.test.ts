@@ -45,7 +45,7 @@ test('an Ingress that requests a certificate gets one, or a reason why not', asy
   const clock: Clock = {
     ...systemClock,
     setTimer(delayMs, callback) {
-      if (delayMs <= 60_000 || delayMs > 600_000) return systemClock.setTimer(delayMs, callback);
+      if (delayMs < 60_000 || delayMs > 600_000) return systemClock.setTimer(delayMs, callback);
       soon.push(callback);
       return { cancel: () => undefined };
     },
@@ -117,7 +117,7 @@ test('a CA that requires an external account binding gets one, or users learn wh
   const { signal } = new AbortController();
   const ask = async (binding: () => ReturnType<typeof bindingIn> | undefined) => {
     const client = new AcmeClient({ directory: ca.directory, key, clock: systemClock, binding: async () => binding() });
-    return client.order(['a.test'], Buffer.alloc(0), signal).then(String, (error: Error) => error.message);
+    return client.register(signal).then(String, (error: Error) => error.message);
   };
   const data = (keyId: string, hmacKey: string) =>
     ({ data: { 'key-id': Buffer.from(keyId).toString('base64'), 'hmac-key': Buffer.from(hmacKey).toString('base64') } }) as never;
@@ -129,15 +129,12 @@ test('a CA that requires an external account binding gets one, or users learn wh
 });
 
 test('after a restart the account is used as it is: its binding is good once, and may be gone', async () => {
-  const node = createServer((_, response) => response.end('nothing')).listen(0, '127.0.0.1');
-  await once(node, 'listening');
-  const { port } = node.address() as AddressInfo;
-  const ca = await acmeCa(() => port, dayMs, { keyId: 'a', hmacKey: 'b2s' });
+  const ca = await acmeCa(undefined, dayMs, { keyId: 'a', hmacKey: 'b2s' });
   const { privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const { signal } = new AbortController();
   let kept: string | undefined;
   let bindings = 0;
-  const order = (account?: string) => {
+  const order = async (account?: string) => {
     const client = new AcmeClient({
       ...{ directory: ca.directory, key, clock: systemClock, account },
       onAccount: async (address) => {
@@ -148,14 +145,11 @@ test('after a restart the account is used as it is: its binding is good once, an
         return { keyId: 'a', hmacKey: Buffer.from('b2s', 'base64url') };
       },
     });
-    return client.order(['a.test'], Buffer.alloc(0), signal).then(String, (error: Error) => error.message);
+    await client.post((await client.directory(signal)).newOrder, { identifiers: [] }, signal);
   };
-  // The host fails the challenge, so each order ends there.
-  for (const account of [() => undefined, () => undefined, () => kept, () => `${kept}7`])
-    assert.match(await order(account()), 'a.test was not validated: a.test answers nothing');
+  for (const account of [() => undefined, () => undefined, () => kept, () => `${kept}7`]) await order(account());
   assert.equal([ca.accounts.length, bindings], [1, 1]);
   assert.match(kept ?? '', /\/known\/0$/);
-  node.close();
   ca.close();
 });
 
@@ -200,7 +194,7 @@ test('a private CA is reached through a certificate that the host trusts', async
     import { systemClock as clock } from '${url('lib/time/clock.ts')}';
     const client = new AcmeClient({ directory: 'https://127.0.0.1:${(server.address() as AddressInfo).port}/', clock });
     const { signal } = new AbortController();
-    console.log(await client.order(['a.test'], Buffer.alloc(0), signal).catch(({ message }) => message));`;
+    console.log(await client.register(signal).catch(({ message }) => message));`;
   const options = { env: { ...process.env, SSL_CERT_FILE: file } };
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], options).finally(() => {
     server.close();

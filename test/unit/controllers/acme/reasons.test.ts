@@ -28,7 +28,7 @@ const jobWith = (flags: string) => {
 function reasonFor(...lines: string[]): string {
   const initContainerStatuses = [{ state: { terminated: { exitCode: 1, message: lines.join('\n') } } }];
   const outcome = outcomeOf(attempt, jobWith(''), { status: { initContainerStatuses } } as Pod, 0);
-  return outcome && 'reason' in outcome ? outcome.reason : '';
+  return outcome && 'reason' in outcome ? String(outcome.reason) : '';
 }
 
 test('a CA that is untrusted, no CA or unreachable is named with the error', async () => {
@@ -65,7 +65,7 @@ test('the flags of run go after it, with their values', () => {
     return execFileSync('sh', ['-c', script, 'lego', ...args], { encoding: 'utf8' });
   };
 
-  const common = '--server=https://ca.test/|--dns=exec|';
+  const common = '--server=https://ca.test/|--dns=exec|--cert.timeout=1200|';
   const ofRun = '   --preferred-chain value  Unlike --pem this\n   --profile value  Text\n';
   assert.is(ordered(ofRun), `${common}--dns.disable-cp|--pem|run|--preferred-chain=Root X1|--profile|a b|`);
   assert.is(ordered(`${ofRun}   --csr string`), `run|${common}--preferred-chain=Root X1|--dns.disable-cp|--profile|a b|--pem|`);

@@ -1,4 +1,4 @@
-/** DNS-01 with the real lego, pebble and BIND. The node's network namespace has no way out. */
+/** HTTP-01 and DNS-01 with the real pebble, lego and BIND. The node's network namespace has no way out. */
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -24,7 +24,7 @@ function ingress(name: string, ingressClassName: string, ...hosts: string[]): ob
   };
 }
 
-const dnsClass = (name: string, stringData: object, annotations: object): object[] => [
+const acmeClass = (name: string, stringData: object, annotations: object): object[] => [
   { apiVersion: 'v1', kind: 'Secret', metadata: { name, namespace: 'kube-system' }, stringData },
   {
     apiVersion: 'networking.k8s.io/v1',
@@ -37,18 +37,20 @@ const dnsClass = (name: string, stringData: object, annotations: object): object
 function objects(acme: AcmeDns): object[] {
   const grants = 'default=example.test,**.example.test';
   // The first is a flag of lego's command `run`.
-  const flags = '--preferred-chain="Any Root" --dns-timeout 10';
+  const flags = '--preferred-chain="Any Root" --dns-timeout 10 --cert.timeout=60';
   // Nothing listens there, and lego's error quotes the URL.
   const broken = { ...acme.credentials(), HTTPREQ_ENDPOINT: `http://${publicIp}:81/${token}` };
   return [
-    ...dnsClass('bind', acme.credentials(), { ...acme.annotations('bind', grants), 'kontiki.io/acme-dns-flags': flags }),
-    ...dnsClass('broken', broken, { ...acme.annotations('broken', grants), 'kontiki.io/acme-dns-provider': 'httpreq' }),
+    ...acmeClass('bind', acme.credentials(), { ...acme.annotations('bind', grants), 'kontiki.io/acme-dns-flags': flags }),
+    ...acmeClass('broken', broken, { ...acme.annotations('broken', grants), 'kontiki.io/acme-dns-provider': 'httpreq' }),
+    ...acmeClass('http', {}, { 'kontiki.io/acme-directory': `https://${publicIp}:14000/dir` }),
+    ingress('plain', 'http', 'web.example.test'),
     ingress('wild', 'bind', 'example.test', '*.example.test', '*.alias.example.test'),
     ingress('failing', 'broken', 'failing.example.test'),
   ];
 }
 
-test('a wildcard is issued once across a restart, with split DNS and a CNAME; a failure shows no credential', async () => {
+test('a host and a wildcard are issued once across a restart, with split DNS and a CNAME; a failure shows no credential', async () => {
   const acme = new AcmeDns();
   const node = new SoloNode('kontiki', { resolvConf: acme.resolvConf });
   const until = untilWith({ timeoutMs: 70_000, intervalMs: 1_000, ignoresErrors: true, details: () => acme.log() + node.log() });
@@ -78,11 +80,13 @@ test('a wildcard is issued once across a restart, with split DNS and a CNAME; a 
     const chain = await until('the Secret', () => node.kubectl('get', 'secret', 'wild', '-o', 'jsonpath={.data.tls\\.crt}'));
     const names = new X509Certificate(atob(chain)).subjectAltName?.split(', ').sort();
     assert.equal(names, ['DNS:*.alias.example.test', 'DNS:*.example.test', 'DNS:example.test']);
-    assert.is(acme.issuedCount(), 1);
+    await until('the Secret by HTTP-01', () => node.kubectl('get', 'secret', 'plain'));
+    assert.is(acme.issuedCount(), 2);
 
     const root = file('root.crt', await acme.root());
-    const curl = ['curl', '-s', '--noproxy', '*', '--cacert', root, '--connect-to', '::10.99.0.1:', 'https://any.example.test'];
-    await until('a client trusts the site', async () => (await execute('nsenter', [node.network, ...curl])).code === 0);
+    const curl = ['curl', '-s', '--noproxy', '*', '--cacert', root, '--connect-to', '::10.99.0.1:'];
+    for (const site of ['https://any.example.test', 'https://web.example.test'])
+      await until(`a client trusts ${site}`, async () => (await execute('nsenter', [node.network, ...curl, site])).code === 0);
 
     const why = await until("lego's reason", async () => {
       const { stdout } = await node.kontiki('why', 'cluster');
