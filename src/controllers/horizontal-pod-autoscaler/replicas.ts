@@ -103,13 +103,12 @@ function isTolerated(ratio: number, { up, down }: Tolerance): boolean {
   return ratio >= 1 - down - roundingError && ratio <= 1 + up + roundingError;
 }
 
-/** True also for a pod with a container that was just restarted. */
+/** A restart does not count: overload causes restarts, and it is what an autoscaler is for. */
 function isStarting(pod: Pod, { atMs, windowMs }: Sample, nowMs: number): boolean {
   const ready = conditionOf(pod, 'Ready');
-  const starts = [pod.status?.startTime, ...(pod.status?.containerStatuses ?? []).map(({ state }) => state?.running?.startedAt)];
-  const startedMs = Math.max(...starts.map((time) => timeMs(time as string | undefined) ?? 0));
-  if (!ready || startedMs === 0) return true;
-  const isUnready = ready.status !== 'True';
+  const startedMs = timeMs(pod.status?.startTime);
+  if (!ready || startedMs === undefined) return true;
+  const isUnready = ready.status === 'False';
   const changedMs = timeMs(ready.lastTransitionTime) ?? 0;
   if (periodLeftMs(startedMs, startingMs, nowMs) > 0) return isUnready || atMs < changedMs + windowMs;
   // It has not been ready since its start.

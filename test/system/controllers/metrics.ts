@@ -9,7 +9,7 @@ export const metricsVersions: Record<string, string> = {
   'external.metrics.k8s.io': 'v1beta1',
 };
 
-/** Samples cover no time, so that none overlaps a change of readiness. Undefined while the story has no load. */
+/** Undefined while the story has no load. */
 export function metricsOf(stage: Stage, group: string): Json {
   const { load, id: namespace } = stage;
   if (load === undefined) return undefined;
@@ -34,6 +34,11 @@ export function metricsOf(stage: Stage, group: string): Json {
   const containers = [{ name: 'main', usage: { cpu: value } }];
   return list(
     'PodMetricsList',
-    names.map((name) => ({ metadata: { name, namespace }, timestamp: now, window: '0s', containers })),
+    names.map((name) => ({
+      metadata: { name, namespace },
+      timestamp: now,
+      window: `${stage.timing.windowSeconds}s`,
+      containers,
+    })),
   );
 }

@@ -38,11 +38,17 @@ export async function watch(client: Client, watched: readonly r.Resource<Json>[]
 
 export const until = untilWith({ intervalMs: 50 });
 
-/** A number is an exit code. */
-export type PodAction = 'ready' | 'unready' | 'delete' | 'evict' | 'reap' | number;
+/** What a kubelet reports. A restarted pod is unready, and a stuck one has been so since its start. A number is an exit code. */
+type PodReport = 'ready' | 'unready' | 'restarted' | 'stuck' | number;
+export type PodAction = PodReport | 'delete' | 'evict' | 'reap';
 
-/** Pods have run for so long that autoscalers trust their metrics. */
-const uptimeMs = 3_600_000;
+/** What decides whether autoscalers trust the CPU usage of pods. */
+export interface Timing {
+  /** How long a pod has run when it is first reported. */
+  uptimeSeconds: number;
+  /** The time that a sample of the metrics covers. */
+  windowSeconds: number;
+}
 
 export class Stage {
   readonly objects = new Map<string, Json>();
@@ -54,6 +60,8 @@ export class Stage {
   activity = 0;
   /** The total that the metrics APIs report, in thousandths. Undefined: they fail. */
   load: number | undefined;
+  /** By default pods are past their start-up, and no sample overlaps a change of readiness. */
+  timing: Timing = { uptimeSeconds: 3_600, windowSeconds: 0 };
   readonly id: string;
   readonly #client: Client;
   #addresses = 0;
@@ -205,23 +213,27 @@ export class Stage {
     return this.#noteRefusal('evict Pod', this.#client.create({ ...r.pods, kind: 'Eviction' }, eviction, options));
   }
 
-  async #report(pod: Json, state: 'ready' | 'unready' | number): Promise<void> {
+  async #report(pod: Json, state: PodReport): Promise<void> {
     const now = timestamp(Date.now());
     const ready = state === 'ready';
     const podIP = pod.status.podIP ?? `198.51.100.${++this.#addresses}`;
-    const startTime = pod.status.startTime ?? timestamp(Date.now() - uptimeMs);
+    const startTime = pod.status.startTime ?? timestamp(Date.now() - 1_000 * this.timing.uptimeSeconds);
     const previous: Json = conditionOf(pod, 'Ready');
-    const lastTransitionTime = previous && isReady(pod) === ready ? previous.lastTransitionTime : now;
+    const changed = previous && isReady(pod) === ready ? previous.lastTransitionTime : now;
+    const lastTransitionTime = state === 'stuck' ? startTime : changed;
+    const [last]: Json = pod.status.containerStatuses ?? [];
+    const restartCount = (last?.restartCount ?? 0) + (state === 'restarted' ? 1 : 0);
+    const startedAt = state === 'restarted' ? now : (last?.state.running?.startedAt ?? startTime);
 
     let phase = 'Running';
-    let container: Json = { running: { startedAt: startTime } };
+    let container: Json = { running: { startedAt } };
     if (typeof state === 'number') {
       phase = state === 0 ? 'Succeeded' : 'Failed';
       container = { terminated: { exitCode: state, finishedAt: now } };
     }
 
     const containerStatuses = pod.spec.containers.map(({ name, image }: Json) => {
-      return { name, image, imageID: '', ready, restartCount: 0, state: container };
+      return { name, image, imageID: '', ready, restartCount, state: container };
     });
     const conditions = [{ type: 'Ready', status: ready ? 'True' : 'False', lastTransitionTime }];
     const status = { phase, podIP, podIPs: [{ ip: podIP }], startTime, conditions, containerStatuses };

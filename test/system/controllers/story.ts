@@ -8,7 +8,7 @@ import type { DeleteOptions } from '../../../src/machinery/client/client.ts';
 import type { Json } from '../differential/servers.ts';
 import { divergence, resynced, withoutKnownLines } from './exceptions.ts';
 import type { Kontiki } from './kontiki.ts';
-import type { PodAction, Stage } from './stage.ts';
+import type { PodAction, Stage, Timing } from './stage.ts';
 import { type Difference, describePod, differenceOf, isEmpty, viewOf } from './view.ts';
 
 export interface Pace {
@@ -83,6 +83,10 @@ export class Story {
       stage.load = milli;
       return sleep(15_000);
     });
+  }
+
+  timing(timing: Partial<Timing>): Promise<void> {
+    return this.#act(`timing ${JSON.stringify(timing)}`, async (stage) => void Object.assign(stage.timing, timing));
   }
 
   /** Kontiki has no leader while the next step is written, or loses it right afterwards. Kubernetes keeps running. */

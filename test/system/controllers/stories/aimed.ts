@@ -1,5 +1,6 @@
 /** Stories that aim at one case. A number in a name is an issue or pull request of kubernetes/kubernetes. */
 import type { Json } from '../../differential/servers.ts';
+import type { Timing } from '../stage.ts';
 import type { Story } from '../story.ts';
 import * as o from './objects.ts';
 import { missSchedule } from './workloads.ts';
@@ -35,12 +36,35 @@ async function runningJob(story: Story, spec: Json): Promise<void> {
   await story.ready();
 }
 
+/** Two pods with an autoscaler are overloaded after `change`. */
+const overloaded =
+  (timing: Partial<Timing>, change: Tell): Tell =>
+  async (story) => {
+    await start(story, 1, 'Deployment', { replicas: 2 });
+    await story.timing(timing);
+    await change(story);
+    await story.load(300);
+    const cpu = { name: 'cpu', target: { type: 'Utilization', averageUtilization: 100 } };
+    await story.create(o.autoscaler('Deployment', { maxReplicas: 4, metrics: [{ type: 'Resource', resource: cpu }] }));
+    await story.wait(15);
+  };
+
+async function restartAll(story: Story): Promise<void> {
+  await story.ready();
+  await story.pods('restarted');
+}
+
 const surge = (maxSurge: number | string) => ({ updateStrategy: { rollingUpdate: { maxSurge, maxUnavailable: 0 } } });
 const perIndex = { completionMode: 'Indexed', completions: 2, parallelism: 2, backoffLimitPerIndex: 1 };
 
 const schedules = ['*/90 * * * *', '0 */48 * * *', '0 0 */60 * *', '0 0 */2 * 1', '0 0 1-31 * 1', '@weekly', '0 3, * * *'];
 
 export const aimedStories: Record<string, Tell> = {
+  'autoscaler-restarted-pods': overloaded({}, restartAll),
+  'autoscaler-recovered-pods': overloaded({ windowSeconds: 3_000 }, (story) => restartAll(story).then(() => story.ready())),
+  'autoscaler-never-ready-pods': overloaded({}, (story) => story.pods('stuck')),
+  'autoscaler-young-restarted-pods': overloaded({ uptimeSeconds: 60 }, restartAll),
+  'autoscaler-young-ready-pods': overloaded({ uptimeSeconds: 60, windowSeconds: 3_000 }, (story) => story.ready()),
   async 'deployment-deadline'(story) {
     await start(story, 1, 'Deployment', { replicas: 2, progressDeadlineSeconds: 15 });
     await story.ready();

@@ -143,6 +143,8 @@ export const autoscaler: Family = async (story, dice) => {
   const kind = dice.pick('Deployment', 'StatefulSet');
   const parallel = kind === 'StatefulSet' ? { podManagementPolicy: 'Parallel' } : {};
   await story.create(o.node(story.id, 0), o.workload(story.id, kind, { replicas: 2, ...parallel }));
+  // A story ends before a young pod's five minutes of start-up do.
+  await story.timing({ uptimeSeconds: dice.pick(3_600, 3_600, 0), windowSeconds: dice.pick(0, 0, 3_000) });
   await story.ready();
   await story.load(200);
   await story.create(o.autoscaler(kind, spec));
@@ -155,7 +157,7 @@ export const autoscaler: Family = async (story, dice) => {
       2,
       () => story.ready(),
       () => story.reap(),
-      () => story.pods('unready', /./, dice.float()),
+      () => story.pods(dice.pick('unready', 'restarted'), /./, dice.float()),
     );
     await story.wait(15);
   }

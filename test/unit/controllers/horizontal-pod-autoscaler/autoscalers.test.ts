@@ -61,12 +61,13 @@ const table: [why: string, samples: PodSample[], current: number, replicas: numb
   ['nor do they make a high load higher', times(5, { percent: 60 }), 4, 5, false],
   ['a release that crashes is not driven to the maximum', [{ percent: 6 }, {}, { phase: 'Pending' }], 1, 1],
   [
-    'nor by what its containers need for one start after the other',
-    [...times(2, { percent: 50 }), { changed: 12, ready: false, restarted: 10, percent: 900 }],
+    'nor by the restarts of a pod that has never been ready',
+    [...times(2, { percent: 50 }), { changed: 3_000, ready: false, restarted: 10, percent: 900 }],
     3,
     3,
   ],
   ['an old pod that load has made unready counts', [{ percent: 200, ready: false, changed: 5 }], 1, 4],
+  ['also if it has just restarted', [{ percent: 200, ready: false, changed: 12, restarted: 10 }], 1, 4],
   ['finished and leaving pods are not asked for', [{ percent: 100 }], 1, 2],
 ];
 for (const [why, podSamples, current, replicas, isCpu] of table) {
