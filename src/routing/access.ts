@@ -1,8 +1,8 @@
 /** Keeps access rules in force where their own routes cannot be served (docs/adr/0121-ingress-nginx.md). Pure. */
-import { asExpression, asHost, asId, asText, type Host, isName } from './checked.ts';
+import { asExpression, asId, asText, type Host } from './checked.ts';
 import { suffixesOf } from './host-suffixes.ts';
-import type { BackendOptions, ClosedHost, Condition, Route, RoutedBackend, Routing } from './model.ts';
-import type { RoutingProblem } from './problems.ts';
+import type { BackendOptions, Condition, Route, RoutedBackend, Routing } from './model.ts';
+import { type ClaimedHost, closedBy } from './outcomes.ts';
 import { literal } from './replacements.ts';
 import type { RouteOptions } from './route-options.ts';
 
@@ -28,34 +28,17 @@ export function accessRulesOf({ backendOptions, login, signIn, pathRules, hostRu
   return rules.some((rule) => rule !== undefined) ? JSON.stringify(rules) : '';
 }
 
-/** Without hosts, or for one that is invalid, the rule may be meant for any host. */
-export function closedHosts(namespace: string, hosts: readonly string[]): ClosedHost[] {
-  const isValid = (host: string) => host === '*' || isName(host.replace(/^\*\*?\./, ''));
-  if (hosts.length === 0 || !hosts.every(isValid)) return [{ namespace }];
-  return [...new Set(hosts)].map((host) => ({ namespace, host: asHost(host) }));
-}
-
-/** Of more hosts, messages name the first. */
-const shownHostsMax = 5;
-
-export function closedProblem(closed: readonly ClosedHost[], why: string): RoutingProblem {
-  const hosts = closed.slice(0, shownHostsMax).map(({ host }) => (host === '*' ? 'rules without a host' : (host ?? 'all hosts')));
-  const where = `${hosts.join(', ')}${closed.length > shownHostsMax ? ' and more' : ''}`;
-  const message = `The paths of namespace ${closed[0]?.namespace} for ${where} are closed, so that no access rule is dropped: ${why}`;
-  return { reason: 'AccessClosed', message, closesOthers: true };
-}
-
-/** For the merged routes of all kinds. Applies `closed`, and lets nothing bypass a route that denies requests. */
-export function withAccessEnforced(routing: Routing): Routing {
+/** For the merged routes of all kinds. Closes what refused rules leave unguarded, and lets nothing bypass a route that denies requests. */
+export function withAccessEnforced({ refused = [], ...routing }: Routing): Routing {
   const backends = new Map<string, RoutedBackend>(routing.backends.map((one) => [one.name, one]));
-  const byNamespace = Map.groupBy(routing.closed ?? [], ({ namespace }) => namespace);
-  const closed = new Map([...byNamespace].map(([namespace, hosts]) => [namespace, indexed(hosts)]));
+  const byNamespace = Map.groupBy(closedBy(refused), ({ namespace }) => namespace);
+  const closed = new Map([...byNamespace].map(([namespace, hosts]) => [namespace, byPort(hosts)]));
   const isDenying = ({ backend }: Route) => backend === closedBackend.name || denies(backends.get(backend)?.backendOptions ?? {});
 
   const namespaceOf = ({ backend }: Route) => backends.get(backend)?.namespace ?? '';
 
   const routes = withGuardedAliases(withoutTakenAliases(routing.routes, namespaceOf), namespaceOf, isDenying)
-    .flatMap((route) => closing(route, closed.get(namespaceOf(route))))
+    .flatMap((route) => closingOnPorts(route, closed.get(namespaceOf(route))))
     .map((route) => (route.when && isDenying(route) ? { ...route, when: route.when.map(failingClosed) } : route));
 
   const guardedHosts = new Set(routes.filter(isDenying).map(({ host }) => host));
@@ -148,7 +131,13 @@ interface ClosedHosts {
   bySuffix: ReadonlyMap<string, readonly Host[]>;
 }
 
-function indexed(closed: readonly ClosedHost[]): ClosedHosts {
+/** Undefined stands for all ports. */
+type ClosedPorts = ReadonlyMap<number | undefined, ClosedHosts>;
+
+const byPort = (closed: readonly ClaimedHost[]): ClosedPorts =>
+  new Map([...Map.groupBy(closed, ({ port }) => port)].map(([port, hosts]) => [port, indexed(hosts)]));
+
+function indexed(closed: readonly ClaimedHost[]): ClosedHosts {
   const hosts = new Set(closed.map(({ host }) => host));
   const bySuffix = new Map<string, Host[]>();
   for (const host of hosts) {
@@ -161,8 +150,19 @@ function indexed(closed: readonly ClosedHost[]): ClosedHosts {
   return { hosts, bySuffix };
 }
 
+const webPorts = [80, 443];
+
+function closingOnPorts(route: Route, closed: ClosedPorts | undefined): Route[] {
+  if (!closed) return [route];
+
+  const isSplit = route.port === undefined && webPorts.some((port) => closed.has(port));
+  return (isSplit ? webPorts.map((port) => ({ ...route, port })) : [route])
+    .flatMap((one) => (one.port === undefined ? one : closing(one, closed.get(one.port))))
+    .flatMap((one) => closing(one, closed.get(undefined)));
+}
+
 function closing(route: Route, closed: ClosedHosts | undefined): Route[] {
-  if (!closed || challenge.test(route.path)) return [route];
+  if (!closed || route.backend === closedBackend.name || challenge.test(route.path)) return [route];
 
   const denying = { ...route, backend: closedBackend.name };
   if ([undefined, route.host, route.aliasOf].some((host) => closed.hosts.has(host))) return [denying];

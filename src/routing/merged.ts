@@ -19,6 +19,6 @@ export function merged(...routings: readonly Routing[]): Routing {
     userLists: [...userLists.values()],
     streams: all('streams'),
     datagrams: all('datagrams'),
-    closed: routings.flatMap(({ closed = [] }) => closed),
+    refused: routings.flatMap(({ refused = [] }) => refused),
   };
 }

@@ -3,6 +3,7 @@
  * configuration, so no field is a plain string: checked.ts has the forms.
  */
 import type { Authority, Cidr, Expression, HeaderName, Host, Id, Line, Name, Path, Pem, Text } from './checked.ts';
+import type { Refused } from './outcomes.ts';
 import type { Rewrite } from './paths.ts';
 
 /** A request condition besides host and path. */
@@ -354,13 +355,6 @@ export interface UserList {
   keys?: ReadonlyMap<Line, Line>;
 }
 
-/** The namespace has an access rule for this host that cannot be applied, so all its routes there deny requests (access.ts). */
-export interface ClosedHost {
-  namespace: string;
-  /** Default: all. */
-  host?: Host;
-}
-
 export interface Routing {
   ports: ListeningPort[];
   routes: Route[];
@@ -369,5 +363,6 @@ export interface Routing {
   userLists: UserList[];
   streams: Stream[];
   datagrams: Datagrams[];
-  closed?: ClosedHost[];
+  /** The rules that are not served. access.ts keeps their access rules in force. */
+  refused?: Refused[];
 }

@@ -8,8 +8,13 @@ import { attempt, RoutingError } from './errors.ts';
 import { type FieldType, listOf, mapping, text } from './field-types.ts';
 import { gatewayFieldTypes } from './gateway-field-types.ts';
 import { traefikFieldTypes } from './traefik-field-types.ts';
+import { textIn } from './values.ts';
 
-const kongPlugin = mapping({ plugin: text });
+/** No plugin is left out, since a global one may restrict access without being named. A mistyped `plugin` is not supported. */
+const kongPlugin = mapping({
+  plugin: (value) => textIn(value) ?? '(not a string)',
+  disabled: (value) => value === true,
+});
 
 const fieldTypes = new Map<string, FieldType>(
   Object.entries({

@@ -1,5 +1,6 @@
 /** Parses free-form values in other controllers' objects. Pure. */
 import { asLine, type Line } from './checked.ts';
+import { RoutingError } from './errors.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -18,6 +19,14 @@ export const areOrigins = (origins: readonly string[]): boolean =>
   origins.length <= originsMax && origins.every(({ length }) => length <= originLengthMax);
 
 export const textsIn = (value: unknown): string[] => (Array.isArray(value) ? value.flatMap((one) => textIn(one) ?? []) : []);
+
+/** For the list of an access rule, of which nothing may be skipped. Throws RoutingError. */
+export function accessListIn(value: unknown, field: string): string[] {
+  const texts = textsIn(value);
+  // A template that renders nothing leaves an empty string.
+  if (value == null || value === '' || (Array.isArray(value) && texts.length === value.length)) return texts;
+  throw new RoutingError('InvalidValue', `${field} must be a list of strings`);
+}
 
 /** 0 for what is no number. */
 export const numberIn = (value: unknown): number => Number(textIn(value)) || 0;

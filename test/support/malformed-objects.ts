@@ -30,10 +30,12 @@ export interface DamageOptions {
   keepsTypes?: boolean;
   /** More strings to try, such as the names of the objects themselves, which make cycles. */
   texts?: readonly string[];
+  /** Selects fields by their path, such as `spec.rules.0.host`. Default: all. */
+  mayDamage?: (path: string) => boolean;
 }
 
 type Path = (string | number)[];
-type Damage = (value: unknown) => unknown;
+export type Damage = (value: unknown) => unknown;
 
 /** The API checks the rest of the metadata for every kind. */
 const isOpen = ([first, second]: Path) =>
@@ -75,26 +77,32 @@ const ofOtherType = fc.constantFrom<Damage>(
 );
 
 /** A copy of `object` with one to three damaged fields. */
-export function malformed<T extends object>(object: T, { keepsTypes = false, texts = [] }: DamageOptions = {}): fc.Arbitrary<T> {
+export function malformed<T extends object>(object: T, options: DamageOptions = {}): fc.Arbitrary<T> {
+  const { keepsTypes = false, texts = [], mayDamage = () => true } = options;
   const damage = fc.record({
-    path: fc.constantFrom(...pathsIn(object).filter(isOpen)),
+    path: fc.constantFrom(...fieldsOf(object).filter((path) => mayDamage(path.join('.')))),
     same: ofSameType(texts),
     other: keepsTypes ? fc.constant(undefined) : fc.option(ofOtherType, { nil: undefined, freq: 2 }),
   });
 
-  return fc.array(damage, { minLength: 1, maxLength: 3 }).map((damages) => {
-    let copy = structuredClone(object);
-    for (const { path, same, other } of damages) {
-      const parent = path.slice(0, -1).reduce((value: unknown, key) => (value as never)?.[key], copy) as Record<string, unknown>;
-      const key = path.at(-1) as string;
-      if (typeof parent !== 'object' || parent === null || !(key in parent)) continue;
+  return fc.array(damage, { minLength: 1, maxLength: 3 }).map((damages) =>
+    // Annotations are strings in every kind.
+    damages.reduce((copy, { path, same, other }) => damaged(copy, path, path[0] === 'metadata' ? same : (other ?? same)), object),
+  );
+}
 
-      // Annotations are strings in every kind.
-      const next = (path[0] === 'metadata' ? same : (other ?? same))(parent[key]);
-      if (next === undefined && Array.isArray(parent)) parent.splice(Number(key), 1);
-      else parent[key] = next;
-      copy = JSON.parse(JSON.stringify(copy));
-    }
-    return copy;
-  });
+/** The paths of the fields that can be damaged. */
+export const fieldsOf = (object: object): Path[] => pathsIn(object).filter(isOpen);
+
+/** A copy of `object`, which is equal to it if it lacks the field. */
+export function damaged<T extends object>(object: T, path: Path, damage: Damage): T {
+  const copy = structuredClone(object);
+  const parent = path.slice(0, -1).reduce((value: unknown, key) => (value as never)?.[key], copy) as Record<string, unknown>;
+  const key = path.at(-1) as string;
+  if (typeof parent !== 'object' || parent === null || !(key in parent)) return copy;
+
+  const next = damage(parent[key]);
+  if (next === undefined && Array.isArray(parent)) parent.splice(Number(key), 1);
+  else parent[key] = next;
+  return JSON.parse(JSON.stringify(copy));
 }

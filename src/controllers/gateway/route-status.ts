@@ -2,15 +2,16 @@
 
 import type { Resource } from '../../machinery/resources/resources.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
-import type { Attachment, RouteOutcome } from '../../routing/gateway/attachment.ts';
+import type { AttachedRoute, Attachment } from '../../routing/gateway/attachment.ts';
 import { backendTlsPolicies, routeResources } from '../../routing/gateway/resources.ts';
 import type { GatewayRouting } from '../../routing/gateway/routing.ts';
 import type { GatewayRoute, ParentReference, ParentStatus } from '../../routing/gateway/types.ts';
 import type { Verdict } from '../../routing/gateway/view.ts';
 import { type GatewayView, gatewayController } from '../../routing/gateway/view.ts';
+import { closingProblems } from '../../routing/outcomes.ts';
 import { holds, type Judged, type StatusUpdate, stamped } from './conditions.ts';
 
-export function routeStatuses(outcomes: readonly RouteOutcome[], view: GatewayView, nowMs: number): StatusUpdate[] {
+export function routeStatuses(outcomes: readonly AttachedRoute[], view: GatewayView, nowMs: number): StatusUpdate[] {
   const served = outcomes.map((outcome) => statusOf(outcome, nowMs));
   // Remove the status entry of a parent that a route no longer has here.
   const left = [...view.routes].flatMap(([kind, routes]) =>
@@ -29,10 +30,13 @@ const update = (kind: string, object: GatewayRoute, parents: ParentStatus[]): St
   status: { parents },
 });
 
-function statusOf({ kind, route, attachments, unresolved, dropped }: RouteOutcome, nowMs: number): StatusUpdate {
+function statusOf({ kind, route, attachments, unresolved, dropped, refused: left }: AttachedRoute, nowMs: number): StatusUpdate {
   const { metadata, spec, status } = route;
   const others = (status?.parents ?? []).filter((one) => !isOurs(one));
-  const notes = [...dropped].map(([index, why]) => `Dropped Rule ${index}: ${why}`).join('; ');
+  const [closing] = left.values().flatMap(closingProblems);
+  const notes = [...[...dropped].map(([index, why]) => `Dropped Rule ${index}: ${why}`), closing?.message ?? []]
+    .flat()
+    .join('; ');
   const isWhole = dropped.size > 0 && dropped.size === (spec.rules?.length ?? 0);
   const unsupported: Verdict | undefined = isWhole ? { reason: 'UnsupportedValue', message: notes } : undefined;
   const partly: Judged[] =
@@ -41,7 +45,9 @@ function statusOf({ kind, route, attachments, unresolved, dropped }: RouteOutcom
       : [];
   const own = attachments.map(({ parentRef, refused }: Attachment) => {
     const previous = status?.parents.find((one) => isOurs(one) && sameJson(one.parentRef, parentRef))?.conditions;
-    const judged = [holds('Accepted', refused ?? unsupported), holds('ResolvedRefs', unresolved), ...partly];
+    const accepted = holds('Accepted', refused ?? unsupported);
+    if (closing && dropped.size === 0) accepted.message = [accepted.message, closing.message].filter(Boolean).join('; ');
+    const judged = [accepted, holds('ResolvedRefs', unresolved), ...partly];
     const conditions = stamped(judged, previous, metadata.generation, nowMs);
     return { parentRef, controllerName: gatewayController, conditions };
   });

@@ -29,7 +29,7 @@ import type { RoutingProblem } from '../../routing/problems.ts';
 import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
 import { namesObjects } from '../../routing/traefik/view.ts';
-import { unservedProblems } from '../../routing/unserved.ts';
+import { unreadableProblems } from '../../routing/unreadable.ts';
 import { changesAddresses } from '../address-changes.ts';
 import { addressStatus, syncAddressService } from '../address-service.ts';
 import type { Controller, ControllerContext } from '../context.ts';
@@ -249,7 +249,7 @@ export function ingressController(context: ControllerContext): Controller {
       ...routes.map((route) => [route, isDisabled ? [disabledProblem] : (byRoute.get(route) ?? [])] as const),
       ...[traefik, kong, gateways]
         .flatMap(({ unreadable }) => unreadable)
-        .map(({ kind, object, error }) => [object, unservedProblems(kind, object, error)] as const),
+        .map(({ kind, object, error }) => [object, unreadableProblems(kind, object, error)] as const),
     ]);
 
     const uids = new Set([...all.keys()].map(({ metadata }) => metadata.uid ?? ''));

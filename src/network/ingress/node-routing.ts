@@ -6,7 +6,7 @@ import type { ServedAddress } from '../../machinery/network/served-addresses.ts'
 import { withAccessEnforced } from '../../routing/access.ts';
 import { asId } from '../../routing/checked.ts';
 import { type AddressOwner, addressServiceOf, annotatedRequest, scopeOf } from '../../routing/dedicated-addresses.ts';
-import type { RouteOutcome } from '../../routing/gateway/attachment.ts';
+import type { AttachedRoute } from '../../routing/gateway/attachment.ts';
 import { gatewayRouting } from '../../routing/gateway/routing.ts';
 import { type GatewayView, ownGateways } from '../../routing/gateway/view.ts';
 import { challengeRouting, wantedCertificates } from '../../routing/ingress/acme.ts';
@@ -33,7 +33,7 @@ export interface ScopeAddress extends Pick<ServedAddress, 'ip' | 'listenIp'> {
   scope: string;
 }
 
-export function nodeRouting(objects: ServedObjects): { routing: Routing; routes: RouteOutcome[]; addresses: ScopeAddress[] } {
+export function nodeRouting(objects: ServedObjects): { routing: Routing; routes: AttachedRoute[]; addresses: ScopeAddress[] } {
   const { servedClasses, view } = objects;
   const owners = new Set<AddressOwner>([
     ...servedClasses.filter(annotatedRequest),

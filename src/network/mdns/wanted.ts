@@ -5,7 +5,7 @@ import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Node, Service } from '../../machinery/kinds/types.ts';
 import { isLocalName, localHostsOf, localNamesMax, textsIn } from '../../machinery/network-checks/local-names.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
-import type { RouteOutcome } from '../../routing/gateway/attachment.ts';
+import type { AttachedRoute } from '../../routing/gateway/attachment.ts';
 import { localNameOf } from '../../routing/local-name.ts';
 import { rankOf } from '../services/announced.ts';
 import type { NameWithAddresses } from './types.ts';
@@ -22,7 +22,7 @@ function named(hosts: readonly string[], about: KubeObject, given: readonly stri
 }
 
 /** The hosts of Ingresses and routes that are served here. */
-export function routedNames(ingresses: readonly Ingress[], routes: readonly RouteOutcome[]): LocalName[] {
+export function routedNames(ingresses: readonly Ingress[], routes: readonly AttachedRoute[]): LocalName[] {
   const ofIngresses = ingresses.flatMap((ingress) =>
     named(localHostsOf(ingress), ingress, textsIn(ingress.status?.loadBalancer?.ingress, 'ip')),
   );

@@ -1,5 +1,6 @@
 /** Decides which listeners accept a route. Pure. Source: Gateway API specification, "ParentReference" and "AllowedRoutes". */
 import type { KubeObject } from '../../machinery/kinds/types.ts';
+import type { Refused } from '../outcomes.ts';
 import { sharedHostnames } from './hostnames.ts';
 import type { HeldListener } from './listeners.ts';
 import { gatewayGroup } from './resources.ts';
@@ -13,9 +14,11 @@ export interface Attachment {
   listeners: { held: HeldListener; hostnames: string[] }[];
   /** Why no listener accepts the route. */
   refused?: Verdict;
+  /** With `refused`: the listeners that it may be meant for. */
+  missed?: HeldListener[];
 }
 
-export interface RouteOutcome {
+export interface AttachedRoute {
   kind: RouteKindName;
   route: GatewayRoute;
   attachments: Attachment[];
@@ -23,6 +26,8 @@ export interface RouteOutcome {
   unresolved?: Verdict;
   /** What is not supported, by rule. */
   dropped: Map<number, string>;
+  /** The dropped rules of an HTTPRoute or a GRPCRoute, and where it is not served. */
+  refused: Refused[];
 }
 
 /** One for each parent that is among the listeners' owners; other parents belong to other controllers. */
@@ -39,8 +44,9 @@ export function attachmentsOf(
     const isParent = ({ metadata }: KubeObject) => metadata.name === name && metadata.namespace === named;
     const own = all.filter(({ owner, ownerKind }) => group === gatewayGroup && ownerKind === parentKind && isParent(owner));
     if (own.length === 0) return [];
-    const refusal = (reason: string, message: string) => [{ parentRef, listeners: [], refused: { reason, message } }];
     const meant = own.filter(({ spec }) => (!sectionName || spec.name === sectionName) && (!port || spec.port === port));
+    const missed = meant.length > 0 ? meant : own;
+    const refusal = (reason: string, message: string) => [{ parentRef, listeners: [], refused: { reason, message }, missed }];
     if (meant.length === 0) return refusal('NoMatchingParent', `${parentKind} ${name} has no matching listener`);
     const allowing = meant.filter(({ kinds, spec, owner }) => {
       const from = spec.allowedRoutes?.namespaces ?? { from: 'Same' };

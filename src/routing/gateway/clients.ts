@@ -2,7 +2,7 @@
 
 import { asPem, type Pem } from '../checked.ts';
 import { caCertificatesIn } from './ca-certificates.ts';
-import type { ClientCheck, Gateway } from './types.ts';
+import type { ClientCheck, Gateway, Listener } from './types.ts';
 import type { Verdict } from './view.ts';
 import { type GatewayView, isPermitted, targetOf } from './view.ts';
 
@@ -14,6 +14,11 @@ export function clientCheckAt({ spec }: Pick<Gateway, 'spec'>, port: number): Cl
 
 /** Clients without a valid certificate are accepted too. */
 export const isInsecure = (check: ClientCheck | undefined) => check?.mode === 'AllowInsecureFallback';
+
+export function requiresClients(gateway: Gateway, { protocol, port }: Listener): boolean {
+  const check = clientCheckAt(gateway, port);
+  return protocol === 'HTTPS' && check !== undefined && !isInsecure(check);
+}
 
 /** The client CAs (PEM), or why some are unusable, in which case all clients are denied. */
 export function clientCas(view: GatewayView, gateway: Gateway, check: ClientCheck): Pem | Verdict {

@@ -11,10 +11,14 @@ import type { Filter, RouteRule } from './types.ts';
 import type { GatewayView, Verdict } from './view.ts';
 
 /** Whether the filter may deny access. If it cannot be applied, requests must not pass, even to a less specific rule. */
-export const isGuard = ({ type }: Filter) => type === 'ExtensionRef' || type === 'ExternalAuth';
+export const isGuard = (filter: Filter) =>
+  ['ExtensionRef', 'ExternalAuth'].includes(filter.type) || Boolean(filter.extensionRef ?? filter.externalAuth);
 
-export const hasGuard = ({ filters = [], backendRefs = [] }: RouteRule): boolean =>
-  [...filters, ...backendRefs.flatMap((one) => one.filters ?? [])].some(isGuard);
+/** A rule's access rules as text, which is empty without any. */
+export function guardsOf({ filters = [], backendRefs = [] }: RouteRule): string {
+  const guards = [...filters, ...backendRefs.flatMap((one) => one.filters ?? [])].filter(isGuard);
+  return guards.length > 0 ? JSON.stringify(guards) : '';
+}
 
 /** Undefined if there is no external auth. */
 export function signInBy(view: GatewayView, namespace: string, filters: readonly Filter[]): SignIn | Verdict | undefined {

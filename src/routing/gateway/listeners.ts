@@ -5,7 +5,7 @@ import { asHost, type Id, type Pem } from '../checked.ts';
 import { attempt, RoutingError } from '../errors.ts';
 import type { RoutedCertificate } from '../model.ts';
 import { certificateFor, identityOf } from './certificates.ts';
-import { clientCas, clientCheckAt, isInsecure } from './clients.ts';
+import { clientCas, clientCheckAt, requiresClients } from './clients.ts';
 import { gatewayGroup } from './resources.ts';
 import type { Gateway, Listener, ListenerSet } from './types.ts';
 import type { Verdict } from './view.ts';
@@ -33,6 +33,10 @@ export interface HeldListener {
 }
 
 export const works = ({ refused, conflict, unresolved }: HeldListener) => !refused && !conflict && !unresolved;
+
+/** The listeners that compete with this one for hostnames, including itself. */
+export const besideOf = ({ gateway, spec }: HeldListener, working: readonly HeldListener[]) =>
+  working.filter((one) => one.gateway === gateway && one.spec.port === spec.port && one.spec.protocol === spec.protocol);
 
 const kindsByProtocol: Record<string, RouteKindName[] | undefined> = {
   HTTP: ['HTTPRoute', 'GRPCRoute'],
@@ -102,7 +106,7 @@ function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet
   const check = spec.protocol === 'HTTPS' ? clientCheckAt(gateway, spec.port) : undefined;
   const caCertificates = check && clientCas(view, gateway, check);
   const distrusted = typeof caCertificates === 'object' ? caCertificates : undefined;
-  const clients = typeof caCertificates === 'string' && !isInsecure(check) ? { clients: caCertificates } : {};
+  const clients = typeof caCertificates === 'string' && requiresClients(gateway, spec) ? { clients: caCertificates } : {};
   const wrong = 'reason' in found ? found : (distrusted ?? kindsWrong);
   const identity = identityOf(view, gateway);
   const shown = identity && 'pem' in identity ? identity : undefined;

@@ -2,29 +2,27 @@
  * Computes the routing and the reported problems of all Gateways. Pure. Source: Gateway API specification 1.6. Proxies use
  * `routing`, the controller the rest.
  */
-import { closedHosts } from '../access.ts';
-import { Budget } from '../budget.ts';
-import { asHost, asPath, type Host, type Id } from '../checked.ts';
-import { attempt, RoutingError } from '../errors.ts';
-import { type ClosedHost, nowhere, type Route, type Routing } from '../model.ts';
-import type { Share } from '../shares.ts';
-import { closedByUnserved } from '../unserved.ts';
-import { type Attachment, attachmentsOf, type RouteOutcome } from './attachment.ts';
-import { guardProblem, hasGuard } from './external-auth.ts';
+import { asHost, asPath } from '../checked.ts';
+import { nowhere, type Route, type Routing } from '../model.ts';
+import { isRefused, type Outcome, servedIn } from '../outcomes.ts';
+import { refusedWhole } from '../unreadable.ts';
+import { type AttachedRoute, attachmentsOf } from './attachment.ts';
+import { guardProblem } from './external-auth.ts';
 import { modelHost, nearestHostname } from './hostnames.ts';
-import { type HeldListener, listenersOf, works } from './listeners.ts';
-import { bySpecificity, type Match, matchOf } from './matches.ts';
+import { besideOf, type HeldListener, listenersOf, works } from './listeners.ts';
+import { bySpecificity } from './matches.ts';
 import { type PolicyUse, policiesOf } from './policies.ts';
+import { type Candidate, listenerOutcomes, ruleOutcomes } from './requests.ts';
 import { Backends, mirrorsIn } from './rules.ts';
 import { streamsOf } from './streams.ts';
-import type { GatewayRoute, RouteRule } from './types.ts';
+import type { GatewayRoute } from './types.ts';
 import type { Verdict } from './view.ts';
 import { type GatewayView, oldestFirst, type RouteKindName } from './view.ts';
 
 export interface GatewayRouting {
   routing: Routing;
   listeners: HeldListener[];
-  routes: RouteOutcome[];
+  routes: AttachedRoute[];
   policies: PolicyUse[];
 }
 
@@ -33,37 +31,41 @@ export function gatewayRouting(view: GatewayView): GatewayRouting {
   const policies = policiesOf(view);
   const backends = new Backends(view, policies);
   const routes = [...view.routes].flatMap(([kind, all]) =>
-    [...all].sort(oldestFirst).flatMap((route): RouteOutcome[] => {
+    [...all].sort(oldestFirst).flatMap((route): AttachedRoute[] => {
       const attachments = attachmentsOf(view, kind, route, listeners);
       if (attachments.length === 0) return [];
       const unresolved = unresolvedIn(backends, kind, route) ?? guardProblemIn(view, route);
-      return [{ kind, route, attachments, dropped: new Map(), ...(unresolved ? { unresolved } : {}) }];
+      return [{ kind, route, attachments, dropped: new Map(), refused: [], ...(unresolved ? { unresolved } : {}) }];
     }),
   );
   const { streams, datagrams } = streamsOf(routes, backends);
   const working = listeners.filter(works);
+  const outcomes = routes.flatMap((one) => requestOutcomes(one, working, backends));
+  const candidates = servedIn(outcomes).sort((a, b) => bySpecificity(a.match, b.match));
+  const unreadable = view.gateways.length > 0 ? (view.unreadable ?? []) : [];
   const routing: Routing = {
     ports: portsOf(working),
-    routes: [...requestRoutes(routes, backends, working), ...ends(working)],
+    routes: [...candidates.map(({ route }) => route), ...ends(working)],
     backends: [...backends.all.values()],
     certificates: certificatesOf(working),
     userLists: [],
     streams,
     datagrams,
+    refused: [...outcomes.filter(isRefused), ...unreadable.map(({ kind, object }) => refusedWhole(kind, object))],
   };
-  const closed = [...routes.flatMap(closedByDropped), ...closedByUnreadable(view)];
-  return { routing: { ...routing, closed }, listeners, routes, policies };
+  return { routing, listeners, routes, policies };
 }
 
-/** Without a rule that is not supported, its requests would go to one that may have no auth filter. */
-function closedByDropped({ route, attachments, dropped }: RouteOutcome): ClosedHost[] {
-  const hosts = attachments.flatMap(({ listeners }) => listeners.flatMap(({ hostnames }) => hostnames.map(modelHost)));
-  const isGuardDropped = route.spec.rules?.some((rule, index) => dropped.has(index) && hasGuard(rule));
-  return isGuardDropped && hosts.length > 0 ? closedHosts(route.metadata.namespace ?? '', hosts) : [];
-}
+/** Also notes what the route's status reports. */
+function requestOutcomes(attached: AttachedRoute, working: readonly HeldListener[], backends: Backends): Outcome<Candidate>[] {
+  if (attached.kind !== 'HTTPRoute' && attached.kind !== 'GRPCRoute') return [];
 
-const closedByUnreadable = ({ unreadable = [], gateways }: GatewayView): ClosedHost[] =>
-  gateways.length > 0 ? unreadable.flatMap(({ kind, object }) => closedByUnserved(kind, object)) : [];
+  const ofRules = ruleOutcomes(attached, working, backends);
+  for (const [index, one] of ofRules.entries()) if (isRefused(one)) attached.dropped.set(index, one.refused.why);
+  const outcomes = [...ofRules, ...listenerOutcomes(attached)];
+  attached.refused = outcomes.filter(isRefused);
+  return outcomes;
+}
 
 function unresolvedIn(backends: Backends, kind: RouteKindName, { metadata, spec }: GatewayRoute): Verdict | undefined {
   const from = { kind, namespace: metadata.namespace ?? '' };
@@ -73,104 +75,6 @@ function unresolvedIn(backends: Backends, kind: RouteKindName, { metadata, spec 
 
 const guardProblemIn = (view: GatewayView, { metadata, spec }: GatewayRoute) =>
   (spec.rules ?? []).map((rule) => guardProblem(view, metadata.namespace ?? '', rule)).find(Boolean);
-
-interface VirtualHost {
-  port: number;
-  host: Host;
-  /** Requires a client certificate. */
-  isChecked: boolean;
-  /** The client certificate presented to backends. */
-  identity?: Id;
-}
-
-interface Candidate {
-  match: Match;
-  route: Route;
-}
-
-function requestRoutes(routes: readonly RouteOutcome[], backends: Backends, working: readonly HeldListener[]): Route[] {
-  const found: Candidate[][] = [];
-  for (const { kind, route, attachments, dropped } of routes) {
-    if (kind !== 'HTTPRoute' && kind !== 'GRPCRoute') continue;
-    const from = { kind, namespace: route.metadata.namespace ?? '' };
-    const virtualHosts = attempt(() => virtualHostsOf(attachments, working));
-    const budget = new Budget();
-
-    for (const [index, rule] of (route.spec.rules ?? []).entries()) {
-      const candidates =
-        virtualHosts instanceof RoutingError
-          ? virtualHosts
-          : attempt(() => candidatesOf(from, rule, virtualHosts, backends, budget));
-      const closing = hasGuard(rule) ? '; it has an auth filter, so the paths of its namespace on its hosts are closed' : '';
-      if (candidates instanceof RoutingError) dropped.set(index, candidates.message + closing);
-      else if ('problem' in candidates) dropped.set(index, candidates.problem + closing);
-      else found.push(candidates);
-    }
-  }
-  return found
-    .flat()
-    .sort((a, b) => bySpecificity(a.match, b.match))
-    .map(({ route }) => route);
-}
-
-/** The routes of a rule, or what of it is not supported. Throws RoutingError. */
-function candidatesOf(
-  from: { kind: string; namespace: string },
-  rule: RouteRule,
-  virtualHosts: readonly VirtualHost[],
-  backends: Backends,
-  budget: Budget,
-): Candidate[] | { problem: string } {
-  const { matches, ...settings } = rule;
-  /** Hosts that are alike have the same backends. */
-  const known = new Map<string, Share[]>();
-  const found: Candidate[] = [];
-  for (const written of matches?.length ? matches : [{}]) {
-    const match = matchOf(written);
-    if ('problem' in match) return match;
-    if (match.when.some(({ what }) => what === 'path') && replacesPrefix(rule)) {
-      return { problem: 'replacePrefixMatch requires matches of type PathPrefix' };
-    }
-    const { exact, path } = match;
-    for (const { host, ...virtualHost } of virtualHosts) {
-      const { port } = virtualHost;
-      const key = JSON.stringify([path, virtualHost]);
-      const shares = known.get(key) ?? backends.sharesOf(from, budget.spend(settings), { prefix: path, ...virtualHost });
-      if ('problem' in shares) return shares;
-      known.set(key, shares);
-      for (const { when, backend } of shares) {
-        const all = [...match.when, ...(when ? [when] : [])];
-        const route = { port, host, exact, path, toTls: false, backend };
-        found.push({ match, route: budget.spend(all.length > 0 ? { ...route, when: all } : route) });
-      }
-    }
-  }
-  return found;
-}
-
-const replacesPrefix = ({ filters = [], backendRefs = [] }: RouteRule) =>
-  [...filters, ...backendRefs.flatMap((one) => one.filters ?? [])].some(
-    ({ requestRedirect, urlRewrite }) => (requestRedirect ?? urlRewrite)?.path?.type === 'ReplacePrefixMatch',
-  );
-
-/** Among a Gateway's listeners on one port, only the most specific gets a host's requests. */
-function virtualHostsOf(attachments: readonly Attachment[], working: readonly HeldListener[]): VirtualHost[] {
-  const virtualHosts = attachments.flatMap(({ listeners }) =>
-    listeners
-      .filter(({ held }) => working.includes(held))
-      .flatMap(({ held, hostnames }) => {
-        const beside = besideOf(held, working).map(({ spec }) => spec.hostname ?? '');
-        const own = hostnames.filter((hostname) => nearestHostname(hostname, beside) === (held.spec.hostname ?? ''));
-        const { identity } = held;
-        const common = { port: held.spec.port, isChecked: held.clients !== undefined, ...(identity ? { identity } : {}) };
-        return own.map((hostname) => ({ ...common, host: asHost(modelHost(hostname)) }));
-      }),
-  );
-  return [...new Map(virtualHosts.map((virtualHost) => [`${virtualHost.port} ${virtualHost.host}`, virtualHost])).values()];
-}
-
-const besideOf = ({ gateway, spec }: HeldListener, working: readonly HeldListener[]) =>
-  working.filter((one) => one.gateway === gateway && one.spec.port === spec.port && one.spec.protocol === spec.protocol);
 
 /** Listener isolation: unmatched requests must not fall through to a less specific listener of the Gateway. */
 function ends(working: readonly HeldListener[]): Route[] {

@@ -2,12 +2,12 @@
 import { asHost } from '../checked.ts';
 import { attempt, RoutingError } from '../errors.ts';
 import type { Datagrams, Stream } from '../model.ts';
-import type { RouteOutcome } from './attachment.ts';
+import type { AttachedRoute } from './attachment.ts';
 import { modelHost } from './hostnames.ts';
 import { works } from './listeners.ts';
 import type { Backends } from './rules.ts';
 
-export function streamsOf(routes: readonly RouteOutcome[], backends: Backends): { streams: Stream[]; datagrams: Datagrams[] } {
+export function streamsOf(routes: readonly AttachedRoute[], backends: Backends): { streams: Stream[]; datagrams: Datagrams[] } {
   const streams = new Map<string, Stream>();
   const datagrams = new Map<number, Datagrams>();
   for (const { kind, route, attachments, dropped } of routes) {

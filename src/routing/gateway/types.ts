@@ -107,6 +107,8 @@ export interface Filter {
   requestRedirect?: { scheme?: 'http' | 'https'; hostname?: string; path?: ReplacedPath; port?: number; statusCode?: number };
   urlRewrite?: { hostname?: string; path?: ReplacedPath };
   extensionRef?: Required<RouteKind> & { name: string };
+  /** Not supported. */
+  externalAuth?: unknown;
   requestMirror?: { backendRef: BackendReference; percent?: number; fraction?: { numerator: number; denominator?: number } };
   cors?: {
     allowOrigins?: string[];

@@ -43,6 +43,21 @@ export interface GatewayView {
   taken?(listener: Pick<Listener, 'port' | 'protocol'>, gateway: Gateway): TakenPort | undefined;
 }
 
+const nothing = () => undefined;
+
+export const emptyView: GatewayView = {
+  classes: [],
+  gateways: [],
+  listenerSets: [],
+  routes: new Map(),
+  grants: [],
+  policies: [],
+  namespace: nothing,
+  service: nothing,
+  secret: nothing,
+  configMap: nothing,
+};
+
 /** A reference with all defaults filled in. */
 export type Target = Required<ObjectReference>;
 

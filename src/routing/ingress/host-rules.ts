@@ -3,6 +3,7 @@ import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import { closedBackend } from '../access.ts';
 import { asHost, asPath, asText, type Host } from '../checked.ts';
 import type { Route } from '../model.ts';
+import { claimedHosts, type Refused } from '../outcomes.ts';
 import { type HostRule, ranks } from '../route-options.ts';
 import { aliasesIn } from './dialects.ts';
 import { hostsOf, wwwTwinOf } from './host-names.ts';
@@ -80,20 +81,22 @@ export function addHostNames(table: Table, ingress: Ingress): void {
 }
 
 /** The requests for an alias that has no effect would reach a wildcard of the namespace, without the access rules of its host. */
-export function closeUnservedAliases(table: Table, ingress: Ingress): void {
+export function unservedAliases(table: Table, ingress: Ingress): Refused[] {
   const { ignored } = table.routeOptionsOf(ingress);
   const annotation = ignored.find((name) => name.endsWith('/server-alias'));
-  if (!annotation) return;
+  if (!annotation) return [];
 
   const ownAt = (host: string) =>
     (table.locations.get(host) ?? []).filter((one) => namespaceOf(one.ingress) === namespaceOf(ingress));
-  if (!hostsOf(ingress).some((host) => ownAt(host).some((one) => table.isGuarded(one.ingress)))) return;
+  const owners = new Set(hostsOf(ingress).flatMap((host) => ownAt(host).map((one) => one.ingress)));
+  const accessRules = [...owners].map((one) => table.accessRulesOf(one)).find(Boolean) ?? '';
 
   const wildcards = [...table.locations.keys()].filter((host) => host.startsWith('*') && ownAt(host).length > 0);
   const aliases = aliasesIn(ingress.metadata.annotations?.[annotation]?.trim() ?? '');
   const isCovered = (alias: string) => !table.locations.has(alias) && wildcards.some((one) => alias.endsWith(one.slice(1)));
   const hosts = aliases?.filter(isCovered) ?? wildcards;
-  if (hosts.length > 0) table.close(ingress, hosts, `${annotation} has no effect`);
+  if (hosts.length === 0) return [];
+  return [{ hosts: claimedHosts(namespaceOf(ingress), hosts), accessRules, refused: { why: `${annotation} has no effect` } }];
 }
 
 /** The proxy sees no request on such a connection, so it could apply neither access rules nor other namespaces' paths. */
@@ -104,7 +107,8 @@ export function addPassthrough(table: Table, ingress: Ingress): void {
     const locations = table.locations.get(host) ?? [];
     const root = locations.find((one) => one.ingress === ingress && one.byPath.at(-1)?.path === '');
     const main = table.backendsByName.get(root?.byPath.at(-1)?.backend ?? '');
-    const isBypassed = (one: Location) => table.isGuarded(one.ingress) || namespaceOf(one.ingress) !== namespaceOf(ingress);
+    const isBypassed = (one: Location) =>
+      table.accessRulesOf(one.ingress) !== '' || namespaceOf(one.ingress) !== namespaceOf(ingress);
     if (
       !main ||
       main.external ||

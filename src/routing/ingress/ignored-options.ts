@@ -4,12 +4,13 @@ import type { Ingress, IngressClass } from '../../machinery/kinds/kind-types.ts'
 import type { KubeObject, Service } from '../../machinery/kinds/types.ts';
 import { accessRulesOf } from '../access.ts';
 import { RoutingError } from '../errors.ts';
-import { dropsGuard } from '../gateway/dropped-guards.ts';
+import { outcomesOnAnyGateway } from '../gateway/requests.ts';
 import { gatewayGroup } from '../gateway/resources.ts';
 import type { GatewayRoute } from '../gateway/types.ts';
 import { ignoredKongFields } from '../kong/ignored.ts';
 import { kongGroup } from '../kong/types.ts';
 import { pluginRefusals } from '../kong/view.ts';
+import { closingProblems } from '../outcomes.ts';
 import { invalidRoute, type RoutingProblem } from '../problems.ts';
 import { readObject } from '../readable.ts';
 import { ignoredTraefikFields } from '../traefik/ignored.ts';
@@ -17,7 +18,7 @@ import { middlewareProblems } from '../traefik/middlewares.ts';
 import { traefikRouting } from '../traefik/routing.ts';
 import { traefikGroups } from '../traefik/types.ts';
 import { noTraefik } from '../traefik/view.ts';
-import { unservedProblems } from '../unserved.ts';
+import { unreadableProblems } from '../unreadable.ts';
 import { closingText, hasDialectAnnotations, ignoredText, routeOptionsOf, withReasons } from './annotations.ts';
 import { isServed, servicesOf, sharesAddress } from './classes.ts';
 import { hostsOf } from './host-names.ts';
@@ -38,7 +39,7 @@ export interface RoutingLookups {
 /** Empty if the original controller runs in the cluster and reads the object. */
 export function ignoredRoutingOptions(kind: string, written: KubeObject, lookups: RoutingLookups): string[] {
   const object = readObject({ kind }, written);
-  if (object instanceof RoutingError) return unservedProblems(kind, written, object).map(({ message }) => message);
+  if (object instanceof RoutingError) return unreadableProblems(kind, written, object).map(({ message }) => message);
 
   const runs = (controller: string) => lookups.classes().some(({ spec }) => spec?.controller === controller);
   switch (kind) {
@@ -50,7 +51,7 @@ export function ignoredRoutingOptions(kind: string, written: KubeObject, lookups
       return ownClassOfRoute(object, lookups.classes()) ? ofIngressRoute(object) : [];
     case 'HTTPRoute':
     case 'GRPCRoute':
-      return dropsGuard(object as GatewayRoute) ? [droppedGuardText] : [];
+      return ofGatewayRoute(kind, object as GatewayRoute);
     case 'Middleware':
       return runs(traefikController) ? [] : middlewareProblems(object);
     case 'TLSOption':
@@ -63,8 +64,11 @@ export function ignoredRoutingOptions(kind: string, written: KubeObject, lookups
   }
 }
 
-const droppedGuardText =
-  "A rule with an auth filter is not supported. On Kontiki's Gateways, that closes its namespace's paths on its hosts";
+/** The route may belong to another controller's Gateway. */
+function ofGatewayRoute(kind: string, route: GatewayRoute): string[] {
+  const [first] = outcomesOnAnyGateway(kind, route).values().flatMap(closingProblems);
+  return first ? [`On Kontiki's Gateways: ${first.message}`] : [];
+}
 
 const nothing = () => undefined;
 

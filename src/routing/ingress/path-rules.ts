@@ -3,8 +3,9 @@ import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import { closedBackend } from '../access.ts';
 import { asHost, asPath } from '../checked.ts';
 import type { Route } from '../model.ts';
+import { type Claim, claimedHosts, type Outcome, outcomeOf, type Refusal } from '../outcomes.ts';
 import type { RoutingProblem } from '../problems.ts';
-import { type RouteOptions, ranks } from '../route-options.ts';
+import { type CanarySpec, type RouteOptions, ranks } from '../route-options.ts';
 import { beyondPaths } from './annotations.ts';
 import { canaryRoutes } from './canary.ts';
 import { isAmong } from './clients.ts';
@@ -26,7 +27,14 @@ export function noteExpressionHosts(table: Table, ingress: Ingress): void {
     if (needsExpressions(options, written)) table.expressionHosts.add(`${namespaceOf(ingress)} ${host}`);
 }
 
-export function addRules(table: Table, ingress: Ingress): void {
+const claimOf = (table: Table, ingress: Ingress, { host, backend }: RulePath): Claim => ({
+  hosts: claimedHosts(namespaceOf(ingress), [host]),
+  accessRules: table.optionsFor(ingress, backend).accessRules,
+});
+
+const routesOf = ({ byPath, byExpression }: Location) => [...byPath, ...byExpression];
+
+export function* addRules(table: Table, ingress: Ingress): Iterable<Outcome<Route>> {
   const options = table.routeOptionsOf(ingress);
   table.reportAnnotations(ingress);
   if (options.login?.secret) table.addUsers(ingress, options.login);
@@ -35,19 +43,15 @@ export function addRules(table: Table, ingress: Ingress): void {
   if (refusal) {
     table.shut.add(ingress);
     table.report({ ingress, ...refusal });
-    table.close(ingress, hostsOf(ingress), 'client certificates cannot be required', refusal.cause);
+    const { cause } = refusal;
+    yield table.refusedWhole(ingress, { why: 'client certificates cannot be required', ...(cause && { cause }) });
   }
 
   const unread = beyondPaths(options);
-  if (unread.length > 0 && table.isGuarded(ingress))
-    table.close(ingress, hostsOf(ingress), `Kontiki cannot tell which requests it guards with ${unread.join(', ')}`);
+  if (unread.length > 0)
+    yield table.refusedWhole(ingress, { why: `Kontiki cannot tell which requests it guards with ${unread.join(', ')}` });
 
-  for (const path of pathsOf(ingress)) {
-    const owner = addPath(table, ingress, path)?.ingress;
-    if (!owner || owner === ingress) continue;
-    const message = `Path ${textOf(path)} is served by the older Ingress ${namespaceOf(owner)}/${owner.metadata.name}`;
-    table.report({ ingress, reason: 'PathTaken', message });
-  }
+  for (const path of pathsOf(ingress)) yield outcomeOf(claimOf(table, ingress, path), addPath(table, ingress, path));
 }
 
 function requireClients({ clients, findSecret }: Table, ingress: Ingress, secret: string): RoutingProblem | undefined {
@@ -67,8 +71,8 @@ export function addDefault(table: Table, ingress: Ingress): void {
   for (const host of hostsOf(ingress)) claimPath(table, ingress, { host, written: '/', pathType: 'Prefix', backend }, match);
 }
 
-/** Returns the location that owns the path, possibly an older Ingress's; undefined if the path is not served. */
-function addPath(table: Table, ingress: Ingress, path: RulePath): Location | undefined {
+/** Returns the routes that get the path's requests, possibly an older Ingress's. */
+function addPath(table: Table, ingress: Ingress, path: RulePath): Route[] | Refusal {
   const { options, accessRules } = table.optionsFor(ingress, path.backend);
   // The backend or the problem of each path repeats it.
   table.stateOf(ingress).budget.spendBytes(options.rewrite?.length ?? 0);
@@ -77,13 +81,20 @@ function addPath(table: Table, ingress: Ingress, path: RulePath): Location | und
     isGuarded: accessRules !== '',
     isOnExpressionHost: table.expressionHosts.has(`${namespaceOf(ingress)} ${path.host}`),
   });
-  if (!('reason' in match)) return claimPath(table, ingress, path, match);
+  if ('reason' in match) {
+    table.report({ ingress, ...match });
+    return { why: 'one of its paths is not supported' };
+  }
 
-  table.report({ ingress, ...match });
-  if (accessRules) table.close(ingress, [path.host], 'one of its paths is not supported');
-  return undefined;
+  const owner = claimPath(table, ingress, path, match);
+  if (owner && owner.ingress !== ingress) {
+    const message = `Path ${textOf(path)} is served by the older Ingress ${namespaceOf(owner.ingress)}/${owner.ingress.metadata.name}`;
+    table.report({ ingress, reason: 'PathTaken', message });
+  }
+  return owner ? routesOf(owner) : { why: 'one of its backends is not supported' };
 }
 
+/** Returns the location that owns the path; undefined if the path is not served. */
 function claimPath(table: Table, ingress: Ingress, path: RulePath, match: PathMatch): Location | undefined {
   const { options, accessRules } = table.optionsFor(ingress, path.backend);
   if (!path.backend.service) {
@@ -96,7 +107,7 @@ function claimPath(table: Table, ingress: Ingress, path: RulePath, match: PathMa
   const owners = portsOf(options).map((port) => table.owners.get(`${port} ${key}`));
   const rivals = owners.filter((one) => one !== undefined);
   const free = portsOf(options).filter((_, index) => !owners[index]);
-  for (const rival of new Set(rivals)) closeIfDropped(table, ingress, path, rival);
+  for (const rival of new Set(rivals)) denyIfDifferent(table, ingress, path, rival);
   if (free.length === 0) return rivals[0];
 
   const location = locationOf(table, ingress, path, match, free);
@@ -106,13 +117,13 @@ function claimPath(table: Table, ingress: Ingress, path: RulePath, match: PathMa
 }
 
 /** The older Ingress keeps the path. That of another namespace is never closed: it serves none of this one's pods. */
-function closeIfDropped(table: Table, ingress: Ingress, path: RulePath, rival: Location): void {
+function denyIfDifferent(table: Table, ingress: Ingress, path: RulePath, rival: Location): void {
   const { accessRules } = table.optionsFor(ingress, path.backend);
   const isRival = rival.ingress !== ingress && namespaceOf(rival.ingress) === namespaceOf(ingress);
   const isDefault = path.backend === ingress.spec?.defaultBackend;
   if (!isRival || isDefault || !accessRules || accessRules === rival.accessRules) return;
 
-  for (const route of [...rival.byPath, ...rival.byExpression]) route.backend = closedBackend.name;
+  for (const route of routesOf(rival)) route.backend = closedBackend.name;
   const message = `Path ${textOf(path)} is closed: the older Ingress ${rival.ingress.metadata.name} has it without this one's access rules`;
   table.report({ ingress, reason: 'AccessClosed', message, closesOthers: true });
 }
@@ -163,36 +174,39 @@ function snippetRoutes(table: Table, ingress: Ingress, route: Route): Route[] {
 }
 
 /** Sends some of the requests for paths of other Ingresses to the services of this one. */
-export function addCanary(table: Table, ingress: Ingress): void {
+export function* addCanary(table: Table, ingress: Ingress): Iterable<Outcome<Route>> {
   const { canary } = table.routeOptionsOf(ingress);
   if (!canary) return;
 
   table.reportAnnotations(ingress);
-  const { budget } = table.stateOf(ingress);
-  for (const path of pathsOf(ingress)) {
-    const { service } = path.backend;
-    const { accessRules } = table.optionsFor(ingress, path.backend);
-    const main = primaryOf(table, ingress, path);
-    if (!main || !service || table.withCanary.has(main)) {
-      const why = main ? 'it already has another canary' : 'no primary Ingress serves it';
-      const message = `This canary Ingress gets no requests for path ${textOf(path)}: ${why}`;
-      table.report({ ingress, reason: 'CanaryWithoutRequests', message });
-      if (accessRules && !main) table.close(ingress, [path.host], `no primary Ingress serves ${path.written}`);
-      continue;
-    }
+  for (const path of pathsOf(ingress))
+    yield outcomeOf(claimOf(table, ingress, path), addCanaryPath(table, ingress, path, canary));
+}
 
-    // Canary requests use the main Ingress's settings.
-    const isDropped = accessRules !== '' && accessRules !== main.accessRules;
-    const message = `The canary's requests for path ${textOf(path)} are refused: its access rules differ from the primary Ingress's`;
-    if (isDropped) table.report({ ingress, reason: 'AccessClosed', message, closesOthers: true });
-
-    table.withCanary.add(main);
-    for (const routes of [main.byPath, main.byExpression].filter(({ length }) => length > 0)) {
-      const { backendOptions, rewrite } = table.backendsByName.get(routes.at(-1)!.backend) ?? closedBackend;
-      const own = isDropped ? closedBackend.name : table.backend(ingress, service, backendOptions, rewrite);
-      routes.splice(-1, 0, ...budget.spend(canaryRoutes(routes.at(-1)!, own, canary)));
-    }
+/** Returns the primary's routes. */
+function addCanaryPath(table: Table, ingress: Ingress, path: RulePath, canary: CanarySpec): Route[] | Refusal {
+  const { service } = path.backend;
+  const main = primaryOf(table, ingress, path);
+  if (!main || !service || table.withCanary.has(main)) {
+    const why = main ? 'it already has another canary' : 'no primary Ingress serves it';
+    const message = `This canary Ingress gets no requests for path ${textOf(path)}: ${why}`;
+    table.report({ ingress, reason: 'CanaryWithoutRequests', message });
+    return main ? routesOf(main) : { why: `no primary Ingress serves ${path.written}` };
   }
+
+  // Canary requests use the main Ingress's settings.
+  const { accessRules } = table.optionsFor(ingress, path.backend);
+  const isDropped = accessRules !== '' && accessRules !== main.accessRules;
+  const message = `The canary's requests for path ${textOf(path)} are refused: its access rules differ from the primary Ingress's`;
+  if (isDropped) table.report({ ingress, reason: 'AccessClosed', message, closesOthers: true });
+
+  table.withCanary.add(main);
+  for (const routes of [main.byPath, main.byExpression].filter(({ length }) => length > 0)) {
+    const { backendOptions, rewrite } = table.backendsByName.get(routes.at(-1)!.backend) ?? closedBackend;
+    const own = isDropped ? closedBackend.name : table.backend(ingress, service, backendOptions, rewrite);
+    routes.splice(-1, 0, ...table.stateOf(ingress).budget.spend(canaryRoutes(routes.at(-1)!, own, canary)));
+  }
+  return routesOf(main);
 }
 
 function primaryOf(table: Table, canary: Ingress, path: RulePath): Location | undefined {

@@ -7,7 +7,7 @@ import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { FindSecret, FindService } from '../finders.ts';
 import { oldestFirst } from '../gateway/view.ts';
 import type { Referred } from './annotations.ts';
-import { addHostNames, addHostRules, addPassthrough, addPrecedence, closeUnservedAliases } from './host-rules.ts';
+import { addHostNames, addHostRules, addPassthrough, addPrecedence, unservedAliases } from './host-rules.ts';
 import { addCanary, addDefault, addRules, noteExpressionHosts } from './path-rules.ts';
 import { type IngressRouting, Table } from './table.ts';
 
@@ -22,15 +22,15 @@ export function routingOf(
   const all = ingresses.toSorted(oldestFirst);
   const { canaries = [], others = [] } = Object.groupBy(all, (one) => (table.isCanary(one) ? 'canaries' : 'others'));
   table.addEach(others, (ingress) => noteExpressionHosts(table, ingress));
-  table.addEach(others, (ingress) => addRules(table, ingress));
+  table.readEach(others, (ingress) => addRules(table, ingress));
   // Rules of all Ingresses take precedence over default backends.
   table.addEach(others, (ingress) => addDefault(table, ingress));
   table.addEach(all, (ingress) => table.addCertificates(ingress));
-  table.addEach(canaries, (ingress) => addCanary(table, ingress));
+  table.readEach(canaries, (ingress) => addCanary(table, ingress));
   table.addEach(others, (ingress) => addHostRules(table, ingress));
   table.addEach(others, (ingress) => addPrecedence(table, ingress));
   table.addEach(others, (ingress) => addHostNames(table, ingress));
-  table.addEach(others, (ingress) => closeUnservedAliases(table, ingress));
+  table.readEach(others, (ingress) => unservedAliases(table, ingress));
   table.addEach(others, (ingress) => addPassthrough(table, ingress));
   table.addEach(others, (ingress) => table.reportClosedHosts(ingress));
   return table.routing();

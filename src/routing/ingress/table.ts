@@ -2,7 +2,7 @@
 
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { Service } from '../../machinery/kinds/types.ts';
-import { accessRulesOf, closedBackend, closedHosts, closedProblem } from '../access.ts';
+import { accessRulesOf, closedBackend } from '../access.ts';
 import { backendName } from '../backend-name.ts';
 import { Budget } from '../budget.ts';
 import { certificateIn, certificateName, certificateProblem } from '../certificate.ts';
@@ -12,20 +12,11 @@ import { attempt, RoutingError } from '../errors.ts';
 import { signInOf } from '../external-auth.ts';
 import type { FindSecret, FindService } from '../finders.ts';
 import { loginOf, usersFor } from '../logins.ts';
-import type {
-  BackendOptions,
-  ClosedHost,
-  PathChange,
-  Route,
-  RoutedBackend,
-  RoutedCertificate,
-  Routing,
-  Stream,
-  UserList,
-} from '../model.ts';
+import type { BackendOptions, PathChange, Route, RoutedBackend, RoutedCertificate, Routing, Stream, UserList } from '../model.ts';
 import { customErrorPage } from '../nginx/custom-errors.ts';
+import { claimedHosts, closedBy, closingProblems, isRefused, type Outcome, type Refusal, type Refused } from '../outcomes.ts';
 import type { Rewrite } from '../paths.ts';
-import { type Cause, invalidRoute, type RoutingProblem } from '../problems.ts';
+import { invalidRoute, type RoutingProblem } from '../problems.ts';
 import type { LoginSpec, RouteOptions } from '../route-options.ts';
 import { errorPageProblems } from '../traefik/error-pages.ts';
 import {
@@ -58,7 +49,8 @@ interface IngressState {
   options: RouteOptions;
   /** See `accessRulesOf`. */
   accessRules: string;
-  isGuarded?: boolean;
+  /** See `Table.accessRulesOf`. */
+  anyAccessRules?: string;
   budget: Budget;
   tlsHosts: ReadonlySet<string>;
   /** By Service. */
@@ -114,7 +106,7 @@ export class Table {
   readonly userLists: UserList[] = [];
   readonly problems: Problem[] = [];
   readonly streams: Stream[] = [];
-  readonly closed: ClosedHost[] = [];
+  readonly #refused: Refused[] = [];
   /** The Ingress that closes a host, by `NAMESPACE HOST`. */
   readonly #closers = new Map<string, Ingress>();
   /** By host. */
@@ -161,7 +153,7 @@ export class Table {
       problems,
       streams: this.streams,
       datagrams: [],
-      closed: this.closed,
+      refused: this.#refused,
     };
   }
 
@@ -170,35 +162,52 @@ export class Table {
     return [...locations.toSorted(byRank).flatMap((one) => one.byExpression), ...locations.flatMap((one) => one.byPath)];
   }
 
-  /** A failure ends the Ingress's step. Its paths so far stay: each has all the access control of the Ingress. */
-  addEach(ingresses: readonly Ingress[], add: (ingress: Ingress) => void): void {
+  /** For a step that reads rules. A failure ends it, and refuses the Ingress. Its paths so far stay, with all their access rules. */
+  readEach(ingresses: readonly Ingress[], read: (ingress: Ingress) => Iterable<Outcome<Route>>): void {
     for (const ingress of ingresses) {
-      const error = attempt(() => add(ingress));
+      const error = attempt(() => {
+        for (const outcome of read(ingress)) this.#record(ingress, outcome);
+      });
       if (!(error instanceof RoutingError)) continue;
 
       this.report({ ingress, reason: invalidRoute, message: `It is not fully served: ${error.message}` });
-      if (attempt(() => this.isGuarded(ingress)) !== false) this.close(ingress, hostsOf(ingress), 'it is not fully served');
+      this.#record(ingress, this.refusedWhole(ingress, { why: 'it is not fully served' }));
     }
   }
 
-  /** Services can have access rules too. */
-  isGuarded(ingress: Ingress): boolean {
-    const state = this.stateOf(ingress);
-    state.isGuarded ??= [ingress.spec?.defaultBackend ?? {}, ...pathsOf(ingress).map(({ backend }) => backend)].some(
-      (backend) => this.optionsFor(ingress, backend).accessRules !== '',
-    );
-    return state.isGuarded;
+  /** For a step that refuses an Ingress only by failing. */
+  addEach(ingresses: readonly Ingress[], add: (ingress: Ingress) => void): void {
+    this.readEach(ingresses, (ingress) => {
+      add(ingress);
+      return [];
+    });
   }
 
-  close(ingress: Ingress, hosts: readonly string[], why: string, cause?: Cause): void {
-    const closed = closedHosts(namespaceOf(ingress), hosts);
-    const problem = closedProblem(closed, why);
-    if (this.stateOf(ingress).messages.has(problem.message)) return;
+  #record(ingress: Ingress, outcome: Outcome<Route>): void {
+    if (!isRefused(outcome)) return;
 
-    this.report({ ingress, ...problem, ...(cause && { cause }) });
-    for (const one of closed) this.closed.push(one);
+    this.#refused.push(outcome);
+    for (const problem of closingProblems(outcome)) this.report({ ingress, ...problem });
     // Those who report on another Ingress do not read this one's Secrets.
-    if (!cause) for (const host of hosts) this.#closers.set(`${namespaceOf(ingress)} ${host}`, ingress);
+    if (outcome.refused.cause) return;
+    for (const { namespace, host } of closedBy([outcome])) this.#closers.set(`${namespace} ${host}`, ingress);
+  }
+
+  refusedWhole(ingress: Ingress, refused: Refusal): Refused {
+    const found = attempt(() => this.accessRulesOf(ingress));
+    const accessRules = found instanceof RoutingError ? 'unknown' : found;
+    return { hosts: claimedHosts(namespaceOf(ingress), hostsOf(ingress)), accessRules, refused };
+  }
+
+  /** Those of its first path that has any. They differ, since Services can have access rules too. */
+  accessRulesOf(ingress: Ingress): string {
+    const state = this.stateOf(ingress);
+    state.anyAccessRules ??=
+      [ingress.spec?.defaultBackend ?? {}, ...pathsOf(ingress).map(({ backend }) => backend)]
+        .values()
+        .map((backend) => this.optionsFor(ingress, backend).accessRules)
+        .find(Boolean) ?? '';
+    return state.anyAccessRules;
   }
 
   reportClosedHosts(ingress: Ingress): void {

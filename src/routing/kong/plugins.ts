@@ -3,7 +3,7 @@
 import { ownProperty } from '../../lib/collections/own-property.ts';
 import { asId, asName, asText, isCidr } from '../checked.ts';
 import { admit, changeHeaders, type Draft, headerChange, refuse } from '../route-options.ts';
-import { type Fields, realmIn, textIn, textsIn, wholeIn } from '../values.ts';
+import { accessListIn, type Fields, realmIn, textIn, textsIn, wholeIn } from '../values.ts';
 import { corsOf } from './cors.ts';
 import { transform } from './transformations.ts';
 
@@ -12,7 +12,7 @@ type Setting = (config: Fields, draft: Draft) => string | undefined;
 
 const harmless: Setting = () => undefined;
 const anonymously = 'allows anonymous access, which is not supported';
-const groupsIn = (value: unknown) => (Array.isArray(value) ? { groups: textsIn(value) } : {});
+const groupsIn = (value: unknown, field: string) => (value ? { groups: accessListIn(value, field) } : {});
 
 export const ratePeriods = { second: 1, minute: 60, hour: 3_600, day: 86_400 };
 const units: Record<string, number | undefined> = { bytes: 1, kilobytes: 2 ** 10, megabytes: 2 ** 20 };
@@ -22,7 +22,7 @@ export const unnamedList = asId('unnamed');
 
 export const settings: Record<string, Setting | undefined> = {
   'ip-restriction': ({ allow, deny, whitelist, blacklist }, draft) => {
-    const [known, others] = [textsIn(allow ?? whitelist), textsIn(deny ?? blacklist)];
+    const [known, others] = [accessListIn(allow ?? whitelist, 'allow'), accessListIn(deny ?? blacklist, 'deny')];
     if (known.length + others.length === 0 || !known.every(isCidr) || !others.every(isCidr))
       return 'requires allow or deny to be a list of IP addresses or CIDRs';
     if (known.length > 0) admit(draft, known);
@@ -56,7 +56,7 @@ export const settings: Record<string, Setting | undefined> = {
     return undefined;
   },
   acl: ({ allow, deny, whitelist, blacklist }, draft) => {
-    const [known, others] = [groupsIn(allow ?? whitelist), groupsIn(deny ?? blacklist)];
+    const [known, others] = [groupsIn(allow ?? whitelist, 'allow'), groupsIn(deny ?? blacklist, 'deny')];
     if (!known.groups && !others.groups) return 'lists no groups';
     Object.assign(draft.consumers!, known, others.groups ? { denied: others.groups } : {});
     return undefined;

@@ -8,7 +8,18 @@ import { attempt, RoutingError, refusalOf } from '../errors.ts';
 import { deniedText } from '../problems.ts';
 import * as e from '../replacements.ts';
 import { admit, changeHeaders, type Draft, draftFor, headerChange } from '../route-options.ts';
-import { areOrigins, type Fields, fieldsIn, realmIn, secondsIn, textIn, textsIn, wholeIn } from '../values.ts';
+import {
+  accessListIn,
+  areOrigins,
+  type Fields,
+  fieldsIn,
+  isMapping,
+  realmIn,
+  secondsIn,
+  textIn,
+  textsIn,
+  wholeIn,
+} from '../values.ts';
 import { errorPages } from './error-pages.ts';
 import { forwardAuth } from './forward-auth.ts';
 import { corsOf, headersOf } from './headers.ts';
@@ -89,7 +100,7 @@ const settings: Record<string, Setting | undefined> = {
     changeHeaders(draft, 'request', request);
     changeHeaders(draft, 'response', response);
     if (host) draft.backendOptions.host = host;
-    const hosts = textsIn(fields.allowedHosts);
+    const hosts = accessListIn(fields.allowedHosts, 'allowedHosts');
     if (hosts.length > 50 || !hosts.every((one) => /^[\w.-]+$/.test(one))) return 'has invalid or too many allowedHosts';
     if (hosts.length > 0) draft.backendOptions.hosts = hosts.map((one) => asName(one.toLowerCase()));
     if (fields.sslRedirect === true) draft.toTls = true;
@@ -179,7 +190,7 @@ function applyNested(reference: Required<Reference>, find: FindMiddleware, draft
 }
 
 function applyChain(value: unknown, own: string, applyLink: (link: Required<Reference>) => void): string | undefined {
-  const links = fieldsIn(value).middlewares ?? [];
+  const links = isMapping(value) ? (value.middlewares ?? []) : undefined;
   // Skipping them would drop their access control.
   if (!Array.isArray(links)) return 'has middlewares that are not a list';
 
@@ -190,7 +201,9 @@ function applyChain(value: unknown, own: string, applyLink: (link: Required<Refe
 
 function applyType(type: string, value: unknown, draft: Draft, middleware: Middleware): string | undefined {
   const setting = Object.hasOwn(settings, type) ? settings[type] : undefined;
-  return setting ? refusalOf(() => setting(fieldsIn(value), draft, middleware)) : 'is not a known middleware type';
+  if (!setting) return 'is not a known middleware type';
+  if (Array.isArray(value) && value.length > 0) return 'is a list, but must be a mapping';
+  return refusalOf(() => setting(fieldsIn(value), draft, middleware));
 }
 
 /** This middleware's ignored fields, and why routes that use it would deny all requests. Does not descend into chains. */

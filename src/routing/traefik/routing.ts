@@ -1,7 +1,6 @@
 /** Computes the routing and the reported problems of all IngressRoutes. Pure. Source: Traefik's documentation, "IngressRoute". */
 
-import type { KubeObject } from '../../machinery/kinds/types.ts';
-import { accessRulesOf, closedHosts, closedProblem } from '../access.ts';
+import { accessRulesOf } from '../access.ts';
 import { protocolOf } from '../annotation-values.ts';
 import { backendName } from '../backend-name.ts';
 import { Budget } from '../budget.ts';
@@ -13,20 +12,21 @@ import { signInOf } from '../external-auth.ts';
 import { type FindSecret, type FindService, referenceKey } from '../finders.ts';
 import { loginOf, usersFor } from '../logins.ts';
 import { merged } from '../merged.ts';
-import type {
-  BackendOptions,
-  ClosedHost,
-  ListeningPort,
-  Route,
-  RoutedBackend,
-  RoutedCertificate,
-  Routing,
-  UserList,
-} from '../model.ts';
+import type { BackendOptions, ListeningPort, Route, RoutedBackend, RoutedCertificate, Routing, UserList } from '../model.ts';
+import {
+  claimedHosts,
+  closingProblems,
+  isRefused,
+  type Outcome,
+  outcomeOf,
+  type Refusal,
+  type Refused,
+  servedIn,
+} from '../outcomes.ts';
 import type { Cause, RoutingProblem } from '../problems.ts';
 import { type Draft, draftFor, finishDraft, type RouteOptions } from '../route-options.ts';
 import { type Share, sharesBy } from '../shares.ts';
-import { closedByUnserved, hostsInRule, unservedProblems } from '../unserved.ts';
+import { hostsInRule, refusedWhole, unreadableProblems } from '../unreadable.ts';
 import { numberIn } from '../values.ts';
 import { errorPageProblems } from './error-pages.ts';
 import { ignoredTraefikFields } from './ignored.ts';
@@ -46,18 +46,18 @@ export interface TraefikRouting extends Routing {
 export function traefikRouting(view: TraefikView, findSecret: FindSecret, findService: FindService): TraefikRouting {
   const tables: Table[] = [];
   const problems: RouteProblem[] = [];
-  const unserved: KubeObject[] = [...(view.unreadableRoutes ?? [])];
+  const unreadable = [...(view.unreadableRoutes ?? [])];
   for (const route of view.routes) {
     const table = attempt(() => new Table(route, view, findSecret, findService));
     if (table instanceof RoutingError) {
-      problems.push(...unservedProblems('IngressRoute', route, table).map((problem) => ({ route, ...problem })));
-      unserved.push(route);
+      problems.push(...unreadableProblems('IngressRoute', route, table).map((problem) => ({ route, ...problem })));
+      unreadable.push(route);
     } else tables.push(table);
   }
 
   const routing = merged(...tables);
-  const closed = [...(routing.closed ?? []), ...unserved.flatMap((route) => closedByUnserved('IngressRoute', route))];
-  return { ...routing, closed, problems: [...problems, ...tables.flatMap((table) => table.problems)] };
+  const refused = [...(routing.refused ?? []), ...unreadable.map((route) => refusedWhole('IngressRoute', route))];
+  return { ...routing, refused, problems: [...problems, ...tables.flatMap((table) => table.problems)] };
 }
 
 /** The Secrets that servers of these routes need, as `NAMESPACE/NAME`. */
@@ -104,12 +104,12 @@ class Table implements TraefikRouting {
   ];
   readonly streams = [];
   readonly datagrams = [];
-  readonly routes: Route[] = [];
+  readonly routes: Route[];
   readonly backends: RoutedBackend[] = [];
   readonly certificates: RoutedCertificate[] = [];
   readonly userLists: UserList[] = [];
   readonly problems: RouteProblem[] = [];
-  readonly closed: ClosedHost[] = [];
+  readonly refused: Refused[];
   readonly #route: IngressRoute;
   readonly #readOptions: (rule: RouteRule) => RouteOptions;
   readonly #entryPorts: readonly number[];
@@ -130,8 +130,12 @@ class Table implements TraefikRouting {
     const rules = route.spec?.routes ?? [];
     const alternatives = alternativesOfAll(rules);
     this.#hosts = [...new Set(alternatives.flatMap((ofRule = []) => ofRule.flatMap(({ host }) => host ?? [])))];
-    const served = rules.flatMap((rule, index) => this.#addRule(rule, alternatives[index]));
-    this.#addCertificate([...new Set(served)]);
+    const outcomes = rules.flatMap((rule, index) => this.#outcomesOf(rule, alternatives[index]));
+
+    this.routes = servedIn(outcomes);
+    this.refused = outcomes.filter(isRefused);
+    for (const problem of outcomes.flatMap(closingProblems)) this.problems.push({ route, ...this.#budget.spend(problem) });
+    this.#addCertificate([...new Set(this.routes.map(({ host }) => host))].filter((host) => host !== anyHost));
   }
 
   get #namespace(): string {
@@ -142,30 +146,35 @@ class Table implements TraefikRouting {
     this.problems.push({ route: this.#route, reason, message: this.#budget.spend(message), ...(cause && { cause }) });
   }
 
-  /** Returns the rule's hosts. */
-  #addRule(rule: RouteRule, alternatives: readonly Alternative[] | undefined): Host[] {
+  #outcomesOf(rule: RouteRule, alternatives: readonly Alternative[] | undefined): Outcome<Route>[] {
+    const options = this.#readOptions(rule);
+    // An alternative without a host can outrank the routes of any host.
+    const names = alternatives?.length ? alternatives.map(({ host }) => host ?? '') : hostsInRule(rule.match ?? '');
+    const claim = { hosts: claimedHosts(this.#namespace, names), accessRules: accessRulesOf(options) };
+
+    const outcome = outcomeOf(claim, this.#routesOf(rule, alternatives, options));
+    const isPartial = !isRefused(outcome) && alternatives?.some(({ host, unknown }) => !host && unknown.length > 0);
+    return isPartial ? [outcome, { ...claim, refused: { why: 'the host of one of its rules is not supported' } }] : [outcome];
+  }
+
+  #routesOf(rule: RouteRule, alternatives: readonly Alternative[] | undefined, options: RouteOptions): Route[] | Refusal {
     const { match = '', priority } = rule;
     if (!alternatives) {
       this.#report(
         'RuleNotSupported',
         `Rule ${match} cannot be read and is not served. Write it like Host(\`a.test\`) && PathPrefix(\`/a\`), with backticks`,
       );
-      this.#closeIfGuarded(rule, hostsInRule(match), 'one of its rules cannot be read');
-      return [];
+      return { why: 'one of its rules cannot be read' };
     }
 
     const ports = this.#entryPorts.filter((port) => port === 443 || !this.#route.spec?.tls);
     if (ports.length === 0) {
       const why = 'the only entry points are web and websecure, and only websecure has TLS';
       this.#report('EntryPointMissing', `Rule ${match} is not served: ${why}`);
-      this.#closeIfGuarded(rule, hostsInRule(match), 'one of its rules has no entry point here');
-      return [];
+      return { why: 'one of its rules has no entry point here' };
     }
 
-    if (alternatives.some(({ host, unknown }) => !host && unknown.length > 0))
-      this.#closeIfGuarded(rule, [], 'the host of one of its rules is not supported');
-
-    const options = this.#optionsOf(rule, alternatives);
+    this.#completeOptions(rule, alternatives, options);
     const shares = this.#sharesOf(rule, options);
     const at = ports.length === 1 ? { port: ports[0]! } : {};
     // Longer rules come first unless a priority is set.
@@ -177,22 +186,16 @@ class Table implements TraefikRouting {
       ...(options.toTlsStatus && { toTlsStatus: options.toTlsStatus }),
       priority: priority || match.length,
     };
-    for (const alternative of alternatives.filter((one) => this.#hostsOf(one).length > 0)) {
-      for (const share of shares) {
-        const when = [...alternative.when, ...(share.when ? [share.when] : [])];
-        for (const host of this.#hostsOf(alternative))
-          this.routes.push(this.#budget.spend({ ...common, host, backend: share.backend, ...(when.length > 0 && { when }) }));
-      }
-    }
-    return alternatives.flatMap(({ host }) => host ?? []);
-  }
-
-  #closeIfGuarded(rule: RouteRule, hosts: readonly string[], why: string): void {
-    if (!accessRulesOf(this.#readOptions(rule))) return;
-
-    const closed = this.#budget.spend(closedHosts(this.#namespace, hosts));
-    for (const one of closed) this.closed.push(one);
-    this.problems.push({ route: this.#route, ...closedProblem(closed, why) });
+    return alternatives
+      .filter((one) => this.#hostsOf(one).length > 0)
+      .flatMap((alternative) =>
+        shares.flatMap(({ backend, when: share }) => {
+          const when = [...alternative.when, ...(share ? [share] : [])];
+          return this.#hostsOf(alternative).map((host) =>
+            this.#budget.spend({ ...common, host, backend, ...(when.length > 0 && { when }) }),
+          );
+        }),
+      );
   }
 
   /** The unsupported part of a rule may be its host. It denies its requests, which must not be those of other objects' hosts. */
@@ -201,9 +204,8 @@ class Table implements TraefikRouting {
     return unknown.length > 0 ? this.#hosts : [anyHost];
   }
 
-  /** Also reports the problems of the options, and adds their users. */
-  #optionsOf(rule: RouteRule, alternatives: readonly Alternative[]): RouteOptions {
-    const options = this.#readOptions(rule);
+  /** Denies the requests of a rule with an unsupported part, reports the problems of the options, and adds their users. */
+  #completeOptions(rule: RouteRule, alternatives: readonly Alternative[], options: RouteOptions): void {
     const unknown = [...new Set(alternatives.flatMap((one) => one.unknown))];
     if (unknown.length > 0) {
       options.refusals.push(`rule ${rule.match} has an unsupported part: ${unknown.join(', ')}`);
@@ -220,7 +222,6 @@ class Table implements TraefikRouting {
       if (problem) this.#report(problem.reason, problem.message, problem.cause);
       this.userLists.push(list);
     }
-    return options;
   }
 
   #sharesOf({ services = [] }: RouteRule, options: RouteOptions): Share[] {

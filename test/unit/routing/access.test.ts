@@ -3,27 +3,20 @@ import { rootCertificates } from 'node:tls';
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../src/machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../../src/machinery/kinds/types.ts';
-import { nodeRouting } from '../../../src/network/ingress/node-routing.ts';
 import { routeOptionsOf } from '../../../src/routing/ingress/annotations.ts';
-import { ingressController } from '../../../src/routing/ingress/classes.ts';
 import { differencesIn } from '../../../src/routing/ingress/differences.ts';
 import { ignoredRoutingOptions } from '../../../src/routing/ingress/ignored-options.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
 import type { Routing } from '../../../src/routing/model.ts';
-import { readable } from '../../../src/routing/readable.ts';
+import { closedBy } from '../../../src/routing/outcomes.ts';
+import { hostsInRule } from '../../../src/routing/unreadable.ts';
 import { test } from '../../support/uvu.ts';
-import { gateway, route, to, view } from './gateway/gateway-view.ts';
+import { gateway, route, to } from './gateway/gateway-view.ts';
 import { type Site, siteIngress } from './ingress/sites.ts';
+import { classes, routingOfNode } from './node-objects.ts';
 
 const range = '192.0.2.0/24';
 const office = { 'whitelist-source-range': range };
-const classes = [
-  {
-    kind: 'IngressClass',
-    metadata: { name: 'kontiki', annotations: { 'ingressclass.kubernetes.io/is-default-class': 'true' } },
-    spec: { controller: ingressController },
-  },
-];
 const middleware = {
   kind: 'Middleware',
   metadata: { name: 'office', namespace: 'shop' },
@@ -35,25 +28,9 @@ const elsewhere = siteIngress('elsewhere', { paths: ['/'], host: 'b.test' });
 const stranger = siteIngress('stranger', { paths: ['/stranger'], namespace: 'other' });
 const solver = siteIngress('solver', { paths: ['/.well-known/acme-challenge/token'] });
 
-function served(objects: readonly KubeObject[]): Routing {
-  const ofKind = (kind: string) => objects.filter((one) => one.kind === kind);
-  const [routes, httpRoutes] = ['IngressRoute', 'HTTPRoute'].map((kind) => readable({ kind }, ofKind(kind)));
-  const unreadable = (kind: string) => ofKind(kind).filter((one) => readable({ kind }, [one]).length === 0);
-  const gateways = view([gateway('gw', [{ allowedRoutes: { namespaces: { from: 'All' } } }])], {
-    HTTPRoute: httpRoutes as never,
-  });
-  return nodeRouting({
-    ...{ classes, servedClasses: classes, ingresses: ofKind('Ingress'), answersChallenges: false },
-    referred: {
-      traefik: { routes, unreadableRoutes: unreadable('IngressRoute'), middlewares: [middleware], options: [] },
-    },
-    view: {
-      ...gateways,
-      service: () => undefined,
-      unreadable: unreadable('HTTPRoute').map((object) => ({ kind: 'HTTPRoute', object })),
-    },
-  } as never).routing;
-}
+const fromAll = { allowedRoutes: { namespaces: { from: 'All' as const } } };
+const served = (objects: readonly object[], listeners: object[] = [fromAll]) =>
+  routingOfNode([{ ...gateway('gw', listeners), kind: 'Gateway' }, middleware, ...objects] as KubeObject[]);
 
 /** The Services that anybody can reach. */
 function openServices({ routes, backends }: Routing): string[] {
@@ -113,6 +90,26 @@ for (const [name, written] of Object.entries(leftOut)) {
 test('a rule whose host is unknown closes all hosts of its namespace', () => {
   const objects = [open, elsewhere, stranger, ingressRoute('HostRegexp(`(?i)a.test`)')];
   assert.equal(openServices(served(objects as never)), ['stranger']);
+});
+
+test('a rule that cannot be read names its hosts only if each alternative has one', () => {
+  const rules = {
+    "Host('a.test') && (Path('/a') || Path('/b'))": ['a.test'],
+    "(Host('a.test') || Host('b.test')) && Path('/a'": ['a.test', 'b.test'],
+    "Host('a.test') || PathPrefix('/admin')": [],
+    "(Host('a.test') || Path('/a')) && Method('GET')": [],
+    "!(Host('a.test'))": [],
+  };
+  for (const [rule, hosts] of Object.entries(rules)) assert.equal(hostsInRule(rule), hosts, rule);
+});
+
+test('a listener that cannot serve a guarded route closes only its own port', () => {
+  const uncertified = { ...fromAll, port: 443, protocol: 'HTTPS', tls: { certificateRefs: [{ name: 'none' }] } };
+  const { routes } = served([open, httpRoute({ matches: [{ path: { value: '/admin' } }] })], [fromAll, uncertified]);
+  assert.equal(
+    routes.flatMap(({ port, path, backend }) => (path === '' ? `${port} ${backend}` : [])),
+    ['80 shop_a-open_80', '443 access_closed'],
+  );
 });
 
 test("a wildcard of the namespace is closed for the rule's host only", () => {
@@ -335,10 +332,10 @@ test("client certificates on another namespace's host close only the newcomer's 
   };
   const newcomer = siteIngress('new', { paths: ['/team'], namespace: 'team', annotations: { 'auth-tls-secret': 'team/ca' } });
   newcomer.spec!.tls = [{ hosts: ['a.test'] }];
-  const closedBy = (ingresses: Ingress[]) => routingOf(ingresses, () => secret).closed;
+  const closedOf = (ingresses: Ingress[]) => closedBy(routingOf(ingresses, () => secret).refused ?? []);
 
-  assert.equal(closedBy([open, newcomer]), [{ namespace: 'team', host: 'a.test' }]);
-  assert.equal(closedBy([newcomer]), []);
+  assert.equal(closedOf([open, newcomer]), [{ namespace: 'team', host: 'a.test' }]);
+  assert.equal(closedOf([newcomer]), []);
 });
 
 test('kubectl apply warns of what the check of manifests reports', () => {

@@ -10,7 +10,7 @@ import { LocalNames } from '../../../../src/network/mdns/local-names.ts';
 import type { NameState, NameWithAddresses } from '../../../../src/network/mdns/types.ts';
 import { namesOf, routedNames, serviceNames } from '../../../../src/network/mdns/wanted.ts';
 import { QuorumContact, recoveryMs } from '../../../../src/network/quorum-contact.ts';
-import type { RouteOutcome } from '../../../../src/routing/gateway/attachment.ts';
+import type { AttachedRoute } from '../../../../src/routing/gateway/attachment.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 
@@ -65,7 +65,7 @@ test('hosts of routes count by their Gateway, and a service by its annotation, w
     route: { metadata: { name: 'r' } },
     attachments: [{ listeners: [{ held: { gateway }, hostnames: ['films.local', '*.local'] }] }],
   };
-  assert.equal(shares(routedNames([], [route as unknown as RouteOutcome])), [['b', 'films.local', '192.0.2.2']]);
+  assert.equal(shares(routedNames([], [route as unknown as AttachedRoute])), [['b', 'films.local', '192.0.2.2']]);
   for (const requested of ['music', 'music.local']) {
     const [share, ...others] = shares(serviceNames([service(requested, '192.0.2.200', 'fd00::200')]));
     assert.equal([share?.slice(1), others], [['music.local', '192.0.2.200', 'fd00::200'], []]);
