@@ -41,6 +41,7 @@ export { isRaw } from './local/raw-devices.ts';
 
 // For the CLI, which mounts backups and uploads volumes.
 
+export { ext4Features } from './local/blank-file-systems.ts';
 export { blockBytes, blockDigest, digestBytes, readBlocks } from './local/blocks.ts';
 export { initialAllocation } from './local/thin-provisioner.ts';
 export type { ServedFile } from './replication/process/served-file.ts';

@@ -7,6 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import { ignoring } from '../../lib/errors.ts';
 import { isZero, writeAll } from '../../lib/files/file-bytes.ts';
 import { largeTemporaryDir } from '../../restore-engine/volume/image.ts';
+import { ext4Features } from '../../storage/index.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import type { Archive, OpenArchive } from './archive.ts';
 import { readVolume } from './parts.ts';
@@ -20,7 +21,7 @@ import { bytesPerInode } from './volume-plan.ts';
 /** Runs in its own mount namespace, so that no other process sees the files and a crash leaves no mount. */
 const unpackScript = `
   set -e
-  mkfs.ext4 -q -F -m 0 -b 4096 -i ${bytesPerInode} -E nodiscard "$1"
+  mkfs.ext4 -q -F -m 0 -b 4096 -i ${bytesPerInode} -O ${ext4Features} -E nodiscard "$1"
   mount --no-canonicalize -t ext4 -o loop,nosuid,nodev,noexec,noinit_itable "$1" "$2"
   rmdir "$2/lost+found"
   ${tar} --same-owner --same-permissions --ignore-zeros -xf - -C "$2"

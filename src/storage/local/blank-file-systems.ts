@@ -13,8 +13,17 @@ import { ignoreMissing, sizeOf } from './volume-files.ts';
 export interface BlankFileSystemsOptions {
   /** Must contain nothing else. */
   dir: string;
-  executor: Executor;
+  executor: Pick<Executor, 'check'>;
 }
+
+/**
+ * For `mkfs.ext4 -O`. A volume may move to any node, so it must not get what a newer mke2fs.conf adds. With orphan_file, Linux before
+ * 5.15 cannot write to it after a crash.
+ */
+export const ext4Features = [
+  ...['none', 'has_journal', 'ext_attr', 'resize_inode', 'dir_index', 'filetype', 'extent', '64bit', 'flex_bg'],
+  ...['sparse_super', 'large_file', 'huge_file', 'dir_nlink', 'extra_isize', 'metadata_csum'],
+].join(',');
 
 const sizesMax = 16;
 /** With blocks of 4 KiB, a smaller file system would get no journal, or little besides it. */
@@ -45,7 +54,7 @@ export class BlankFileSystems {
     const unfinished = `${blank}.new`;
     await rm(unfinished, { force: true });
     await executor.check('truncate', ['--size', String(bytes), unfinished]);
-    const options = ['-q', '-F', '-m', '0', '-E', 'nodiscard,assume_storage_prezeroed=1'];
+    const options = ['-q', '-F', '-m', '0', '-O', ext4Features, '-E', 'nodiscard,assume_storage_prezeroed=1'];
     // Direct I/O needs blocks as large as the disk's sectors. Below 512 MiB, mkfs chooses 1 KiB.
     if (bytes >= largeBlocksBytesMin && (await diskSectorBytes(unfinished)) === 4_096) options.push('-b', '4096');
     await executor.check('mkfs.ext4', [...options, unfinished], { timeoutMs });

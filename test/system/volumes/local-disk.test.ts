@@ -14,6 +14,7 @@ import type { PersistentVolume } from '../../../src/machinery/kinds/kind-types.t
 import { persistentVolumes } from '../../../src/machinery/resources/resources.ts';
 import { localSize, localSource, usedSize } from '../../../src/machinery/volumes/local.ts';
 import { isStorageError } from '../../../src/storage/errors.ts';
+import { BlankFileSystems } from '../../../src/storage/local/blank-file-systems.ts';
 import { LocalDisk } from '../../../src/storage/local/local-disk.ts';
 import { LocalVolumes } from '../../../src/storage/local/local-volumes.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
@@ -208,6 +209,22 @@ test('how much a volume holds is written to it, when that has changed', async ()
   await clock.until(() => reportedUsage() === '300Mi', 'reported again', 90_000);
   stop.abort(new Error('end of test'));
   await ended;
+});
+
+test("a volume gets the same features of ext4 with Debian 13's defaults, so Linux 5.10 and earlier releases open it", async () => {
+  const config = join(root, 'mke2fs.conf');
+  writeFileSync(config, '[fs_types]\next4 = {\nfeatures = has_journal,extent,metadata_csum,metadata_csum_seed,orphan_file\n}\n');
+  const check: Executor['check'] = (program, args, options) =>
+    executor.check('env', [`MKE2FS_CONFIG=${config}`, program, ...args], options);
+  const file = join(root, 'features.ext4');
+  await new BlankFileSystems({ dir: join(root, 'new-blanks'), executor: { check } }).copyTo(file, before);
+
+  // The superblock's compatible, incompatible and read-only features, as Debian 12 sets them.
+  const superblock = readFileSync(file).subarray(1_024);
+  assert.equal(
+    [0x5c, 0x60, 0x64].map((at) => superblock.readUInt32LE(at)),
+    [0x3c, 0x2c2, 0x46b],
+  );
 });
 
 test.run();
