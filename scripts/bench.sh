@@ -10,6 +10,7 @@ fi
 [ "$(stat --file-system --format %T "${TMPDIR:-/tmp}")" != tmpfs ] || export TMPDIR=/var/tmp
 
 bash scripts/install.sh crun strace
+PATH=$PWD/programs:$PATH
 [ "$1" != network ] || bash scripts/install.sh iperf3 dnsperf unbound
 [ "$1" != ingress ] || bash scripts/install.sh nginx-light wrk
 

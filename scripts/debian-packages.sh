@@ -1,5 +1,5 @@
 # Sourced by install.sh. Installs Debian packages without removing any, and without starting, stopping or enabling a service.
-packages=(perl-base crun runc conmon iproute2 nftables conntrack tar zstd util-linux e2fsprogs busybox-static golang-github-containers-common haproxy)
+packages=(perl-base crun runc conmon iproute2 nftables conntrack tar zstd util-linux e2fsprogs busybox-static golang-github-containers-common)
 # These programs are accepted from any source: Docker's and nginx's own packages conflict with Debian's.
 declare -A program_of=([runc]=runc [containerd]=containerd [nginx-light]=nginx)
 # scripts/image-archive.ts looks here first.

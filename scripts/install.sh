@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs missing Debian packages (arguments name additional ones) and the npm packages of the lock file. After --debian it installs only the
-# former; with --npm only the latter, without root.
+# Installs missing Debian packages (arguments name additional ones), the npm packages of the lock file, and haproxy. After --debian it
+# installs only the first; with --npm only the second, without root.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -38,3 +38,5 @@ if [ ! -e "$stamp" ] || [ package-lock.json -nt "$stamp" ]; then
   # The checkout may belong to another user.
   [ ! -w node_modules ] || touch "$stamp"
 fi
+
+[ "${1:-}" = --npm ] || node_modules/.bin/node scripts/fetch-haproxy.ts

@@ -21,6 +21,7 @@ import { makeDebianPackage } from './package/debian.ts';
 import { DebianArchive } from './package/debian-archive.ts';
 import { makeExecutable } from './package/executable.ts';
 import { addGitOpsPrograms } from './package/gitops-programs.ts';
+import { addHaproxy } from './package/haproxy.ts';
 import { imagePackages, makeImage } from './package/image.ts';
 import { preferLock, readLock } from './package/lock-file.ts';
 import { librariesIn, packagesIn } from './package/npm-libraries.ts';
@@ -77,7 +78,8 @@ async function makePackages(): Promise<void> {
   rmSync(build, { recursive: true, force: true });
   const bundled = await buildProgram(build);
   makeTree(tree, architecture, build, version);
-  // Without tools: a host with npm also has the packages that a checkout needs.
+  // Without tools: a host with npm has the other programs, in versions that suffice.
+  addHaproxy(join(tree, 'programs'), architecture, files);
   make(`${architecture}/kontiki-${version}.tgz`, (file) => writeFileSync(file, archive(tree, { time, prefix: 'package' })));
   make(`kontiki-client-${version}.tgz`, (file) => makeClientPackage(file, build, version, time));
 

@@ -12,4 +12,7 @@ fi
 # Npm runs this more than once.
 [ ! -e dist/main.js ] || exit 0
 npm_config_global=false npm_config_location=project npm ci --ignore-scripts --include=dev --no-progress --loglevel=error
-for node in node_modules/node-linux-*/bin/node; do "$node" --disable-warning=ExperimentalWarning scripts/build.ts; done
+node=(node_modules/node-linux-*/bin/node)
+# A host with a haproxy may serve Ingresses. It must keep its installation, rather than get one that cannot serve them.
+"$node" scripts/fetch-haproxy.ts || ! PATH=$PATH:/usr/sbin command -v haproxy >/dev/null
+"$node" --disable-warning=ExperimentalWarning scripts/build.ts

@@ -12,6 +12,8 @@ const vmPackages = ['debootstrap', 'dpkg-dev', 'kmod', 'gcc', 'make', 'libc6-dev
 /** Likewise for tier 2. */
 export const systemTestPackages = [
   ...vmPackages,
+  // That of the previous release, for upgrades and rollbacks.
+  'haproxy',
   ...['systemd', 'procps', 'buildah', 'postgresql-15'],
   ...['skopeo', 'nginx-light', 'docker-registry', 'python3-kubernetes', 'lxcfs', 'strace', 'xz-utils', 'bzip2', 'wireguard-go'],
   ...['wireguard-tools', 'patchelf', 'podman', 'age', 'git', 'openssh-client', 'containernetworking-plugins', 'containerd'],
@@ -40,11 +42,16 @@ export function missingPrivilege(): string | undefined {
   }
 }
 
+async function succeeds(program: string, ...args: string[]): Promise<boolean> {
+  const [status] = await once(spawn(program, args, { stdio: ['ignore', 2, 2] }), 'exit');
+  return status === 0;
+}
+
 /** Installs the packages of `npm start` and `extraPackages`. Resolves with the reason why a cluster still cannot run, if any. */
 export async function prepareHost(extraPackages: readonly string[]): Promise<string | undefined> {
-  const installer = spawn('bash', ['scripts/install.sh', '--debian', ...extraPackages], { stdio: ['ignore', 2, 2] });
-  const [status] = await once(installer, 'exit');
-  if (status !== 0) return 'failed to install the required Debian packages (see above)';
+  if (!(await succeeds('bash', 'scripts/install.sh', '--debian', ...extraPackages)))
+    return 'failed to install the required Debian packages (see above)';
+  if (!(await succeeds(process.execPath, 'scripts/fetch-haproxy.ts'))) return 'failed to fetch haproxy (see above)';
   const failure = probe(
     'ip link add name one type veth peer name two; ip link add name three type bridge; nft add table inet probe',
   );

@@ -1,10 +1,16 @@
 /** Debian's archive for one architecture, through an apt with its own state. The host's apt need not know that architecture. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LockedPackage, LockedPackages } from './lock-file.ts';
 
-export const debianRelease = { codename: 'bookworm', version: '12' };
+export const debianRelease = { codename: 'trixie', version: '13' };
+
+/** The packages that come from other releases. docs/adr/0107-bundled-and-host-programs.md has the reasons. */
+export const otherReleases = [
+  { codename: 'bookworm', version: '12', packages: ['nftables', 'libnftables1'] },
+  { codename: 'forky', version: '14', packages: ['haproxy'] },
+];
 
 const bytesMax = 2 ** 26;
 
@@ -29,10 +35,13 @@ function hostMirrors(): Mirrors {
   const targets = (...words: string[]) =>
     output('apt-get', ['indextargets', '--format', '$(SITE) $(RELEASE)', 'Created-By: Packages', ...words]);
 
-  const main = process.env.KONTIKI_DEBIAN_MIRROR ?? targets('Label: Debian').split(' ')[0];
-  if (!main) throw new Error('apt knows no Debian mirror: add one to /etc/apt/sources.list, and run apt-get update');
-  // The host may never have fetched this index.
-  const security = process.env.KONTIKI_DEBIAN_SECURITY_MIRROR ?? /^(\S+) \w+-security$/m.exec(targets('--no-release-info'))?.[1];
+  // The host may never have fetched its indexes.
+  const siteOf = (suite: string) => new RegExp(`^(\\S+) ${suite}$`, 'm').exec(targets('--no-release-info'))?.[1];
+
+  const main =
+    process.env.KONTIKI_DEBIAN_MIRROR ?? (targets('Label: Debian').split(' ')[0] || siteOf('(?:bookworm|trixie)-updates'));
+  if (!main) throw new Error('apt knows no Debian mirror: add one and run apt-get update, or set KONTIKI_DEBIAN_MIRROR');
+  const security = process.env.KONTIKI_DEBIAN_SECURITY_MIRROR ?? siteOf('\\w+-security');
   return { main, security, options: 'signed-by=/usr/share/keyrings/debian-archive-keyring.gpg' };
 }
 
@@ -41,23 +50,35 @@ export interface ArchiveOptions {
   /** Fails unless all indexes, with the security archive's, are fetched and unexpired. Builds rely on the lock instead. */
   mustBeCurrent?: boolean;
   mirrors?: Mirrors;
-  /** For tests: another release than the bundled one, without its updates. */
+  /** Only these packages and their libraries are needed, which can save the indexes of a release. */
+  only?: readonly string[];
+  /** For tests: one release in place of the bundled ones, without its updates. */
   codename?: string;
 }
 
 export class DebianArchive {
   readonly #options: string[];
+  readonly #dir: string;
+  readonly #others: typeof otherReleases;
 
   /** Fetches the indexes into `dir`. */
   constructor(dir: string, architecture: string, options: ArchiveOptions = {}) {
-    const { withSources = false, mustBeCurrent = false, mirrors = hostMirrors(), codename = debianRelease.codename } = options;
+    const { withSources = false, mustBeCurrent = false, mirrors = hostMirrors(), only, codename } = options;
     if (mustBeCurrent && !mirrors.security)
       throw new Error("apt has no source for Debian's security archive: add one, or set KONTIKI_DEBIAN_SECURITY_MIRROR");
 
     for (const path of ['lists/partial', 'cache/archives/partial', 'preferences.d'])
       mkdirSync(join(dir, path), { recursive: true });
     writeFileSync(join(dir, 'status'), '');
-    writeFileSync(join(dir, 'sources.list'), sourcesList(mirrors, codename, withSources));
+    const isNeeded = (name: string) => !codename && (only?.includes(name) ?? true);
+    this.#others = otherReleases.filter(({ packages }) => packages.some(isNeeded));
+    this.#dir = dir;
+    const suites = codename
+      ? [`${mirrors.main} ${codename}`]
+      : [debianRelease, ...this.#others].flatMap((release) => suitesOf(mirrors, release.codename));
+    const types = withSources ? ['deb', 'deb-src'] : ['deb'];
+    const lines = types.flatMap((type) => suites.map((suite) => `${type} [${mirrors.options}] ${suite} main\n`));
+    writeFileSync(join(dir, 'sources.list'), lines.join(''));
 
     const settings = {
       'APT::Architecture': architecture,
@@ -84,18 +105,39 @@ export class DebianArchive {
     }
   }
 
-  /** The newest versions of `names`, and of all libraries that they depend on. */
+  /**
+   * The newest versions of `names`, and of all libraries that they depend on. A package of another release takes a library from there
+   * only if the bundled release's is too old, since that release has the better security support.
+   */
   newest(names: readonly string[]): LockedPackages {
-    const only = ['recommends', 'suggests', 'conflicts', 'breaks', 'replaces', 'enhances'].map((relation) => `--no-${relation}`);
-    const all = this.#run('apt-cache', ['depends', '--recurse', ...only, ...names]).split('\n');
-    // gcc-…-base has the license of gcc's libraries. libelogind is an alternative to a systemd library that is also listed.
-    const libraries = all.filter((line) => /^(lib(?!elogind)|zlib|gcc-)/.test(line));
+    const others = this.#others.map((release) => ({ ...release, packages: [...release.packages] }));
+    const releaseOf = (name: string) => others.find(({ packages }) => packages.includes(name));
 
-    const records = this.#records(['show', '--no-all-versions', ...[...new Set([...names, ...libraries])].sort()]);
-    const packages = Object.fromEntries(records.map((record) => [field(record, 'Package'), lockedPackage(record)]));
-    const unknown = names.filter((name) => !packages[name]);
-    if (unknown.length > 0) throw new Error(`Debian's archive has no package ${unknown.join(', ')}`);
-    return packages;
+    const records = new Map<string, string>();
+    const wanted = new Set(names);
+    for (let unread = [...names]; unread.length > 0; unread = [...wanted].filter((name) => !records.has(name))) {
+      writeFileSync(join(this.#dir, 'preferences'), others.map(preferencesOf).join(''));
+      for (const record of this.#records(['show', '--no-all-versions', ...unread])) records.set(field(record, 'Package'), record);
+      const unknown = unread.filter((name) => !records.has(name));
+      if (unknown.length > 0) throw new Error(`Debian's archive has no package ${unknown.join(', ')}`);
+
+      for (const name of unread) {
+        const release = releaseOf(name);
+        for (const { library, versionMin } of librariesOf(records.get(name)!)) {
+          wanted.add(library);
+          if (!release || releaseOf(library) || this.#hasCandidate(library, versionMin)) continue;
+          release.packages.push(library);
+          records.delete(library);
+        }
+      }
+    }
+    const sorted = [...wanted].sort();
+    return Object.fromEntries(sorted.map((name) => [name, lockedPackage(records.get(name)!, releaseOf(name)?.version)]));
+  }
+
+  #hasCandidate(name: string, versionMin = '0'): boolean {
+    const [, version = ''] = /^ +Candidate: (\d\S*)$/m.exec(this.#run('apt-cache', ['policy', name])) ?? [];
+    return spawnSync('dpkg', ['--compare-versions', version, 'ge', versionMin]).status === 0;
   }
 
   /** Those of `packages` that the archive does not have in that version, as NAME=VERSION. */
@@ -139,23 +181,34 @@ export class DebianArchive {
   }
 }
 
-function sourcesList({ main, security, options }: Mirrors, codename: string, withSources: boolean): string {
-  const updates = [`${main} ${codename}-updates`, ...(security ? [`${security} ${codename}-security`] : [])];
-  const suites = [`${main} ${codename}`, ...(codename === debianRelease.codename ? updates : [])];
+function suitesOf({ main, security }: Mirrors, codename: string): string[] {
+  return [`${main} ${codename}`, `${main} ${codename}-updates`, ...(security ? [`${security} ${codename}-security`] : [])];
+}
 
-  const types = withSources ? ['deb', 'deb-src'] : ['deb'];
-  return types.flatMap((type) => suites.map((suite) => `${type} [${options}] ${suite} main\n`)).join('');
+/** Makes apt take these packages from that release, and no others. A priority of 1000 or more also prefers an older version. */
+function preferencesOf({ codename, packages }: (typeof otherReleases)[number]): string {
+  const pin = (names: string, priority: number) =>
+    `Package: ${names}\nPin: release n=${codename}*\nPin-Priority: ${priority}\n\n`;
+  return pin(packages.join(' '), 1000) + pin('*', -1);
+}
+
+/** Of alternatives, the first counts. gcc-…-base has the license of gcc's libraries. */
+function librariesOf(record: string): { library: string; versionMin?: string | undefined }[] {
+  const dependencies = `, ${field(record, 'Pre-Depends')}, ${field(record, 'Depends')}`;
+  const found = dependencies.matchAll(/, ((?:lib|zlib|gcc-)[\w.+-]+)(?::\w+)?(?: \(>?= (\S+)\))?/g);
+  return [...found].map(([, library = '', versionMin]) => ({ library, versionMin }));
 }
 
 const field = (record: string, name: string) => new RegExp(`^${name}: (.*)$`, 'm').exec(record)?.[1] ?? '';
 const idOf = (record: string) => `${field(record, 'Package')}=${field(record, 'Version')}`;
 const idsOf = (packages: LockedPackages) => Object.entries(packages).map(([name, { version }]) => `${name}=${version}`);
 
-function lockedPackage(record: string): LockedPackage {
+function lockedPackage(record: string, release: string | undefined): LockedPackage {
   const version = field(record, 'Version');
   // The field has only what differs from the binary package.
   const [, source = field(record, 'Package'), sourceVersion = version] =
     /^(\S+)(?: \((.+)\))?$/.exec(field(record, 'Source')) ?? [];
   const compiledIn = [...field(record, 'Built-Using').matchAll(/(\S+) \(= (\S+)\)/g)].map(([, name, its]) => `${name}=${its}`);
-  return { version, sha256: field(record, 'SHA256'), sources: [`${source}=${sourceVersion}`, ...compiledIn] };
+  const sources = [`${source}=${sourceVersion}`, ...compiledIn];
+  return { version, ...(release && { release }), sha256: field(record, 'SHA256'), sources };
 }

@@ -13,9 +13,9 @@ export interface DebianFiles {
   owners: ReadonlyMap<string, string>;
 }
 
-/** Unpacks the newest versions of `names` and their libraries into the empty directory `dir`. For tools of tests: it has no lock. */
+/** Unpacks Debian 12's `names` and their libraries into the empty directory `dir`. For tools of tests: it has no lock. */
 export function debianFiles(dir: string, names: readonly string[], architecture: string): DebianFiles {
-  const archive = new DebianArchive(dir, architecture);
+  const archive = new DebianArchive(dir, architecture, { codename: 'bookworm' });
   return unpack(dir, archive, archive.newest(names));
 }
 

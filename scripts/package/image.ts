@@ -58,7 +58,7 @@ export function makeImage(
     chmodSync(join(root, home, 'container'), 0o755);
     symlinkSync(`/${home}/kontiki`, join(root, 'usr/bin/kontiki'));
     fillRoot(root, debian.root);
-    addDebianNotices(join(root, home), debian, imagePackages);
+    addDebianNotices(join(root, home, 'tools/licenses'), debian, imagePackages);
 
     const blob = (content: Buffer): Blob => {
       const hash = createHash('sha256').update(content).digest('hex');

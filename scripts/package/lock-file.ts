@@ -7,6 +7,8 @@ export const lockFile = join(import.meta.dirname, '../../programs.lock.json');
 
 export interface LockedPackage {
   version: string;
+  /** The number of its Debian release, if that is not the bundled one. */
+  release?: string;
   /** Of the .deb. */
   sha256: string;
   /** Source packages as NAME=VERSION: its own, then those that are compiled into it. */

@@ -14,9 +14,10 @@ const introduction = `Third-party software in Kontiki
 This file has the notices of the libraries that are compiled into this directory. If this package includes other software,
 its notices are here:
 
-  ../node_modules/        Node.js and native add-ons, each in its directory
-  ../programs/licenses/   kustomize, Helm and their libraries
-  ../tools/licenses/      programs and libraries from Debian; the README there says how to get their source code`;
+  ../node_modules/                 Node.js and native add-ons, each in its directory
+  ../programs/licenses/            kustomize, Helm and their libraries
+  ../tools/licenses/               programs and libraries from Debian; the README there says how to get their source code
+  ../programs/haproxy.d/licenses/  likewise, for haproxy in the npm package`;
 
 export function noticesText(libraries: readonly Library[]): string {
   const sections = libraries.flatMap((library) => [library, ...library.parts]).map(noticeOf);
@@ -39,17 +40,15 @@ SOURCES lists the source packages of each. They are in kontiki-VERSION-sources.t
 in the same place as this package. If you pass this package on, pass that archive on too.
 `;
 
-/** Creates tools/licenses in `tree`, with what all of Debian's packages share. */
-export function addCommonLicenses(tree: string, { root }: DebianFiles): void {
-  const dir = join(tree, 'tools/licenses');
+/** Creates the directory of notices, with what all of Debian's packages share. */
+export function addCommonLicenses(dir: string, { root }: DebianFiles): void {
   mkdirSync(dir, { recursive: true });
   writeFileSync(join(dir, 'README'), debianReadme);
   cpSync(join(root, 'usr/share/common-licenses'), join(dir, 'common-licenses'), { recursive: true, verbatimSymlinks: true });
 }
 
 /** Adds the notices of the packages `names` to that directory. */
-export function addDebianNotices(tree: string, { root, packages }: DebianFiles, names: readonly string[]): void {
-  const dir = join(tree, 'tools/licenses');
+export function addDebianNotices(dir: string, { root, packages }: DebianFiles, names: readonly string[]): void {
   for (const name of names) {
     copyFileSync(join(root, `usr/share/doc/${name}/copyright`), join(dir, name));
     appendFileSync(join(dir, 'SOURCES'), `${name}: ${packages[name]!.sources.join(' ')}\n`);

@@ -57,16 +57,21 @@ function debianGroup(packages: LockedPackages): Group {
 }
 
 /** A package, and the source packages that are linked into it statically. */
-function debianComponents(name: string, { version, sha256, sources: [own, ...linked] }: LockedPackage): Component[] {
+function debianComponents(name: string, locked: LockedPackage): Component[] {
+  const { version, release = debianRelease.version, sha256, sources } = locked;
+  const [own, ...linked] = sources;
   const licenses = [{ license: { name: `see tools/licenses/${name}` } }];
-  const parts = linked.map((source) => debianComponent(...(source.split('=') as [string, string]), source));
-  return [{ ...debianComponent(name, version, own!), licenses, hashes: [{ alg: 'SHA-256', content: sha256 }] }, ...parts];
+  const parts = linked.map((source) => debianComponent(...(source.split('=') as [string, string]), source, release));
+  return [
+    { ...debianComponent(name, version, own!, release), licenses, hashes: [{ alg: 'SHA-256', content: sha256 }] },
+    ...parts,
+  ];
 }
 
 /** Debian's advisories name source packages. Grype reads that from the purl, and Trivy from properties. */
-function debianComponent(name: string, version: string, upstream: string): Component {
+function debianComponent(name: string, version: string, upstream: string, release: string): Component {
   const [source = '', sourceVersion = ''] = upstream.split('=');
-  const qualifiers = `distro=debian-${debianRelease.version}&upstream=${encodeURIComponent(`${source}@${sourceVersion}`)}`;
+  const qualifiers = `distro=debian-${release}&upstream=${encodeURIComponent(`${source}@${sourceVersion}`)}`;
   return {
     ...identified(`pkg:deb/debian/${encodeURIComponent(name)}@${encodeURIComponent(version)}?${qualifiers}`),
     type: 'library',

@@ -6,22 +6,13 @@
  * which settle.sh overwrites. A path relative to the binary would not work: crun runs from an in-memory copy of itself.
  */
 import { execFileSync } from 'node:child_process';
-import {
-  copyFileSync,
-  cpSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  readFileSync,
-  realpathSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { basename, dirname, join, relative } from 'node:path';
+import { copyFileSync, existsSync, globSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DebianCopier, loaders } from './debian-copier.ts';
 import type { DebianFiles } from './debian-files.ts';
 import { reserveLoaderPath } from './gitops-programs.ts';
+import { removeHaproxy } from './haproxy.ts';
 import { nftLibrary, withNftFix } from './nft-fix.ts';
-import { addCommonLicenses, addDebianNotices } from './notices.ts';
 import type { Architecture } from './tree.ts';
 
 /** The binaries, by Debian package. docs/contributing/dependencies.md gives their purpose. */
@@ -82,7 +73,6 @@ const data = {
 const others = ['golang-github-containers-common', 'git', 'iptables', 'openssh-client', 'libstdc++6', 'libatomic1'];
 export const toolPackages = [...Object.keys(programs), ...others, 'busybox-static'];
 
-const loaders = { amd64: 'ld-linux-x86-64.so.2', arm64: 'ld-linux-aarch64.so.1' };
 /** Placeholders that are long enough for any path. */
 const [loaderPlaceholder, librariesPlaceholder] = ['/loader', '/folder'].map((name) => name.repeat(36)) as [string, string];
 
@@ -90,20 +80,10 @@ const patchelf = (...words: string[]) => execFileSync('patchelf', words, { encod
 
 /** Builds tools/ in `tree`, and links the tree's Node.js against it. Returns the packages used. */
 export function makeTools(tree: string, architecture: Architecture, files: DebianFiles): string[] {
-  const { root, owners } = files;
-  const used = new Set<string>();
-  /** Copies the pattern's first match. Returns its path below `tree`. */
-  const take = (pattern: string, to: string) => {
-    const [from] = globSync(pattern, { cwd: root });
-    if (!from) throw new Error(`none of Debian's packages has ${pattern}`);
-    const file = realpathSync(join(root, from));
-    const owner = owners.get(relative(root, file)) ?? owners.get(`${relative(root, file)}/`);
-    if (!owner) throw new Error(`${from} belongs to none of Debian's packages`);
-    used.add(owner);
-    mkdirSync(dirname(join(tree, to)), { recursive: true });
-    cpSync(file, join(tree, to), { recursive: true, verbatimSymlinks: true });
-    return to;
-  };
+  const copier = new DebianCopier(files, tree);
+  const take = (pattern: string, to: string) => copier.copy(pattern, to);
+  // tools/ has the same haproxy, and its libraries.
+  removeHaproxy(join(tree, 'programs'));
 
   const taken = Object.values(programs).flatMap((names) => names.split(' '));
   const executables = taken.map((name) => take(`{usr/,}{s,}bin/${name}`, `tools/bin/${name}`));
@@ -118,15 +98,8 @@ export function makeTools(tree: string, architecture: Architecture, files: Debia
   const [node = ''] = globSync('node_modules/node-linux-*/bin/node', { cwd: tree });
   const addOns = globSync(['node_modules/**/*.node', 'tools/share/{perl,xtables}/**/*.so'], { cwd: tree });
   const loader = `tools/lib/${loaders[architecture]}`;
-  const linked = [node, ...executables, ...addOns];
-  // The list grows during the loop: libraries need libraries.
-  for (const file of linked) {
-    for (const name of patchelf('--print-needed', join(tree, file)).split('\n').filter(Boolean)) {
-      const targetPath = `tools/lib/${name}`;
-      if (!linked.includes(targetPath)) linked.push(take(`{usr/,}lib/*-linux-gnu/${name}`, targetPath));
-    }
-  }
-  if (!linked.includes(loader)) take(`{usr/,}lib/*-linux-gnu/${basename(loader)}`, loader);
+  copier.copyLibraries([node, ...executables, ...addOns], 'tools/lib');
+  copier.copyLibrary(loaders[architecture], loader);
 
   const nft = join(tree, 'tools/lib', nftLibrary);
   writeFileSync(nft, withNftFix(readFileSync(nft), architecture));
@@ -142,10 +115,7 @@ export function makeTools(tree: string, architecture: Architecture, files: Debia
   writeFileSync(join(tree, 'tools/places'), patchLines.join(''));
   copyFileSync('scripts/package/settle.sh', join(tree, 'tools/settle'));
 
-  const names = [...used].sort();
-  addCommonLicenses(tree, files);
-  addDebianNotices(tree, files, names);
-  return names;
+  return copier.addNotices('tools/licenses');
 }
 
 /** `targetPath`: the final location of `tree`. Does nothing without tools. */

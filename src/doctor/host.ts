@@ -8,7 +8,7 @@ import { diskPolicyOf } from '../config/eviction-settings.ts';
 import { kernelSecurity } from '../host/kernel-security.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
 import { shareDisk, shareInodes } from '../machinery/nodes/disk-shares.ts';
-import { type KernelFeatures, kernelFix } from '../network/index.ts';
+import { haproxyFix, haproxyMissing, haproxyProbe, type KernelFeatures, kernelFix } from '../network/index.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
 interface Program {
@@ -27,7 +27,6 @@ const programs: Record<string, Program> = {
   unshare: { package: 'util-linux' },
   zstd: { package: 'zstd', without: 'zstd-compressed images cannot be pulled' },
   conntrack: { package: 'conntrack', without: 'continuous UDP flows do not switch to a replacement pod' },
-  haproxy: { package: 'haproxy', without: 'this node cannot serve Ingresses' },
   'mkfs.ext4': { package: 'e2fsprogs', without: 'volumes of StorageClass "local" cannot be provisioned' },
 };
 
@@ -54,6 +53,11 @@ export function examinePrograms(
     return problem('programs', `pods cannot start without ${fatal.map(([name]) => name).join(', ')}`, fix);
   }
   return warning('programs', missing.map(([name, { without }]) => `without ${name} ${without}`).join('; '), fix);
+}
+
+export function examineHaproxy(dirs: readonly string[] = searched): Finding[] {
+  if (spawnSync('/bin/sh', haproxyProbe, { env: { PATH: dirs.join(':') } }).status === 0) return [];
+  return [warning('haproxy', `this node cannot serve Ingresses: ${haproxyMissing}`, haproxyFix)];
 }
 
 export function examineKernel({ missing, lacksSocketMatch, untested }: KernelFeatures): Finding {

@@ -18,7 +18,7 @@ import { examineDevices } from './devices.ts';
 import { examineExposure } from './exposure.ts';
 import { attempted, type Finding, good, problem } from './finding.ts';
 import { examineFirewall, readFirewalls } from './firewall.ts';
-import { examineCgroups, examineDisk, examineKernel, examineMirroring, examinePrograms } from './host.ts';
+import { examineCgroups, examineDisk, examineHaproxy, examineKernel, examineMirroring, examinePrograms } from './host.ts';
 import { examineHostSystem } from './host-system.ts';
 import { examineKubeletPort } from './kubelet-port.ts';
 import { examineOldPrograms } from './old-programs.ts';
@@ -36,6 +36,7 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
 
   return [
     examinePrograms(config.agent.runtime),
+    ...examineHaproxy(),
     ...examineOldPrograms(runningDaemon(pathsOf(config.dataDir)), config.nodeName),
     examineKernel(probeKernel(config.cluster.podCidr)),
     ...examineMirroring(),

@@ -22,6 +22,9 @@ if (env.NODE_EXTRA_CA_CERTS === '/etc/ssl/certs/ca-certificates.crt') {
 
 for (const name of ['KUBECONFIG', 'KONTIKI_CONFIG', 'KONTIKI_TOKEN', 'XDG_CACHE_HOME', 'XDG_CONFIG_HOME']) delete env[name];
 
+// As the launcher does. The host's haproxy may be too old.
+env.PATH = `${join(import.meta.dirname, '../../programs')}:${env.PATH}`;
+
 const home = mkdtempSync(join(tmpdir(), 'kontiki-home-'));
 env.HOME = home;
 process.once('exit', () => rmSync(home, { recursive: true, force: true }));

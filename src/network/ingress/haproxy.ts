@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdir, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { get, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
@@ -20,7 +20,6 @@ import { mountUnswappable } from '../../host/linux/executor/system-calls.ts';
 import { mountsBelow } from '../../host/linux/file-systems/mounts.ts';
 import { DetachedProcess, versionOf } from '../../host/linux/processes/detached-process.ts';
 import { isAlive, parentOf, processStart, signalProcess } from '../../host/linux/processes/process-identity.ts';
-import { executableOf, runsReplacedCode } from '../../host/linux/processes/running-program.ts';
 import { poll } from '../../lib/async/poll.ts';
 import { waitAtMost } from '../../lib/async/promises.ts';
 import { ignoring } from '../../lib/errors.ts';
@@ -33,6 +32,7 @@ import { type Command, changesBetween, reachableState, serverChanges, withServer
 import { type HaproxyState, mapText, wholeText } from './haproxy-config.ts';
 import { alertsIn, configErrorOf } from './haproxy-config-check.ts';
 import { cryptArguments, cryptProgram } from './haproxy-passwords.ts';
+import { findHaproxy, runsInstalled } from './haproxy-program.ts';
 import { answerTimeoutMs, HaproxySession, notResponding } from './haproxy-session.ts';
 import { defaultCertificateFile, type HaproxySettings } from './haproxy-settings.ts';
 import { type AssignedSpares, withBackendNames } from './haproxy-spares.ts';
@@ -325,7 +325,6 @@ export class Haproxy {
 
   async #begin(state: HaproxyState): Promise<void> {
     this.#state = undefined;
-    await this.#findProgram();
     // Debian's package creates this directory.
     await mkdir(root, { recursive: true });
     await this.#check(state);
@@ -334,12 +333,6 @@ export class Haproxy {
     this.#replaceAtMs = Number.POSITIVE_INFINITY;
     await this.#started(state);
     this.#options.logger.info({}, 'haproxy is serving Ingresses');
-  }
-
-  async #findProgram(): Promise<string> {
-    const { exitCode, stdout } = await this.#options.executor.run('sh', ['-c', `command -v ${program}`]);
-    if (exitCode !== 0) throw new HostError('CommandFailed', 'haproxy is not installed (apt-get install haproxy)', { program });
-    return stdout.trim();
   }
 
   #shellArguments(...options: string[]): string[] {
@@ -356,9 +349,9 @@ export class Haproxy {
   async #replaceIfOutdated(state: HaproxyState): Promise<void> {
     const { clock, logger } = this.#options;
     try {
-      const installed = await realpath(await this.#findProgram());
+      const installed = await findHaproxy(this.#options.executor);
       const pid = await this.#process.pid();
-      if (pid !== undefined && (executableOf(pid) !== installed || runsReplacedCode(pid))) await this.#replace(pid, state);
+      if (pid !== undefined && !(await runsInstalled(pid, installed))) await this.#replace(pid, state);
       this.#replaceAtMs = Number.POSITIVE_INFINITY;
     } catch (error) {
       this.#replaceAtMs = clock.monotonicMs() + replacePauseMs;
@@ -432,6 +425,7 @@ export class Haproxy {
 
   /** Writes and validates the configuration: after reloading an invalid one, haproxy accepts no further reload. */
   async #check(state: HaproxyState): Promise<void> {
+    await findHaproxy(this.#options.executor);
     const why = await this.configErrorOf(state);
     if (why !== undefined)
       throw new RejectedConfiguration('CommandFailed', `haproxy rejected its configuration: ${why}`, { program });

@@ -17,9 +17,10 @@ import { readNftables } from '../../../src/network/firewall/nftables-reader.ts';
 import { sampleRules } from '../../../src/network/kernel-features.ts';
 import { readContent } from '../../../src/network/pod/nftables/elements.ts';
 import { lineFor } from '../../../src/network/pod/nftables/family.ts';
+import { ext4Features } from '../../../src/storage/index.ts';
 import { test } from '../../support/uvu.ts';
 
-const releases = process.argv.length > 2 ? process.argv.slice(2) : ['bullseye', 'trixie', 'sid'];
+const releases = process.argv.length > 2 ? process.argv.slice(2) : ['bullseye', 'bookworm', 'trixie', 'sid'];
 const packages = ['nftables', 'iptables', 'conntrack', 'iproute2', 'mount', 'e2fsprogs'];
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-host-programs-'));
 
@@ -143,7 +144,8 @@ function testSharedState(writer: string, reader: string): void {
   });
 
   test(title('a volume that was repaired and mounted by the programs'), () => {
-    const output = run(`cd /run; mkdir volume; bundled mkfs.ext4 -q disk 16M >&2; ${writer} e2fsck -fyD disk >&2
+    const output =
+      run(`cd /run; mkdir volume; bundled mkfs.ext4 -q -O ${ext4Features} disk 16M >&2; ${writer} e2fsck -fyD disk >&2
       ${writer} mount -o loop,x-test disk volume; echo kept >volume/file; ${reader} umount volume
       ${reader} e2fsck -fy disk >&2; ${reader} resize2fs disk 32M >&2; ${writer} debugfs -R 'cat file' disk`);
     assert.is(output, 'kept\n');

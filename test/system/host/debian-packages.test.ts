@@ -39,7 +39,7 @@ END
   # has NAME [FIELDS]: it is installed.
   has() { { control "$1" 1 "Status: install ok installed\n$2"; echo; } >>/var/lib/dpkg/status; touch "/var/lib/dpkg/info/$1.list"; }
   has_all_but() {
-    for name in perl-base crun runc conmon iproute2 nftables conntrack tar zstd util-linux e2fsprogs busybox-static golang-github-containers-common haproxy; do
+    for name in perl-base crun runc conmon iproute2 nftables conntrack tar zstd util-linux e2fsprogs busybox-static golang-github-containers-common; do
       [ $name = "$1" ] || has $name
     done
   }

@@ -1,20 +1,25 @@
 /** The agent of a new build replaces the haproxy of the old one. Real processes, on a loopback port. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
+import { removeHaproxy } from '../../../scripts/package/haproxy.ts';
+import { examineHaproxy } from '../../../src/doctor/host.ts';
 import type { Executor } from '../../../src/host/executor.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
+import { mountsBelow } from '../../../src/host/linux/file-systems/mounts.ts';
+import { DetachedProcess } from '../../../src/host/linux/processes/detached-process.ts';
 import { parentOf, processStart } from '../../../src/host/linux/processes/process-identity.ts';
 import { executableOf } from '../../../src/host/linux/processes/running-program.ts';
-import { tolerating } from '../../../src/lib/errors.ts';
+import { ignoring, tolerating } from '../../../src/lib/errors.ts';
 import { silentLogger as logger } from '../../../src/lib/logging/logger.ts';
 import { type Clock, delay, systemClock } from '../../../src/lib/time/clock.ts';
 import { Haproxy } from '../../../src/network/ingress/haproxy.ts';
 import { haproxyState } from '../../../src/network/ingress/haproxy-config.ts';
+import { haproxyFix } from '../../../src/network/ingress/haproxy-program.ts';
 import { routingOf } from '../../../src/routing/ingress/routing.ts';
 import { untilWith } from '../../support/until.ts';
 import { suite } from '../../support/uvu.ts';
@@ -48,17 +53,50 @@ test.after.each(async () => {
   masters.clear();
 
   for (const executor of executors.splice(0)) executor.close();
-  execFileSync('umount', [join(dataDir, 'ingress')]);
+  for (const mount of await mountsBelow(dataDir)) execFileSync('umount', [mount]);
   rmSync(dataDir, { recursive: true });
 });
 
+/** Copies the checkout's haproxy. Returns the path of the executable that its processes have. */
 function install(build: string): string {
-  const file = join(dataDir, build, 'haproxy');
-  mkdirSync(join(dataDir, build), { recursive: true });
-  rmSync(file, { force: true });
-  copyFileSync('/usr/sbin/haproxy', file);
-  return file;
+  const dir = join(dataDir, build);
+  removeHaproxy(dir);
+  cpSync('programs', dir, { recursive: true });
+  return join(dir, 'haproxy.d/haproxy');
 }
+
+/** Debian 12's version 2.6, as release 1.3.0 has it. */
+const previous = '/usr/sbin/haproxy';
+
+/** Starts that one as its release does: alone, or in place of `oldPid`. Returns the master's PID. */
+async function startPrevious(oldPid?: number): Promise<number> {
+  const [config, socket] = [join(dataDir, 'previous.cfg'), join(dataDir, 's')];
+  const lines = [
+    'global',
+    `stats socket ${socket} level admin expose-fd listeners`,
+    'defaults',
+    'mode http',
+    'timeout client 1m',
+  ];
+  writeFileSync(config, `${lines.join('\n')}\n${frontend('previous')}`);
+
+  const executor = await createExecutor({ logger });
+  executors.push(executor);
+  const master = new DetachedProcess({ file: join(dataDir, 'ingress.json'), executor });
+  const options = ['-W', ...(oldPid ? ['-x', socket, '-sf', String(oldPid)] : []), '-f', config, '-L'];
+  const args = ['-c', `echo ready >&3; exec ${previous} "$@" 2>/dev/null 3>&-`, 'sh', ...options];
+  const answers = async () => {
+    await until('it answers', async () => (await request().catch(ignoring('ECONNREFUSED')))?.word === 'previous');
+  };
+  await (oldPid ? master.takeOver('sh', args, answers, 'SIGUSR1') : master.keep('sh', args, '').then(answers));
+
+  const pid = (await master.pid())!;
+  masters.add(pid);
+  return pid;
+}
+
+const frontend = (word: string) =>
+  `frontend test\n  bind 127.0.0.81:${port}\n  http-request return content-type text/plain lf-string "${word} %pid"\n`;
 
 async function agentOf(build: string): Promise<Haproxy> {
   process.env.PATH = `${join(dataDir, build)}:${originalPath}`;
@@ -70,8 +108,7 @@ async function agentOf(build: string): Promise<Haproxy> {
 /** Makes haproxy answer with `word` and its worker's PID. Returns the master's. */
 async function serve(haproxy: Haproxy, word = 'same'): Promise<number> {
   const base = haproxyState({ ...routingOf([], () => undefined), ports: [] }, () => [], haproxy.settings);
-  const answer = `http-request return content-type text/plain lf-string "${word} %pid"`;
-  const state = { ...base, text: `${base.text}\nfrontend test\n  bind 127.0.0.81:${port}\n  ${answer}\n` };
+  const state = { ...base, text: `${base.text}\n${frontend(word)}` };
   for (let waitMs = await haproxy.apply(state); waitMs > 0; waitMs = await haproxy.apply(state)) await delay(clock, waitMs);
 
   const pid = (await haproxy.pid())!;
@@ -129,7 +166,8 @@ test('while the new program does not start, the old one gets changes; it is repl
   install('old');
   const old = await serve(await agentOf('old'));
   // It passes the check of the configuration.
-  writeFileSync(install('new'), '#!/bin/sh\n[ "$1" != -W ] || { sleep 1; exit 1; }\n');
+  install('new');
+  writeFileSync(join(dataDir, 'new/haproxy'), '#!/bin/sh\n[ "$1" != -W ] || { sleep 1; exit 1; }\n');
 
   const haproxy = await agentOf('new');
   assert.is(await serve(haproxy, 'changed'), old);
@@ -142,6 +180,36 @@ test('while the new program does not start, the old one gets changes; it is repl
   assert.is(executableOf(await serve(haproxy, 'changed')), file);
   assert.is(await haproxy.check(), true);
   await until('the old master exits', async () => !(await processStart(old)));
+});
+
+test("the previous release's version is replaced, and comes back in a rollback, with open connections", async () => {
+  const old = await startPrevious();
+  const finishOld = await beginRequest();
+  await request();
+
+  install('new');
+  const traffic = until('the new version answers', async () => (await request()).word === 'same');
+  const [current] = await Promise.all([serve(await agentOf('new')), traffic]);
+  assert.is((await finishOld()).word, 'previous');
+  await until('the old master exits', async () => !(await processStart(old)));
+
+  const finishCurrent = await beginRequest();
+  await request();
+  await startPrevious(current);
+  assert.is((await finishCurrent()).word, 'same');
+  await until('the new master exits', async () => !(await processStart(current)));
+});
+
+test('a version that is too old is not started, and doctor reports it', async () => {
+  mkdirSync(join(dataDir, 'host'));
+  symlinkSync(previous, join(dataDir, 'host/haproxy'));
+  const haproxy = await agentOf('host');
+  assert.match(await serve(haproxy).then(String, String), haproxyFix);
+  assert.is(await haproxy.pid(), undefined);
+
+  install('new');
+  const fixesWith = (build: string) => examineHaproxy([join(dataDir, build)]).map(({ fix }) => fix);
+  assert.equal(['host', 'none', 'new'].map(fixesWith), [[haproxyFix], [haproxyFix], []]);
 });
 
 test.run();

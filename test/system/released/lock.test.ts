@@ -41,16 +41,19 @@ function publish(suffix: string, version: string, { content = version, expires =
       addPackage('libproxy', `${version}+b1`, `Source: proxy (${version})`, content),
     'main/source/Sources': `Package: proxy\nBinary: proxy\nVersion: ${version}\nDirectory: .\nChecksums-Sha256:\n${checksum(dsc, content)}\n`,
   };
+  writeTree(mirror, { [dsc]: content });
+  writeSuite(debianRelease.codename + suffix, indexes, expires);
+}
 
-  const name = debianRelease.codename + suffix;
+function writeSuite(name: string, indexes: Record<string, string>, expires = '2200'): void {
   const dates = `Date: ${new Date('2020').toUTCString()}\nValid-Until: ${new Date(expires).toUTCString()}`;
   const sums = Object.entries(indexes).map(([path, text]) => checksum(path, text));
-  writeTree(mirror, { [dsc]: content });
   writeTree(join(mirror, 'dists', name), { ...indexes, Release: `Codename: ${name}\n${dates}\nSHA256:\n${sums.join('')}` });
 }
 
 const mirrors = () => ({ main: `copy:${mirror}`, security: `copy:${mirror}`, options: 'trusted=yes check-date=yes' });
-const open = (options: ArchiveOptions = {}) => new DebianArchive(scratch(), 'amd64', { mirrors: mirrors(), ...options });
+const open = (options: ArchiveOptions = {}) =>
+  new DebianArchive(scratch(), 'amd64', { mirrors: mirrors(), only: ['proxy'], ...options });
 const update = (locked: LockedPackages = {}) => newestDebian(open({ mustBeCurrent: true }), ['proxy'], locked);
 const lockOf = (amd64: LockedPackages) => ({ conda: {}, debian: { amd64, arm64: {} }, sources: {} });
 const pending = (locked: LockedPackages) => lockChanges(lockOf(locked), lockOf(update(locked))).length;
@@ -122,6 +125,28 @@ test('a stale, expired or missing security archive stops an update of the lock, 
     () => open({ mustBeCurrent: true, mirrors: { ...mirrors(), security: undefined } }),
     /KONTIKI_DEBIAN_SECURITY_MIRROR/,
   );
+});
+
+test("a package of another release comes from there, and its libraries only if the bundled release's are too old", () => {
+  const noFields = 'Section: misc';
+  const versionsWith = (depends: string) => {
+    const suiteOf = (name: string, version: string, packages: Record<string, string>) => {
+      const records = Object.entries(packages).map(([one, fields]) => addPackage(one, version, fields, ''));
+      writeSuite(name, { 'main/binary-amd64/Packages': records.join('') });
+    };
+    const plain = { nftables: 'Depends: libc6', haproxy: noFields, libssl: noFields, libc6: noFields };
+    suiteOf('bookworm', '12', plain);
+    suiteOf('trixie', '13', plain);
+    suiteOf('forky', '14', { ...plain, haproxy: `Depends: ${depends}`, libssl: 'Depends: libc6 (>= 14)', libnew: noFields });
+    const packages = open({ only: ['haproxy', 'nftables'] }).newest(['haproxy', 'nftables']);
+    return Object.entries(packages).map(([name, { version, release = '13' }]) => {
+      assert.is(release, version, name);
+      return `${name}=${version}`;
+    });
+  };
+
+  assert.equal(versionsWith('libssl (>= 13), adduser'), ['haproxy=14', 'libc6=13', 'libssl=13', 'nftables=12']);
+  assert.equal(versionsWith('libssl (>= 14), libnew'), ['haproxy=14', 'libc6=14', 'libnew=14', 'libssl=14', 'nftables=12']);
 });
 
 test('the archive of sources has exactly the locked ones', () => {

@@ -49,6 +49,7 @@ test('the package for npm holds what runs and nothing else', () => {
   const [packed] = JSON.parse(packOutput.slice(packOutput.search(/^\[$/m))) as [Packed];
   const tops = new Set(packed.files.map(({ path }) => path.split('/')[0]));
   assert.equal([...tops].sort(), [
+    'CHANGELOG.md',
     'LICENSE',
     'README.md',
     'cluster-config',
@@ -57,9 +58,11 @@ test('the package for npm holds what runs and nothing else', () => {
     'kontiki',
     'node_modules',
     'package.json',
+    'programs',
   ]);
   npm('install', '--global', '--prefix', join(dir, 'prefix'), '--prefer-offline', join(dir, packed.filename));
   assert.is(version(join(dir, 'prefix/bin/kontiki')), buildVersion());
+  execFileSync(join(tree, 'programs/haproxy'), ['-cc', 'version_atleast(3.2)']);
   removeNeedless(join(tree, 'node_modules'), 'amd64');
 });
 
@@ -76,7 +79,7 @@ test('the tree has the license notices of its libraries and programs', () => {
   for (const name of used) assert.match(read(`tools/licenses/${name}`), /copyright/i);
   for (const name of ['GPL-2', 'GPL-3', 'LGPL-2.1'])
     assert.match(read(`tools/licenses/common-licenses/${name}`), 'GENERAL PUBLIC LICENSE');
-  assert.match(read('tools/licenses/SOURCES'), /^libssl3: openssl=3/m);
+  assert.match(read('tools/licenses/SOURCES'), /^libssl3t64: openssl=3/m);
 });
 
 test('hosts that have only a shell form a cluster from the single binary', async () => {

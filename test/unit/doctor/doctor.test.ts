@@ -36,15 +36,14 @@ const member = {
 test('a missing program comes with the package to install; only what pods cannot start without is a problem', () => {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-programs-'));
   try {
-    const names = ['conmon', 'ip', 'nft', 'perl', 'tar', 'unshare', 'zstd', 'conntrack', 'mkfs.ext4'];
+    const names = ['conmon', 'ip', 'nft', 'perl', 'tar', 'unshare', 'zstd', 'mkfs.ext4'];
     for (const name of names) writeFileSync(join(dir, name), '');
     const examine = (apparmor = false) => examinePrograms('crun', [dir], apparmor);
     const without = examine();
-    assert.equal([without.state, without.fix], ['problem', 'apt install haproxy crun']);
+    assert.equal([without.state, without.fix], ['problem', 'apt install conntrack crun']);
     writeFileSync(join(dir, 'crun'), '');
-    const served = examine();
-    assert.equal([served.state, served.message], ['warning', 'without haproxy this node cannot serve Ingresses']);
-    writeFileSync(join(dir, 'haproxy'), '');
+    assert.equal([examine().state, examine().fix], ['warning', 'apt install conntrack']);
+    writeFileSync(join(dir, 'conntrack'), '');
     assert.is(examine().state, 'good');
     const unconfined = examine(true);
     assert.equal([unconfined.state, unconfined.fix], ['warning', 'apt install apparmor'], 'needed where AppArmor is on');

@@ -24,15 +24,21 @@ const sbom = (order = dirs) => sbomOf({ version: '1.0.0', time: 0, libraries: li
 test('a Debian package has its distribution, its source package and what is linked into it', () => {
   const { components, dependencies } = sbom();
   const system = components.find(({ type }) => type === 'operating-system');
-  const purl = 'pkg:deb/debian/busybox-static@1%3A1.35.0-4%2Bb1?distro=debian-12&upstream=busybox%401%3A1.35.0-4';
-  const linked = 'pkg:deb/debian/glibc@2.36-9?distro=debian-12&upstream=glibc%402.36-9';
+  const purl = 'pkg:deb/debian/busybox-static@1%3A1.35.0-4%2Bb1?distro=debian-13&upstream=busybox%401%3A1.35.0-4';
+  const linked = 'pkg:deb/debian/glibc@2.36-9?distro=debian-13&upstream=glibc%402.36-9';
 
-  assert.equal([system?.name, system?.version], ['debian', '12']);
+  assert.equal([system?.name, system?.version], ['debian', '13']);
   assert.equal(dependencies.find(({ ref }) => ref === system?.['bom-ref'])?.dependsOn, [purl, linked]);
   assert.equal(
     components.find((one) => one.purl === purl)?.properties?.map(({ value }) => value),
     ['busybox', '1:1.35.0-4'],
   );
+});
+
+test('a package of another Debian release names that', () => {
+  const nftables = readLock().debian.amd64.nftables!;
+  const { components } = sbomOf({ version: '1.0.0', time: 0, libraries: [], debian: { nftables }, programs: [] });
+  assert.match(components.find(({ name }) => name === 'nftables')?.purl ?? '', /@1\.0\.6.*distro=debian-12&/);
 });
 
 test('the SBOM has what is compiled into others, and does not depend on the order', () => {
