@@ -67,7 +67,7 @@ ${web ? innerBackend(`web-${id}`, webSocketPath(inner, port)) : ''}`;
   const path = `${inner}-ended-${port}`;
   const chosen = ended.flatMap((one) => choices(one, 'content', named(one, 'ssl_fc_sni')));
   return `${text}${innerBackend(`ended-${id}`, path)}
-frontend ended-${id}
+frontend ending-${id}
   mode tcp
   bind unix@${root}${path} mode 600 accept-proxy ${tlsOptions(port)}
 ${chosen.join('')}  tcp-request content reject if !{ var(sess.to) -m found }
