@@ -1,16 +1,16 @@
 /** Caches answers of other DNS servers for a short time, as raw bytes. The cluster's own names are never cached. */
 import { ByteCache } from '../../lib/collections/byte-cache.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import { codeOf, idOf, isTruncated, type Question, ttlOffsets } from './message.ts';
+import { codeOf, codes, hasAnswers, idOf, isTruncated, type Question, ttlOffsets } from './message.ts';
 
 const bytesMax = 8 << 20;
 /** An estimate of an entry's own objects. */
 const entryBytes = 500;
+/** Also the longest TTL that clients get, as from CoreDNS. */
 const secondsMax = 30;
 /** A missing name may exist in a moment, and a server that failed may be back. */
 const missingSecondsMax = 5;
-/** Response codes: NOERROR, SERVFAIL, NXDOMAIN. */
-const codes = new Set([0, 2, 3]);
+const cachedCodes = new Set([codes.NOERROR, codes.SERVFAIL, codes.NXDOMAIN]);
 
 interface Entry {
   message: Buffer;
@@ -45,15 +45,17 @@ export class AnswerCache {
     return message;
   }
 
+  /** Also lowers the TTLs in `message`, all to the same. */
   put(query: Buffer, question: Question, message: Buffer): void {
+    const offsets = ttlOffsets(message, question);
+    if (!offsets) return;
+    const ttl = offsets.reduce((least, offset) => Math.min(least, message.readUInt32BE(offset)), secondsMax);
+    for (const offset of offsets) message.writeUInt32BE(ttl, offset);
+
     const code = codeOf(message);
-    const offsets = ttlOffsets(message);
-    if (isTruncated(message) || !codes.has(code) || !offsets) return;
-    const isMissing = code !== 0 || message.readUInt16BE(6) === 0;
-    const seconds = Math.min(
-      isMissing ? missingSecondsMax : secondsMax,
-      ...offsets.map((offset) => message.readUInt32BE(offset)),
-    );
+    if (isTruncated(message) || !cachedCodes.has(code)) return;
+    const isMissing = code !== codes.NOERROR || !hasAnswers(message);
+    const seconds = isMissing ? Math.min(ttl, missingSecondsMax) : ttl;
     if (seconds <= 0) return;
 
     const atMs = this.#clock.monotonicMs();

@@ -3,12 +3,12 @@ import { createServer, type Server } from 'node:http';
 import { dnsMetrics } from '../../machinery/metrics/declarations.ts';
 import { Distribution } from '../../machinery/metrics/distribution.ts';
 import { family, headOf, metricsType } from '../../machinery/metrics/text.ts';
-import { codeOf } from './message.ts';
+import { codeOf, codes } from './message.ts';
 
 const seconds = [
   0.00025, 0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.512, 1.024, 2.048, 4.096, 8.192,
 ];
-const codeNames = ['NOERROR', 'FORMERR', 'SERVFAIL', 'NXDOMAIN', 'NOTIMP', 'REFUSED'];
+const codeNames = Object.keys(codes);
 const server = 'server="dns://:53"';
 const labels = `${server},zone="."`;
 

@@ -4,9 +4,9 @@ import type { Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import type { Logger } from '../../lib/logging/logger.ts';
-import { framed, udpSocketFor } from './forwarder.ts';
 import type { DnsMetrics } from './metrics.ts';
 import type { Resolver } from './resolver.ts';
+import { firstMessage, framed, udpSocketFor } from './sockets.ts';
 
 export interface DnsServerOptions {
   address: string;
@@ -18,6 +18,8 @@ export interface DnsServerOptions {
 }
 
 const connectionsMax = 512;
+/** A connection's further queries are read when one of these is answered, and when its client reads. */
+const waitingPerConnection = 64;
 const idleMs = 10_000;
 /** Holds a burst of queries. */
 const receiveBytes = 1024 * 1024;
@@ -33,7 +35,7 @@ export class DnsServer {
     this.#udp.on('message', (query, { address, port }) =>
       this.#answer(query, { tcp: false, client: address }, (answer) => this.#udp.send(answer, port, address)),
     );
-    this.#tcp = createServer((socket) => this.#serve(socket));
+    this.#tcp = createServer({ allowHalfOpen: true }, (socket) => this.#serve(socket));
     this.#tcp.maxConnections = connectionsMax;
   }
 
@@ -54,7 +56,12 @@ export class DnsServer {
     this.#tcp.close();
   }
 
-  #answer(query: Buffer, { tcp, client }: { tcp: boolean; client: string | undefined }, send: (answer: Buffer) => void): void {
+  /** Returns a promise if the answer comes later. */
+  #answer(
+    query: Buffer,
+    { tcp, client }: { tcp: boolean; client: string | undefined },
+    send: (answer: Buffer) => void,
+  ): Promise<void> | undefined {
     const { resolver, metrics, logger } = this.#options;
     const startMs = performance.now();
     const answered = (answer: Buffer) => {
@@ -65,26 +72,41 @@ export class DnsServer {
     const failed = (error: unknown) => logger.warn({ error }, 'failed to answer a DNS query');
     try {
       const answer = resolver.answer(query, { tcp, client });
-      if (answer instanceof Promise) answer.then(answered).catch(failed);
-      else if (answer) answered(answer);
+      if (answer instanceof Promise) return answer.then(answered).catch(failed);
+      if (answer) answered(answer);
     } catch (error) {
       failed(error);
     }
+    return undefined;
   }
 
   #serve(socket: Socket): void {
+    const origin = { tcp: true, client: socket.remoteAddress };
     let received = Buffer.alloc(0);
+    let waiting = 0;
+    const proceed = () => {
+      for (let query = firstMessage(received); query; query = firstMessage(received)) {
+        if (socket.writableNeedDrain || waiting >= waitingPerConnection) return void socket.pause();
+
+        received = received.subarray(2 + query.length);
+        const later = this.#answer(query, origin, (answer) => socket.write(framed(answer)));
+        if (later) waiting++;
+        void later?.then(() => {
+          waiting--;
+          if (!socket.destroyed) proceed();
+        });
+      }
+      socket.resume();
+      // A client may close its side after its last query.
+      if (socket.readableEnded && waiting === 0) socket.end();
+    };
+
     socket.setTimeout(idleMs, () => socket.destroy());
     socket.on('error', () => socket.destroy());
+    socket.on('drain', proceed).on('end', proceed);
     socket.on('data', (data) => {
       received = Buffer.concat([received, data]);
-      while (received.length >= 2) {
-        const length = received.readUInt16BE(0);
-        if (received.length < 2 + length) return;
-        const origin = { tcp: true, client: socket.remoteAddress };
-        this.#answer(received.subarray(2, 2 + length), origin, (answer) => socket.write(framed(answer)));
-        received = received.subarray(2 + length);
-      }
+      proceed();
     });
   }
 }

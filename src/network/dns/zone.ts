@@ -5,18 +5,25 @@
 
 import { isIP, isIPv6 } from 'node:net';
 import type { Answer } from 'dns-packet';
-import { type Address, familyOf, parseAddress } from '../../lib/net/addresses.ts';
+import { type Address, familyOf } from '../../lib/net/addresses.ts';
 import type { EndpointSlice, Service } from '../../machinery/kinds/types.ts';
 import { podAliasesAnnotation, virtualIpAnnotation } from '../../machinery/network/compose-services.ts';
 import { once } from '../../machinery/network-checks/values.ts';
 import { dnsAliasesAnnotation, isDnsScope } from '../../machinery/pods/compose-options.ts';
 import { addressesOf, type Range } from '../pod/addresses/ranges.ts';
+import { dnsService } from './dns-service.ts';
+import { addressesBehind, reverseName, reverseZoneOf, reverseZones } from './reverse-names.ts';
 
 interface Port {
   /** May be empty. */
   name: string;
   protocol: string;
   port: number;
+}
+
+interface Endpoint {
+  ip: string;
+  ports: Port[];
 }
 
 /** The records of a service. */
@@ -32,11 +39,10 @@ interface Entry {
   /** The Service whose cluster IP stands for the pods of this headless one. */
   virtualIp: { namespace: string; name: string } | undefined;
   /** Keyed by hostname. For Services with a cluster IP, only pods that have a hostname, such as a StatefulSet's. */
-  endpoints: Map<string, { ip: string; ports: Port[] }[]>;
+  endpoints: Map<string, Endpoint[]>;
 }
 
 export interface Reply {
-  /** Undefined: the name is not in this zone. */
   code: 'NOERROR' | 'NXDOMAIN';
   answers: Answer[];
   additionals?: Answer[];
@@ -49,6 +55,11 @@ export interface Reply {
 /** A replaced pod gets a new address, so records must expire quickly. */
 export const ttl = 5;
 const version = '1.1.0';
+
+export function soaRecord(zone: string): Answer {
+  const times = { serial: 1, refresh: 7200, retry: 1800, expire: 86400, minimum: ttl };
+  return { type: 'SOA', name: zone, ttl, data: { mname: `ns.dns.${zone}`, rname: `hostmaster.${zone}`, ...times } };
+}
 
 export class Zone {
   readonly domain: string;
@@ -120,14 +131,15 @@ export class Zone {
 
   /** `name` is in lower case, without a trailing dot. Undefined: the name belongs to another server. */
   resolve(name: string, type: string, client?: string): Reply | undefined {
-    if (name.endsWith('.arpa')) return this.#resolveAddress(name, type);
+    if (reverseZoneOf(name)) return this.#resolveAddress(name, type);
     if (name !== this.domain && !name.endsWith(`.${this.domain}`)) return this.#resolveSearched(name, type, client);
     const labels = name
       .slice(0, -this.domain.length - 1)
       .split('.')
       .filter(Boolean);
     const [kind, namespace, ...inner] = labels.toReversed();
-    if (kind === undefined) return found([]);
+    if (kind === undefined) return this.#resolveApex(type);
+    if (name === `ns.dns.${this.domain}`) return found(addressRecords(name, type, this.#serverIps));
     if (kind === 'dns-version' && namespace === undefined)
       return found(type === 'TXT' ? [{ type: 'TXT', name, ttl, data: version }] : []);
     if (kind === 'pod') return this.#resolvePod(name, type, inner);
@@ -137,6 +149,20 @@ export class Zone {
     // A scope has the namespace's names, except where it has an alias. Even an alias without pods hides the namespace's name.
     const isInherited = isDnsScope(inner[0] ?? '') && !this.#aliases.has(`${inner.toReversed().join('.')}/${namespace}`);
     return this.#resolveInNamespace(name, type, namespace, isInherited ? inner.slice(1) : inner, client);
+  }
+
+  get #serverIps(): string[] {
+    return this.#services.get(dnsService.namespace)?.get(dnsService.name)?.clusterIps ?? [];
+  }
+
+  #resolveApex(type: string): Reply {
+    if (type !== 'NS') return found(type === 'SOA' ? [soaRecord(this.domain)] : []);
+
+    const data = this.#nameOf(dnsService.namespace, dnsService.name);
+    return {
+      ...found([{ type: 'NS', name: this.domain, ttl, data }]),
+      additionals: addressRecords(data, 'ANY', this.#serverIps),
+    };
   }
 
   /** `inner`: the labels before the namespace, last first. */
@@ -175,7 +201,7 @@ export class Zone {
    * record could match it, and the pod would never query the name itself.
    */
   #resolveSearched(name: string, type: string, client?: string): Reply | undefined {
-    for (const domain of [this.domain, 'in-addr.arpa', 'ip6.arpa']) {
+    for (const domain of [this.domain, ...reverseZones]) {
       const start = `.${name}`.lastIndexOf(`.${domain}.`);
       if (start >= 0) return renamed(this.resolve(name.slice(0, start + domain.length), type, client), name);
     }
@@ -183,39 +209,35 @@ export class Zone {
   }
 
   #resolveService(name: string, type: string, entry: Entry, rest: string[], client?: string): Reply {
-    if (entry.externalName !== undefined) {
-      return rest.length === 0
-        ? { ...found([{ type: 'CNAME', name, ttl, data: entry.externalName }]), follow: entry.externalName }
-        : missing;
-    }
+    if (entry.externalName !== undefined) return rest.length === 0 ? aliasReply(name, type, entry.externalName) : missing;
     if (rest.length === 0) {
       const reply = this.#resolveEntries(name, type, [entry], client);
       // Like CoreDNS: lets clients discover their peers without naming a port.
-      return type === 'SRV' && reply !== missing ? portRecords(name, srvTargetsOf(entry, name)) : reply;
+      return type === 'SRV' && reply !== missing ? portRecords(name, srvTargetsOf(hostsOf(entry, name))) : reply;
     }
     const [first = '', second = ''] = rest;
-    if (rest.length === 2 && first.startsWith('_') && second.startsWith('_')) {
-      return this.#resolvePort(name, type, entry, { port: first.slice(1), protocol: second.slice(1) });
-    }
+    if (rest.length === 2) return this.#resolvePort(name, type, entry, first.replace(/^_/, ''), second.replace(/^_/, ''));
     // `_tcp.SERVICE` has names below it but no records itself.
     if (rest.length === 1 && /^_(tcp|udp|sctp)$/.test(first)) return found([]);
-    const endpoint = rest.length === 1 ? entry.endpoints.get(first) : undefined;
-    return endpoint
-      ? found(
-          addressRecords(
-            name,
-            type,
-            endpoint.map(({ ip }) => ip),
-          ),
-        )
-      : missing;
+
+    const endpoints = rest.length === 1 ? entry.endpoints.get(first) : undefined;
+    if (!endpoints) return missing;
+    return type === 'SRV'
+      ? portRecords(name, srvTargetsOf([[name, endpoints]]))
+      : found(addressRecords(name, type, distinctIps(endpoints)));
   }
 
-  #resolvePort(name: string, type: string, entry: Entry, wanted: { port: string; protocol: string }): Reply {
-    const fits = (port: Port) => port.name === wanted.port && port.protocol === wanted.protocol;
-    const targets = srvTargetsOf(entry, name.split('.').slice(2).join('.'), fits);
+  #resolvePort(name: string, type: string, entry: Entry, portName: string, protocol: string): Reply {
+    const hosts = hostsOf(entry, name.split('.').slice(2).join('.'));
+    const targets = srvTargetsOf(hosts, (port) => port.name === portName && port.protocol === protocol);
     if (targets.length === 0) return missing;
-    return type === 'SRV' ? portRecords(name, targets) : found([]);
+    return type === 'SRV'
+      ? portRecords(name, targets)
+      : addressReply(
+          name,
+          type,
+          targets.flatMap(({ ips }) => ips),
+        );
   }
 
   /** `10-42-0-7.NAMESPACE.pod`, `fd42--7.NAMESPACE.pod`: the name contains the address. */
@@ -255,7 +277,16 @@ const addressReply = (name: string, type: string, ips: readonly string[]): Reply
   ips.length > 0 ? found(addressRecords(name, type, [...new Set(ips)])) : missing;
 
 const ipsOf = ({ clusterIps, endpoints }: Entry): string[] =>
-  clusterIps.length > 0 ? clusterIps : [...new Set([...endpoints.values()].flat().map(({ ip }) => ip))];
+  clusterIps.length > 0 ? clusterIps : distinctIps([...endpoints.values()].flat());
+
+const distinctIps = (endpoints: readonly Endpoint[]): string[] => [...new Set(endpoints.map(({ ip }) => ip))];
+
+/** As in CoreDNS, an ExternalName stands only for the addresses of its target. */
+function aliasReply(name: string, type: string, target: string): Reply {
+  const alias = found([{ type: 'CNAME', name, ttl, data: target }]);
+  if (type === 'A' || type === 'AAAA') return { ...alias, follow: target };
+  return type === 'CNAME' || type === 'ANY' ? alias : found([]);
+}
 
 /** The same records under the queried name. */
 function renamed(reply: Reply | undefined, name: string): Reply | undefined {
@@ -265,23 +296,23 @@ function renamed(reply: Reply | undefined, name: string): Reply | undefined {
 interface SrvTarget {
   target: string;
   port: number;
+  /** May repeat, such as for a port with two protocols. */
   ips: string[];
 }
 
 /** More than a message holds. Endpoints and ports multiply, so the search ends here. */
 const recordsMax = 4_096;
 
-/** The SRV targets of a Service. A dual-stack host is one target. */
-function srvTargetsOf(
-  { clusterIps, ports, endpoints }: Entry,
-  service: string,
-  fits: (port: Port) => boolean = () => true,
-): SrvTarget[] {
-  const hosts: [string, { ip: string; ports: Port[] }[]][] =
-    clusterIps.length > 0
-      ? [[service, clusterIps.map((ip) => ({ ip, ports }))]]
-      : [...endpoints].map(([host, at]) => [`${host}.${service}`, at]);
+/** A name and what it stands for. */
+type Host = [name: string, endpoints: readonly Endpoint[]];
 
+function hostsOf({ clusterIps, ports, endpoints }: Entry, service: string): Host[] {
+  if (clusterIps.length > 0) return [[service, clusterIps.map((ip) => ({ ip, ports }))]];
+  return [...endpoints].map(([host, at]) => [`${host}.${service}`, at]);
+}
+
+/** A dual-stack host is one target. */
+function srvTargetsOf(hosts: readonly Host[], fits: (port: Port) => boolean = () => true): SrvTarget[] {
   // The endpoints of a slice share their list of ports.
   const fitting = once((list: Port[]) => list.filter(fits));
   const targets = new Map<string, SrvTarget>();
@@ -291,8 +322,7 @@ function srvTargetsOf(
       for (const { port } of fitting(own)) {
         if (count++ === recordsMax) return [...targets.values()];
 
-        const known = targets.getOrInsert(`${target} ${port}`, { target, port, ips: [] });
-        if (!known.ips.includes(ip)) known.ips.push(ip);
+        targets.getOrInsert(`${target} ${port}`, { target, port, ips: [] }).ips.push(ip);
       }
     }
   }
@@ -300,10 +330,13 @@ function srvTargetsOf(
 }
 
 function portRecords(name: string, targets: readonly SrvTarget[]): Reply {
-  const weight = Math.max(1, Math.floor(100 / targets.length));
+  const weight = Math.max(1, Math.floor(100 / targets.reduce((count, { ips }) => count + ips.length, 0)));
+  const byName = Map.groupBy(targets, ({ target }) => target);
   return {
     ...found(targets.map(({ port, target }) => ({ type: 'SRV', name, ttl, data: { priority: 0, weight, port, target } }))),
-    additionals: targets.flatMap(({ target, ips }) => addressRecords(target, 'ANY', ips)),
+    additionals: [...byName].flatMap(([target, all]) =>
+      addressRecords(target, 'ANY', [...new Set(all.flatMap(({ ips }) => ips))]),
+    ),
   };
 }
 
@@ -315,29 +348,11 @@ export function addressRecords(name: string, type: string, ips: readonly string[
   });
 }
 
-/** The name below in-addr.arpa or ip6.arpa. */
-function reverseName(ip: string): string {
-  if (!isIPv6(ip)) return `${ip.split('.').toReversed().join('.')}.in-addr.arpa`;
-  const digits = (parseAddress(ip) ?? 0).toString(16).padStart(32, '0');
-  return `${[...digits].toReversed().join('.')}.ip6.arpa`;
-}
-
-/** The addresses that a name below in-addr.arpa or ip6.arpa covers: one, or all with that prefix. */
-function addressesBehind(name: string): Range<Address> | undefined {
-  const [, written = '', kind] = /^(.+)\.(in-addr|ip6)\.arpa$/.exec(name) ?? [];
-  const all = written.split('.').toReversed();
-  if (kind === 'in-addr') {
-    const bytes = all.slice(0, 4);
-    return addressesOf(`${[...bytes, 0, 0, 0].slice(0, 4).join('.')}/${bytes.length * 8}`, 'IPv4');
-  }
-  const digits = all.slice(0, 32);
-  if (kind !== 'ip6' || digits.some((digit) => digit.length !== 1)) return undefined;
-  const groups = digits.join('').padEnd(32, '0').match(/.{4}/g) ?? [];
-  return addressesOf(`${groups.join(':')}/${digits.length * 4}`, 'IPv6');
-}
-
 /** Aliases beyond this limit are ignored. */
 const aliasesMax = 256;
+
+/** The API also accepts an IP address as an ExternalName, and labels that are too long for DNS. */
+const isHostName = (name: string) => name.length <= 253 && /^([\w-]{1,63}\.)+$/.test(`${name}.`) && !isIP(name);
 
 function entryOf(service: Service, slices: readonly EndpointSlice[]): Entry {
   const { metadata, spec } = service;
@@ -349,8 +364,10 @@ function entryOf(service: Service, slices: readonly EndpointSlice[]): Entry {
   const virtualIp = holder ? { namespace, name: holder } : undefined;
 
   const entry: Entry = { clusterIps: [], ports: [], aliases, podAliases, virtualIp, endpoints: new Map() };
-  if (spec?.type === 'ExternalName')
-    return { ...entry, externalName: (spec.externalName ?? '').toLowerCase().replace(/\.$/, '') };
+  if (spec?.type === 'ExternalName') {
+    const externalName = (spec.externalName ?? '').toLowerCase().replace(/\.$/, '');
+    return isHostName(externalName) ? { ...entry, externalName } : entry;
+  }
   const ports = (list: readonly { name?: string; protocol?: string; port?: number }[] | null | undefined) =>
     (list ?? []).flatMap(({ name = '', protocol = 'TCP', port }) =>
       port ? [{ name, protocol: protocol.toLowerCase(), port }] : [],
@@ -360,7 +377,6 @@ function entryOf(service: Service, slices: readonly EndpointSlice[]): Entry {
     entry.clusterIps = [...new Set([spec.clusterIP!, ...(spec.clusterIPs ?? [])])].filter((ip) => isIP(ip));
     entry.ports = ports(spec.ports);
   }
-  const seen = new Set<string>();
   for (const slice of slices) {
     if (slice.addressType === 'FQDN') continue;
     const slicePorts = ports(slice.ports);
@@ -370,10 +386,8 @@ function entryOf(service: Service, slices: readonly EndpointSlice[]): Entry {
       hostname,
     } of slice.endpoints ?? []) {
       if (!ip || conditions?.ready === false || (!isHeadless && !hostname)) continue;
-      const host = (hostname || ip.replace(/[.:]/g, '-')).toLowerCase();
-      // hostNetwork pods on one node share its address.
-      if (seen.has(`${host} ${ip}`)) continue;
-      seen.add(`${host} ${ip}`);
+      // A label must not end with a dash.
+      const host = (hostname || ip.replace(/:$/, ':0').replace(/[.:]/g, '-')).toLowerCase();
       entry.endpoints.getOrInsert(host, []).push({ ip, ports: slicePorts });
     }
   }

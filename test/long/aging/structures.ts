@@ -183,7 +183,7 @@ const dns: Structure[] = [
   everyByteCache,
   { name: 'cluster names', className: 'ZoneAnswerCache', level: bytesOf('it.#answers') },
   { name: 'forwarded names', className: 'AnswerCache', level: bytesOf('it.#entries') },
-  boundedMap('upstream timeouts', (id) => [`127.0.0.77 ${id.slice(0, 8)}`, { times: 1, atMs: 0.5 }]),
+  boundedMap('silent upstreams', (id) => [id.slice(0, 15), { isDown: true }]),
 ];
 
 export const structures = { daemon, agent, dns };

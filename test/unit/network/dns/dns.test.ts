@@ -2,6 +2,8 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+import { setImmediate } from 'node:timers/promises';
 import { type Answer, decode, encode, type Packet, streamDecode, streamEncode } from 'dns-packet';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
@@ -138,47 +140,6 @@ test('queries for pod and Service addresses are not forwarded', () => {
   }
 });
 
-test('while upstream servers are silent, queries fail fast, and those that get a reply still succeed', async () => {
-  const clock = new ManualClock();
-  // Like a home router without internet access.
-  const router = createSocket('udp4').on('message', (query, { port, address }) => {
-    const { id, questions = [] } = decode(query);
-    const [{ name = '' } = {}] = questions;
-    const answers: Answer[] = [{ type: 'A', name, ttl: 60, data: '192.0.2.5' }];
-    if (name === 'nas.home') router.send(encode({ type: 'response', id, questions, answers }), port, address);
-  });
-  router.bind(0, '127.0.0.1');
-  await once(router, 'listening');
-  const forwarder = new Forwarder({ clock, port: router.address().port, serversFor: async () => ['127.0.0.1'] });
-  const parts = { zone: new Zone('cluster.local'), hosts: new Map(), cache: new AnswerCache(clock), random: seededRandom(1) };
-  const resolver = new Resolver({ ...parts, forwarder });
-  /** Returns the code, the address and the latency. */
-  const ask = async (name: string) => {
-    const startMs = clock.monotonicMs();
-    let answer: Packet | undefined;
-    const answered = Promise.resolve(resolver.answer(encode({ type: 'query', id: 1, questions: [{ type: 'A', name }] })));
-    const noted = answered.then((message) => {
-      answer = decode(message as Buffer);
-    });
-    await (name === 'nas.home' ? noted : clock.until(() => answer !== undefined, name));
-    const { rcode, answers = [] } = answer as Packet & { rcode?: string };
-    return [answers.map(answerText).join() || rcode, clock.monotonicMs() - startMs];
-  };
-  try {
-    assert.equal(await ask('one.example'), ['SERVFAIL', 3_000]);
-    assert.equal(await ask('two.example'), ['SERVFAIL', 3_000]);
-    assert.equal(await ask('three.example'), ['SERVFAIL', 400]);
-    assert.equal(await ask('one.example'), ['SERVFAIL', 0], 'again');
-    assert.equal(await ask('nas.home'), ['192.0.2.5', 0]);
-    assert.equal(await ask('four.example'), ['SERVFAIL', 400], 'the router lives, and knows no more than before');
-    await clock.advance(40_000);
-    assert.equal(await ask('five.example'), ['SERVFAIL', 3_000]);
-  } finally {
-    forwarder.close();
-    router.close();
-  }
-});
-
 /** An upstream server: returns one address per name, many for long names, and counts the queries. */
 async function upstream(): Promise<{ port: number; asked: string[]; close: () => void }> {
   const asked: string[] = [];
@@ -246,7 +207,7 @@ test('a client gets answers by UDP and TCP, those of others remembered for a whi
     const missing = await ask('nobody.default.svc.cluster.local');
     assert.equal([(missing as { rcode?: string }).rcode, missing.authorities?.[0]?.type], ['NXDOMAIN', 'SOA']);
     const cut = await ask('many.example.org');
-    assert.equal([cut.flag_tc, cut.answers], [true, []]);
+    assert.equal([cut.flag_tc, cut.answers?.length], [true, 29]);
     const stream = connect(ports.tcp, '127.0.0.1');
     stream.write(streamEncode({ type: 'query', id: 1, questions: [{ type: 'A', name: 'many.example.org' }] }));
     let received = Buffer.alloc(0);
@@ -310,6 +271,25 @@ test('a repeated question gets its own id, and the new address as soon as the se
     assert.equal(await ask(6), [6]);
   } finally {
     forwarder.close();
+  }
+});
+
+test('a client that sends many queries over TCP and closes its side gets all answers, a limited number at a time', async () => {
+  let [waiting, waitingMost] = [0, 0];
+  const answer = async (query: Buffer) => {
+    waitingMost = Math.max(waitingMost, ++waiting);
+    await setImmediate();
+    waiting--;
+    return Buffer.concat([query, Buffer.alloc(30_000)]);
+  };
+  const resolver = { answer } as unknown as Resolver;
+  const server = new DnsServer({ address: '127.0.0.1', resolver, metrics: new DnsMetrics(), logger: silentLogger });
+  try {
+    const query = streamEncode({ questions: [{ type: 'A', name: 'a.example' }] });
+    const client = connect((await server.listen()).tcp, '127.0.0.1').end(Buffer.concat(Array(300).fill(query)));
+    assert.equal([(await buffer(client)).length, waitingMost], [300 * (query.length + 30_000), 64]);
+  } finally {
+    server.close();
   }
 });
 

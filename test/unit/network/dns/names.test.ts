@@ -1,7 +1,5 @@
 /** Cluster DNS answers for Services. */
 
-import { createSocket } from 'node:dgram';
-import { once } from 'node:events';
 import { decode, encode } from 'dns-packet';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
@@ -11,12 +9,10 @@ import { Informer } from '../../../../src/machinery/client/informer.ts';
 import type { EndpointSlice, Service } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { AnswerCache } from '../../../../src/network/dns/cache.ts';
-import { Forwarder } from '../../../../src/network/dns/forwarder.ts';
-import { codeOf, readQuestion } from '../../../../src/network/dns/message.ts';
+import { codeOf } from '../../../../src/network/dns/message.ts';
 import { Resolver } from '../../../../src/network/dns/resolver.ts';
 import { Zone } from '../../../../src/network/dns/zone.ts';
 import { syncNames, syncRanges } from '../../../../src/network/dns/zone-sync.ts';
-import { freePort } from '../../../support/free-port.ts';
 import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { admissionWorld } from '../../api/admission-objects.ts';
@@ -96,7 +92,7 @@ test('pods of a StatefulSet have their names also below a service with an addres
 
 test('an ExternalName may point to another one', async () => {
   assert.equal(await ask('A', 'near'), [`far.${domain}`, 'printer.example', '10.0.0.9']);
-  assert.ok((await ask('A', 'circle')).length < 20);
+  assert.equal(await ask('A', 'circle'), []);
 });
 
 test('an ExternalName has all addresses of a name with more than a packet holds', async () => {
@@ -138,63 +134,6 @@ test('a slice that is given to another service takes its names along', async () 
   assert.equal(codes(), ['NXDOMAIN', 'NOERROR']);
   stopping.abort(new Error('end of test'));
   await Promise.all(ended);
-});
-
-test('a server that refuses a question does not keep the next one from answering', async () => {
-  const answers = { '127.0.0.1': 5, '127.0.0.2': 0, '127.0.0.3': 2 };
-  const sockets = Object.entries(answers).map(([address, code]) => {
-    const socket = createSocket('udp4');
-    socket.on('message', (query, from) => {
-      const answer = Buffer.from(query);
-      answer.writeUInt16BE(0x8000 | code, 2);
-      socket.send(answer, from.port, from.address);
-    });
-    return { address, socket };
-  });
-  const port = await freePort();
-  for (const { address, socket } of sockets) {
-    socket.bind(port, address);
-    await once(socket, 'listening');
-  }
-  const codeFrom = async (...servers: string[]) => {
-    const forwarder = new Forwarder({ clock: new ManualClock(), port, serversFor: async () => servers });
-    const query = encode({ type: 'query', id: 7, questions: [{ type: 'A', name: 'a.test' }] });
-    const answer = await forwarder.ask(query, readQuestion(query)!);
-    forwarder.close();
-    return answer && codeOf(answer);
-  };
-  assert.is(await codeFrom('127.0.0.1', '127.0.0.2'), 0);
-  assert.is(await codeFrom('127.0.0.1', '127.0.0.3'), 5);
-  for (const { socket } of sockets) socket.close();
-});
-
-test('a server that stays silent does not keep every question waiting', async () => {
-  const [silent, living] = [createSocket('udp4'), createSocket('udp4')];
-  const port = await freePort();
-  silent.bind(port, '127.0.0.1');
-  await once(silent, 'listening');
-  living.on('message', (query, from) => {
-    query.writeUInt16BE(0x8000, 2);
-    living.send(query, from.port, from.address);
-  });
-  living.bind(port, '127.0.0.2');
-  await once(living, 'listening');
-  const clock = new ManualClock();
-  const forwarder = new Forwarder({ clock, port, serversFor: async () => ['127.0.0.1', '127.0.0.2'] });
-  const query = encode({ type: 'query', id: 7, questions: [{ type: 'A', name: 'a.test' }] });
-  const ask = () => forwarder.ask(query, readQuestion(query)!);
-  for (let time = 0; time < 3; time++) {
-    const [heard, answer] = [once(silent, 'message'), ask()];
-    await heard;
-    await clock.advance(1_500);
-    assert.ok(await answer);
-  }
-  const asked = once(silent, 'message').then(() => 'silent');
-  const first = await Promise.race([asked, ask().then(() => 'living')]);
-  forwarder.close();
-  silent.close();
-  living.close();
-  assert.is(first, 'living');
 });
 
 test('the CIDRs of the nodes present at startup are applied in one batch, later ones as they arrive', async () => {

@@ -110,7 +110,7 @@ function ask(zone: Zone, name: string, type: RecordType) {
 test('a DNS answer is cut to what a message holds', () => {
   const zone = new Zone('cluster.local');
   const service = serviceOf('wide', { clusterIP: 'None' });
-  zone.set(service, [sliceOf(service, ips(3_000), 20_000)]);
+  zone.set(service, [sliceOf(service, ips(5_000), 20_000)]);
 
   for (const type of ['A', 'SRV'] as const) {
     const { answers = [], flag_tc } = ask(zone, 'wide.team.svc.cluster.local', type);
