@@ -22,6 +22,13 @@ test("a user signs in with their organization's account, and out again", async (
     assert.is(new URL(page.url()).pathname, '/ui/');
     await page.getByRole('button', { name: 'Sign out', exact: true }).click();
     await page.getByRole('button', { name: 'Sign in', exact: true }).waitFor();
+
+    await page.getByLabel('Or paste a token').fill(provider.token({ aud: '<b>other</b>' }));
+    await page.getByRole('button', { name: 'Sign in', exact: true }).click();
+    await page.getByRole('alert').getByText('aud is "<b>other</b>"').waitFor();
+    api.api.signInWith({ issuerUrl, ca: () => ca, ...settings, usernameClaim: 'nickname' });
+    await page.getByRole('link', { name: 'Sign in with OIDC (single sign-on)' }).click();
+    await page.getByRole('alert').getByText('nickname').waitFor();
   } finally {
     await browser.close();
     await api.close();

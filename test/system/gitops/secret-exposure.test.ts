@@ -155,7 +155,7 @@ test('backups, alerts and OIDC', async () => {
 test('Git repositories, and a kustomization with SOPS', async () => {
   const commit = 'git init -q && git add . && git -c user.name=Ann -c user.email=ann@example.com commit -qm first';
   execFileSync('sh', ['-c', commit], { cwd: join(own, 'source') });
-  await createSecret('git', { password: secret('Git password'), 'ssh-privatekey': secret('SSH key') });
+  await createSecret('git', { password: secret('Git password'), 'ssh-privatekey': secret('SSH key'), known_hosts: '# none' });
   const repositories = [
     { git: `http://${secret('Git token')}@${web}/cgi-bin/git/source` },
     ...['https', 'ssh'].map((scheme) => ({ git: `${scheme}://${closed}/${scheme}`, secret: 'default/git' })),
@@ -189,6 +189,7 @@ test('HelmCharts that are installed, and that fail', async () => {
     ['archive', 'Deployed', { chart: `http://ann:${password}@${web}/charts/demo-1.0.0.tgz` }],
     ['missing', 'Failed', { chart: `http://ann:${password}@${web}/charts/none.tgz?token=${secret('chart URL')}` }],
     ['quoting', 'Failed', { ...demo, set: { fail: 'true' } }],
+    ['inline', 'Failed', { ...demo, set: { fail: 'true', password: secret('Helm set') } }],
   ] as const) {
     await lab.ask((client) => client.create(helmCharts, { metadata: { name }, spec }, { namespace }));
     await eventually(`the Event ${reason} of ${name}`, async () => {

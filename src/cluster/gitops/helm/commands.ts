@@ -13,6 +13,8 @@ export interface Referenced {
   values: readonly string[];
   /** What no message may show. */
   secretTexts(): Promise<string[]>;
+  /** The values in the HelmChart and its HelmChartConfig. They may come from a SOPS file, so no Event may show them. */
+  inlineTexts(): Promise<string[]>;
   /** The data of `authSecret`. */
   auth: Readonly<Record<string, string>>;
   dockerConfig: string | undefined;

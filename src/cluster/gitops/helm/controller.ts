@@ -30,6 +30,15 @@ const messageLengthMax = 1_000;
 const prefix = `/registry/${helmGroup}/`;
 const finalizer = 'kontiki.io/helm-release';
 
+class HelmFailure extends Error {
+  readonly eventText: string;
+
+  constructor(message: string, eventText: string) {
+    super(message);
+    this.eventText = eventText;
+  }
+}
+
 export interface HelmControllerOptions extends HelmContext {
   clock: Clock;
   crashGuard: CrashGuard;
@@ -134,10 +143,13 @@ export class HelmController extends Reconciler {
         const isAborted =
           (config.failurePolicy ?? chart.spec?.failurePolicy) === 'abort' &&
           (await release.history())[0]?.revision !== history[0]?.revision;
-        // Users who may not read Secrets can read Events.
-        const message = redacted(errorMessage(error), await referenced.secretTexts());
-        if (!isAborted) throw new NodeError('ProgramFailed', message);
-        return this.#report(chart, 'Aborted', message, configHash, signal);
+        // Users who may read neither Secrets nor HelmCharts can read Events.
+        const secrets = await referenced.secretTexts();
+        const inline = errorCode(error) === 'ProgramFailed' ? await referenced.inlineTexts() : [];
+        const message = redacted(errorMessage(error), secrets);
+        const eventText = redacted(errorMessage(error), [...secrets, ...inline]);
+        if (!isAborted) throw new HelmFailure(message, eventText);
+        return this.#report(chart, 'Aborted', message, configHash, signal, eventText);
       }
       await this.#report(chart, 'Deployed', `the release is deployed in ${targetNamespaceOf(chart)}`, configHash, signal);
     });
@@ -155,7 +167,8 @@ export class HelmController extends Reconciler {
         const backoff = failure?.backoff ?? new Backoff(retryMsMin, retryMsMax);
         this.#failures.set(uid, { attempt, againMs: clock.monotonicMs() + backoff.nextMs(), backoff });
         // Helm's message may quote values, so it is not logged.
-        return signal.aborted ? undefined : this.#report(chart, 'Failed', errorMessage(error), attempt, signal);
+        const eventText = error instanceof HelmFailure ? error.eventText : undefined;
+        return signal.aborted ? undefined : this.#report(chart, 'Failed', errorMessage(error), attempt, signal, eventText);
       })
       .catch((error: unknown) => logger.warn({ error, chart: name }, 'failed to update the status of a HelmChart; retrying'))
       .finally(() => {
@@ -195,7 +208,14 @@ export class HelmController extends Reconciler {
     await this.#options.client.patch(helmCharts, name, 'merge', patch, { namespace, signal });
   }
 
-  async #report(chart: HelmChart, reason: string, text: string, hash: string | undefined, signal: AbortSignal): Promise<void> {
+  async #report(
+    chart: HelmChart,
+    reason: string,
+    text: string,
+    hash: string | undefined,
+    signal: AbortSignal,
+    eventText = text,
+  ): Promise<void> {
     const { client, events } = this.#options;
     const message = reasonText(text, messageLengthMax);
     const isFailed = reason === 'Failed' || reason === 'Aborted';
@@ -206,6 +226,7 @@ export class HelmController extends Reconciler {
     const { name, namespace, uid } = chart.metadata;
     const patch = { metadata: { uid }, status };
     await ifFound(client.patch(helmCharts, name, 'merge', patch, { namespace, subresource: 'status', signal }));
-    if (reason !== 'Installing') events.record(chart, reason === 'Deployed' ? 'Normal' : 'Warning', reason, message);
+    if (reason !== 'Installing')
+      events.record(chart, reason === 'Deployed' ? 'Normal' : 'Warning', reason, reasonText(eventText, messageLengthMax));
   }
 }

@@ -51,11 +51,14 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
   };
   const config = (await ifFound(client.get(helmChartConfigs, metadata.name, options)))?.spec ?? {};
   const values: string[] = [];
+  const inlineValues = [JSON.stringify(spec.set ?? {})];
   const secretValues: string[] = [];
   const watched: string[] = [];
   let secretBytes = 0;
   for (const { valuesContent, values: structured, valuesSecrets = [] } of [spec, config] as HelmValues[]) {
-    values.push(valuesContent ?? '', JSON.stringify(structured ?? {}));
+    const inline = [valuesContent ?? '', JSON.stringify(structured ?? {})];
+    values.push(...inline);
+    inlineValues.push(...inline);
     for (const { name, keys = [], ignoreUpdates } of valuesSecrets.filter((one) => one.keys?.length)) {
       const data = ignoreUpdates ? await ifFound(secret(name)) : await secret(name);
       for (const key of keys) {
@@ -83,6 +86,7 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
       ...loginsIn(dockerConfig),
       auth.password ?? '',
     ],
+    inlineTexts: async () => [...(await scalarsIn(inlineValues, signal))],
     auth,
     dockerConfig,
     caCertificates: [spec.repoCA ?? '', ...Object.values(cas)].filter(Boolean),

@@ -8,6 +8,7 @@ import { failingHelmCharts } from '../../../../../src/cluster/problems/detectors
 import { crashGuardOf } from '../../../../../src/cluster/problems/skipped-inputs.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../../src/lib/logging/logger.ts';
+import { NodeError } from '../../../../../src/lib/node-error.ts';
 import {
   type HelmChartSpec,
   helmChartConfigs,
@@ -27,6 +28,7 @@ const crd = 'helmcharts.helm.cattle.io';
 interface World extends WholeCluster {
   /** Helm's verbs so far. */
   runs: string[];
+  events: string[];
   helm: { fails: boolean; isDisabled: boolean };
   create(name: string, spec?: HelmChartSpec, annotations?: Record<string, string>): Promise<unknown>;
   state(name: string): Promise<string | undefined>;
@@ -37,9 +39,11 @@ const withController = (run: (world: World) => Promise<void>) =>
   withWholeCluster(async (cluster) => {
     const { client, store, clock } = cluster;
     const runs: string[] = [];
+    const events: string[] = [];
     const helm = { fails: false, isDisabled: false };
     const controller = new HelmController({
-      ...{ client, store, clock, logger: silentLogger, events: { record() {} }, kubeconfig: async () => '' },
+      ...{ client, store, clock, logger: silentLogger, kubeconfig: async () => '' },
+      events: { record: (_chart, _type, _reason, message) => void events.push(message) },
       isDisabled: () => helm.isDisabled,
       crashGuard: crashGuardOf(store, noCrashes),
       kinds: () => cluster.api.kinds(),
@@ -53,7 +57,7 @@ const withController = (run: (world: World) => Promise<void>) =>
           const labels = { ...own, status, owner: 'helm', name: args[0], version: own['kontiki.io/revision'] };
           await client.create(r.secrets, { metadata: { name: `release-${runs.length}`, labels } }, { namespace });
         }
-        if (helm.fails) throw new Error('a hook has failed: hunter2');
+        if (helm.fails) throw new NodeError('ProgramFailed', 'a hook has failed: hunter2');
         return Buffer.alloc(0);
       },
     });
@@ -61,7 +65,7 @@ const withController = (run: (world: World) => Promise<void>) =>
     try {
       await run({
         ...cluster,
-        ...{ runs, helm },
+        ...{ runs, events, helm },
         async create(name, spec = {}, annotations = {}) {
           await client.create(
             helmCharts,
@@ -244,6 +248,17 @@ test("Helm's error is reported without the values of Secrets", async () => {
     await create('a', { valuesSecrets: [{ name: 'values', keys: ['v'] }] });
     const { status } = await client.get(helmCharts, 'a', { namespace });
     assert.is(status?.conditions?.[0]?.message, 'a hook has failed: ***');
+  });
+});
+
+test('an Event shows no value of the HelmChart, and its status does', async () => {
+  await withController(async ({ client, helm, events, create }) => {
+    helm.fails = true;
+    await create('a', { valuesContent: 'password: hunter2' });
+    await create('b', { set: { password: 'hunter2' }, failurePolicy: 'abort' });
+    assert.equal(events, ['a hook has failed: ***', 'a hook has failed: ***']);
+    const { status } = await client.get(helmCharts, 'a', { namespace });
+    assert.is(status?.conditions?.[0]?.message, 'a hook has failed: hunter2');
   });
 });
 
