@@ -9,7 +9,7 @@ import type { UsersForm } from './users.ts';
 /** Applies a value to the draft, or returns false. It may also throw RoutingError. */
 export type Reader = (value: string, draft: Draft) => boolean;
 
-type Part = 'backendOptions' | 'cors' | 'login' | 'canary' | 'forwardAuth' | 'limits';
+type Part = 'backendOptions' | 'cors' | 'login' | 'canary' | 'forwardAuth' | 'limits' | 'cookie';
 
 /** `read` returns undefined for invalid values. */
 export const set = <P extends Part, K extends keyof Draft[P]>(

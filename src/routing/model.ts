@@ -61,8 +61,10 @@ export interface Route extends Scoped {
 export const nowhere = 'none';
 
 export interface Cors {
-  /** `*`, or origins such as https://example.com. */
+  /** `*`, or origins such as https://example.com. An asterisk in an origin stands for any number of labels. */
   origins: Text[];
+  /** It stands for exactly one. */
+  matchesOneLabel?: true;
   /** Regular expressions for more origins. */
   originPatterns?: Expression[];
   methods: Text;
@@ -94,8 +96,10 @@ export interface BackendOptions {
   answerSeconds?: number;
   /** Responses and WebSockets may be quiet for as long as the client stays, unless `answerSeconds` is set. */
   mayBeQuiet?: true;
-  /** The session affinity cookie's name. */
-  cookie?: Name;
+  /** The session affinity cookie. */
+  cookie?: AffinityCookie;
+  /** Adds ingress-nginx's Strict-Transport-Security to HTTPS responses that have none. */
+  hsts?: true;
   cors?: Cors;
   /** Default: cleartext HTTP/1.1. */
   protocol?: BackendProtocol;
@@ -105,6 +109,8 @@ export interface BackendOptions {
   key?: KeyDemand;
   /** Requires approval by an external auth server. */
   signIn?: SignIn;
+  /** The changes that the auth server sees too. */
+  beforeSignIn?: Pick<BackendOptions, 'requestHeaders' | 'paths'>;
   /** The pages, in the order of their middlewares. */
   errorPages?: ErrorPage[];
   requestHeaders?: HeaderChange[];
@@ -117,8 +123,10 @@ export interface BackendOptions {
   redirects?: MovedAddress[];
   /** Compresses responses for clients that accept it. */
   compresses?: true;
-  /** Rate limit per client. The default status is 429. */
-  rate?: { most: number; seconds: number; status?: number; exempt?: Cidr[] };
+  /** Rate limits per client, at most `ratesMax`. */
+  rates?: Rate[];
+  /** Whose limits these are. Backends with the same owner count their rates together. */
+  limitOwner?: Id;
   /** Concurrent request limit. */
   underWayMax?: number;
   /** Path rewrites, applied in order. */
@@ -132,6 +140,20 @@ export interface BackendOptions {
   mirrors?: Mirror[];
   /** A direct response, without contacting a pod. */
   answer?: { status: number } | { status: number; url: Template } | Redirect | Proof;
+}
+
+export interface AffinityCookie {
+  name: Name;
+  secure?: true;
+  httpOnly?: true;
+}
+
+export interface Rate {
+  most: number;
+  seconds: number;
+  /** Default 429. */
+  status?: number;
+  exempt?: Cidr[];
 }
 
 export interface Login {

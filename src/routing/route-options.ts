@@ -1,12 +1,13 @@
 /** An Ingress's options beyond hosts and paths, independent of the annotation dialect. Pure. */
+import { backendName } from './backend-name.ts';
 import { Budget } from './budget.ts';
 import { asHeaderName, asLine, asText, type Cidr, type Host, type Line, type Name, type Text } from './checked.ts';
 import type { ConsumersSpec } from './consumers.ts';
 import { type AuthAnnotations, type ExternalAuthSpec, externalAuthOf } from './external-auth.ts';
-import type { BackendOptions, Condition, Cors, HeaderChange, StatusRange } from './model.ts';
+import type { AffinityCookie, BackendOptions, Condition, Cors, HeaderChange, Rate, StatusRange } from './model.ts';
 import type { PathOptions } from './paths.ts';
 import { commonRanges } from './ranges.ts';
-import { type LimitAnnotations, rateOf } from './rate-limits.ts';
+import { type LimitAnnotations, rateOf, ratesMax } from './rate-limits.ts';
 import type { UsersForm } from './users.ts';
 
 /** Basic auth settings. */
@@ -47,6 +48,8 @@ export const ranks = { server: 3e6, exact: 2e6, expression: 1e6 };
 export interface RouteOptions extends PathOptions {
   /** Whether it has annotations of ingress-nginx. */
   isNginx?: true;
+  /** Whether it names Traefik's middlewares. */
+  isTraefik?: true;
   pathRules: PathRule[];
   hostRules: HostRule[];
   /** More names for its hosts. */
@@ -87,6 +90,7 @@ export interface RouteOptions extends PathOptions {
 
 const corsDefaults: Cors = {
   origins: [asText('*')],
+  matchesOneLabel: true,
   methods: asText('GET, PUT, POST, DELETE, PATCH, OPTIONS'),
   headers: asText('DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization'),
   credentials: true,
@@ -112,8 +116,8 @@ export interface Draft extends RouteOptions {
   /** Applies unless `anyClient` is set. `secret` is as written in the annotation. */
   caCertificates?: { wanted: string; secret: string };
   anyClient?: true;
-  /** A cookie name, which alone enables nothing. */
-  cookie?: Name;
+  /** These alone enable nothing. */
+  cookie: Partial<AffinityCookie>;
   /** Traefik objects referenced by annotations, as `NAMESPACE-NAME`. */
   middlewares: string[];
   options?: string;
@@ -131,6 +135,7 @@ export const draftFor = (namespace: string, budget = new Budget()): Draft => ({
   pathRules: [],
   hostRules: [],
   limits: {},
+  cookie: {},
   ignored: [],
   ignoredFields: [],
   closing: [],
@@ -143,7 +148,8 @@ export const draftFor = (namespace: string, budget = new Budget()): Draft => ({
   canary: { weight: 0, total: 100 },
 });
 
-export function finishDraft(draft: Draft): RouteOptions {
+/** `owner`: identifies, within the namespace, the object or rule that counts requests for itself. */
+export function finishDraft(draft: Draft, owner: readonly string[]): RouteOptions {
   const { toTls, toTlsStatus, only, rewrite, strips, regular, exact } = draft;
   const { isNginx, pathRules, hostRules, aliases, redirectsWww, passesTls } = draft;
   const { backendOptions, login, consumers, canary, ignored, closing, refusals } = draft;
@@ -161,9 +167,11 @@ export function finishDraft(draft: Draft): RouteOptions {
   if (demanded && where !== login.namespace) closing.push(demanded.wanted);
   if (demanded) Object.assign(backendOptions, { isChecked: true, namesClient: true });
   if (draft.foreignSource && (backendOptions.sources || backendOptions.denied)) closing.push(draft.foreignSource);
-  if (backendOptions.cookie && draft.cookie) backendOptions.cookie = draft.cookie;
+  if (backendOptions.cookie) Object.assign(backendOptions.cookie, draft.cookie);
   const rate = rateOf(draft.limits);
-  if (rate) backendOptions.rate ??= rate;
+  if (rate) addRate(draft, rate);
+  if (backendOptions.rates || backendOptions.underWayMax)
+    backendOptions.limitOwner ??= backendName(['owner'], [draft.namespace, ...owner]);
   // With `default-backend`, which is not supported, the pages are those of another Service.
   const customErrors = ignored.some((name) => name.endsWith('/default-backend')) ? undefined : draft.customErrors;
   if (passesTls) backendOptions.protocol ??= 'https';
@@ -185,6 +193,7 @@ export function finishDraft(draft: Draft): RouteOptions {
     ...(regular && { regular }),
     ...(exact && { exact }),
     ...(isNginx && { isNginx }),
+    ...(draft.middlewares.length > 0 && { isTraefik: true }),
     ...(aliases && { aliases }),
     ...(redirectsWww && { redirectsWww }),
     ...(passesTls && { passesTls }),
@@ -205,6 +214,12 @@ export function admit({ backendOptions, budget }: Draft, ranges: readonly Cidr[]
 
 export function refuse({ backendOptions }: Draft, ranges: readonly Cidr[]): void {
   backendOptions.denied = [...(backendOptions.denied ?? []), ...ranges];
+}
+
+export function addRate({ backendOptions, ignoredFields }: Draft, rate: Rate): void {
+  const { rates = [] } = backendOptions;
+  if (rates.length < ratesMax) backendOptions.rates = [...rates, rate];
+  else ignoredFields.push(`Only the first ${ratesMax} rate limits of a route apply`);
 }
 
 /** Throws RoutingError. */

@@ -24,7 +24,7 @@ const entryPoints: FieldType = (value, path) => {
 const port: FieldType = (value, path) => (typeof value === 'number' ? value : text(value, path));
 
 const middlewares = listOf(reference());
-const sticky = loose({ cookie: loose({ name: text }) });
+const sticky = loose({ cookie: loose({ name: text, secure: anything, httpOnly: anything }) });
 const service = reference({ kind: text, port, scheme: text, sticky, middlewares });
 const rule = mapping({ match: text, priority: numberIn, services: listOf(service), middlewares });
 const tls = loose({ secretName: text, options: reference() });

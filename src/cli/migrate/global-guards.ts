@@ -16,7 +16,7 @@ const entryPointOption = /^(?:--|traefik_)entrypoints[._].+[._]http[._](?:middle
 const middlewareKey = /^[^#\n]*\bmiddlewares["']?\s*[:=](?!\s*\[\s*\])/im;
 /** The keys of the ConfigMaps of ingress-nginx and HAProxy Ingress. A snippet may hold any rule. */
 const guardKey =
-  /^(?:(?:white|allow|deny)list-source-range|(?:white|black|allow-|deny-)list|block-(?:cidrs|user-agents|referers)|(?:global-)?auth-(?:url|secret|tls-secret)|(?:http|server|location)-snippet)$/;
+  /^(?:(?:white|allow|deny)list-source-range|(?:white|black|allow-|deny-)list|block-(?:cidrs|user-agents|referers)|(?:global-)?auth-(?:url|secret|tls-secret)|(?:http|server|location)-snippet|proxy-body-size)$/;
 
 const containersOf = (pod: PodSpec | undefined) => pod?.containers ?? [];
 const wordsOf = (pod: PodSpec | undefined) =>

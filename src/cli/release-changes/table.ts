@@ -9,6 +9,14 @@ import { unavailableApiServices } from './api-services.ts';
 import { convertedWorkloads, mistypedComposeKeys, oldComposeProjects, unnamedComposeProjects } from './compose.ts';
 import { lackingHostKeys } from './git-host-keys.ts';
 import { writingToHostPaths } from './host-paths.ts';
+import {
+  withAffinity,
+  withHostsTls,
+  withNginxDefaults,
+  withRateLimits,
+  withTraefikGuards,
+  withWildcardOrigins,
+} from './ingress-rules.ts';
 import { oversizedObjects } from './object-sizes.ts';
 import { lackingInBackups } from './partial-backups.ts';
 import type { Finder } from './survey.ts';
@@ -61,6 +69,42 @@ export const releaseChanges: readonly ReleaseChange[] = [
     change: 'an object with too many values, list items or containers can be changed, but not created again',
     fix: 'split these objects',
     affected: oversizedObjects,
+  },
+  {
+    name: 'ingress-host-tls',
+    change: 'an Ingress redirects to HTTPS, or requires client certificates, if another one does for its host',
+    fix: 'to keep HTTP, annotate it nginx.ingress.kubernetes.io/ssl-redirect: "false"; move paths that need no client certificate to another host',
+    affected: withHostsTls,
+  },
+  {
+    name: 'ingress-nginx-defaults',
+    change: 'as in ingress-nginx, the class nginx limits bodies to 1 MiB, and sends HSTS for a year, also for subdomains',
+    fix: 'set nginx.ingress.kubernetes.io/proxy-body-size; if a subdomain lacks HTTPS, send your own Strict-Transport-Security, or use the class kontiki',
+    affected: withNginxDefaults,
+  },
+  {
+    name: 'ingress-affinity',
+    change: 'sticky sessions move to another pod once, and cookies are Secure and HttpOnly as configured',
+    fix: 'upgrade when users can sign in again; in an IngressRoute, set httpOnly: true',
+    affected: withAffinity,
+  },
+  {
+    name: 'ingress-rate-limits',
+    change: "a rate limit counts all paths of its Ingress together, and Traefik's burst no longer raises the average",
+    fix: 'raise the limits that clients now reach',
+    affected: withRateLimits,
+  },
+  {
+    name: 'ingress-cors-origins',
+    change: 'an asterisk in a CORS origin matches one label in an annotation, and nothing in a Middleware',
+    fix: 'list deeper origins, or use accessControlAllowOriginListRegex',
+    affected: withWildcardOrigins,
+  },
+  {
+    name: 'traefik-guards',
+    change: 'as in Traefik, forwardAuth sees what earlier middlewares changed, and a guarded Prefix /admin also gets /admin.php',
+    fix: 'put forwardAuth first; give paths such as /admin-help their own rule',
+    affected: withTraefikGuards,
   },
   {
     name: 'compose-convert',

@@ -10,7 +10,7 @@ import { itemsOf, stringOf, wordOf } from '../value.ts';
 import { isOn, type Settings, traefikLabelsOf } from './labels.ts';
 
 /** The labels of a Traefik service that have an effect. */
-export const serviceSettings = /^loadbalancer\.(server\.(port|scheme)|sticky\.cookie(\.name)?)$/;
+export const serviceSettings = /^loadbalancer\.(server\.(port|scheme)|sticky\.cookie(\.(name|secure|httponly))?)$/;
 
 const routedName = (scope: Scope) => `${objectNameOf(scope)}-routed`;
 const isPort = (port: number) => Number.isInteger(port) && port > 0 && port <= 65_535;
@@ -64,9 +64,14 @@ export function backendOf(scope: Scope, named: string | undefined): RoutedServic
     port,
     scheme: settings?.get('loadbalancer.server.scheme')?.text || 'http',
   };
-  const cookie = settings?.get('loadbalancer.sticky.cookie.name')?.text;
-  if (cookie) backend.sticky = { cookie: { name: cookie } };
-  else if (isOn(settings?.get('loadbalancer.sticky.cookie')?.text)) backend.sticky = { cookie: {} };
+  const sticky = (field: string) => settings?.get(`loadbalancer.sticky.cookie${field}`)?.text;
+  const cookieName = sticky('.name');
+  const cookie = {
+    ...(cookieName && { name: cookieName }),
+    ...(isOn(sticky('.secure')) && { secure: true }),
+    ...(isOn(sticky('.httponly')) && { httpOnly: true }),
+  };
+  if (isOn(sticky('')) || Object.keys(cookie).length > 0) backend.sticky = { cookie };
   return backend;
 }
 

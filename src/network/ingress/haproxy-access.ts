@@ -1,6 +1,7 @@
 /** Generates the rules for basic auth and API keys, and the headers that identify the consumer to pods. Pure. */
 import type { Id } from '../../routing/checked.ts';
 import type { KeyDemand, Login } from '../../routing/model.ts';
+import { clientHeader } from './client-headers.ts';
 import { replaced } from './haproxy-requests.ts';
 import { fileFor } from './haproxy-settings.ts';
 import { word } from './haproxy-text.ts';
@@ -28,7 +29,7 @@ export function loginLines({ users, realm, header, namesConsumer }: Login, dir: 
 export function keyLines({ list, names, locations, hides, exceptOptions }: KeyDemand, dir: string): string[] {
   const owner = `var(txn.shown_key),map_str(${dir}/${keysFile(list)})`;
   const captureKey = (name: string, location: 'header' | 'query') => {
-    const sample = location === 'header' ? `req.fhdr(${name})` : `urlp(${name})`;
+    const sample = location === 'header' ? clientHeader(name) : `urlp(${name})`;
     const value = location === 'header' ? sample : `${sample},url_dec(1)`;
     return `http-request set-var(txn.shown_key) ${value} if !{ var(txn.shown_key) -m found } { ${sample} -m found }`;
   };

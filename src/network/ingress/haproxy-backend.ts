@@ -1,11 +1,13 @@
 /** Generates the request rules of one backend, without its servers. Pure. */
-import type { BackendOptions, HeaderChange, Mirror, Redirect, RoutedBackend } from '../../routing/model.ts';
+import { affinityKeyOf } from '../../routing/affinity.ts';
+import type { AffinityCookie, BackendOptions, HeaderChange, Mirror, Redirect, RoutedBackend } from '../../routing/model.ts';
 import type { Rewrite } from '../../routing/paths.ts';
 import { keyLines, loginLines } from './haproxy-access.ts';
 import { corsLines } from './haproxy-cors.ts';
 import { errorPageLines } from './haproxy-error-pages.ts';
 import { externalLines } from './haproxy-external.ts';
-import { bodyLines, compressionLines, limitLines, pathLines, redirectLines } from './haproxy-requests.ts';
+import { limitLines } from './haproxy-rates.ts';
+import { bodyLines, compressionLines, pathLines, redirectLines } from './haproxy-requests.ts';
 import { caFileOf, certificateFile, type HaproxySettings, nameRule, systemCaFile, timeoutMsMax } from './haproxy-settings.ts';
 import { signInLines, templateFormat } from './haproxy-sign-in.ts';
 import { root } from './haproxy-streams.ts';
@@ -43,17 +45,8 @@ function timeoutLines({ answerSeconds, mayBeQuiet }: BackendOptions): string[] {
   return [`timeout server ${timeout}`, ...(answerSeconds > tunnelSeconds ? [`timeout tunnel ${timeout}`] : [])];
 }
 
-/** The lines of a backend whose requests need no options. */
-export const plainLines = '  balance roundrobin\n';
-/** The same for an IngressRoute. */
-export const quietLines =
-  plainLines +
-  timeoutLines({ mayBeQuiet: true })
-    .map((line) => `  ${line}\n`)
-    .join('');
-
 function requestLines(backend: RoutedBackend, settings: Pick<HaproxySettings, 'inner' | 'dir'>): string[] {
-  const { name, backendOptions, rewrite } = backend;
+  const { backendOptions, rewrite } = backend;
   const { sources, denied, methods, hosts, bodyBytesMax, connectSeconds, cookie, cors, login, key, signIn, host, answer } =
     backendOptions;
   const { dir } = settings;
@@ -69,8 +62,7 @@ function requestLines(backend: RoutedBackend, settings: Pick<HaproxySettings, 'i
     ...(backendOptions.namesClient ? clientLines : []),
     ...(connectSeconds ? [`timeout connect ${connectSeconds}s`] : []),
     ...timeoutLines(backendOptions),
-    // Cookie values derive from server addresses, so that all nodes agree and servers can come and go.
-    ...(cookie ? [`cookie ${cookie} insert indirect nocache httponly dynamic`, `dynamic-cookie-key ${name}`] : []),
+    ...(cookie ? cookieLines(cookie, affinityKeyOf(backend)) : []),
     ...(sources ? sourceLines(sources) : []),
     ...(denied ? [...sourceTests('denied', denied), 'http-request deny deny_status 403 if denied'] : []),
     ...(methods ? [`http-request return status 404 unless { method ${methods.join(' ')} }`] : []),
@@ -81,11 +73,14 @@ function requestLines(backend: RoutedBackend, settings: Pick<HaproxySettings, 'i
     ...(cors ? corsLines(cors) : []),
     ...(login ? loginLines(login, dir) : []),
     ...(key ? keyLines(key, dir) : []),
+    ...(backendOptions.beforeSignIn?.requestHeaders ?? []).map((change) => changeLine(change, 'req')),
+    ...(backendOptions.beforeSignIn?.paths ?? []).flatMap(pathLines),
     ...(signIn ? signInLines(signIn, settings) : []),
     ...(bodyBytesMax ? bodyLines(bodyBytesMax, dir) : []),
     ...(backendOptions.compresses ? compressionLines : []),
     ...(backendOptions.requestHeaders ?? []).map((change) => changeLine(change, 'req')),
     ...(backendOptions.responseHeaders ?? []).map((change) => changeLine(change, 'res')),
+    ...(backendOptions.hsts ? [hstsLine] : []),
     ...(host ? [`http-request set-header Host ${host}`] : []),
     ...(keepsPath ? [] : [...(rewrite ? rewriteLines(rewrite) : []), ...(backendOptions.paths ?? []).flatMap(pathLines)]),
     ...(answer ? [answerLine(answer)] : []),
@@ -93,6 +88,15 @@ function requestLines(backend: RoutedBackend, settings: Pick<HaproxySettings, 'i
     ...external.last,
   ];
 }
+
+/** Cookie values derive from server addresses, so that all nodes agree and servers can come and go. */
+const cookieLines = ({ name, secure, httpOnly }: AffinityCookie, key: string) => [
+  `cookie ${name} insert indirect nocache dynamic${httpOnly ? ' httponly' : ''}${secure ? ' secure' : ''}`,
+  `dynamic-cookie-key ${key}`,
+];
+
+const hstsLine =
+  'http-after-response set-header Strict-Transport-Security "max-age=31536000; includeSubDomains" if { ssl_fc } !{ res.fhdr(strict-transport-security) -m found }';
 
 /** Haproxy allows 64 words per line. */
 const sourcesPerLine = 50;

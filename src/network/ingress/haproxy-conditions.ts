@@ -1,6 +1,7 @@
 /** Generates rules that depend on the conditions of a route. Pure. */
 import type { Text } from '../../routing/checked.ts';
 import type { Comparison, Condition } from '../../routing/model.ts';
+import { clientHeader } from './client-headers.ts';
 import { bounded, word } from './haproxy-text.ts';
 
 /** Haproxy allows 64 words per line: enough for a rule with two tests of its own, and seven conditions. */
@@ -59,7 +60,7 @@ function demand(condition: Condition): string {
     case 'location':
       return location(`(?:${condition.value})`);
     case 'header':
-      return `{ req.fhdr(${condition.name}) ${fits(condition)} }`;
+      return `{ ${clientHeader(condition.name)} ${fits(condition)} }`;
     case 'cookie':
       return `{ req.cook(${condition.name}) ${fits(condition)} }`;
     case 'query':

@@ -14,6 +14,7 @@ import { errorPagesFile, errorPagesText } from './haproxy-error-pages.ts';
 import { clusterMap } from './haproxy-external.ts';
 import { frontendsText, metricsFrontend, requestDefaults } from './haproxy-frontends.ts';
 import { hasCryptHashes, hashesFile, hashesText } from './haproxy-passwords.ts';
+import { rateTablesText } from './haproxy-rates.ts';
 import { tooLargeFile, tooLargeText } from './haproxy-requests.ts';
 import {
   caFileOf,
@@ -115,11 +116,11 @@ export function haproxyState(
       hasMirrors ? mirrorFrontend(settings) : '',
       signIns || errorPages ? subrequestFrontend(settings) : '',
       resolversText(backends, settings),
+      rateTablesText(backends, settings),
     ].join(''),
     backends: new Map(
       [
-        ...spareBackends(routing.backends),
-        ...backends.map((one) => [one.name, backendText(one, settings)] as const),
+        ...[...spareBackends(routing.backends), ...backends].map((one) => [one.name, backendText(one, settings)] as const),
         ...externalSubrequestBackends(backends, settings),
       ].sort(([a], [b]) => (a < b ? -1 : 1)),
     ),
@@ -258,7 +259,7 @@ export function serversBy(
   serversOf: (backend: RoutedBackend) => readonly ServiceBackend[],
 ): HaproxyState['servers'] {
   return new Map([
-    ...spareBackends(backends).map(([name]): [string, string[]] => [name, []]),
+    ...spareBackends(backends).map(({ name }): [string, string[]] => [name, []]),
     ...[...backends.filter(({ external }) => !external), ...subrequestServices(backends)].map((one): [string, string[]] => [
       one.name,
       serversOf(one).map(({ ip, port }) => `${ip}:${port}`),

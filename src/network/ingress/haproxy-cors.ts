@@ -4,7 +4,7 @@ import { bounded, format, inChunks, word } from './haproxy-text.ts';
 
 /** Answers preflight requests directly, and adds the allowed origin to each response. */
 export function corsLines(cors: Cors): string[] {
-  const { origins, originPatterns, methods, headers, exposed, credentials, maxAgeSeconds, asksPods } = cors;
+  const { origins, methods, headers, exposed, credentials, maxAgeSeconds, asksPods } = cors;
   const any = origins.some((origin) => origin === '*');
   const known = any ? '' : ' { var(txn.origin) -m found }';
   const given = (name: string, text: string) => (text ? [[name, text]] : []);
@@ -26,7 +26,7 @@ export function corsLines(cors: Cors): string[] {
   return [
     ...(any
       ? []
-      : inChunks(patternsOf(origins, originPatterns), patternsPerLine).map(
+      : inChunks(patternsOf(cors), patternsPerLine).map(
           (part) => `http-request set-var(txn.origin) req.hdr(origin) if { req.hdr(origin) -m reg -i -- ${part.join(' ')} }`,
         )),
     ...(asksPods
@@ -45,8 +45,8 @@ const written = (list: string) => list && format(list);
 /** Haproxy allows 64 words per line. */
 const patternsPerLine = 50;
 
-/** An asterisk stands for any part of a name. */
-const patternsOf = (origins: readonly string[], patterns: readonly string[] = []) => {
-  const known = origins.map((origin) => `^${origin.replace(/[^\w*]/gu, '\\$&').replaceAll('*', '.+')}$`);
-  return [...known, ...patterns].map((pattern) => word(bounded(pattern)));
+const patternsOf = ({ origins, originPatterns = [], matchesOneLabel }: Cors) => {
+  const wildcard = matchesOneLabel ? '[a-z0-9-]+' : '.+';
+  const known = origins.map((origin) => `^${origin.replace(/[^\w*]/gu, '\\$&').replaceAll('*', wildcard)}$`);
+  return [...known, ...originPatterns].map((pattern) => word(bounded(pattern)));
 };

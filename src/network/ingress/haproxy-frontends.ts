@@ -21,13 +21,14 @@ frontend metrics
 
 /** The frontends of one scope. `lookups`: how backends are found. */
 export function frontendsText(
-  { ports, streams }: Pick<Routing, 'ports' | 'streams'>,
+  routing: Routing,
   lookups: Pick<Lookups, 'quick' | 'rules'>,
   settings: HaproxySettings,
   scope: string | undefined,
   /** Listeners for subrequests to this node's own hosts. */
   here?: LocalSubrequestText,
 ): string {
+  const { ports, streams } = routing;
   const { dir, accessLog, balancers } = settings;
   const inner = scoped(settings.inner, scope);
   const tlsOf = (port: number) => tlsOptions(port, dir, scope);
@@ -45,7 +46,7 @@ export function frontendsText(
     listening: binds.join('') + (here?.binds ?? '') + proxies,
     logLines: accessLog ? accessLogLines(dir) : '',
     successor: successorText(ports, settings, scope),
-    client: clientRules(settings.trustedProxies ?? [], here?.test),
+    client: clientRules(routing, settings.trustedProxies ?? [], here?.test),
   };
   const requests = binds.length > 0 ? requestsText(scoped('ingress', scope), lookups, parts) : '';
 

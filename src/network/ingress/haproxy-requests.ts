@@ -1,5 +1,5 @@
-/** Generates rules that limit, redirect or rewrite requests. Pure. */
-import type { BackendOptions, MovedAddress, PathChange } from '../../routing/model.ts';
+/** Generates rules that bound, redirect or rewrite requests. Pure. */
+import type { MovedAddress, PathChange } from '../../routing/model.ts';
 import { bounded, format, word } from './haproxy-text.ts';
 
 /** Replaces haproxy's own response when body-limit.lua rejects a body. */
@@ -20,20 +20,6 @@ export const bodyLines = (most: number, dir: string) => [
 const texts = 'text/html text/plain text/css text/xml text/javascript application/javascript application/json application/xml';
 
 export const compressionLines = ['filter compression', 'compression algo gzip', `compression type ${texts} image/svg+xml`];
-
-export const limitLines = ({ rate, underWayMax }: BackendOptions): string[] => [
-  ...(rate ? rateLines(rate) : []),
-  ...(underWayMax ? [`http-request deny deny_status 429 if { be_conn gt ${underWayMax} }`] : []),
-];
-
-/** Refused requests do not count, so a client that is too fast still gets its rate. */
-const rateLines = ({ most, seconds, status = 429, exempt = [] }: NonNullable<BackendOptions['rate']>) => [
-  `stick-table type ipv6 size 100k expire ${seconds}s store gpc0_rate(${seconds}s)`,
-  ...exempt.map((range) => `acl unlimited src ${range}`),
-  `http-request track-sc0 src${exempt.length > 0 ? ' unless unlimited' : ''}`,
-  `http-request deny deny_status ${status} if { sc_gpc0_rate(0) ge ${most} }`,
-  'http-request sc-inc-gpc0(0)',
-];
 
 /** Inside a quoted argument, every character but the quote is literal. */
 const quoted = (text: string) => `'${text.replaceAll("'", '\\x27')}'`;

@@ -135,4 +135,6 @@ export const timeoutMsMax = 2 ** 31 - 1;
 
 export const ipv6Id = 100_000;
 
-export const nameRule = 'http-request set-var(txn.name) req.hdr(host),host_only,lower';
+/** The request's host, without its port and a final dot. */
+export const hostName = 'req.hdr(host),host_only,lower,rtrim(.)';
+export const nameRule = `http-request set-var(txn.name) ${hostName}`;

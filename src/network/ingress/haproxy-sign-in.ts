@@ -6,7 +6,7 @@ import { asId, type Id } from '../../routing/checked.ts';
 import type { AuthServer, RequestPart, RoutedBackend, SignIn, Template } from '../../routing/model.ts';
 import { destinationLines, resolvers } from './haproxy-external.ts';
 import { luaText } from './haproxy-lua.ts';
-import { type HaproxySettings, scoped, systemCaFile } from './haproxy-settings.ts';
+import { type HaproxySettings, hostName, scoped, systemCaFile } from './haproxy-settings.ts';
 import { root } from './haproxy-streams.ts';
 import { bounded, emptyFormat, format, word } from './haproxy-text.ts';
 
@@ -19,7 +19,7 @@ const fullBytes = 2_048;
 const timeoutSeconds = 10;
 
 const parts: Record<RequestPart, string> = {
-  host: 'req.hdr(host),host_only,lower',
+  host: hostName,
   authority: 'req.hdr(host)',
   scheme: 'var(txn.scheme)',
   method: 'method',

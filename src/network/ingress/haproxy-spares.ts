@@ -2,8 +2,9 @@
  * haproxy adds backends only by a reload, which parses every certificate again. So its configuration has empty spare backends,
  * and a new backend without rules of its own takes one of them. Pure.
  */
-import type { RoutedBackend } from '../../routing/model.ts';
-import { plainLines, quietLines } from './haproxy-backend.ts';
+import { asId } from '../../routing/checked.ts';
+import type { BackendOptions, RoutedBackend } from '../../routing/model.ts';
+import { nginxDefaults } from '../../routing/nginx/defaults.ts';
 
 /** The spare backend that serves each new backend, by the name of that backend. */
 export type AssignedSpares = ReadonlyMap<string, string>;
@@ -14,12 +15,26 @@ export const namesMap = 'names.map';
 /** A spare takes haproxy 10 KB. */
 const sparesMin = 64;
 
-/** The lines of each spare. Their number grows with the other backends, so that the reloads cost the same per backend at any size. */
-export function spareBackends(others: readonly RoutedBackend[]): [name: string, lines: string][] {
-  const quiet = others.filter(({ backendOptions }) => backendOptions.mayBeQuiet).length;
-  const sparesFor = (count: number, lines: string) => Array.from({ length: sparesMin + Math.floor(count / 2) }, () => lines);
-  const all = [...sparesFor(others.length - quiet, plainLines), ...(quiet > 0 ? sparesFor(quiet, quietLines) : [])];
-  return all.map((lines, index) => [`spare_${index + 1}`, lines]);
+/** The options of an Ingress, an IngressRoute and an Ingress of ingress-nginx that configure nothing. */
+const usualOptions: BackendOptions[] = [{}, { mayBeQuiet: true }, nginxDefaults];
+
+const usualOptionsOf = ({ backendOptions: { mayBeQuiet, hsts, bodyBytesMax } }: RoutedBackend) =>
+  usualOptions[mayBeQuiet ? 1 : hsts && bodyBytesMax ? 2 : 0];
+
+/** Their number grows with the other backends, so that the reloads cost the same per backend at any size. */
+export function spareBackends(others: readonly RoutedBackend[]): RoutedBackend[] {
+  const alike = Map.groupBy(others, usualOptionsOf);
+  const all = usualOptions.flatMap((options, index) => {
+    const count = alike.get(options)?.length ?? 0;
+    return index > 0 && count === 0 ? [] : Array.from({ length: sparesMin + Math.floor(count / 2) }, () => options);
+  });
+  return all.map((backendOptions, index) => ({
+    name: asId(`spare_${index + 1}`),
+    namespace: '',
+    service: '',
+    port: 0,
+    backendOptions,
+  }));
 }
 
 /** Other backend names have at least three parts. */

@@ -4,11 +4,12 @@ import type { Ingress, IngressClass } from '../../machinery/kinds/kind-types.ts'
 import { addressesOf } from '../../machinery/network/address-requests.ts';
 import type { ServedAddress } from '../../machinery/network/served-addresses.ts';
 import { withAccessEnforced } from '../../routing/access.ts';
+import { withDistinctCookies } from '../../routing/affinity.ts';
 import { asId } from '../../routing/checked.ts';
 import { type AddressOwner, addressServiceOf, annotatedRequest, scopeOf } from '../../routing/dedicated-addresses.ts';
 import type { AttachedRoute } from '../../routing/gateway/attachment.ts';
 import { gatewayRouting } from '../../routing/gateway/routing.ts';
-import { type GatewayView, ownGateways } from '../../routing/gateway/view.ts';
+import { type GatewayView, oldestFirst, ownGateways } from '../../routing/gateway/view.ts';
 import { challengeRouting, wantedCertificates } from '../../routing/ingress/acme.ts';
 import type { Referred } from '../../routing/ingress/annotations.ts';
 import { ownClassOf } from '../../routing/ingress/classes.ts';
@@ -50,13 +51,17 @@ export function nodeRouting(objects: ServedObjects): { routing: Routing; routes:
     addresses.push(...own);
   }
 
-  return { routing: merged(...parts.map(({ routing }) => routing)), routes: parts.flatMap(({ routes }) => routes), addresses };
+  const routing = withDistinctCookies(merged(...parts.map((part) => part.routing)));
+  return { routing, routes: parts.flatMap(({ routes }) => routes), addresses };
 }
 
 function routingFor(objects: ServedObjects, includes: (owner: AddressOwner) => boolean) {
   const { classes, referred, view, answersChallenges } = objects;
   const ingresses = objects.ingresses.filter((one) => includes(ownClassOf(one, classes)!));
-  const ingressRoutes = referred.traefik.routes.filter((one) => includes(ownClassOfRoute(one, classes)!));
+  // The order decides ties and cookie names, so all nodes need the same.
+  const ingressRoutes = [...Map.groupBy(referred.traefik.routes, ({ apiVersion }) => apiVersion).values()]
+    .flatMap((ofGroup) => ofGroup.sort(oldestFirst))
+    .filter((one) => includes(ownClassOfRoute(one, classes)!));
   const gateways = view.gateways.filter(includes);
 
   const asking = answersChallenges ? wantedCertificates(ingresses, classes, gateways, view.classes) : [];

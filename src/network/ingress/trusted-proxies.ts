@@ -1,6 +1,7 @@
 /** Finds a request's client and scheme, which a trusted proxy may state in X-Forwarded-For and X-Forwarded-Proto. Pure. */
 import { asId } from '../../routing/checked.ts';
 import type { Route, Routing } from '../../routing/model.ts';
+import { dropRules } from './client-headers.ts';
 import { inChunks } from './haproxy-text.ts';
 
 /** With more trusted proxies in a row, the last one that is read counts as the client. */
@@ -13,7 +14,7 @@ const httpsAt80 = 70_080;
 const httpAt443 = 70_443;
 
 /** Sets `src`, txn.scheme and the headers that tell pods, and may change txn.port. `here`: matches subrequests. */
-export function clientRules(trusted: readonly string[], here?: string): string[] {
+export function clientRules(routing: Pick<Routing, 'routes' | 'backends'>, trusted: readonly string[], here?: string): string[] {
   const headers = [
     'X-Forwarded-For %[src]',
     'X-Real-IP %[src]',
@@ -24,7 +25,9 @@ export function clientRules(trusted: readonly string[], here?: string): string[]
   const isTrusting = trusted.length > 0;
   return [
     'http-request set-var(txn.scheme) ssl_fc,iif(https,http)',
-    ...(isTrusting ? forwardedRules(trusted) : []),
+    ...inChunks(trusted, rangesPerLine).map((part) => `acl is_trusted src ${part.join(' ')}`),
+    ...dropRules(routing, [isTrusting ? 'is_trusted' : [], here ?? []].flat()),
+    ...(isTrusting ? forwardedRules() : []),
     ...(here ? [`http-request set-src req.hdr(x-forwarded-for) if ${here}`] : []),
     ...headers.map((header) => `http-request set-header ${header}${here ? ` unless ${here}` : ''}`),
     ...(isTrusting ? otherSchemeRules : []),
@@ -33,7 +36,7 @@ export function clientRules(trusted: readonly string[], here?: string): string[]
 
 const isOtherScheme = '{ var(txn.other_scheme) -m found }';
 
-function forwardedRules(trusted: readonly string[]): string[] {
+function forwardedRules(): string[] {
   // Only what a trusted proxy has appended counts, so the list is read from its end, up to an entry that is not trusted or no address.
   const hops = Array.from({ length: hopsMax }, (_, index) => `req.hdr_ip(x-forwarded-for,-${index + 1})`);
   const steps = hops.flatMap((hop, index) => [
@@ -46,7 +49,6 @@ function forwardedRules(trusted: readonly string[]): string[] {
 
   const stated = (scheme: string) => `{ req.hdr(x-forwarded-proto,-1) -i -m str ${scheme} }`;
   return [
-    ...inChunks(trusted, rangesPerLine).map((part) => `acl is_trusted src ${part.join(' ')}`),
     `http-request set-var(txn.other_scheme) str(https) if is_trusted !{ ssl_fc } ${stated('https wss')}`,
     `http-request set-var(txn.other_scheme) str(http) if is_trusted { ssl_fc } ${stated('http ws')}`,
     `http-request set-var(txn.scheme) var(txn.other_scheme) if ${isOtherScheme}`,

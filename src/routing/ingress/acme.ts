@@ -28,7 +28,7 @@ export const thumbprintAnnotation = 'kontiki.io/acme-thumbprint';
 /** Class annotation with lego's name of a DNS provider. The class then uses only DNS-01. */
 export const providerAnnotation = 'kontiki.io/acme-dns-provider';
 
-const challengePath = asPath('/.well-known/acme-challenge');
+export const challengePath = asPath('/.well-known/acme-challenge');
 
 export interface WantedCertificate {
   namespace: string;

@@ -9,6 +9,7 @@ import type { Budget } from '../budget.ts';
 import { classAnnotation, classNameOf } from '../class-name.ts';
 import { attempt, RoutingError } from '../errors.ts';
 import { applyPlugins, type KongView, noKong } from '../kong/view.ts';
+import { nginxClass, nginxDefaults } from '../nginx/defaults.ts';
 import { haproxyRestriction, nginxRestriction, type Restriction } from '../nginx/restrictions.ts';
 import { applyRequestHeaders } from '../nginx/snippets.ts';
 import { changeHeaders, type Draft, draftFor, finishDraft, headerChange, type RouteOptions } from '../route-options.ts';
@@ -137,7 +138,8 @@ export function routeOptionsOf(ingress: Ingress, referred: Referred = {}, servic
     if (draft.login.wanted && !wanted) draft.closing.push(draft.login.wanted);
   }
   applyPlugins(draft, classNameOf(ingress), kong);
-  return finishDraft(draft);
+  if (classNameOf(ingress) === nginxClass) draft.backendOptions = { ...nginxDefaults, ...draft.backendOptions };
+  return finishDraft(draft, ['Ingress', ingress.metadata.name]);
 }
 
 export const withReasons = (names: readonly string[], { reasons = {} }: RouteOptions): string[] =>

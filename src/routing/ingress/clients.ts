@@ -46,7 +46,9 @@ export class HostClients {
       const cause = { type: 'visitors', secrets: [`${metadata.namespace}/${secretName}`] } as const;
       return { ...refused(`Secret ${secretName} has no CA certificate in ca.crt`), cause };
     }
+    const routed = (spec?.rules ?? []).flatMap(({ host }) => host || []);
     const shown = new Set((spec?.tls ?? []).flatMap(({ hosts = [] }) => hosts));
+    if (spec?.tls?.some(({ hosts }) => !hosts?.length)) for (const host of routed) shown.add(host);
     const hosts = (spec?.rules ?? []).map(({ host }) => host || '*');
     if (hosts.length === 0) hosts.push('*');
     const bare = hosts.find((host) => !isAmong(host, shown));

@@ -69,13 +69,10 @@ const shared: Dialect['readers'] = {
   'allowlist-source-range': v.allowList,
   'denylist-source-range': v.denyList,
   affinity: (value, { backendOptions }) => {
-    if (value === 'cookie') backendOptions.cookie ??= asName('INGRESSCOOKIE');
+    if (value === 'cookie') backendOptions.cookie ??= { name: asName('INGRESSCOOKIE'), httpOnly: true };
     return value === 'cookie';
   },
-  'session-cookie-name': (value, draft) => {
-    draft.cookie = name(value) ?? draft.cookie;
-    return draft.cookie === value;
-  },
+  'session-cookie-name': set('cookie', 'name', name),
   'backend-protocol': v.protocol,
   'auth-realm': v.authRealm,
   'auth-tls-secret': v.clientCas,
@@ -140,6 +137,9 @@ const ofNginxOnly: Dialect['readers'] = {
     if (statuses) draft.customErrors = statuses;
     return statuses !== undefined;
   },
+  'session-cookie-secure': v.flag((isOn, { cookie }) => {
+    if (isOn) cookie.secure = true;
+  }),
   'limit-rps': set('limits', 'perSecond', v.count),
   'limit-rpm': set('limits', 'perMinute', v.count),
   'limit-burst-multiplier': set('limits', 'burstMultiplier', matching(/^[1-9]\d?$/, Number)),
@@ -259,7 +259,10 @@ const haproxy: Dialect = {
     'server-ssl': secureBackends,
     'timeout-connect': set('backendOptions', 'connectSeconds', v.seconds),
     'timeout-server': v.timeout,
-    'cookie-persistence': set('backendOptions', 'cookie', name),
+    'cookie-persistence': set('backendOptions', 'cookie', (value) => {
+      const found = name(value);
+      return found && { name: found, httpOnly: true as const };
+    }),
   },
   harmless: /^(auth-realm|rate-limit-.*|server-c(a|rt)|clean-certs|request-capture.*|ssl-.*)$/,
   ofServices: true,

@@ -55,8 +55,8 @@ export function matchOf(written: string, pathType: string | undefined, context: 
   if (!exact && !isOnExpressionHost && (written.startsWith('/~/') || (isCostly && !options.isNginx)))
     return notSupported(written, 'only the regular expressions of ingress-nginx are read');
 
-  // All other controllers take such a path as a prefix of characters, so `/admin` also guards `/admin.php`.
-  const isCharacterPrefix = isSpecific && !exact && !written.endsWith('/');
+  // All other controllers take such a path as a prefix of characters, so `/admin` also guards `/admin.php`. Traefik does so for `Prefix` too.
+  const isCharacterPrefix = (isSpecific || (options.isTraefik && 'segments' in bySegments)) && !exact && !written.endsWith('/');
   if (!isExpression && !isCharacterPrefix) return bySegments;
 
   const expression = attempt(() => ({

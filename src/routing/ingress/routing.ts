@@ -8,6 +8,7 @@ import type { FindSecret, FindService } from '../finders.ts';
 import { oldestFirst } from '../gateway/view.ts';
 import type { Referred } from './annotations.ts';
 import { addHostNames, addHostRules, addPassthrough, addPrecedence, unservedAliases } from './host-rules.ts';
+import { addHostTls, tlsHostsIn } from './host-tls.ts';
 import { addCanary, addDefault, addRules, noteExpressionHosts } from './path-rules.ts';
 import { type IngressRouting, Table } from './table.ts';
 
@@ -27,6 +28,8 @@ export function routingOf(
   table.addEach(others, (ingress) => addDefault(table, ingress));
   table.addEach(all, (ingress) => table.addCertificates(ingress));
   table.readEach(canaries, (ingress) => addCanary(table, ingress));
+  const tlsHosts = tlsHostsIn(others);
+  table.addEach(others, (ingress) => addHostTls(table, ingress, tlsHosts));
   table.addEach(others, (ingress) => addHostRules(table, ingress));
   table.addEach(others, (ingress) => addPrecedence(table, ingress));
   table.addEach(others, (ingress) => addHostNames(table, ingress));

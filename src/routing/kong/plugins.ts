@@ -2,7 +2,7 @@
 
 import { ownProperty } from '../../lib/collections/own-property.ts';
 import { asId, asName, asText, isCidr } from '../checked.ts';
-import { admit, changeHeaders, type Draft, headerChange, refuse } from '../route-options.ts';
+import { addRate, admit, changeHeaders, type Draft, headerChange, refuse } from '../route-options.ts';
 import { accessListIn, type Fields, realmIn, textIn, textsIn, wholeIn } from '../values.ts';
 import { corsOf } from './cors.ts';
 import { transform } from './transformations.ts';
@@ -87,11 +87,11 @@ export const settings: Record<string, Setting | undefined> = {
     return undefined;
   },
   /** Each node counts separately, per client IP address, and only for the shortest period. */
-  'rate-limiting': (config, { backendOptions }) => {
+  'rate-limiting': (config, draft) => {
     for (const [name, seconds] of Object.entries(ratePeriods)) {
       const most = wholeIn(config[name]);
       if (!most) continue;
-      backendOptions.rate = { most, seconds };
+      addRate(draft, { most, seconds });
       break;
     }
     return undefined;

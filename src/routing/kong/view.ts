@@ -97,6 +97,9 @@ export function applyPlugins(draft: Draft, className: string | undefined, view: 
       const problem = known.has(plugin) ? 'is configured more than once' : problemOf(one, draft);
       if (problem) draft.refusals.push(`${nameOfPlugin(one)} cannot be applied: ${plugin} ${problem}`);
       else draft.ignoredFields.push(...ignoredKongFields(one));
+      // A global plugin has one count for all Ingresses.
+      if (level === ofAll && plugin === 'rate-limiting' && draft.backendOptions.rates?.length === 1)
+        draft.backendOptions.limitOwner = backendName(['owner'], ['KongClusterPlugin', one.metadata.name]);
       known.add(plugin);
     }
   }

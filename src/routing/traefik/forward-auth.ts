@@ -25,6 +25,9 @@ export function forwardAuth(fields: Fields, draft: Draft, namespace: string): st
   const page = textIn(fields.authSigninURL);
   if (page && !/^(https?:\/\/|\/)[^\s\p{Cc}]{0,2000}$/u.test(page)) return 'has an authSigninURL that is not a URL';
   const cookies = textsIn(fields.addAuthCookiesToResponse).map(asText);
+  const { requestHeaders, paths, ...others } = draft.backendOptions;
+  if (requestHeaders || paths)
+    draft.backendOptions = { ...others, beforeSignIn: { ...(requestHeaders && { requestHeaders }), ...(paths && { paths }) } };
   draft.signIn = {
     namespace,
     address,

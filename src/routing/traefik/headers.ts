@@ -51,7 +51,9 @@ export function headersOf(fields: Fields): ReadHeaders {
 
 /** Undefined without CORS settings. Throws RoutingError. */
 export function corsOf(fields: Fields): Cors | undefined {
-  const origins = textsIn(fields.accessControlAllowOriginList).filter((one) => /^[\x21-\x7e]+$/.test(one));
+  // Traefik compares origins literally, so one that contains an asterisk matches nothing.
+  const isUsable = (origin: string) => origin === '*' || (/^[\x21-\x7e]+$/.test(origin) && !origin.includes('*'));
+  const origins = textsIn(fields.accessControlAllowOriginList).filter(isUsable);
   const originPatterns = textsIn(fields.accessControlAllowOriginListRegex);
   if (origins.length + originPatterns.length === 0) return undefined;
 

@@ -40,7 +40,7 @@ export const middlewareShape: Shape = {
 
 const service = {
   ...fields('name namespace kind port weight scheme'),
-  sticky: { cookie: fields('name') },
+  sticky: { cookie: fields('name secure httpOnly') },
   middlewares: reference,
 };
 

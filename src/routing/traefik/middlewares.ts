@@ -7,7 +7,7 @@ import { asExpression, asName, asText, isCidr, isName } from '../checked.ts';
 import { attempt, RoutingError, refusalOf } from '../errors.ts';
 import { deniedText } from '../problems.ts';
 import * as e from '../replacements.ts';
-import { admit, changeHeaders, type Draft, draftFor, headerChange } from '../route-options.ts';
+import { addRate, admit, changeHeaders, type Draft, draftFor, headerChange } from '../route-options.ts';
 import {
   accessListIn,
   areOrigins,
@@ -138,11 +138,14 @@ const settings: Record<string, Setting | undefined> = {
     if (most) backendOptions.bodyBytesMax = Math.min(most, backendOptions.bodyBytesMax ?? most);
     return undefined;
   },
-  rateLimit: ({ average, period, burst }, { backendOptions }) => {
-    const most = wholeIn(average);
-    const seconds = Math.min(Math.max(Math.ceil(secondsIn(period) ?? 1), 1), 86_400);
-    // In any period a token bucket admits its refill plus its burst.
-    if (most) backendOptions.rate = { most: most + (wholeIn(burst) ?? 1), seconds };
+  rateLimit: ({ average, period, burst }, draft) => {
+    const count = wholeIn(average);
+    if (!count) return undefined;
+
+    // A larger burst gets a longer window, so that the average holds.
+    const perSecond = count / (secondsIn(period) || 1);
+    const most = Math.min(Math.max(count, wholeIn(burst) ?? 1, Math.ceil(perSecond)), 2 ** 31 - 1);
+    addRate(draft, { most, seconds: Math.min(Math.max(Math.round(most / perSecond), 1), 86_400) });
     return undefined;
   },
   inFlightReq: ({ amount }, { backendOptions }) => {

@@ -31,6 +31,7 @@ import { numberIn } from '../values.ts';
 import { errorPageProblems } from './error-pages.ts';
 import { ignoredTraefikFields } from './ignored.ts';
 import { type Alternative, alternativesOfAll } from './rules.ts';
+import { affinityCookieOf } from './sticky.ts';
 import type { IngressRoute, Reference, RoutedService, RouteRule } from './types.ts';
 import { applyMiddlewares, applyOptions, type TraefikView } from './view.ts';
 
@@ -83,7 +84,7 @@ function ruleReader({ metadata, spec }: IngressRoute, view: TraefikView, budget:
     applyMiddlewares(ownOnly(wanted, 'Middleware', draft), view, draft);
     for (const one of ownOnly(options?.name ? [options] : [], 'TLSOption', draft)) applyOptions(one, view, draft);
     for (const { metadata: of } of defaults) applyOptions({ name: of.name, namespace: of.namespace ?? '' }, view, draft);
-    return finishDraft(draft);
+    return finishDraft(draft, ['IngressRoute', metadata.name, rule.match ?? '']);
   };
 }
 
@@ -265,7 +266,7 @@ class Table implements TraefikRouting {
     const spoken = scheme ?? (routed.port === 443 || routed.name?.startsWith('https') ? 'https' : 'http');
     const protocol = protocolOf(spoken);
     if (!protocol) return { why: `Scheme ${spoken} of Service ${name} is not supported` };
-    const cookie = sticky?.cookie && asName(/^[\w-]{1,253}$/.exec(sticky.cookie.name ?? '')?.[0] ?? 'INGRESSCOOKIE');
+    const cookie = sticky?.cookie && affinityCookieOf(sticky.cookie);
     return { port: routed.port, backendOptions: { ...(protocol === 'http' ? {} : { protocol }), ...(cookie ? { cookie } : {}) } };
   }
 

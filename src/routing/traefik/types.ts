@@ -22,8 +22,14 @@ export interface RoutedService extends Reference {
   /** Default 1. Null counts as 0. */
   weight?: unknown;
   scheme?: string;
-  sticky?: { cookie?: { name?: string } };
+  sticky?: { cookie?: StickyCookie };
   middlewares?: Reference[];
+}
+
+export interface StickyCookie {
+  name?: string;
+  secure?: unknown;
+  httpOnly?: unknown;
 }
 
 export interface RouteRule {

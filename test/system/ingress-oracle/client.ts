@@ -55,7 +55,7 @@ function connect(proxy: ProxyName, { protocol, host, source }: Probe, secureCont
   const to = { host: proxyIp, localAddress: source, noDelay: true };
   if (protocol === 'http') return net.connect({ ...to, port: ports[proxy].http });
 
-  const servername = host.replace(/:\d+$/, '').toLowerCase();
+  const servername = host.replace(/\.?(:\d+)?$/, '').toLowerCase();
   const ALPNProtocols = [protocol === 'h2' ? 'h2' : 'http/1.1'];
   return tls.connect({ ...to, port: ports[proxy].https, servername, ALPNProtocols, secureContext, rejectUnauthorized: false });
 }

@@ -49,10 +49,9 @@ function differencesIn(site: Site, trial: Trial): Difference[] {
   // Traefik loses its cookie after a 100 Continue, and may choose another of several Ingresses than ingress-nginx does.
   const knowsAffinity = !asksBeforeBody(trial.probe) && (!nginx || site.ingresses.length === 1);
   const isOfAffinity = (aspect: string) => affinityAspects.includes(aspect);
-  return [
-    ...between(nginx ?? traefik, (aspect) => !isOfAffinity(aspect)),
-    ...(knowsAffinity ? between(traefik, isOfAffinity) : []),
-  ];
+  // ingress-nginx has a cookie for each path, and so keeps every session.
+  const oracle = nginx ? { ...nginx, session: nginx.session && 'kept' } : traefik;
+  return [...between(oracle, (aspect) => !isOfAffinity(aspect)), ...(knowsAffinity ? between(traefik, isOfAffinity) : [])];
 }
 
 export function differencesOf(results: readonly SiteResult[]): Difference[] {

@@ -7,7 +7,7 @@ export const outcomes = ({ aspect, ours, theirs }: Difference, ourPattern: strin
   aspect === 'outcome' && new RegExp(`^(${ourPattern})$`).test(ours!) && new RegExp(`^(${theirPattern})$`).test(theirs!);
 
 export const requestPath = ({ probe }: Difference) => probe.target.split('?')[0]!;
-export const requestHost = ({ probe }: Difference) => probe.host.toLowerCase().replace(/:\d+$/, '');
+export const requestHost = ({ probe }: Difference) => probe.host.toLowerCase().replace(/\.?(:\d+)?$/, '');
 
 /** The rule that nginx has chosen. Without a path, it is the one for unmatched requests. */
 export function ruleOf({ site, nginx }: Difference): { ingress?: SiteIngress | undefined; path?: IngressPath | undefined } {

@@ -1,5 +1,6 @@
 /** Sites that every round needs: for timeouts, streams and dying pods, and for what the generators produce too seldom. Pure. */
-import { basicAuthorization, office, password, podPorts, visitorIp } from './layout.ts';
+import { authUrl, basicAuthorization, office, password, podPorts, visitorIp } from './layout.ts';
+import { forged, origins } from './probes.ts';
 import { type Act, backendOf, type IngressPath, ingressOf, type Probe, type Site, type SiteIngress, withPrefix } from './site.ts';
 import { traefikObject } from './traefik-sites.ts';
 
@@ -37,7 +38,12 @@ function probesOf(site: string, requests: readonly Request[]): Probe[] {
   );
 }
 
-function ingressSite(name: string, service: string, annotations: Record<string, string>, requests: readonly Request[]): Site {
+export function ingressSite(
+  name: string,
+  service: string,
+  annotations: Record<string, string>,
+  requests: readonly Request[],
+): Site {
   const paths = [{ path: '/', pathType: 'Prefix' as const, backend: backendOf(service) }];
   const ingress = ingressOf(
     { name: 'web', namespace: name, annotations: withPrefix(annotations) },
@@ -46,7 +52,7 @@ function ingressSite(name: string, service: string, annotations: Record<string, 
   return { name, controller: 'ingress-nginx', ingresses: [ingress], others: [], probes: probesOf(name, requests) };
 }
 
-function routeSite(name: string, service: string, middleware: object | undefined, requests: readonly Request[]): Site {
+export function routeSite(name: string, service: string, middleware: object | undefined, requests: readonly Request[]): Site {
   const route = {
     kind: 'Rule',
     match: `Host(\`www.${name}.test\`)`,
@@ -77,6 +83,24 @@ function guardedSite(name: string): Site {
   const rules: SiteIngress['spec']['rules'] = [{ host: `www.${name}.test`, http: { paths } }];
   site.ingresses.push(ingressOf({ name: 'office', namespace: name, annotations }, { ingressClassName: 'nginx', rules }));
   return site;
+}
+
+/** Only the first Ingress of the host has `tls`, and these annotations. */
+function splitSite(name: string, annotations: Record<string, string>): Site {
+  const headers = { 'ssl-client-subject-dn': 'CN=forged' };
+  const requests = ['/', '/login'].map((target) => ({ method: 'GET', target, headers, showsCertificate: true }));
+  const site = ingressSite(name, 'a', annotations, requests);
+
+  const { metadata, spec } = site.ingresses[0]!;
+  const paths: IngressPath[] = [{ path: '/login', pathType: 'Prefix', backend: backendOf('b') }];
+  const ingresses = [
+    ingressOf(metadata, { ...spec, tls: [{ secretName: 'first' }] }),
+    ingressOf(
+      { name: 'with-login', namespace: name, annotations: {} },
+      { ...spec, rules: [{ ...spec.rules[0], http: { paths } }] },
+    ),
+  ];
+  return { ...site, ingresses };
 }
 
 /** Three namespaces have a host each, and their own certificate for the same wildcard. */
@@ -111,6 +135,38 @@ function passthroughSite(name: string): Site {
   return { ...site, controller: 'traefik', probes };
 }
 
+/** The auth server must see what earlier middlewares have changed. */
+function chainSite(name: string): Site {
+  const links = {
+    tenant: { headers: { customRequestHeaders: { 'X-Tenant': 'blue' } } },
+    inner: { addPrefix: { prefix: '/inner' } },
+    login: { forwardAuth: { address: authUrl } },
+  };
+  const headers = { cookie: 'user=ada', 'x-tenant': 'forged', 'accept-encoding': 'gzip', 'user-agent': 'oracle' };
+  const chain = { middlewares: Object.keys(links).map((link) => ({ name: link })) };
+  const site = routeSite(name, 'a', { chain }, [{ method: 'GET', headers }]);
+  const objects = Object.entries(links).map(([link, spec]) => traefikObject('Middleware', name, link, spec));
+  return { ...site, others: [...objects, ...site.others] };
+}
+
+/** Traefik's `Prefix` compares characters, so `/admin` guards `/admin.php`. */
+function guardedPrefixSite(name: string): Site {
+  const site = traefikIngressSite(name);
+  const { metadata, spec } = site.ingresses[0]!;
+  const annotations = {
+    ...metadata.annotations,
+    'traefik.ingress.kubernetes.io/router.middlewares': `${name}-office@kubernetescrd`,
+  };
+  const paths: IngressPath[] = [{ path: '/admin', pathType: 'Prefix', backend: backendOf('b') }];
+  const guard = ingressOf({ ...metadata, name: 'admin', annotations }, { rules: [{ ...spec.rules[0], http: { paths } }] });
+  return {
+    ...site,
+    ingresses: [...site.ingresses, guard],
+    others: [traefikObject('Middleware', name, 'office', { ipAllowList: { sourceRange: [office.cidr] } })],
+    probes: probesOf(name, [{ method: 'GET', target: '/admin.php' }]),
+  };
+}
+
 /** Each has shown a fault that the generators find only in some rounds. */
 function rareSites(): Site[] {
   const login = { 'auth-type': 'basic', 'auth-secret': 'users' };
@@ -118,13 +174,25 @@ function rareSites(): Site[] {
   const authorized = { method: 'GET', headers: { authorization: basicAuthorization(password) } };
   const chunked = [1024, 1025].map((bytes) => ({ method: 'POST', body: { bytes, isChunked: true } }));
   const moved = { 'rewrite-target': '/inner', 'temporal-redirect': 'https://new.example.test$request_uri' };
+  const wildcard = { 'enable-cors': 'true', 'cors-allow-origin': 'https://*.example.test' };
   const cors = { accessControlAllowOriginList: ['*'], addVaryHeader: true };
 
   return [
     ingressSite('login', 'a', { ...login, ...withHeaders }, [{ method: 'GET' }, authorized]),
     ingressSite('sized', 'a', { 'proxy-body-size': '1k' }, chunked),
     ingressSite('secure', 'a', { 'force-ssl-redirect': 'true' }, [{ method: 'GET', host: 'www.secure.test:8080', target: '/a' }]),
+    ingressSite('dotted', 'a', {}, [{ method: 'GET', host: 'www.dotted.test.' }]),
+    ingressSite('forged', 'a', {}, [{ method: 'GET', headers: forged }]),
+    routeSite('forged-route', 'a', undefined, [{ method: 'GET', headers: { ...forged, 'accept-encoding': 'gzip' } }]),
     ingressSite('moved', 'a', moved, [{ method: 'GET', target: '/a?b' }]),
+    ingressSite(
+      'origins',
+      'a',
+      wildcard,
+      origins.map((origin) => ({ method: 'GET', headers: { origin } })),
+    ),
+    chainSite('chained-route'),
+    guardedPrefixSite('guarded-prefix'),
     routeSite('moved-route', 'a', { redirectRegex: { regex: '//www', replacement: '//new' } }, withBothMethods()),
     routeSite('secure-route', 'a', { redirectScheme: { scheme: 'https' } }, withBothMethods()),
     routeSite('varying-route', 'a', { headers: cors }, [{ method: 'GET' }]),
@@ -155,7 +223,8 @@ export function fixedSites(waitsLong: boolean): Site[] {
     guardedSite('guarded'),
     teamsSite('teams'),
     passthroughSite('passthrough'),
-    ingressSite('rate-limited', 'a', { 'limit-rpm': '1' }, plain),
+    splitSite('split', {}),
+    splitSite('split-mutual', { 'auth-tls-secret': 'split-mutual/clients' }),
     ...rareSites(),
     ...waiting.map((site): Site => ({ ...site, waits: true })),
   ];

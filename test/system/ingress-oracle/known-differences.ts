@@ -16,22 +16,27 @@ export interface KnownDifference {
 
 const ownStatus = '204|30[1278]|40[13]|413|503';
 const addedHeaders = /^(pod|auth)\.x-(request-id|scheme|forwarded-(scheme|server)|original-(forwarded-.*|uri)|replaced-path)$/;
-const droppedHeaders = /^(pod|auth)\.(proxy|x_token|x-forwarded-prefix)$/;
+const droppedHeaders = /^(pod|auth)\.(proxy|.*[_.].*|x-scheme|x-forwarded-(prefix|server|uri|tls-client-cert))$/;
 const authHeaders = /^auth\.(x-(forwarded-.*|original-(url|method)|ssl-client-.*)|ssl-client-.*|accept)$/;
 const configuredHeaders =
   /^response\.(access-control-.*|vary|x-(frame-options|robots-tag|tier|xss-.*)|referrer-policy|strict-.*)$/;
 
 const sentValue = ({ aspect, probe }: Difference) => probe.headers[aspect.replace(/^\w+\./, '')];
 
+/** As `/application` and `/app.php` do with `/app`. */
+const continuesName = (path: string, rule: IngressPath) =>
+  path.startsWith(rule.path) && /^\w[\w.]/.test(path.slice(rule.path.length - 1));
+
 const fromBoth: KnownDifference[] = [
   {
-    kontiki: 'adds only `X-Real-IP` and `X-Forwarded-For`, `-Host`, `-Port` and `-Proto`, and drops no header',
-    they: 'add more, such as `X-Request-ID`; drop `Proxy`, `X-Forwarded-Prefix` or names with `_`',
+    kontiki:
+      'adds only `X-Real-IP` and `X-Forwarded-For`, `-Host`, `-Port` and `-Proto`; [drops](behavior/ingress.md#request-headers) what either drops',
+    they: 'add more, such as `X-Request-ID`',
     reason: 'all kinds of routes are alike',
     matches: (one) => {
       const { aspect, ours, theirs, probe } = one;
       if (addedHeaders.test(aspect)) return ours === undefined;
-      if (droppedHeaders.test(aspect)) return theirs === undefined && ours === sentValue(one);
+      if (droppedHeaders.test(aspect)) return ours === undefined && theirs === sentValue(one);
       // Traefik takes the port from the Host header, and has schemes of its own for WebSockets.
       if (aspect.endsWith('.x-forwarded-port')) return probe.host.endsWith(`:${theirs}`);
       return aspect === 'pod.x-forwarded-proto' && theirs === ours?.replace('http', 'ws');
@@ -62,7 +67,7 @@ const fromBoth: KnownDifference[] = [
 
       const hasChain = site.others.filter(({ kind }) => kind === 'Middleware').length > 1;
       const changesPath = /Prefix(Regex)?":|"replacePath/.test(JSON.stringify(site.others));
-      if (hasChain && /^(auth\.(x-|authorization)|response\.www-authenticate)/.test(aspect)) return true;
+      if (hasChain && /^(auth\.x-(user|forwarded-prefix)|response\.www-authenticate)/.test(aspect)) return true;
       if (changesPath && mentions(one, '"redirect') && aspect === 'response.location') return true;
       if (changesPath && mentions(one, 'redirectRegex') && outcomes(one, '30[1278]', '.*')) return true;
 
@@ -80,7 +85,7 @@ const fromBoth: KnownDifference[] = [
       /\.(target|location|x-(original-url|auth-request-redirect|forwarded-(uri|prefix)))$/.test(one.aspect),
   },
   {
-    kontiki: 'matches whole segments, also for `/app/` and an unguarded `ImplementationSpecific`; `Exact` wins',
+    kontiki: 'matches unguarded paths by whole segments, also `/app/`; `Exact` wins',
     they: 'compare characters',
     reason: 'as Kubernetes defines `Prefix`',
     matches: (one) => {
@@ -88,10 +93,13 @@ const fromBoth: KnownDifference[] = [
       const isReadOtherwise = one.site.ingresses.flatMap(pathsOf).some((rule) => {
         if (rule.pathType === 'Exact') return rule.path === (one.nginx ? `${path}/` : path);
         const isByCharacters = !one.nginx || rule.pathType === 'ImplementationSpecific';
-        const continuesName = path.startsWith(rule.path) && /^\w\w/.test(path.slice(rule.path.length - 1));
-        return rule.path === `${path}/` || (isByCharacters && continuesName);
+        return rule.path === `${path}/` || (isByCharacters && continuesName(path, rule));
       });
-      return isReadOtherwise && one.aspect !== 'certificate';
+      const skipsGuard =
+        !one.nginx &&
+        outcomes(one, '\\d+ .+', '40[13]') &&
+        one.site.ingresses.flatMap(pathsOf).some((rule) => continuesName(path, rule));
+      return isReadOtherwise && !skipsGuard && one.aspect !== 'certificate';
     },
   },
   {
@@ -107,6 +115,12 @@ const fromBoth: KnownDifference[] = [
       const isOfSameNamespace = one.ours?.split('/')[0] === one.theirs?.split('/')[0];
       return isOfSameNamespace || !one.site.ingresses.some((ingress) => hostOf(ingress) === host && ingress.spec.tls);
     },
+  },
+  {
+    kontiki: "suffixes the cookie of a host's further sticky Services",
+    they: 'use paths, or overwrite it',
+    reason: 'canaries share a path',
+    matches: ({ aspect, ours, theirs }) => aspect === 'cookie.affinity' && ours?.replace(/_\w+/, '') === theirs,
   },
   {
     kontiki: 'tries a GET four times if its pod closes, once if it times out; answers 503 if no pod connects',
@@ -130,7 +144,7 @@ const fromBoth: KnownDifference[] = [
   },
   {
     kontiki: 'can pass bytes that a pod sends after its response to another client, except after HEAD',
-    they: 'nginx too',
+    they: 'so do they',
     reason: 'sharing connections halves the CPU time',
   },
   {
@@ -147,13 +161,11 @@ const fromBoth: KnownDifference[] = [
 
 const fromNginx: KnownDifference[] = [
   {
-    kontiki: 'has no default body limit or HSTS; quiet WebSockets live an hour',
-    they: '1 MiB, one year, 60 s',
-    reason: 'they would restrict all sites',
+    kontiki: 'lets quiet WebSockets live an hour',
+    they: '60 s',
+    reason: 'harmless',
     matches: (one) =>
-      (one.aspect === 'response.strict-transport-security' && one.ours === undefined) ||
-      (outcomes(one, '.*', '413') && !ruleHas(one, /proxy-body-size/) && one.probe.body!.bytes > 2 ** 20) ||
-      (one.site.name === 'quiet-default' && one.probe.act === 'upgrades' && one.aspect === 'body' && one.theirs === 'cut'),
+      one.site.name === 'quiet-default' && one.probe.act === 'upgrades' && one.aspect === 'body' && one.theirs === 'cut',
   },
   {
     kontiki: 'passes unmatched paths unchanged to any `defaultBackend` of the host, then to wildcard hosts',
@@ -213,35 +225,22 @@ const fromNginx: KnownDifference[] = [
       requestHost(one).startsWith('old-api.') && one.site.ingresses.some((ingress) => hostOf(ingress).startsWith('*')),
   },
   {
-    kontiki: 'redirects to HTTPS only for an Ingress with `tls`, and keeps a final slash',
-    they: 'for its whole host',
-    reason: 'HTTP paths keep working',
-    matches: (one) =>
-      (outcomes(one, '.*', '308') && !ruleOf(one).ingress?.spec.tls && !ruleHas(one, /force-ssl-redirect/)) ||
-      (one.aspect === 'response.location' && one.ours === `${one.theirs}/`),
+    kontiki: 'keeps a final slash in a redirect to HTTPS',
+    they: 'drops it',
+    reason: 'harmless',
+    matches: (one) => one.aspect === 'response.location' && one.ours === `${one.theirs}/`,
   },
   {
-    kontiki: 'demands client certificates in the handshake, for `tls.hosts`; only their Ingress gets `ssl-client-*`',
-    they: "answers 400, for the rule's host",
+    kontiki: 'demands client certificates in the handshake, and answers 403 over HTTP or on an alias',
+    they: 'answers 400; serves HTTP',
     reason: 'as Traefik',
-    matches: (one) =>
-      siteHas(one, /auth-tls-secret/) &&
-      (outcomes(one, 'none|403', '.*') ||
-        outcomes(one, '404', '400') ||
-        (outcomes(one, '.*', '400') && (one.site.ingresses.length > 1 || requestHost(one).startsWith('old-'))) ||
-        (one.aspect.startsWith('pod.ssl-client-') && !ruleHas(one, /auth-tls-secret/))),
+    matches: (one) => siteHas(one, /auth-tls-secret/) && (outcomes(one, 'none|403', '.*') || outcomes(one, '404', '400')),
   },
   {
-    kontiki: 'answers only real CORS preflights; `*` in an origin matches several labels',
-    they: 'every OPTIONS; one label',
+    kontiki: 'answers only real CORS preflights',
+    they: 'every OPTIONS',
     reason: 'as the Gateway API',
-    matches: (one) => {
-      const { origin, 'access-control-request-method': asked } = one.probe.headers;
-      if (outcomes(one, '.*', '204')) return !asked;
-
-      const isAllowedOnlyHere = outcomes(one, '204', '.*') || (one.aspect.startsWith('response.access-control-') && !one.theirs);
-      return origin === 'https://a.b.example.test' && ruleHas(one, /cors-allow-origin/) && isAllowedOnlyHere;
-    },
+    matches: (one) => outcomes(one, '.*', '204') && !one.probe.headers['access-control-request-method'],
   },
   {
     kontiki: "serves a canary whose primary has no pods; has a default realm; sets a snippet's request headers for gRPC too",
@@ -286,16 +285,26 @@ const fromTraefik: KnownDifference[] = [
     matches: (one) => mentions(one, '"missing"') && outcomes(one, ownStatus, '.*'),
   },
   {
-    kontiki:
-      'answers CORS preflights of allowed origins with 204; sends HSTS over HTTP too; sticky cookies are `HttpOnly`, never `Secure`',
-    they: 'all with 200; as configured',
+    kontiki: 'answers CORS preflights of allowed origins with 204; sends HSTS over HTTP too',
+    they: 'all with 200; only HTTPS',
     reason: 'shared with other routes',
     matches: (one) =>
       (one.probe.headers['access-control-request-method'] !== undefined &&
         mentions(one, 'accessControl') &&
         outcomes(one, '.*', '200')) ||
-      (one.aspect === 'response.strict-transport-security' && one.probe.protocol === 'http' && !one.theirs) ||
-      (one.aspect === 'cookie.affinity' && one.ours === 'route; httponly; path=/' && one.theirs !== undefined),
+      (one.aspect === 'response.strict-transport-security' && one.probe.protocol === 'http' && !one.theirs),
+  },
+  {
+    kontiki: "admits a whole period's `average` at once; counts per Ingress",
+    they: 'only `burst`; per path; sends `Retry-After`',
+    reason: 'HAProxy counts in windows',
+    matches: ({ aspect, kontiki }) => kontiki.outcome === '429' && /^response\.(retry-after|x-retry-in)$/.test(aspect),
+  },
+  {
+    kontiki: "ignores a host's final dot for `HostRegexp` too",
+    they: 'only for `Host`',
+    reason: 'it would bypass rules',
+    matches: (one) => one.probe.host.endsWith('.') && mentions(one, 'HostRegexp'),
   },
   {
     kontiki: 'compresses only successful responses of common text types',

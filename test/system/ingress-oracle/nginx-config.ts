@@ -38,7 +38,7 @@ export function nginxConfig(sites: readonly Site[], dir: string): string {
     [...pathsOf(one).map(({ backend }) => backend), one.spec.defaultBackend ?? []].flat(),
   );
 
-  return `daemon off; master_process off; pid ${dir}/nginx.pid; error_log ${dir}/nginx.log;
+  return `daemon off; user root; pid ${dir}/nginx.pid; error_log ${dir}/nginx.log;
 events { worker_connections 4096; }
 http {
   access_log off;
@@ -50,13 +50,20 @@ http {
   map $scheme $public_port { http 80; https 443; }
   ${[404, 503].map((status) => `server { listen unix:${dir}/${status}; client_max_body_size 0; return ${status}; }`).join('\n  ')}
   ${[404, 503].map((status) => `upstream status-${status} { server unix:${dir}/${status}; }`).join('\n  ')}
-  limit_req_zone $binary_remote_addr$host zone=slow:1m rate=1r/m; limit_req_log_level info;
+  ${others.flatMap(zoneLine).join('\n  ')} limit_req_log_level info;
   map $request_uri $trimmed_uri { ~^(?<trimmed>.*)/$ $trimmed; default $request_uri; }
   ${[...new Set(backends.flatMap(upstreamOf))].join('\n  ')}
   server { ${listenLines(' default_server')} ${certificateLines(nginxFiles.defaultCertificate)} return 404; }
   ${[...byHost.keys()].map((host) => serverOf(host, byHost, canaries)).join('\n  ')}
 }
 `;
+}
+
+const zoneOf = ({ metadata }: SiteIngress) => `${metadata.namespace}_${metadata.name}`;
+
+function zoneLine(ingress: SiteIngress): string[] {
+  const rate = annotationOf(ingress, 'limit-rpm');
+  return rate ? [`limit_req_zone $binary_remote_addr zone=${zoneOf(ingress)}:1m rate=${rate}r/m;`] : [];
 }
 
 const listenLines = (options = '') =>
@@ -174,8 +181,7 @@ function locationText(location: Location, server: Server): string {
     ...(value('enable-cors') ? corsLines(ingress) : []),
     ...line('auth-type', () => `auth_basic "${value('auth-realm') ?? ''}"; auth_basic_user_file ${nginxFiles.passwords};`),
     ...(value('auth-url') ? externalAuthLines(ingress) : []),
-    // The fixed sites have only one rate.
-    ...line('limit-rpm', () => 'limit_req zone=slow burst=5 nodelay;'),
+    ...line('limit-rpm', (rate) => `limit_req zone=${zoneOf(ingress)} burst=${5 * Number(rate)} nodelay;`),
     `client_max_body_size ${value('proxy-body-size') ?? '1m'};`,
     `proxy_connect_timeout ${value('proxy-connect-timeout') ?? 5}s; proxy_read_timeout ${value('proxy-read-timeout') ?? 60}s;`,
     ...requestHeaderLines(ingress, server),

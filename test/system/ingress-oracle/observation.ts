@@ -2,6 +2,7 @@
 import { createSecureContext } from 'node:tls';
 import { gunzipSync } from 'node:zlib';
 import type { Identity } from '../../unit/api/certificates.ts';
+import { Browser } from './browser.ts';
 import { type Reply, send } from './client.ts';
 import type { ProxyName } from './layout.ts';
 import { ruleHeader } from './nginx-config.ts';
@@ -15,6 +16,7 @@ import type { Probe } from './site.ts';
  * - `certificate`, `body`, `affinity`
  * - `pod.target`, `pod.method`, `pod.body`, `pod.HEADER`, and the same for `auth.`
  * - `response.HEADER`, `cookie.NAME`
+ * - `session`: for a request that keeps cookies, and then only with `outcome`
  */
 export type Observation = Record<string, string | undefined>;
 
@@ -29,11 +31,13 @@ const preflightHeaders = /^access-control-(allow-methods|allow-headers|max-age)$
 /** As many as curl. */
 const resendsMax = 5;
 const affinityChecks = 3;
-const affinityCookie = /^(route|INGRESSCOOKIE)=/;
+const affinityCookie = /^(route|INGRESSCOOKIE)(_\w+)?=/;
 
 export class Observer {
   readonly #pods: Pods;
   readonly #contexts;
+  /** By proxy and host. */
+  readonly #browsers = new Map<string, Browser>();
 
   constructor(pods: Pods, client: Identity) {
     this.#pods = pods;
@@ -41,13 +45,15 @@ export class Observer {
   }
 
   async observe(proxy: ProxyName, probe: Probe): Promise<Observation> {
+    if (probe.keepsCookies) return this.#browse(proxy, probe);
+
     const { reply, deliveries } = await this.#exchange(proxy, probe);
     // A proxy may pass on the start of a request whose body it then refuses.
     const complete = deliveries.filter(({ bodyBytes }) => bodyBytes !== undefined);
     const { auth = [], pod = [] } = Object.groupBy(complete, ({ service }) => (service === 'auth' ? 'auth' : 'pod'));
 
     return {
-      outcome: [reply.status ?? 'none', ...new Set(pod.map(({ service }) => service))].join(' '),
+      outcome: outcomeOf(reply, pod),
       certificate: reply.certificate && (reply.certificate.includes('/') ? reply.certificate : 'default'),
       deliveries: `${pod.length}`,
       questions: `${auth.length}`,
@@ -56,6 +62,17 @@ export class Observer {
       ...aspectsOfHeaders(probe, reply, pod.length > 0 && !isGatewayError(reply)),
       ...(pod[0] && { affinity: await this.#affinity(proxy, probe, reply, pod[0]) }),
     };
+  }
+
+  async #browse(proxy: ProxyName, probe: Probe): Promise<Observation> {
+    const key = `${proxy} ${probe.host}`;
+    const browser = this.#browsers.get(key) ?? new Browser();
+    this.#browsers.set(key, browser);
+
+    const cookie = browser.cookiesFor(probe.target);
+    const { reply, deliveries } = await this.#exchange(proxy, { ...probe, headers: { ...probe.headers, cookie } });
+    browser.store(reply.headers['set-cookie']);
+    return { outcome: outcomeOf(reply, deliveries), session: deliveries[0] && browser.sessionAt(deliveries[0]) };
   }
 
   async #exchange(proxy: ProxyName, probe: Probe): Promise<{ reply: Reply; deliveries: Delivery[] }> {
@@ -84,6 +101,9 @@ export class Observer {
     return 'kept';
   }
 }
+
+const outcomeOf = ({ status }: Reply, deliveries: readonly Delivery[]) =>
+  [status ?? 'none', ...new Set(deliveries.map(({ service }) => service))].join(' ');
 
 function aspectsOfDelivery(to: 'pod' | 'auth', { method, target, headers, bodyBytes }: Delivery): Observation {
   const compared = Object.entries(headers).filter(([name]) => !hopHeaders.test(name) && name !== idHeader);

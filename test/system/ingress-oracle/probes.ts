@@ -13,11 +13,17 @@ const oddPaths = ['//app/x', '/app//x', '/x/../app/x', '/app/./x', '/%61pp/x', '
 const queries = ['', '', '', '?q=1', '?debug=1&next=%2Fa%20b'];
 
 /** Headers that only a proxy should set. */
-const forged = {
+export const forged = {
   'x-forwarded-for': office.ip,
   'x-forwarded-proto': 'https',
   'x-forwarded-host': 'forged.test',
   'x-forwarded-prefix': '/forged',
+  'x-forwarded-server': 'forged',
+  'x-forwarded-tls-client-cert': 'forged',
+  'x-forwarded-uri': '/forged',
+  'x-scheme': 'forged',
+  x_forwarded_for: office.ip,
+  'x.real.ip': office.ip,
   'x-real-ip': office.ip,
   'x-user': 'forged',
   proxy: 'http://forged.test',
@@ -52,7 +58,7 @@ export function probeOf(dice: Dice, site: string, hosts: readonly string[], aims
 
   return {
     protocol: dice.pick(['http', 'https', 'h2']),
-    host: dice.chance(0.9) ? host : dice.pick([host.toUpperCase(), `${host}:8443`]),
+    host: dice.chance(0.9) ? host : dice.pick([host.toUpperCase(), `${host}:8443`, `${host}.`]),
     method,
     target: path + dice.pick(queries),
     headers: headersOf(dice, method),

@@ -1,5 +1,5 @@
 /** Starts the three proxies. They end with the process, which is the first of its PID namespace. */
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Objects } from '../../../src/agent/pod-facts/objects.ts';
@@ -17,17 +17,18 @@ import { ports, proxyIp } from './layout.ts';
 import { nginxConfig } from './nginx-config.ts';
 import type { Site } from './site.ts';
 
-/** The part of the agent that serves Ingresses, with its haproxy. */
-export async function startKontiki(client: Client, dir: string): Promise<void> {
+/** The part of the agent that serves Ingresses, with its haproxy. Resolves with the path of haproxy's socket. */
+export async function startKontiki(client: Client, dir: string): Promise<string> {
   const common = { client, clock: systemClock, random: systemRandom, logger: silentLogger };
   const services = new Informer({ ...common, resource: r.services });
   const slices = new Informer({ ...common, resource: r.endpointSlices });
   slices.addIndex(sliceIndex, (slice) => [serviceKeyOf(slice)]);
 
   const dataDir = join(dir, 'kontiki');
+  const socket = join(dataDir, 'ingress.sock');
   mkdirSync(dataDir);
   const server = new IngressServer({
-    ...{ ...common, services, slices, objects: new Objects(common), dataDir, socket: join(dataDir, 'ingress.sock') },
+    ...{ ...common, services, slices, objects: new Objects(common), dataDir, socket },
     clusterRanges: () => [],
     executor: await createExecutor({ logger: silentLogger }),
     topology: () => ({ nodeName: 'node', zone: undefined }),
@@ -39,6 +40,7 @@ export async function startKontiki(client: Client, dir: string): Promise<void> {
 
   const { signal } = new AbortController();
   for (const part of [services, slices, server]) void part.start(signal);
+  return socket;
 }
 
 /** Traefik with the settings of its Helm chart, and a provider for each kind of site. */
@@ -63,14 +65,20 @@ export function startTraefik(program: string, kubeconfig: string): void {
   startProgram(program, args, { KUBECONFIG: kubeconfig });
 }
 
-export function startNginx(sites: readonly Site[], dir: string): void {
+/** Returns a function that reloads it with other sites. */
+export function startNginx(sites: readonly Site[], dir: string): (sites: readonly Site[]) => void {
   const file = join(dir, 'nginx.conf');
   writeFileSync(file, nginxConfig(sites, dir));
-  startProgram('nginx', ['-c', file], { PATH: process.env.PATH });
+  const nginx = startProgram('nginx', ['-c', file], { PATH: process.env.PATH });
+
+  return (changed) => {
+    writeFileSync(file, nginxConfig(changed, dir));
+    nginx.kill('SIGHUP');
+  };
 }
 
-function startProgram(program: string, args: readonly string[], env: NodeJS.ProcessEnv): void {
-  spawn(program, args, { env, stdio: ['ignore', 2, 2] }).on('exit', (code) => {
+function startProgram(program: string, args: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
+  return spawn(program, args, { env, stdio: ['ignore', 2, 2] }).on('exit', (code) => {
     throw new Error(`${program} exited with ${code}`);
   });
 }

@@ -5,6 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { seededRandom } from '../../../src/lib/random.ts';
+import { countsPassedOn } from '../../support/rate-tables.ts';
 import { until } from '../../support/until.ts';
 import { Cluster } from './cluster.ts';
 import type { Trial } from './compare.ts';
@@ -15,6 +16,7 @@ import { Observer } from './observation.ts';
 import { Pods } from './pods.ts';
 import { startKontiki, startNginx, startTraefik } from './proxies.ts';
 import type { RoundOptions } from './run.ts';
+import { reloadingSite, sequenceSites } from './sequence-sites.ts';
 import { Dice, type Probe, type Site } from './site.ts';
 import { traefikSite } from './traefik-sites.ts';
 
@@ -41,7 +43,7 @@ function sitesOf({ seed, sites, fixed, only }: RoundOptions): Site[] {
   const generated = Array.from({ length: sites }, (_, index) =>
     (index % 5 < 3 ? nginxSite : traefikSite)(new Dice(seededRandom(seed * 10_000 + index)), `s${index}`, probesPerSite),
   );
-  const all = [...generated, ...(fixed === 'none' ? [] : fixedSites(fixed === 'long'))];
+  const all = [...generated, ...(fixed === 'none' ? [] : [...fixedSites(fixed === 'long'), ...sequenceSites])];
   return all.filter(({ name }) => only === undefined || name === only);
 }
 
@@ -51,6 +53,17 @@ const proxiesOf = ({ controller }: Site): ProxyName[] =>
 async function trialOf(observer: Observer, site: Site, probe: Probe): Promise<Trial> {
   const observed = proxiesOf(site).map(async (proxy) => [proxy, await observer.observe(proxy, probe)]);
   return { probe, ...Object.fromEntries(await Promise.all(observed)) };
+}
+
+async function trialsOf(observer: Observer, site: Site, probes: readonly Probe[]): Promise<Trial[]> {
+  const trials: Trial[] = [];
+  for (const probe of probes) trials.push(await trialOf(observer, site, probe));
+  return trials;
+}
+
+async function served(observer: Observer, site: Site, outcome: string): Promise<void> {
+  for (const proxy of proxiesOf(site))
+    await until(`${proxy} serves ${site.name}`, async () => (await observer.observe(proxy, site.probes[0]!)).outcome === outcome);
 }
 
 const [traefik = '', optionsText = '', resultFile = ''] = process.argv.slice(2);
@@ -66,21 +79,20 @@ const observer = new Observer(pods, await cluster.api.issuer.issue('CN=client'))
 
 // All objects exist before the proxies start, so each provider's first configuration is complete.
 startTraefik(traefik, cluster.kubeconfig());
-startNginx([...sites, ...readySites], dir);
-await startKontiki(cluster.api.api.client(), dir);
-for (const site of readySites)
-  for (const proxy of proxiesOf(site))
-    await until(`${proxy} serves ${site.name}`, async () => (await observer.observe(proxy, site.probes[0]!)).outcome === '200 a');
+const reloadNginx = startNginx([...sites, ...readySites], dir);
+const socket = await startKontiki(cluster.api.api.client(), dir);
+for (const site of readySites) await served(observer, site, '200 a');
 
 const results: { site: Site; trials: Trial[] }[] = [];
-const { quick = [], waiting = [] } = Object.groupBy(sites, ({ waits }) => (waits ? 'waiting' : 'quick'));
+const {
+  quick = [],
+  waiting = [],
+  sequences = [],
+} = Object.groupBy(sites, ({ waits, afterReload }) => (afterReload ? 'sequences' : waits ? 'waiting' : 'quick'));
 
 const workers = Array.from({ length: parallelSites }, async () => {
-  for (let site = quick.shift(); site; site = quick.shift()) {
-    const trials: Trial[] = [];
-    for (const probe of site.probes) trials.push(await trialOf(observer, site, probe));
-    results.push({ site, trials });
-  }
+  for (let site = quick.shift(); site; site = quick.shift())
+    results.push({ site, trials: await trialsOf(observer, site, site.probes) });
 });
 await Promise.all(workers);
 
@@ -88,6 +100,13 @@ const waiters = waiting.map(async (site) => {
   results.push({ site, trials: await Promise.all(site.probes.map((probe) => trialOf(observer, site, probe))) });
 });
 await Promise.all(waiters);
+
+for (const site of sequences) results.push({ site, trials: await trialsOf(observer, site, site.probes) });
+await cluster.add(reloadingSite);
+reloadNginx([...sites, ...readySites, reloadingSite]);
+await served(observer, reloadingSite, '403');
+if (sequences.some(({ name }) => name.startsWith('rates'))) await countsPassedOn(socket, reloadingSite.name);
+for (const site of sequences) results.push({ site, trials: await trialsOf(observer, site, site.afterReload!) });
 
 writeFileSync(resultFile, JSON.stringify(results));
 process.exit();

@@ -54,6 +54,8 @@ export interface Probe {
   act?: Act;
   /** How long a stream or a WebSocket is quiet. */
   quietSeconds?: number;
+  /** Sends the cookies that earlier such requests have got, as a browser does. */
+  keepsCookies?: true;
 }
 
 /** As curl does. A proxy that refuses a large body may reset the connection before the client has read why. */
@@ -71,6 +73,8 @@ export interface Site {
   probes: Probe[];
   /** Its requests mostly wait for timeouts, so they are sent at once. */
   waits?: true;
+  /** The second part of its sequence. All proxies reload their configuration between `probes` and these. */
+  afterReload?: Probe[];
 }
 
 const nginxPrefix = 'nginx.ingress.kubernetes.io/';

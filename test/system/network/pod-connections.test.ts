@@ -109,7 +109,7 @@ test.before(async () => {
   const trust = { host: 'pod.test', caCertificates: ca.ca } as BackendOptions['trust'];
   backends = {
     http: { port: 8080, backendOptions: {} },
-    sticky: { port: 8080, backendOptions: { cookie: 'route' } as BackendOptions },
+    sticky: { port: 8080, backendOptions: { cookie: { name: 'route' } } as BackendOptions },
     https: { port: 8081, backendOptions: { protocol: 'https' } },
     sni: { port: 8081, backendOptions: { trust } },
     h2c: { port: 8082, backendOptions: { protocol: 'h2c' } },

@@ -10,6 +10,7 @@ import { Haproxy } from '../../../src/network/ingress/haproxy.ts';
 import { type HaproxyState, haproxyState } from '../../../src/network/ingress/haproxy-config.ts';
 import { nodeRouting } from '../../../src/network/ingress/node-routing.ts';
 import { ingressController } from '../../../src/routing/ingress/classes.ts';
+import { countsPassedOn } from '../../support/rate-tables.ts';
 import { until } from '../../support/until.ts';
 import { suite } from '../../support/uvu.ts';
 import { gateway, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
@@ -317,6 +318,47 @@ test('a host gets the certificate of the namespace with its rule, if that has on
 
 const trustedProxies = ['127.0.2.0/24', '2001:db8:1::/48'];
 const proxy = '127.0.2.1';
+
+test('pods get no header that passes for one of a proxy, and a rule can still read it', async () => {
+  const match = 'Host(`route.teams.test`) && Header(`api_key`, `a`)';
+  await serve({ ingresses: [ingress('plain')], ingressRoutes: [ingressRoute('route', 'plain', { match })], trustedProxies });
+  await until(async () => (await ask('route', { headers: { api_key: 'a' } })).status === 200);
+  assert.is((await ask('route', { headers: { api_key: 'b' } })).status, 404);
+
+  const names = ['Proxy', 'X_Forwarded_For', 'X.Real.IP', 'X-Forwarded-Prefix', 'X-Proxy', 'Proxy-Id'];
+  const headers = { ...Object.fromEntries(names.map((name) => [name, 'forged'])), connection: 'X-Real-IP, forged' };
+  const passed = async (from: string) =>
+    Object.entries((await ask('plain', { headers, from })).headers!).flatMap(([name, value]) =>
+      /forged/.test(value) ? name : [],
+    );
+  assert.equal(await passed('127.0.3.1'), ['x-proxy', 'proxy-id']);
+  assert.equal(await passed(proxy), ['x-forwarded-prefix', 'x-proxy', 'proxy-id']);
+});
+
+test("a host's second Ingress needs its client certificate, also on a connection for another host", async () => {
+  const { 'tls.crt': pem } = certificate('mutual', 'mutual.teams.test');
+  const main = ingress('mutual', { 'auth-tls-secret': 'secret' }, 'mutual.teams.test');
+  const second = JSON.parse(JSON.stringify(ingress('mutual')).replace('"mutual"', '"second"').replace('"/"', '"/second"'));
+  await serve({ ingresses: [main, second], secrets: { mutual: { 'tls.crt': pem, 'tls.key': pem, 'ca.crt': pem } } });
+
+  const headers = { host: 'mutual.teams.test' };
+  assert.is((await ask('other', { tls: true, path: '/second', headers })).status, 421);
+});
+
+test('each rate limit of a rule applies, and its count outlasts a reload', async () => {
+  const middlewares = [2, 100].map((average) => ({
+    metadata: { name: `at-${average}`, namespace: 'counted' },
+    spec: { rateLimit: { average, period: '1h' } },
+  }));
+  const limited = { middlewares: middlewares.map(({ metadata }) => metadata) };
+  const world = { middlewares, ingressRoutes: ['first', 'second'].map((name) => ingressRoute(name, 'counted', limited)) };
+  await serve(world);
+  await until(async () => (await ask('first')).status === 429);
+
+  await serve({ ...world, ingresses: [ingress('office', { 'whitelist-source-range': '192.0.2.0/24' })] });
+  await countsPassedOn(haproxy.settings.socket, 'office_');
+  assert.equal([(await ask('first')).status, (await ask('second')).status], [429, 200]);
+});
 
 test("a trusted proxy's X-Forwarded-For counts for pods, allow lists, rate limits and the log", async () => {
   const middlewares = [{ metadata: { name: 'rate', namespace: 'rate' }, spec: { rateLimit: { average: 1, period: '1h' } } }];

@@ -128,7 +128,6 @@ const cases: [Request, string][] = [
   ],
   [{ host: 'slow.test' }, '200 web /'],
   [{ host: 'slow.test' }, '200 web /'],
-  [{ host: 'slow.test' }, '200 web /'],
   [{ host: 'slow.test' }, '429'],
   [{ host: 'kong.test', path: '/x/y' }, '200 web /y'],
   [{ host: 'kong.test', path: '/x', method: 'DELETE' }, '404'],

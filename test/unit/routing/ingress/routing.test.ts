@@ -115,7 +115,7 @@ test('ingress-nginx annotations are parsed carefully, and reported where they ar
     ['/', { 'rewrite-target': '/x if TRUE\n  http-request deny' }, { path: '', problem: 'AnnotationIgnored' }],
     ['/', { 'proxy-body-size': '8m', 'proxy-read-timeout': '120' }, { path: '', bodyBytesMax: 8_388_608, answerSeconds: 120 }],
     ['/', { 'proxy-read-timeout': '3600', 'proxy-send-timeout': '60' }, { path: '', answerSeconds: 3_600 }],
-    ['/', { affinity: 'cookie', 'session-cookie-name': 'route' }, { path: '', cookie: 'route' }],
+    ['/', { affinity: 'cookie', 'session-cookie-name': 'route' }, { path: '', cookie: { name: 'route', httpOnly: true } }],
     ['/', { 'session-cookie-name': 'route' }, { path: '' }],
     ['/', { 'whitelist-source-range': '10.0.0.0/8, 192.0.2.1' }, { path: '', sources: ['10.0.0.0/8', '192.0.2.1'] }],
     // An unparsable range fails closed.

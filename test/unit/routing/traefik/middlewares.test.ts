@@ -3,6 +3,7 @@
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../../src/machinery/kinds/kind-types.ts';
 import type { Secret } from '../../../../src/machinery/kinds/types.ts';
+import { backendName } from '../../../../src/routing/backend-name.ts';
 import { secretsOf } from '../../../../src/routing/ingress/classes.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
 import { middlewareProblems } from '../../../../src/routing/traefik/middlewares.ts';
@@ -176,8 +177,26 @@ test('headers are set, removed and added for safety; limits are kept', () => {
       ...{ origins: ['https://a.test'], originPatterns: ['^https://[a-z]+[.]b[.]test$'] },
       ...{ methods: 'GET, PUT', headers: '', credentials: false, maxAgeSeconds: 0 },
     },
-    ...{ rate: { most: 150, seconds: 60 }, underWayMax: 5, bodyBytesMax: 9 },
+    ...{
+      rates: [{ most: 100, seconds: 60 }],
+      limitOwner: backendName(['owner'], ['default', 'Ingress', 'a']),
+      underWayMax: 5,
+      bodyBytesMax: 9,
+    },
   });
+});
+
+test("a burst above the average lengthens a rate's window", () => {
+  const ratesOf = (rateLimit: object) =>
+    found({ middlewares: 'default-a@kubernetescrd' }, [object('a', { rateLimit })]).backendOptions.rates;
+  assert.equal(ratesOf({ average: 10, burst: 50 }), [{ most: 50, seconds: 5 }]);
+  assert.equal(ratesOf({ average: 10, period: '100ms' }), [{ most: 100, seconds: 1 }]);
+});
+
+test('an origin that contains an asterisk allows nobody', () => {
+  const headers = { accessControlAllowOriginList: ['https://*.a.test', 'https://b.test'] };
+  const { cors } = found({ middlewares: 'default-a@kubernetescrd' }, [object('a', { headers })]).backendOptions;
+  assert.equal(cors?.origins, ['https://b.test']);
 });
 
 test('an invalid period and a negative burst get a warning', () => {
