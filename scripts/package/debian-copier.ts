@@ -2,6 +2,7 @@
 import { cpSync, globSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import type { DebianFiles } from './debian-files.ts';
+import { neededLibraries } from './elf.ts';
 import { addCommonLicenses, addDebianNotices } from './notices.ts';
 
 export const loaders = { amd64: 'ld-linux-x86-64.so.2', arm64: 'ld-linux-aarch64.so.1' };
@@ -54,20 +55,4 @@ export class DebianCopier {
     addDebianNotices(join(this.#dir, to), this.#files, names);
     return names;
   }
-}
-
-/** The DT_NEEDED entries of a 64-bit ELF file. A host that installs from Git may have no tool that reads them. */
-function neededLibraries(elf: Buffer): string[] {
-  const number = (at: number) => Number(elf.readBigUInt64LE(at));
-  const sections = Array.from({ length: elf.readUInt16LE(60) }, (_, index) => {
-    const at = number(40) + 64 * index;
-    return { type: elf.readUInt32LE(at + 4), start: number(at + 24), bytes: number(at + 32), link: elf.readUInt32LE(at + 40) };
-  });
-  const [dynamicType, neededTag] = [6, 1];
-  const dynamic = sections.find(({ type }) => type === dynamicType);
-  if (!dynamic) return [];
-
-  const entries = Array.from({ length: dynamic.bytes / 16 }, (_, index) => dynamic.start + 16 * index);
-  const starts = entries.filter((at) => number(at) === neededTag).map((at) => sections[dynamic.link]!.start + number(at + 8));
-  return starts.map((start) => elf.toString('utf8', start, elf.indexOf(0, start)));
 }

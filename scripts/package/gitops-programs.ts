@@ -15,6 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { installPages } from '../../src/cluster/gitops/linux/find-program.ts';
+import { segmentHeader, segmentTypes } from './elf.ts';
 import { type GoModule, goModules } from './go-modules.ts';
 import type { CondaProgram, Lock, LockPolicy } from './lock-file.ts';
 import type { Architecture } from './tree.ts';
@@ -145,8 +146,7 @@ export function reserveLoaderPath(tree: string, placeholder: string, loader: str
   const program = 'programs/kustomize';
   if (!existsSync(join(tree, program))) return [];
   const elf = readFileSync(join(tree, program));
-  const headers = Array.from({ length: elf.readUInt16LE(56) }, (_, index) => Number(elf.readBigUInt64LE(32)) + 56 * index);
-  const interpreter = headers.find((at) => elf.readUInt32LE(at) === 3);
+  const interpreter = segmentHeader(elf, segmentTypes.interpreter);
   if (interpreter === undefined) return [];
   elf.writeBigUInt64LE(BigInt(elf.length), interpreter + 8);
   elf.writeBigUInt64LE(BigInt(placeholder.length + 1), interpreter + 32);

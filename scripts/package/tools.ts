@@ -10,6 +10,7 @@ import { copyFileSync, existsSync, globSync, readFileSync, symlinkSync, writeFil
 import { join } from 'node:path';
 import { DebianCopier, loaders } from './debian-copier.ts';
 import type { DebianFiles } from './debian-files.ts';
+import { repairProperties } from './elf.ts';
 import { reserveLoaderPath } from './gitops-programs.ts';
 import { removeHaproxy } from './haproxy.ts';
 import { nftLibrary, withNftFix } from './nft-fix.ts';
@@ -109,6 +110,8 @@ export function makeTools(tree: string, architecture: Architecture, files: Debia
     // Unlike RUNPATH, RPATH also applies to indirect dependencies, and takes precedence over LD_LIBRARY_PATH.
     patchelf('--force-rpath', '--set-rpath', librariesPlaceholder, '--set-interpreter', loaderPlaceholder, join(tree, file));
     const content = readFileSync(join(tree, file));
+    repairProperties(content);
+    writeFileSync(join(tree, file), content);
     return `${content.indexOf(loaderPlaceholder)} ${file} ${loader}\n${content.indexOf(librariesPlaceholder)} ${file} tools/lib\n`;
   });
   patchLines.push(...reserveLoaderPath(tree, loaderPlaceholder, loader));

@@ -82,6 +82,14 @@ test('the tree has the license notices of its libraries and programs', () => {
   assert.match(read('tools/licenses/SOURCES'), /^libssl3t64: openssl=3/m);
 });
 
+test('a patched program has its GNU properties where its header says, as Linux demands on arm64', () => {
+  const layout = execFileSync('readelf', ['--wide', '--segments', '--sections', join(tree, 'tools/bin/crun')], {
+    encoding: 'utf8',
+  });
+  const [, segment] = /GNU_PROPERTY +0x(\w+)/.exec(layout) ?? [];
+  assert.match(layout, new RegExp(`note.gnu.property +NOTE +\\w+ ${segment} `));
+});
+
 test('hosts that have only a shell form a cluster from the single binary', async () => {
   const file = join(dir, 'kontiki');
   makeExecutable(file, tree, 'amd64', buildVersion(), 1);
