@@ -1,8 +1,7 @@
 /** The processes that are killed or frozen together with a node's daemon. */
 
-import { readFileSync } from 'node:fs';
 import { outlivesAgent } from '../../host/linux/processes/orphans.ts';
-import { tolerating } from '../../lib/errors.ts';
+import { childrenOf } from '../../host/linux/processes/process-identity.ts';
 
 /**
  * The daemon, its agent and the agent's children. Excludes what outlives them: monitors, containers, DNS, ingress, and the guard
@@ -14,15 +13,7 @@ export async function daemonTree(daemon: number): Promise<number[]> {
   for (let pid = pending.pop(); pid !== undefined; pid = pending.pop()) {
     if (await outlivesAgent(pid)) continue;
     tree.push(pid);
-    pending.push(...childrenOf(pid));
+    pending.push(...childrenOf(pid).map((child) => child.pid));
   }
   return tree;
-}
-
-function childrenOf(pid: number): number[] {
-  return (
-    tolerating(['ENOENT', 'ESRCH'], () =>
-      readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number),
-    ) ?? []
-  );
 }

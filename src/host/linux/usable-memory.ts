@@ -1,4 +1,7 @@
+import { readFileSync } from 'node:fs';
+import { totalmem } from 'node:os';
 import { join } from 'node:path';
+import { tolerating } from '../../lib/errors.ts';
 import type { Files } from '../host.ts';
 
 /**
@@ -15,3 +18,7 @@ export function usableMemory(files: Pick<Files, 'read'>, hostBytes: number): num
   const limits = names.map((_, depth) => Number(files.read(join(root, ...names.slice(0, depth + 1), file))));
   return Math.min(hostBytes, ...limits.filter((bytes) => bytes > 0));
 }
+
+/** For code without a `Host`. */
+export const usableMemoryHere = (): number =>
+  usableMemory({ read: (file) => tolerating(['ENOENT', 'EACCES'], () => readFileSync(file, 'utf8')) }, totalmem());

@@ -4,10 +4,8 @@
  * Any layer can use the budget. Two more unpacks run beside it, for layers that have arrived: one of a small layer, and one of any.
  * So no layer waits for another's download, no small layer waits for a large one, and a window may exceed the budget.
  */
-import { readFileSync } from 'node:fs';
-import { freemem, totalmem } from 'node:os';
-import { usableMemory } from '../../host/linux/usable-memory.ts';
-import { ignoring } from '../../lib/errors.ts';
+import { freemem } from 'node:os';
+import { usableMemoryHere } from '../../host/linux/usable-memory.ts';
 
 const mib = 2 ** 20;
 /** The windows that an unpack is given in turn, as powers of two. The usual encoders need the first; zstd's decoder allows the last. */
@@ -41,15 +39,7 @@ const budgetBytesMax = 160 * 2 ** 20;
 
 /** At most a quarter of what is available now. */
 export function unpackBudgetBytes(): number {
-  return Math.min((usableMemory({ read }, totalmem()) * memoryPercent) / 100, freemem() / 4, budgetBytesMax);
-}
-
-function read(file: string): string | undefined {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch (error) {
-    return ignoring('ENOENT', 'EACCES')(error);
-  }
+  return Math.min((usableMemoryHere() * memoryPercent) / 100, freemem() / 4, budgetBytesMax);
 }
 
 const bytesOf = ({ windowLog }: Unpack): number => 2 ** windowLog + buffersBytes;

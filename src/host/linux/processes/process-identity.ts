@@ -48,6 +48,16 @@ export function linksOf(pid: number): ProcessLinks | undefined {
   return fields && { pid, start: fields[19]!, parent: Number(fields[1]), session: Number(fields[3]) };
 }
 
+/** Those that its first thread has started. */
+export const childrenOf = (pid: number): ProcessLinks[] =>
+  (processFile(pid, `task/${pid}/children`)?.match(/\d+/g) ?? []).flatMap((child) => linksOf(Number(child)) ?? []);
+
+/** The bytes of its own memory, in RAM or in swap, without mapped files. */
+export function memoryOf(pid: number): number {
+  const sizes = processFile(pid, 'status')?.matchAll(/^(?:RssAnon|VmSwap):\s+(\d+) kB/gm) ?? [];
+  return [...sizes].reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0);
+}
+
 export async function isAlive({ pid, start }: ProcessIdentity): Promise<boolean> {
   return (await processStart(pid)) === start;
 }
