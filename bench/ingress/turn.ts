@@ -34,6 +34,7 @@ interface Load {
 
 const loads: Load[] = [
   { name: 'HTTP', scheme: 'http', flags: [] },
+  { name: 'HTTP POST', scheme: 'http', flags: ['-s', 'post.lua'] },
   { name: 'HTTPS', scheme: 'https', flags: [] },
   { name: 'HTTPS without keep-alive', scheme: 'https', flags: ['-H', 'Connection: close'] },
 ];
@@ -129,6 +130,7 @@ const podIp = await rollOut(client);
 const { pid } = JSON.parse(readFileSync('data/agent/ingress.json', 'utf8')) as { pid: number };
 const pem = `${certificate.key}\n${certificate.cert}`;
 const plain = await startPlain(podIp, pem);
+writeFileSync('post.lua', "wrk.method, wrk.body = 'POST', 'amount=10'");
 const figures: Figure[] = [];
 for (const load of loads) figures.push(...(await compare({ http: 80, https: 443, pid }, plain, load, podIp, Number(rounds))));
 

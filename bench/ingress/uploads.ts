@@ -18,6 +18,8 @@ const ports = { Kontiki: 443, nginx: 9443, Traefik: 10_443 };
 const roundTripMs = 50;
 const stallMs = 3_000;
 const body = Buffer.alloc(24e6);
+/** More than the Ingress buffers. */
+const largeBody = Buffer.alloc(64e6);
 
 /** Both have their defaults, but for the size limit. So nginx stores a body on disk before it passes it on, as ingress-nginx does. */
 function startOthers(ip: string, pem: string, traefik: string): void {
@@ -76,8 +78,8 @@ async function withSession<T>(ip: string, port: number, use: (session: ClientHtt
 }
 
 /** How long a GET takes, one second after the application has stopped reading an upload of the same connection. */
-async function besideStalled(session: ClientHttp2Session): Promise<number> {
-  const [, tookMs] = await Promise.all([send(session, '/stalled', body), sleep(1_000).then(() => send(session, '/'))]);
+async function besideStalled(session: ClientHttp2Session, content: Buffer): Promise<number> {
+  const [, tookMs] = await Promise.all([send(session, '/stalled', content), sleep(1_000).then(() => send(session, '/'))]);
   return tookMs;
 }
 
@@ -104,7 +106,11 @@ export async function compareUploads(ip: string, pem: string, traefik: string, r
     what: `HTTP/2 upload at ${roundTripMs} ms, MB/s: ${name}`,
     value: median(rates),
   }));
-  for (const { name, port } of proxies)
-    figures.push({ what: `GET beside a stalled upload, ms: ${name}`, value: await withSession(ip, port, besideStalled) });
+  for (const content of [body, largeBody]) {
+    for (const { name, port } of proxies) {
+      const value = await withSession(ip, port, (session) => besideStalled(session, content));
+      figures.push({ what: `GET beside a stalled upload of ${content.length / 1e6} MB, ms: ${name}`, value });
+    }
+  }
   return figures;
 }

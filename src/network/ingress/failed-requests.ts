@@ -111,6 +111,7 @@ function podFailureOf(status: number, state: string): RequestFailure | undefined
   if (state === 'sH' || (state === 'sD' && status !== 101)) return 'timeout';
   if (state === 'SC' || state === 'sC') return 'connection-failed';
   if (status < 500) return undefined;
-  if (state === 'SH' || state === 'PH') return 'invalid-response';
+  // no-response.lua ends a request with LH.
+  if (state === 'SH' || state === 'PH' || (state === 'LH' && status === 502)) return 'invalid-response';
   return state === '--' ? 'server-error' : undefined;
 }

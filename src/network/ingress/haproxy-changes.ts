@@ -128,23 +128,16 @@ export function reachableState(before: HaproxyState, after: HaproxyState, assign
   };
 }
 
-/** Haproxy computes a server's cookie only when it reads its configuration, and when the server's address changes. */
-function addition(server: string, address: string, options: string, sticky: boolean): Command[] {
-  // `default-server` does not apply here, and without these options haproxy 2.6 keeps no idle connections.
-  const add = (to: string) => ({
-    text: `add server ${server} ${to} ${poolOptions} ${options}`.trimEnd(),
-    done: /^New server registered/,
-  });
-  if (!sticky) return [add(address)];
-  const colon = address.lastIndexOf(':');
-  const [ip, port] = [address.slice(0, colon), address.slice(colon + 1)];
-  return [add('127.0.0.1:1'), { text: `set server ${server} addr ${ip} port ${port}`, done: /changed from/ }];
-}
+/** `default-server` does not apply here. */
+const addition = (server: string, address: string, options = ''): Command => ({
+  text: `add server ${server} ${address} ${poolOptions} ${options}`.trimEnd(),
+  done: /^New server registered/,
+});
 
 /** The commands for backends that exist before and after the change. */
 export function serverChanges(
   before: HaproxyState['servers'],
-  { servers: after, serverOptions, sticky }: Pick<HaproxyState, 'servers' | 'serverOptions' | 'sticky'>,
+  { servers: after, serverOptions }: Pick<HaproxyState, 'servers' | 'serverOptions'>,
   leaving: ReadonlySet<string>,
 ): Changes {
   const changes: Changes = { commands: [], leaving: [] };
@@ -155,8 +148,7 @@ export function serverChanges(
     for (const address of next) {
       const server = `${backend}/${address}`;
       if (old.includes(address)) continue;
-      if (!leaving.has(server))
-        changes.commands.push(...addition(server, address, serverOptions.get(backend) ?? '', sticky.has(backend)));
+      if (!leaving.has(server)) changes.commands.push(addition(server, address, serverOptions.get(backend)));
       state(server, 'ready');
     }
     // Remove old servers after adding new ones, so that there is always one.

@@ -12,10 +12,11 @@ import { keysFile, ownersFile } from './haproxy-access.ts';
 import { backendText, mirrorFrontend, optionsOf } from './haproxy-backend.ts';
 import { errorPagesFile, errorPagesText } from './haproxy-error-pages.ts';
 import { clusterMap } from './haproxy-external.ts';
-import { frontendsText, metricsFrontend, requestDefaults } from './haproxy-frontends.ts';
+import { frontendsText, metricsFrontend } from './haproxy-frontends.ts';
 import { hasCryptHashes, hashesFile, hashesText } from './haproxy-passwords.ts';
 import { rateTablesText } from './haproxy-rates.ts';
 import { tooLargeFile, tooLargeText } from './haproxy-requests.ts';
+import { noResponseLine, retries, retryDefaults } from './haproxy-retries.ts';
 import {
   caFileOf,
   certificateFile,
@@ -55,8 +56,8 @@ export interface HaproxyState {
   servers: ReadonlyMap<string, readonly string[]>;
   /** The options appended to a backend's server lines. */
   serverOptions: ReadonlyMap<string, string>;
-  /** Backends with cookie-based session affinity. */
-  sticky: ReadonlySet<string>;
+  /** The backends that do not speak HTTP. */
+  tcpBackends: ReadonlySet<string>;
   /** Whether passwords.pl must run. */
   needsCrypt: boolean;
 }
@@ -134,7 +135,7 @@ export function haproxyState(
     ]),
     servers: serversBy(routing, serversOf),
     serverOptions: new Map(backends.map((one) => [one.name, optionsOf(one, dir)])),
-    sticky: new Set(backends.flatMap(({ name, backendOptions }) => (backendOptions.cookie ? name : []))),
+    tcpBackends: new Set(backends.flatMap(({ name, backendOptions }) => (backendOptions.protocol === 'tcp' ? name : []))),
     needsCrypt: hasCryptHashes(userLists),
   };
 }
@@ -157,12 +158,13 @@ function scopeState(all: Routing, scope: string | undefined, settings: HaproxySe
 }
 
 /** The complete text with servers. `key` distinguishes the new process from the old one. */
-export function wholeText({ text, backends, servers, serverOptions }: HaproxyState, key: string): string {
+export function wholeText({ text, backends, tcpBackends, servers, serverOptions }: HaproxyState, key: string): string {
   const sections = [...backends].map(([name, lines]) => {
     const own = (servers.get(name) ?? []).map((server) =>
       `  server ${server} ${server} ${serverOptions.get(name) ?? ''}`.trimEnd().concat('\n'),
     );
-    return `\nbackend ${name}\n${own.join('')}${lines}`;
+    const start = tcpBackends.has(name) ? `${name}\n` : `${name} from pods\n${noResponseLine}`;
+    return `\nbackend ${start}${own.join('')}${lines}`;
   });
   return text.replace('global\n', `global\n  description ${key}\n`) + sections.join('');
 }
@@ -198,16 +200,19 @@ const headerBytesMax = 1024 * 1024;
 const addedBytes = 4 * 1024;
 
 /**
- * What an HTTP/2 client may upload per round trip: 80 MB/s at 50 ms. The connection's other requests wait while a slow pod reads that
- * much. From 3.1 on, haproxy buffers a window for each request, and sizes it itself.
+ * What haproxy buffers for the uploads of an HTTP/2 connection, while their pods read more slowly than the client sends. It cannot
+ * pause one stream, so at the limit the connection's other requests wait too.
  */
-const uploadWindowBytes = 4 * 1024 * 1024;
+const uploadBufferBytes = 32 * 1024 * 1024;
+
+/** The freed memory that each thread keeps for reuse. haproxy's default holds only five buffers of our size, so most requests would allocate. */
+const threadCacheBytes = 4 * 1024 * 1024;
 
 const bufferBytes = (headerBytes: number) => Math.min(headerBytes, headerBytesMax) + addedBytes;
 
 /**
  * TCP keepalives allow a pod to be slow, but move requests for a partitioned node to another pod after 11 s. After a reload the
- * old process serves its open connections, such as WebSockets, for at most 24 h or 50 reloads.
+ * old process serves its open connections, such as WebSockets, for at most 24 h or 50 reloads. old-workers.ts bounds their memory.
  */
 const head = (settings: HaproxySettings, { scripts, hasChecks, headerBytes }: Parts) => `global
 ${settings.uid === undefined ? '  user haproxy\n  group haproxy\n  unix-bind user haproxy' : `  uid ${settings.uid}\n  gid ${settings.uid}\n  unix-bind uid ${settings.uid}`}
@@ -221,17 +226,12 @@ ${settings.uid === undefined ? '  user haproxy\n  group haproxy\n  unix-bind use
   tune.ssl.default-dh-param 2048
   tune.bufsize ${bufferBytes(headerBytes)}
   tune.http.maxhdr 1000
-.if version_before(3.1)
-  tune.h2.initial-window-size ${uploadWindowBytes}
-.endif
+  tune.h2.fe.rxbuf ${uploadBufferBytes}
+  tune.memory.hot-size ${threadCacheBytes}
+  tune.lua.bool-sample-conversion normal
 ${hasChecks ? noSessions : ''}${scripts.map((file) => `  lua-load-per-thread ${file}\n`).join('')}
-defaults ${requestDefaults}
-${defaultLines}  option abortonclose
-
-defaults
-${defaultLines}`;
-
-const defaultLines = `  mode http
+defaults common
+  mode http
   timeout connect 2s
   timeout client 60s
   timeout http-request 30s
@@ -240,9 +240,8 @@ const defaultLines = `  mode http
   timeout tunnel 1h
   http-reuse safe
   default-server ${poolOptions}
-  retries 3
+  retries ${retries}
   option redispatch 1
-  retry-on conn-failure empty-response
   option clitcpka
   clitcpka-idle 180s
   clitcpka-intvl 10s
@@ -251,6 +250,10 @@ const defaultLines = `  mode http
   srvtcpka-idle 5s
   srvtcpka-intvl 2s
   srvtcpka-cnt 3
+
+defaults pods from common
+${retryDefaults}
+defaults from common
 `;
 
 /** The only part of a HaproxyState that depends on pods. */

@@ -2,6 +2,7 @@
 
 import type { Routing } from '../../routing/model.ts';
 import { failureLogLines, onlyFailuresLines } from './failed-requests.ts';
+import { retryRules } from './haproxy-retries.ts';
 import { bindLines, checkText, type HaproxySettings, ipv6Id, nameRule, scoped, tlsOptions } from './haproxy-settings.ts';
 import type { LocalSubrequestText } from './haproxy-sign-in.ts';
 import { namesMap } from './haproxy-spares.ts';
@@ -9,9 +10,6 @@ import { isShared, root, streamsText, webSocketPath } from './haproxy-streams.ts
 import { type SuccessorText, successorText } from './haproxy-successor.ts';
 import { httpsRedirect, type Lookups } from './lookups.ts';
 import { clientRules } from './trusted-proxies.ts';
-
-/** In haproxy 2.6, a backend's abortonclose works for HTTP/1.1 only if the frontend has it too, which it can only inherit. */
-export const requestDefaults = 'requests';
 
 export const metricsFrontend = ({ metricsSocket }: HaproxySettings) => `
 frontend metrics
@@ -78,20 +76,14 @@ const requestsText = (
   { quick, rules }: Pick<Lookups, 'quick' | 'rules'>,
   { listening, logLines, successor, client }: RequestParts,
 ) => `${successor.backends}
-frontend ${name} from ${requestDefaults}
+frontend ${name}
   option idle-close-on-response
-${failureLogLines}${logLines || onlyFailuresLines}${listening}${successor.binds}  filter lua.no-response
-  http-response set-var(txn.answered) int(1),lua.answered
-  http-after-response set-var(txn.answered) int(1)
-  http-request set-var(txn.port) so_id,mod(${ipv6Id})
+${failureLogLines}${logLines || onlyFailuresLines}${listening}${successor.binds}  http-request set-var(txn.port) so_id,mod(${ipv6Id})
 ${ruleLines(successor.rules)}  # Such a host would count as the start of the path.
   http-request deny deny_status 400 if { req.hdr(host) -m sub / }
-  # Only what may be done twice is sent a second time when a pod has ended without an answer.
-  http-request disable-l7-retry if !{ method GET HEAD OPTIONS }
-  # Some applications send a body after HEAD, which the connection's next client would get.
+${ruleLines(retryRules)}  # Some applications send a body after HEAD, which the connection's next client would get.
   http-request set-header Connection close if METH_HEAD
 ${ruleLines([...client, ...(logLines ? [nameRule] : []), ...quick])}  # What a pod would take for another path must not get past the rules of that.
-  # These two do nothing in haproxy 2.6 when they have a condition.
   http-request normalize-uri percent-decode-unreserved
   http-request normalize-uri percent-to-uppercase
   http-request normalize-uri path-strip-dot if { path -m sub /. }

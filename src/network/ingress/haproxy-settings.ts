@@ -126,9 +126,9 @@ export function bindLines(port: number, options: string, { ipv6, addresses = [] 
 /**
  * A POST fails if the pod closes an idle connection just as it is reused, so haproxy must close first: before Gunicorn's 2 s. It
  * closes a share at each interval: a single connection after 3 intervals, the last of 300 after 11. One timer serves all servers,
- * so a server with a longer interval would delay the others.
+ * so a server with a longer interval would delay the others. Only requests with the same txn.pool share connections.
  */
-export const poolOptions = 'pool-max-conn -1 pool-purge-delay 100ms';
+export const poolOptions = 'pool-purge-delay 100ms pool-conn-name var(txn.pool)';
 
 /** Haproxy refuses longer ones: 24.8 days. */
 export const timeoutMsMax = 2 ** 31 - 1;

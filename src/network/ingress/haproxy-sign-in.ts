@@ -152,7 +152,7 @@ frontend asked
   use_backend %[var(txn.to)]
 `;
 
-/** The resolvers section for subrequest servers and ExternalName backends. */
+/** The resolvers section for subrequest servers and ExternalName backends. It keeps no answer, since haproxy would ignore its TTL. */
 export function resolversText(
   backends: readonly RoutedBackend[],
   { nameservers = [] }: Pick<HaproxySettings, 'nameservers'>,
@@ -166,7 +166,7 @@ export function resolversText(
   return `
 resolvers ${resolvers}
 ${lines.join('')}  accepted_payload_size 8192
-  hold valid 10s
+  hold valid 0
 `;
 }
 

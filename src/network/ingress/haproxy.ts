@@ -20,6 +20,7 @@ import { mountUnswappable } from '../../host/linux/executor/system-calls.ts';
 import { mountsBelow } from '../../host/linux/file-systems/mounts.ts';
 import { DetachedProcess, versionOf } from '../../host/linux/processes/detached-process.ts';
 import { isAlive, parentOf, processStart, signalProcess } from '../../host/linux/processes/process-identity.ts';
+import { usableMemoryHere } from '../../host/linux/usable-memory.ts';
 import { poll } from '../../lib/async/poll.ts';
 import { waitAtMost } from '../../lib/async/promises.ts';
 import { ignoring } from '../../lib/errors.ts';
@@ -38,6 +39,7 @@ import { defaultCertificateFile, type HaproxySettings } from './haproxy-settings
 import { type AssignedSpares, withBackendNames } from './haproxy-spares.ts';
 import { root } from './haproxy-streams.ts';
 import { announceSuccessor } from './haproxy-successor.ts';
+import { boundOldWorkers } from './old-workers.ts';
 
 const program = 'haproxy';
 const configFile = 'haproxy.cfg';
@@ -74,6 +76,8 @@ export interface HaproxyOptions {
   currentServers?: () => HaproxyState['servers'] | undefined;
   /** Moves the master and its workers into their cgroup. */
   moveToCgroup?: (master: number) => Promise<void>;
+  /** The node's memory. Default: what this process may use. */
+  memoryBytes?: number | undefined;
   clock: Clock;
   logger: Logger;
 }
@@ -384,6 +388,17 @@ export class Haproxy {
     await this.#started(state);
     this.#reloadTookMs = clock.monotonicMs() - this.#reloadedMs;
     logger.debug({ tookMs: Math.round(this.#reloadTookMs) }, 'haproxy reloaded its configuration');
+    await this.#boundOldWorkers();
+  }
+
+  async #boundOldWorkers(): Promise<void> {
+    const { memoryBytes = usableMemoryHere(), logger } = this.#options;
+    const [master, current] = [await this.#process.pid(), workerIn(await this.#info())];
+    if (master === undefined || parentOf(current) !== master) return;
+
+    const pids = (await boundOldWorkers(master, current, memoryBytes)).map(({ pid }) => pid);
+    if (pids.length > 0)
+      logger.warn({ code: 'HaproxyOldWorkersEnded', pids }, 'closed connections from before earlier reloads, to free memory');
   }
 
   async #beginReplacing(): Promise<void> {

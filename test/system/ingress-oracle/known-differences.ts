@@ -131,26 +131,14 @@ const fromBoth: KnownDifference[] = [
       (one.site.name === 'refusing' && outcomes(one, '503', '502')),
   },
   {
-    kontiki: '**ends an HTTP/2 response without `Content-Length` as if complete** when its pod dies or times out',
-    they: 'reset the stream',
-    reason: 'a fault of HAProxy 2.6',
-    matches: ({ aspect, probe, theirs }) =>
-      aspect === 'body' && probe.protocol === 'h2' && theirs === 'cut' && probe.act !== 'dies-in-body',
-  },
-  {
-    kontiki: 'may not log the 502 for a pod that closes',
-    they: 'log it',
-    reason: 'HAProxy regards the request as withdrawn',
-  },
-  {
     kontiki: 'can pass bytes that a pod sends after its response to another client, except after HEAD',
     they: 'so do they',
     reason: 'sharing connections halves the CPU time',
   },
   {
-    kontiki: "stalls a client connection's other requests while a pod does not read an HTTP/2 upload",
+    kontiki: "stalls an HTTP/2 connection's other requests while pods leave over 32 MiB of its uploads unread",
     they: 'serve them',
-    reason: 'HAProxy before 3.1 cannot pause one stream',
+    reason: 'HAProxy cannot pause one stream',
   },
   {
     kontiki: 'after a reload, can lead an idle connection with a client certificate to a deleted pod once',

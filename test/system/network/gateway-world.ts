@@ -140,7 +140,8 @@ const ask = ({ port = 80, host = 'example.com', path = '/', method = 'GET', head
     const options = { ...pem, allowHTTP1: true, requestCert: true, rejectUnauthorized: false };
     await listen(http2.createSecureServer(options, answer(name)), port + 2);
   }
-  const haproxy = require('node:child_process').spawn('haproxy', ['-f', directory + '/haproxy.cfg'], { stdio: ['ignore', 'ignore', 'inherit'] });
+  // With -dW, a warning about the configuration is an error.
+  const haproxy = require('node:child_process').spawn('haproxy', ['-dW', '-f', directory + '/haproxy.cfg'], { stdio: ['ignore', 'ignore', 'inherit'] });
   haproxy.on('exit', (code) => { if (code) process.exit(code); });
   while (!require('node:fs').existsSync(directory + '/s.sock')) await new Promise((done) => setTimeout(done, 20));
   const found = [];

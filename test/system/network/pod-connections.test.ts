@@ -160,9 +160,7 @@ async function assertServed(request: object): Promise<void> {
 for (const origin of ['in the configuration file', 'added at run time']) {
   test(`connections to a pod ${origin} are reused, and closed before the pod closes them`, async () => {
     const ip = await rollOut();
-    // haproxy 2.6.12 gives a server from `add server` one HTTP/2 stream per connection, and refuses `max-reuse` there.
-    const reusesHttp2 = podCount === 1 || !/^Version: 2\./m.test((await haproxy.report()).info);
-    for (const host of Object.keys(backends).filter((name) => reusesHttp2 || !name.startsWith('h2'))) {
+    for (const host of Object.keys(backends)) {
       const before = await countsOf(ip);
       await assertServed({ client: browser, host, count: 40 });
       const opened = (await countsOf(ip)).opened - before.opened;

@@ -4,8 +4,11 @@ import { readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { linksOf, memoryOf } from '../../../src/host/linux/processes/process-identity.ts';
 import { type Logger, silentLogger } from '../../../src/lib/logging/logger.ts';
 import { type Clock, systemClock } from '../../../src/lib/time/clock.ts';
+import type { BackendCounters } from '../../../src/machinery/diagnosis/counters.ts';
+import { backendCounters } from '../../../src/network/ingress/failed-requests.ts';
 import { Haproxy } from '../../../src/network/ingress/haproxy.ts';
 import { type HaproxyState, haproxyState } from '../../../src/network/ingress/haproxy-config.ts';
 import { nodeRouting } from '../../../src/network/ingress/node-routing.ts';
@@ -15,17 +18,19 @@ import { until } from '../../support/until.ts';
 import { suite } from '../../support/uvu.ts';
 import { gateway, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
 import { Program } from './programs.ts';
-import { type Answer, clientsProgram, podsProgram, type Request } from './proxy-programs.ts';
-import { TestNodes } from './test-hosts.ts';
+import { type Answer, clientsProgram, type Progress, podsProgram, type Request } from './proxy-programs.ts';
+import { type TestNode, TestNodes } from './test-hosts.ts';
 
 const test = suite('the behavior of the proxy');
 
 let hosts: TestNodes;
+let node: TestNode;
 let haproxy: Haproxy;
 let pods: Program;
 let clients: Program;
 let currentServers: HaproxyState['servers'] | undefined;
 let skippedMs = 0;
+let memoryBytes: number | undefined;
 const warnings: unknown[] = [];
 
 const clock: Clock = {
@@ -42,8 +47,8 @@ function certificate(organization: string, name: string, type = 'ec -pkeyopt ec_
 
 test.before(async () => {
   hosts = new TestNodes();
-  const [node] = await hosts.make(1);
-  const { executor, netnsFile } = node!;
+  node = (await hosts.make(1))[0]!;
+  const { executor, netnsFile } = node;
   pods = new Program(netnsFile, podsProgram);
   clients = new Program(netnsFile, clientsProgram);
   await pods.ask({});
@@ -55,6 +60,9 @@ test.before(async () => {
     traffic: { balancers: [], accessLog: true },
     defaultCertificate: async () => pem,
     currentServers: () => currentServers,
+    get memoryBytes() {
+      return memoryBytes;
+    },
   });
 });
 
@@ -123,8 +131,15 @@ async function apply(state: HaproxyState): Promise<void> {
 
 const serve = (world: World) => apply(stateOf(world));
 const ask = (name: string, request: Partial<Request> = {}) => clients.ask<Answer>({ host: `${name}.teams.test`, ...request });
+const webSocket = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==' };
 const counts = () => pods.ask<Record<string, number>>({});
+const progress = () => clients.ask<Progress>({ progress: true });
 const workerPid = async () => /^Pid: (\d+)/m.exec((await haproxy.report()).info)![1];
+const listeningPids = () =>
+  node
+    .run('ss', '-Hltnp', 'sport', '80')
+    .match(/(?<=pid=)\d+/g)!
+    .map(Number);
 const logLineOf = (path: string) =>
   until(async () => {
     const lines = readFileSync(join(hosts.dir, 'data-1/ingress-access.log'), 'utf8').split('\n');
@@ -132,32 +147,49 @@ const logLineOf = (path: string) =>
   });
 
 test('a request whose pod ends without a response gets a 502, and only a GET is repeated', async () => {
-  await serve({ ingresses: [ingress('plain'), ingress('sized', { 'proxy-body-size': '1m' })] });
+  await serve({
+    ingresses: [ingress('plain'), ingress('sized', { 'proxy-body-size': '1m' }), ingress('grpc', { 'backend-protocol': 'GRPC' })],
+  });
 
-  const kinds = [{ h2: true }, { connection: 'kept' }, {}];
+  const kinds = [{ h2: true }, { connection: 'kept' }, {}, { connection: 'kept', headers: { expect: '100-continue' } }];
   for (const [index, kind] of kinds.entries()) {
     for (const [name, method, how] of [
       ['plain', 'POST', 'close'],
       ['plain', 'POST', 'reset'],
       ['plain', 'DELETE', 'close'],
       ['sized', 'POST', 'close'],
+      ['grpc', 'POST', 'close'],
+      ['grpc', 'POST', 'reset'],
       ['plain', 'GET', 'close'],
     ] as const) {
+      if (kind.headers && method === 'GET') continue;
       const path = `/${how}-${name}-${method}-${index}`;
       // Then there are idle connections to the client and to the pod.
-      assert.is((await ask(name, kind)).status, 200);
+      assert.is((await ask(name, { ...kind, headers: {} })).status, 200);
       assert.is((await ask(name, { ...kind, method, path })).status, 502, path);
       assert.ok((await counts())[path]! <= (method === 'GET' ? 4 : 1), path);
+      assert.ok((await logLineOf(path)).includes('502'), path);
     }
   }
+
+  const backend = { name: 'plain_web_80', namespace: 'plain', service: 'web', backendOptions: {} };
+  const [{ failures, responses }] = backendCounters([backend as never], await haproxy.report(), clock.wallMs()) as [
+    BackendCounters,
+  ];
+  assert.equal([failures, responses.serverErrors], [{ 'invalid-response': 15 }, 15]);
 });
 
 test('a client that leaves is not logged as a failure of the pod', async () => {
-  const answer = ask('plain', { path: '/hold-left', method: 'POST', headers: { 'content-length': '100' } });
-  await until(async () => (await counts())['/hold-left']);
-  await ask('', { leave: true });
-  await answer;
-  assert.not.ok((await logLineOf('/hold-left')).includes('502'));
+  for (const [index, kind] of [{ connection: 'leaves', headers: { 'content-length': '100' } }, { h2: true }].entries()) {
+    const path = `/hold-left-${index}`;
+    await ask('plain', { ...kind, headers: {} });
+    const answer = ask('plain', { ...kind, path, method: 'POST' });
+    await until(async () => (await counts())[path]);
+    await ask('', { leave: true });
+    await answer;
+    assert.not.ok((await logLineOf(path)).includes('502'));
+    await until(async () => (await counts())[`${path} closed`] || !kind.h2);
+  }
 });
 
 test('a client that closes only its sending side gets its response', async () => {
@@ -168,9 +200,22 @@ test('a client that closes only its sending side gets its response', async () =>
   assert.is((await answer).status, 200);
 });
 
-test('an HTTP/2 client may upload more than 1 MiB per round trip', async () => {
-  const sizesItself = !/^Version: (2\.|3\.0)/m.test((await haproxy.report()).info);
-  assert.ok(sizesItself || (await ask('plain', { h2: true })).windowBytes! > 2 ** 20);
+test('a response whose pod ends in its body is reset for an HTTP/2 client', async () => {
+  const answer = ask('plain', { h2: true, path: '/cut' });
+  await until(async () => (await progress()).answered);
+  await pods.ask({ release: true });
+  assert.equal(await answer, { status: 200, isCut: true });
+});
+
+test('HTTP/2 uploads that their pods do not read delay no other request of the connection', async () => {
+  const shared = { h2: true, connection: 'uploads' };
+  const [paths, bodyBytes] = [['/stall-1', '/stall-2'], 15 * 2 ** 20];
+  const uploads = paths.map((path) => ask('plain', { ...shared, method: 'PUT', path, bodyBytes }));
+  await until(async () => (await progress()).sentBytes === paths.length * bodyBytes);
+  for (const method of ['GET', 'POST']) assert.is((await ask('plain', { ...shared, method })).status, 200);
+
+  await pods.ask({ release: true });
+  for (const upload of uploads) assert.is((await upload).status, 200);
 });
 
 test('quiet WebSockets, and quiet responses of IngressRoutes and GRPCRoutes, outlive the timeouts of requests', async () => {
@@ -187,14 +232,16 @@ test('quiet WebSockets, and quiet responses of IngressRoutes and GRPCRoutes, out
   assert.ok([...state.backends.values()].some((lines) => lines.includes('timeout tunnel 7200000ms')));
   await apply({ ...state, text: state.text.replace(/timeout (client|server) 60s/g, 'timeout $1 1s') });
 
-  const headers = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==' };
   const quiet = [
-    ...['plain', 'sized', 'route'].map((name) => ask(name, { headers })),
+    ...['plain', 'sized', 'route'].map((name) => ask(name, { headers: webSocket })),
     ...['route', 'grpc'].flatMap((name) => ['/hold', '/hold-stream'].map((path) => ask(name, { path }))),
   ];
   await until(async () => (await counts()).held === quiet.length);
   // The Ingress for the same Service keeps its timeout. Twice, so that the others have been quiet for longer.
-  for (const _ of [1, 2]) assert.is((await ask('plain', { path: '/hold' })).status, 504);
+  for (const method of ['GET', 'POST']) {
+    await ask('plain', { connection: 'slow' });
+    assert.is((await ask('plain', { connection: 'slow', path: '/hold', method })).status, 504);
+  }
   await pods.ask({ release: true });
   assert.equal(
     (await Promise.all(quiet)).map(({ status, isCut }) => (isCut ? 'cut' : status)),
@@ -239,6 +286,44 @@ test('a connection that was idle during a reload gets the current pods and rules
     );
   }
   assert.is((await ask('blog', { connection: 'blog' })).status, 403);
+});
+
+test("when old workers exceed a tenth of the node's memory, the oldest WebSockets are closed", async () => {
+  await pods.ask({ release: true });
+  const opened: { worker: number; answer: Promise<Answer> }[] = [];
+  const reloadAndOpen = async () => {
+    const state = stateOf({ ingresses: [ingress('shop', { 'proxy-read-timeout': String(100 + opened.length) })] });
+    for (let waitMs = await haproxy.apply(state); waitMs > 0; waitMs = await haproxy.apply(state)) skippedMs += waitMs;
+    // The old worker may still accept connections.
+    const worker = Number(await workerPid());
+    await until(async () => opened.every((old) => !listeningPids().includes(old.worker)));
+    opened.push({ worker, answer: ask('shop', { headers: webSocket }) });
+    await until(async () => (await counts()).held === opened.length);
+  };
+  // Earlier tests have left old workers too.
+  const endedPids = () =>
+    (warnings.splice(0) as { pids: number[] }[]).flatMap(({ pids }) =>
+      pids.filter((pid) => opened.some(({ worker }) => worker === pid)),
+    );
+
+  for (let count = 0; count < 4; count++) await reloadAndOpen();
+  assert.equal(endedPids(), []);
+  const [first, second, third, fourth] = opened.map(({ worker }) => worker);
+
+  memoryBytes = 10 * (memoryOf(fourth!) + memoryOf(third!) + memoryOf(second!) / 2);
+  await reloadAndOpen();
+  assert.equal(endedPids(), [second, first]);
+
+  // The worker that has just been replaced stays at any size.
+  memoryBytes = 1;
+  await until(async () => !linksOf(first!) && !linksOf(second!));
+  await reloadAndOpen();
+  assert.equal(endedPids(), [fourth, third]);
+  memoryBytes = undefined;
+
+  for (const { answer } of opened.slice(0, 4)) assert.equal(await answer, { status: 101, isCut: true });
+  await pods.ask({ release: true });
+  for (const { answer } of opened.slice(4)) assert.equal(await answer, { status: 101 });
 });
 
 test('pods change during a slow check and a slow reload, which then succeeds', async () => {

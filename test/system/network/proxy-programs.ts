@@ -6,11 +6,15 @@ const http = require('node:http'), http2 = require('node:http2');
 const counts = {}, held = [];
 const handle = (request, response) => {
   counts[request.url] = (counts[request.url] ?? 0) + 1;
-  request.resume().on('end', () => respond(request, response));
+  const read = () => request.resume().on('end', () => respond(request, response));
+  if (request.url.startsWith('/stall')) held.push(read);
+  else read();
 };
-const respond = ({ url, socket, headers }, response) => {
-  if (url.startsWith('/close')) return socket.end();
-  if (url.startsWith('/reset')) return socket.resetAndDestroy();
+const respond = ({ url, socket, headers, stream }, response) => {
+  if (url.startsWith('/close')) return stream ? stream.session.destroy() : socket.end();
+  if (url.startsWith('/reset')) return stream ? stream.close(http2.constants.NGHTTP2_INTERNAL_ERROR) : socket.resetAndDestroy();
+  // Only the missing end shows that this body is incomplete.
+  if (url.startsWith('/cut')) return response.write('{}', () => held.push(() => socket.end()));
   if (url.startsWith('/hold')) {
     if (url.endsWith('stream')) response.write(' ');
     response.on('close', () => (counts[url + ' closed'] = 1));
@@ -38,14 +42,26 @@ export interface Request {
   headers?: Record<string, string>;
   tls?: boolean;
   h2?: boolean;
-  /** Requests with the same name share an HTTP/1.1 connection. */
+  /** Requests with the same name share a connection. */
   connection?: string;
   /** The client's address. */
   from?: string;
   /** Closes its sending side after the request. */
   endsEarly?: boolean;
-  /** Resets the connections of the requests that wait, and sends none. */
+  /** The size of an HTTP/2 request's body. */
+  bodyBytes?: number;
+  /** Resets the connections or HTTP/2 streams of the requests that wait, and sends none. */
   leave?: boolean;
+  /** Sends none, and answers with `Progress`. */
+  progress?: boolean;
+}
+
+/** Of the HTTP/2 requests that wait. */
+export interface Progress {
+  /** Those whose response has begun. */
+  answered: number;
+  /** What they have sent of their bodies. */
+  sentBytes: number;
 }
 
 export interface Answer {
@@ -60,25 +76,45 @@ export interface Answer {
   isReused?: boolean;
   /** The organization in the server's certificate. */
   certified?: string;
-  /** HTTP/2's window for uploads. */
-  windowBytes?: number;
 }
 
 /** Never retries. */
 export const clientsProgram = `
 const http = require('node:http'), https = require('node:https'), http2 = require('node:http2');
 const { json } = require('node:stream/consumers');
-const agents = {}, waiting = new Set();
-const answer = ({ host, path = '/', method = 'GET', headers, tls, h2, connection, from, endsEarly, leave }) => new Promise((resolve) => {
-  if (leave) return resolve([...waiting].map((request) => request.socket.resetAndDestroy()).length);
+const agents = {}, sessions = {}, waiting = new Set(), streams = new Set();
+const progressNow = () => ({
+  answered: [...streams].filter((one) => one.status).length,
+  sentBytes: [...streams].reduce((sum, one) => sum + one.sentBytes, 0),
+});
+const upload = async (stream, bytes) => {
+  const chunk = Buffer.alloc(2 ** 14);
+  for (; stream.sentBytes < bytes; stream.sentBytes += chunk.length) await new Promise((done) => stream.write(chunk, done));
+  stream.end();
+};
+const answer = ({ host, path = '/', method = 'GET', headers, tls, h2, connection, from, endsEarly, bodyBytes, leave, progress }) => new Promise((resolve) => {
+  if (progress) return resolve(progressNow());
+  if (leave) {
+    for (const stream of streams) stream.close(http2.constants.NGHTTP2_CANCEL);
+    return resolve([...waiting].map((request) => request.socket.resetAndDestroy()).length);
+  }
   const failed = (error) => resolve({ status: error.message });
   const read = (body, found) => json(body).catch(() => ({ isCut: true })).then((seen) => resolve({ ...found, ...seen }));
   const body = method === 'POST' ? 'amount=10' : undefined;
   if (h2) {
-    const session = http2.connect('https://127.0.0.1', { servername: host, rejectUnauthorized: false }).on('error', failed);
-    const stream = session.request({ ':method': method, ':path': path, ':authority': host, ...headers }).on('error', failed);
-    stream.on('response', (got) => read(stream, { status: got[':status'], windowBytes: session.remoteSettings.initialWindowSize }));
-    return stream.on('close', () => session.close()).end(body);
+    const open = () => http2.connect('https://127.0.0.1', { servername: host, rejectUnauthorized: false }).on('error', failed);
+    const session = connection ? (sessions[connection] ??= open()) : open();
+    const stream = session.request({ ':method': method, ':path': path, ':authority': host, ...headers }).on('error', () => {});
+    streams.add(Object.assign(stream, { sentBytes: 0 }));
+    let text = '';
+    stream.on('response', (got) => (stream.status = got[':status'])).on('data', (data) => (text += data));
+    stream.on('close', () => {
+      streams.delete(stream);
+      if (!connection) session.close();
+      // Node ends a cancelled stream like a complete one.
+      read([stream.rstCode ? '' : text], { status: stream.status ?? 'reset' });
+    });
+    return bodyBytes ? upload(stream, bodyBytes) : stream.end(body);
   }
   const { request, Agent } = tls ? https : http;
   const agent = connection ? (agents[connection] ??= new Agent({ keepAlive: true })) : false;

@@ -34,7 +34,7 @@ test('new backends are served by spare ones', () => {
   assert.is(changesBetween(before, after, none, settings), undefined);
   const { state: first, spares } = reachableState(before, after, new Map());
   assert.equal(commands(before, first, none, settings), [
-    'add server spare_1/10.0.0.2:80 10.0.0.2:80 pool-max-conn -1 pool-purge-delay 100ms',
+    'add server spare_1/10.0.0.2:80 10.0.0.2:80 pool-purge-delay 100ms pool-conn-name var(txn.pool)',
     'set server spare_1/10.0.0.2:80 state ready',
     'add map /f/prefix.map 80|bb.test/ spare_1',
     'add map /f/prefix.map 443|bb.test/ spare_1',

@@ -19,7 +19,6 @@ import * as r from '../../../../src/machinery/resources/resources.ts';
 import type { BuiltIn } from '../../../../src/machinery/settings/built-ins.ts';
 import { defaultCertificate } from '../../../../src/network/ingress/default-certificate.ts';
 import { Haproxy } from '../../../../src/network/ingress/haproxy.ts';
-import { serverChanges } from '../../../../src/network/ingress/haproxy-changes.ts';
 import { haproxyState } from '../../../../src/network/ingress/haproxy-config.ts';
 import { clusterRanges } from '../../../../src/network/ingress/haproxy-external.ts';
 import { IngressServer } from '../../../../src/network/ingress/ingress-server.ts';
@@ -32,15 +31,6 @@ import { ManualClock, settle } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { testClient } from '../../api/test-client.ts';
 import { gateway, route, to, view } from '../../routing/gateway/gateway-view.ts';
-
-test('a backend that keeps clients by a cookie gets pods of both families without a reload', () => {
-  const after = { servers: new Map([['b', ['10.42.0.5:80', 'fd42::5:80']]]), serverOptions: new Map(), sticky: new Set(['b']) };
-  const { commands } = serverChanges(new Map([['b', []]]), after, new Set());
-  assert.equal(
-    commands.map(({ text }) => text).filter((text) => text.includes(' addr ')),
-    ['set server b/10.42.0.5:80 addr 10.42.0.5 port 80', 'set server b/fd42::5:80 addr fd42::5 port 80'],
-  );
-});
 
 /** A fake haproxy: an idle process, and a socket that accepts and records commands. */
 async function standIn(dir: string) {
