@@ -78,7 +78,7 @@ function gatewayStatus(
       reason: 'UnsupportedAddress',
       message: `Address type ${odd.type} is not supported: use IP addresses`,
     }) ||
-    noneWorks(listeners);
+    (listeners.every((one) => one.refused ?? one.conflict) ? noneValid : undefined);
   const idle = refused ? { reason: 'Invalid', message: refused.message } : problem;
   const partly = listeners.some((one) => !works(one)) ? 'ListenersNotValid' : 'Accepted';
   const isOpen = listeners.some(
@@ -89,45 +89,39 @@ function gatewayStatus(
   const identity = identityOf(view, gateway);
   const unresolved: Verdict | undefined =
     (identity && 'reason' in identity ? identity : undefined) ??
-    (listeners.some((one) => one.unresolved)
+    (listeners.some((one) => one.unresolved ?? one.oddKinds)
       ? { reason: 'ListenersNotResolved', message: 'Some listeners have unresolved references; see their conditions' }
       : undefined);
   const judged = [
     ...[holds('Accepted', refused, partly), holds('Programmed', idle), holds('ResolvedRefs', unresolved)],
     ...(isOpen ? [open] : []),
   ];
-  const sets = setsOf(view, gateway);
+  const sets = setsOf(view, gateway).map(({ set, allowed }) => ({ set, against: setVerdict(outcome, set, allowed, refused) }));
   const next = {
     addresses: refused ? [] : addresses.slice(0, 16).map((value) => ({ type: 'IPAddress', value })),
-    attachedListenerSets: sets.filter(({ allowed }) => allowed).length,
+    attachedListenerSets: sets.filter(({ against }) => !against).length,
     conditions: stamped(judged, status?.conditions, metadata.generation, nowMs),
     listeners: listenerStatuses(outcome, listeners, gateway, nowMs),
   };
   const update = { resource: g.gateways as Resource, object: gateway, status: next };
-  return [update, ...sets.map(({ set, allowed }) => setStatus(outcome, set, allowed, refused, nowMs))];
+  return [update, ...sets.map(({ set, against }) => setStatus(outcome, set, against, nowMs))];
 }
 
-function noneWorks(listeners: readonly HeldListener[]): Verdict | undefined {
-  const isAccepted = ({ refused, conflict }: HeldListener) => !refused && !conflict;
-  if (listeners.some(isAccepted)) return undefined;
-  return { reason: 'ListenersNotValid', message: 'No listener is valid; see their conditions' };
-}
+const noneValid: Verdict = { reason: 'ListenersNotValid', message: 'No listener is valid; see their conditions' };
 
-function setStatus(
-  outcome: GatewayRouting,
-  set: ListenerSet,
-  allowed: boolean,
-  parent: Verdict | undefined,
-  nowMs: number,
-): StatusUpdate {
-  const listeners = outcome.listeners.filter(({ owner }) => owner === set);
-  const against: Verdict | undefined =
-    (!allowed && {
+/** Unlike a Gateway, a ListenerSet is not accepted while all its listeners have unresolved references. */
+function setVerdict({ listeners }: GatewayRouting, set: ListenerSet, allowed: boolean, parent?: Verdict): Verdict | undefined {
+  if (!allowed)
+    return {
       reason: 'NotAllowed',
       message: 'The Gateway does not allow ListenerSets from this namespace: see its allowedListeners',
-    }) ||
-    (parent && { reason: 'ParentNotAccepted', message: 'The Gateway is not accepted' }) ||
-    noneWorks(listeners);
+    };
+  if (parent) return { reason: 'ParentNotAccepted', message: 'The Gateway is not accepted' };
+  return listeners.some((one) => one.owner === set && works(one)) ? undefined : noneValid;
+}
+
+function setStatus(outcome: GatewayRouting, set: ListenerSet, against: Verdict | undefined, nowMs: number): StatusUpdate {
+  const listeners = outcome.listeners.filter(({ owner }) => owner === set);
   const judged = [holds('Accepted', against), holds('Programmed', against)];
   const status = {
     conditions: stamped(judged, set.status?.conditions, set.metadata.generation, nowMs),
@@ -143,9 +137,10 @@ function listenerStatuses(
   nowMs: number,
 ): ListenerStatus[] {
   return listeners.map((held) => {
-    const { spec, kinds, refused, conflict, unresolved, partly } = held;
+    const { spec, kinds, refused, conflict, partly } = held;
+    const unresolved = held.unresolved ?? held.oddKinds;
     const against = refused ?? conflict;
-    const idle = against ?? (unresolved && { reason: 'Invalid', message: unresolved.message }) ?? partly;
+    const idle = against ?? (unresolved && !works(held) ? { reason: 'Invalid', message: unresolved.message } : partly);
     const judged: Judged[] = [
       holds('Accepted', against),
       holds('Programmed', idle),

@@ -25,6 +25,8 @@ export interface HeldListener {
   partly?: Verdict;
   /** Why a referenced object cannot be used. */
   unresolved?: Verdict;
+  /** Its `allowedRoutes` name an invalid kind. It still serves the valid ones. */
+  oddKinds?: Verdict;
   certificates: RoutedCertificate[];
   /** The CAs for client certificates. */
   clients?: Pem;
@@ -32,7 +34,8 @@ export interface HeldListener {
   identity?: Id;
 }
 
-export const works = ({ refused, conflict, unresolved }: HeldListener) => !refused && !conflict && !unresolved;
+export const works = ({ refused, conflict, unresolved, kinds }: HeldListener) =>
+  !refused && !conflict && !unresolved && kinds.length > 0;
 
 /** The listeners that compete with this one for hostnames, including itself. */
 export const besideOf = ({ gateway, spec }: HeldListener, working: readonly HeldListener[]) =>
@@ -97,7 +100,7 @@ function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet
   const kinds =
     requested.length === 0 ? possible : possible.filter((kind) => requested.some((one) => one.kind === kind && isOurs(one)));
   const odd = requested.filter((one) => !isOurs(one) || !possible.includes(one.kind as RouteKindName));
-  const kindsWrong = odd.length > 0 && {
+  const oddKinds = odd.length > 0 && {
     reason: 'InvalidRouteKinds',
     message: `A listener with protocol ${spec.protocol} does not support route kind ${odd.map(({ kind }) => kind).join(', ')}`,
   };
@@ -107,7 +110,7 @@ function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet
   const caCertificates = check && clientCas(view, gateway, check);
   const distrusted = typeof caCertificates === 'object' ? caCertificates : undefined;
   const clients = typeof caCertificates === 'string' && requiresClients(gateway, spec) ? { clients: caCertificates } : {};
-  const wrong = 'reason' in found ? found : (distrusted ?? kindsWrong);
+  const wrong = 'reason' in found ? found : distrusted;
   const identity = identityOf(view, gateway);
   const shown = identity && 'pem' in identity ? identity : undefined;
   return {
@@ -121,6 +124,7 @@ function held1(view: GatewayView, gateway: Gateway, owner: Gateway | ListenerSet
       ...(shown ? [{ ...shown, hosts: [], port: 0 }] : []),
     ],
     ...(wrong ? { unresolved: wrong } : {}),
+    ...(oddKinds && { oddKinds }),
     ...(taken && (taken.everywhere ? { refused: taken } : { partly: taken })),
     ...(distrusted && { refused: { reason: 'NoValidCACertificate', message: distrusted.message } }),
   };
@@ -161,12 +165,14 @@ class Claims {
     return judged;
   }
 
-  #conflictOf(gateway: Gateway, { spec }: HeldListener, beside: readonly HeldListener[]): { conflict?: Verdict } {
+  #conflictOf(gateway: Gateway, { spec, ownerKind }: HeldListener, beside: readonly HeldListener[]): { conflict?: Verdict } {
     const family = ownProperty(families, spec.protocol);
     if (!family) return {};
     const others = beside.filter((one) => ownProperty(families, one.spec.protocol) && portKey(one.spec) === portKey(spec));
     const owner = this.#families.get(portKey(spec));
-    if ((owner && owner !== family) || others.some((one) => ownProperty(families, one.spec.protocol) !== family)) {
+    // The specification picks no winner among one object's listeners, unless the port's protocol takes precedence over a ListenerSet.
+    const rivals = owner && ownerKind === 'ListenerSet' ? [] : others;
+    if ((owner && owner !== family) || rivals.some((one) => ownProperty(families, one.spec.protocol) !== family)) {
       const message = `Another listener uses port ${spec.port} with a protocol that conflicts with ${spec.protocol}`;
       return { conflict: { reason: 'ProtocolConflict', message } };
     }
@@ -177,5 +183,6 @@ class Claims {
 }
 
 const portKey = ({ port, protocol }: Listener) => (protocol === 'UDP' ? `udp ${port}` : String(port));
+/** HTTPS and TLS listeners compete for the same SNI names. */
 const hostKey = ({ metadata }: Gateway, { port, protocol, hostname = '' }: Listener) =>
-  `${metadata.namespace}/${metadata.name} ${port} ${protocol} ${hostname}`;
+  `${metadata.namespace}/${metadata.name} ${port} ${ownProperty(families, protocol)} ${hostname}`;

@@ -3,6 +3,7 @@
 import * as assert from 'uvu/assert';
 import { gatewayStatuses } from '../../../../src/controllers/gateway/plan.ts';
 import { takenAt } from '../../../../src/machinery/network/host-ports.ts';
+import { gatewayRouting } from '../../../../src/routing/gateway/routing.ts';
 import type { GatewayCondition } from '../../../../src/routing/gateway/types.ts';
 import type { GatewayView } from '../../../../src/routing/gateway/view.ts';
 import { test } from '../../../support/uvu.ts';
@@ -72,7 +73,11 @@ test('Gateways and their listeners', () => {
     [
       'GatewayInvalidRouteKind',
       view([gateway('g', [kinds('OddRoute'), { port: 81, ...kinds('OddRoute', 'HTTPRoute') }])]),
-      [halfResolved, ` 0: Accepted, ${unresolved('InvalidRouteKinds')}`, `HTTP 0: Accepted, ${unresolved('InvalidRouteKinds')}`],
+      [
+        halfResolved,
+        ` 0: Accepted, ${unresolved('InvalidRouteKinds')}`,
+        'HTTP 0: Accepted, Programmed, !ResolvedRefs InvalidRouteKinds, !Conflicted NoConflicts',
+      ],
     ],
     [
       'GatewayInvalidTLSConfiguration',
@@ -368,8 +373,43 @@ test('ListenerSets: who is let in, and who keeps a port or hostname', () => {
       '0 !Accepted HostnameConflict',
       '0 !Accepted ProtocolConflict',
     ],
-    ...{ route: 'Accepted, ResolvedRefs', count: 2 },
+    ...{ route: 'Accepted, ResolvedRefs', count: 1 },
   });
+});
+
+test('a bad listener takes down no other', () => {
+  const passthrough = { port: 443, protocol: 'TLS', hostname: 'a.test', tls: { mode: 'Passthrough' as const } };
+  const shop = { port: 8080, hostname: 'shop.test' };
+  const cases: [name: string, listeners: object[], accepted: string[]][] = [
+    ["TCP on the Gateway's HTTP port", [shop, { port: 8080, protocol: 'TCP' }], ['Accepted', '!Accepted ProtocolConflict']],
+    ["TLS for the Gateway's HTTPS host", [shop, passthrough], ['Accepted', '!Accepted HostnameConflict']],
+    ['an invalid kind beside a valid one', [{ ...shop, ...kinds('OddRoute', 'HTTPRoute') }], ['Accepted']],
+  ];
+  const own = [
+    { port: 8080, hostname: 'a.test' },
+    { ...https({ name: 'cert' }), hostname: 'a.test' },
+  ];
+  const gateways = [gateway('g', own, { allowedListeners: { namespaces: { from: 'Same' } } })];
+  const routes = { HTTPRoute: [route('r', { kind: 'ListenerSet', name: 'set' }, [to('a')])] };
+
+  for (const [name, listeners, accepted] of cases) {
+    const seen = view(gateways, routes, { secrets, listenerSets: [listenerSet('set', 'g', listeners)] });
+    const conditions = plannedStatus(seen, 'set').listeners.map((one: Status) => shortly(one.conditions.slice(0, 1)));
+    const hosts = gatewayRouting(seen).routing.routes.map(({ host }) => host);
+    assert.equal([conditions, hosts, plannedStatus(seen, 'g').attachedListenerSets], [accepted, ['shop.test'], 1], name);
+  }
+});
+
+test('a ListenerSet whose only listener lacks its certificate is not accepted, and does not count', () => {
+  const gateways = [gateway('g', [{}], { allowedListeners: { namespaces: { from: 'Same' } } })];
+  const seen = view(
+    gateways,
+    {},
+    { secrets, listenerSets: [listenerSet('set', 'g', [https({ name: 'cert', namespace: 'web' })])] },
+  );
+
+  assert.is(shortly(plannedStatus(seen, 'set').conditions), '!Accepted ListenersNotValid, !Programmed ListenersNotValid');
+  assert.is(plannedStatus(seen, 'g').attachedListenerSets, 0);
 });
 
 test('ListenerSets: whose routes they take', () => {
