@@ -75,6 +75,8 @@ export interface Cors {
   maxAgeSeconds: number;
   /** Preflight requests are passed to the pods. */
   asksPods?: true;
+  /** Preflight requests of other origins are answered too, without CORS headers. */
+  answersOthers?: true;
 }
 
 /** Backend protocol: cleartext HTTP/2, HTTP/1.1 over TLS, HTTP/2 over TLS, or raw TCP. */

@@ -32,13 +32,16 @@ export function corsLines(cors: Cors): string[] {
     ...(asksPods
       ? []
       : [
-          `http-request return status 204 ${preflight.map(([name, value]) => `hdr ${name} ${value}`).join(' ')} if METH_OPTIONS { req.hdr(access-control-request-method) -m found }${known}`,
+          `http-request return status 204 ${preflight.map(([name, value]) => `hdr ${name} ${value}`).join(' ')} if ${isPreflight}${known}`,
         ]),
+    ...(cors.answersOthers ? [`http-request return status 204 if ${isPreflight}`] : []),
     // Also haproxy's own responses get these, or a script could not tell a 401 or 503 from a network failure.
     ...shared.map((header) => `http-after-response ${setHeader(header)}`),
     ...allowed(written(methods), written(headers)).map((header) => `http-response ${setHeader(header)}`),
   ];
 }
+
+const isPreflight = 'METH_OPTIONS { req.hdr(access-control-request-method) -m found }';
 
 const written = (list: string) => list && format(list);
 

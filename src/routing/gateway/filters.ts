@@ -1,7 +1,7 @@
 /** Reads the filters and timeouts of a rule. Pure. Source: Gateway API specification, "HTTPRouteFilter" and "HTTPRouteTimeouts". */
 
 import { trimTrailingSlashes } from '../../lib/text/slashes.ts';
-import { asAuthority, asName, asText, type Path } from '../checked.ts';
+import { asAuthority, asExpression, asName, asText, type Path } from '../checked.ts';
 import type { BackendOptions, Cors, HeaderChange, Redirect } from '../model.ts';
 import type { Rewrite } from '../paths.ts';
 import { headerChange } from '../route-options.ts';
@@ -60,8 +60,15 @@ function redirectOf({ scheme, hostname, port, statusCode = 302 }: NonNullable<Fi
   };
 }
 
+/** With credentials, browsers refuse the origin `*`, so the response must name the request's. */
+const originsOf = (origins: readonly string[], withCredentials = false): Pick<Cors, 'origins' | 'originPatterns'> =>
+  withCredentials && origins.includes('*')
+    ? { origins: [], originPatterns: [asExpression('.')] }
+    : { origins: origins.map(asText) };
+
 const corsOf = ({ allowOrigins = [], allowMethods = [], allowHeaders = [], ...more }: NonNullable<Filter['cors']>): Cors => ({
-  origins: allowOrigins.map(asText),
+  ...originsOf(allowOrigins, more.allowCredentials),
+  answersOthers: true,
   methods: asText(allowMethods.join(', ')),
   headers: asText(allowHeaders.join(', ')),
   ...(more.exposeHeaders?.length ? { exposed: asText(more.exposeHeaders.join(', ')) } : {}),
