@@ -10,6 +10,7 @@ import { directivesIn } from '../../../../src/routing/nginx/syntax.ts';
 import { secretsOfRoutes, traefikRouting } from '../../../../src/routing/traefik/routing.ts';
 import { alternativesOf } from '../../../../src/routing/traefik/rules.ts';
 import type { TraefikView } from '../../../../src/routing/traefik/view.ts';
+import { hostsInRule } from '../../../../src/routing/unreadable.ts';
 import { type Growth, type Reader, repeated } from '../reader.ts';
 
 const times = <T>(count: number, make: (index: number) => T): T[] => Array.from({ length: count }, (_, index) => make(index));
@@ -233,6 +234,15 @@ export const readers: Reader[] = [
     isRefusal,
     growths: [],
     samples: ['^/a(?=b|c)[^\\]/]{1,2}\\-(d|$)|e'],
+  },
+  {
+    name: 'unreadable Traefik rule',
+    read: hostsInRule,
+    isRefusal: () => false,
+    growths: [
+      growth('depth', 'parentheses', 2_000, (n) => `${'('.repeat(n)}Host('a')${')'.repeat(n)}`),
+      growth('length', 'hosts that do not end', 2_000, (n) => 'Host(a || '.repeat(n)),
+    ],
   },
   {
     name: 'Traefik rule',
