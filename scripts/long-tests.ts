@@ -50,7 +50,7 @@ export const longTests: Record<string, LongTest> = {
   },
   aging: { setup: [install()], command: nodeScript('test/long/aging/main.ts') },
   'backup-year': { command: nodeScript('test/simulator/backups/main.ts') },
-  s3: { command: shell('s3') },
+  s3: { command: nodeScript('test/long/s3/outages.ts') },
   vm: { setup: [install(...systemTestPackages)], command: nodeScript('test/long/vm/main.ts') },
   readme: { command: shell('readme') },
   selinux: { setup: [install(...systemTestPackages)], command: nodeScript('test/long/selinux/main.ts') },

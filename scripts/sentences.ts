@@ -29,7 +29,7 @@ export const messageParsers: Record<string, string> = {
   'src/cli/terminal/failure-text.ts': 'Node.js, for errors of the system',
   'src/controllers/csi/provisioner/claim-directories.ts': 'a storage driver',
   'src/controllers/acme/lego-job.ts': 'lego',
-  'src/backup/targets/s3-client.ts': 'MinIO',
+  'src/backup/targets/s3-errors.ts': 'MinIO, Garage and Backblaze B2',
   'src/lib/corruption.ts': 'LevelDB',
   'src/lib/net/system-trust.ts': 'OpenSSL',
   'src/machinery/bodies/yaml-text.ts': 'the YAML parser',

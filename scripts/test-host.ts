@@ -19,6 +19,7 @@ export const systemTestPackages = [
   ...['wireguard-tools', 'patchelf', 'podman', 'age', 'git', 'openssh-client', 'containernetworking-plugins', 'containerd'],
   ...['chromium-headless-shell', 'btrfs-progs', 'xfsprogs', 'fish', 'tcsh', 'iptables', 'ufw', 'firewalld', 'dbus-daemon'],
   ...['openssh-server', 'sudo', 'opendoas', 'runit', 'curl', 'openssl', 'util-linux-extra', 'lego', 'pebble', 'bind9'],
+  ...['caddy', 'rclone'],
 ];
 
 /** The error of a shell command in throwaway namespaces, if it fails. */

@@ -22,7 +22,9 @@ export type TargetErrorCode =
   /** The recovery key is wrong or missing. */
   | 'WrongKey'
   | 'NoSuchBackup'
-  /** Missing or invalid credentials. */
+  /** Nothing names keys for the bucket. */
+  | 'NoCredentials'
+  /** Unusable credentials or CAs. */
   | 'Credentials'
   /** The server does not support the request. */
   | 'Unsupported'
@@ -116,10 +118,22 @@ export interface Resumption {
   onStarted(uploadId: string): Promise<void>;
 }
 
+/** `write` also writes, reads and removes a small file. */
+export type Examination = 'read' | 'write';
+
+/** A setting of a bucket with which backups work, but grow without end or are at risk. */
+export interface TargetAdvice {
+  code: 'KeepsVersions' | 'RulesUnknown' | 'ShortProtection' | 'ExpiresBackups' | 'CannotDelete';
+  message: string;
+  fix: string;
+}
+
 /** All methods throw TargetError or system errors. */
 export interface BackupTarget {
   /** Throws when nothing should be written there now. */
   checkWritable(): Promise<void>;
+  /** A thorough `checkWritable`, for commands. Only buckets have it. */
+  examine?(how: Examination): Promise<TargetAdvice[]>;
   /** The files directly in a directory ('': the root), sorted by name. Empty if it does not exist. */
   list(dir: string, onProgress?: () => void): Promise<Stored[]>;
   /** The subdirectories of a directory, sorted by name. */

@@ -1,7 +1,7 @@
 /** Checks that the configured backup target works, and that changed blocks are tracked. */
 
 import { hasBackups, repositoryId } from '../backup/repository.ts';
-import { isBucket, openTarget, TargetError } from '../backup/targets/index.ts';
+import { type BackupTarget, isBucket, openTarget, TargetError, type TargetSettings } from '../backup/targets/index.ts';
 import { backupSettings } from '../cluster/backup/settings.ts';
 import { knownBackup } from '../cluster/settings/backup-target-file.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -9,13 +9,17 @@ import { isUnresponsive } from '../host/linux/file-systems/file-calls.ts';
 import { userFiles } from '../host/linux/file-systems/user-files.ts';
 import { linuxFiles } from '../host/linux/index.ts';
 import { unlessDamaged } from '../lib/files/stored-file.ts';
+import { guidePath } from '../lib/manual.ts';
 import { systemClock } from '../lib/time/clock.ts';
 import { whyNoTracking } from '../storage/index.ts';
 import { type Finding, good, hint, problem, warning } from './finding.ts';
 
 const about = 'backups';
 
-export async function examineBackupTarget(config: NodeConfig): Promise<Finding[]> {
+/** The target as the daemon reaches it, with the keys, CAs and proxy of its environment. Undefined if it does not relay it. */
+export type DaemonTarget = (place: TargetSettings) => Promise<BackupTarget | undefined>;
+
+export async function examineBackupTarget(config: NodeConfig, ofDaemon?: DaemonTarget): Promise<Finding[]> {
   // stored-files.ts reports the damage.
   const backup = unlessDamaged(() => knownBackup(linuxFiles, config));
   if (!backup) return [];
@@ -24,12 +28,18 @@ export async function examineBackupTarget(config: NodeConfig): Promise<Finding[]
   const { to } = settings.place;
   try {
     if (!isBucket(to)) await userFiles.probe(to);
-    const target = await openTarget(settings.place, systemClock);
-    await target.checkWritable();
-    if ((await repositoryId(target)) || (await hasBackups(target))) return [good(about, `backup target ${to} is writable`)];
+    const target = (isBucket(to) && (await ofDaemon?.(settings.place))) || (await openTarget(settings.place, systemClock));
+    const advice = (await (target.examine?.('read') ?? target.checkWritable())) ?? [];
+    const findings = advice.map(({ code, message, fix }) =>
+      (code === 'KeepsVersions' || code === 'ExpiresBackups' ? warning : hint)(about, message, fix),
+    );
 
-    const fix = 'if it had backups, mount its disk; otherwise: kontiki backup create';
-    return [hint(about, `backup target ${to} is writable, but has no backup repository`, fix)];
+    // A test file for each run would pile up in a bucket that forbids deletions.
+    const works = `backup target ${to} is ${isBucket(to) ? 'reachable' : 'writable'}`;
+    if ((await repositoryId(target)) || (await hasBackups(target))) return [good(about, works), ...findings];
+
+    const fix = `if it had backups, ${isBucket(to) ? `see ${guidePath('stolen-node.md')}` : 'mount its disk'}; otherwise: kontiki backup create`;
+    return [hint(about, `${works}, but has no backup repository`, fix), ...findings];
   } catch (error) {
     if (!(error instanceof TargetError || isUnresponsive(error))) throw error;
     const fix = 'fix this, then test it: kontiki backup create';

@@ -12,7 +12,7 @@ import { unlessDamaged } from '../lib/files/stored-file.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { probeKernel } from '../network/index.ts';
 import { examineAgentFiles } from './agent-files.ts';
-import { examineBackupTarget, examineWriteTracking } from './backups.ts';
+import { type DaemonTarget, examineBackupTarget, examineWriteTracking } from './backups.ts';
 import { examineContainerRuntime } from './container-runtime.ts';
 import { examineDevices } from './devices.ts';
 import { examineExposure } from './exposure.ts';
@@ -29,7 +29,7 @@ import { examineRequiredFiles } from './settings.ts';
 import { examineStoredFiles } from './stored-files.ts';
 import { examineVolumeDisk } from './volume-disk.ts';
 
-export async function examineNode(config: NodeConfig): Promise<Finding[]> {
+export async function examineNode(config: NodeConfig, daemonTarget?: DaemonTarget): Promise<Finding[]> {
   // A witness runs no pods.
   if (config.witness || unlessDamaged(() => readIdentity(linuxFiles, pathsOf(config.dataDir)))?.witness)
     return [examineDisk(config), ...(await examineStart(config))];
@@ -52,7 +52,7 @@ export async function examineNode(config: NodeConfig): Promise<Finding[]> {
     ...(await examineContainerRuntime(config.agent.runtimeEndpoint)),
     ...(await examinePodNetwork(config.agent)),
     ...(await examineKubeletPort(config)),
-    ...(await examineBackupTarget(config)),
+    ...(await attempted('backups', () => examineBackupTarget(config, daemonTarget))),
     ...(await examineWriteTracking()),
     ...examineRegistries(config.agent),
     ...examineDevices(config.agent.devices),

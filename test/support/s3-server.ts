@@ -116,6 +116,7 @@ export async function startS3Server(quirks: S3Quirks = {}): Promise<S3Server> {
     }
     if (method === 'PUT') s3.objects.set(name, body);
     if (method === 'DELETE') s3.objects.delete(name);
+    if (method === 'HEAD' && !s3.objects.has(name)) return void refuse(404, 'NoSuchKey');
     if (method !== 'GET') return void response.writeHead(method === 'DELETE' ? 204 : 200).end();
     const object = s3.objects.get(name);
     if (!object) return void refuse(404, 'NoSuchKey');

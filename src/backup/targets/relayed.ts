@@ -8,11 +8,19 @@ import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { encodeFrame, framesOf } from '../../lib/streams/frames.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { oneChunk } from '../chunks.ts';
-import { type BackupTarget, type Stored, TargetError, type TargetErrorCode } from '../target.ts';
+import {
+  type BackupTarget,
+  type Examination,
+  type Stored,
+  type TargetAdvice,
+  TargetError,
+  type TargetErrorCode,
+} from '../target.ts';
 import { readAll } from '../volumes/blobs.ts';
 
 export type TargetRequest =
-  | { verb: 'check' }
+  /** With `examine`, the reply has the advice. A node of 1.3.0 ignores it, and replies null. */
+  | { verb: 'check'; examine?: Examination }
   | { verb: 'list' | 'dirs' | 'read'; path: string }
   /** `content` is base64. */
   | { verb: 'write'; path: string; content: string };
@@ -79,6 +87,10 @@ export class RelayedTarget implements BackupTarget {
 
   async checkWritable(): Promise<void> {
     await json(this.#send({ verb: 'check' }));
+  }
+
+  async examine(how: Examination): Promise<TargetAdvice[]> {
+    return ((await json(this.#send({ verb: 'check', examine: how }))) as TargetAdvice[] | null) ?? [];
   }
 
   async list(path: string): Promise<Stored[]> {

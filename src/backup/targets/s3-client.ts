@@ -8,16 +8,16 @@ import type { LookupFunction } from 'node:net';
 import aws4 from 'aws4';
 import { succeeds } from '../../lib/async/promises.ts';
 import { retry } from '../../lib/async/retry.ts';
-import { ownProperty } from '../../lib/collections/own-property.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { outgoingAgent } from '../../lib/http/client.ts';
-import { isNotTlsError, isUnknownCaError } from '../../lib/net/system-trust.ts';
+import { isNotTlsError, isUnknownCaError, trustSystemCas } from '../../lib/net/system-trust.ts';
 import { readWhole } from '../../lib/streams/read-all.ts';
 import { backoffMs } from '../../lib/time/backoff.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { outageMsMax, type S3Settings, TargetError } from '../target.ts';
 import type { S3Credentials } from './s3-credentials.ts';
-import { textsOf } from './s3-xml.ts';
+import { endpointFix, missingObject, refusalError } from './s3-errors.ts';
+import { isWhole, rootOf, textsOf } from './s3-xml.ts';
 
 export type OnRetry = (error: unknown) => void;
 
@@ -41,22 +41,22 @@ export interface S3Request {
   body?: Uint8Array;
 }
 
+export const xmlHeaders = { 'content-type': 'application/xml' };
+
 /** For a server that has not answered yet, whose address may be wrong, and for a damaged object. */
 const quickAttempts = 5;
 const retryMs = 500;
 const retryMsMax = 5_000;
 const silenceMsMax = 60_000;
 const answerBytesMax = 8 << 20;
-const again = new Set([408, 429, 500, 502, 503, 504]);
-/** Of MinIO and Ceph. Others respond with 507. */
-const quotaCodes = ['XMinioAdminBucketQuotaExceeded', 'QuotaExceeded'];
-/** The responses for an object that is corrupt on the server's disk. The second is MinIO's. Throttling is `SlowDown`. */
-const unreadableCodes = ['InternalError', 'SlowDownRead'];
+
+type Read<T> = (answer: IncomingMessage, asked: S3Request) => Promise<T>;
 
 export class S3Client {
   readonly #options: S3ClientOptions;
   readonly #url: URL;
   readonly #region: string;
+  readonly #hasEndpoint: boolean;
   readonly #inHost: boolean;
   readonly #agent: HttpAgent;
   /** The server has answered, so an outage is worth waiting for. */
@@ -68,11 +68,13 @@ export class S3Client {
     this.#region = settings.region ?? process.env.AWS_REGION ?? process.env.AWS_DEFAULT_REGION ?? 'us-east-1';
     const named = settings.endpoint ?? process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL;
     this.#url = new URL(named ?? `https://s3.${this.#region}.amazonaws.com`);
+    this.#hasEndpoint = named !== undefined;
     // Self-hosted servers seldom support virtual-hosted buckets. A name with dots matches no certificate.
     const auto = named === undefined && !bucket.includes('.');
     this.#inHost = settings.addressing === 'auto' ? auto : settings.addressing === 'host';
     const common = { keepAlive: true, ...(lookup ? { lookup } : {}) };
-    const cas = settings.caFile === undefined ? {} : { ca: readFileSync(settings.caFile) };
+    const cas = settings.caFile === undefined ? {} : { ca: readCaFile(settings.caFile) };
+    if (!cas.ca && this.#url.protocol === 'https:') trustSystemCas();
     const server = new URL(this.#url);
     if (this.#inHost) server.hostname = `${bucket}.${server.hostname}`;
     this.#agent = outgoingAgent(server, { ...common, ...cas });
@@ -83,15 +85,46 @@ export class S3Client {
    * 'Server'.
    */
   send(asked: S3Request): Promise<IncomingMessage> {
-    return this.#retried(asked, async (answer) => answer);
+    return this.#retried(asked, this.#readHead);
   }
 
   /** The whole response body, which must be short. */
   text(asked: S3Request): Promise<string> {
-    return this.#retried(asked, readText);
+    return this.#retried(asked, this.#readText);
   }
 
-  async #retried<T>(asked: S3Request, read: (answer: IncomingMessage) => Promise<T>): Promise<T> {
+  /** Like `text`, without retries. For checks, which a user waits for. */
+  once(asked: S3Request): Promise<string> {
+    return this.#attempt(asked, this.#readText);
+  }
+
+  /** A whole page of ListObjectsV2. */
+  listing(query: Record<string, string>): Promise<string> {
+    return this.#retried(listingRequest(query), this.#readListing);
+  }
+
+  /** A proxy without a route may respond with an empty page or one of its own, which must not pass for a damaged backup. */
+  readonly #readHead: Read<IncomingMessage> = async (answer, { method }) => {
+    const { etag, 'content-length': length, 'content-type': type } = answer.headers;
+    if (method !== 'GET' || etag !== undefined || (length !== '0' && !type?.startsWith('text/html'))) return answer;
+    answer.destroy();
+    throw this.#notS3(answer);
+  };
+
+  readonly #readText: Read<string> = async (answer, asked) => {
+    const text = await readText(answer);
+    if (rootOf(text) === 'Error') throw this.#refusal(answer, text, asked);
+    return text;
+  };
+
+  readonly #readListing: Read<string> = async (answer, asked) => {
+    const text = await this.#readText(answer, asked);
+    if (!/^List(Bucket|Objects)/.test(rootOf(text) ?? '')) throw this.#notS3(answer);
+    if (isWhole(text)) return text;
+    throw new TargetError('Server', `a listing from ${this.#url.origin} was cut off; check the network`, { isTransient: true });
+  };
+
+  async #retried<T>(asked: S3Request, read: Read<T>): Promise<T> {
     const { clock, onRetry } = this.#options;
     const delayMs = (attempt: number) => backoffMs(attempt - 1, retryMs, retryMsMax);
     const attempt = () => this.#attempt(asked, read);
@@ -102,9 +135,8 @@ export class S3Client {
     }
 
     // A server that lists an object but cannot send it has no outage.
-    const listing = { method: 'GET', key: '', query: { 'list-type': '2', 'max-keys': '1', prefix: asked.key } } as const;
     const readsObject = asked.key !== '' && ['GET', 'HEAD'].includes(asked.method);
-    if (readsObject && (await succeeds(this.#attempt(listing, readText)))) return attempt().catch(rethrowAsDamage);
+    if (readsObject && (await succeeds(this.#isListed(asked.key)))) return attempt().catch(rethrowAsDamage);
 
     const endMs = clock.monotonicMs() + outageMsMax;
     const isRetryable = (error: unknown) => isTransient(error) && clock.monotonicMs() < endMs;
@@ -117,18 +149,24 @@ export class S3Client {
     }
   }
 
-  async #attempt<T>(asked: S3Request, read: (answer: IncomingMessage) => Promise<T>): Promise<T> {
+  async #attempt<T>(asked: S3Request, read: Read<T>): Promise<T> {
     try {
-      const answer = await this.#once(asked);
+      const answer = await this.#request(asked);
       if ((answer.statusCode ?? 0) >= 300) throw await this.#errorOf(answer, asked);
+      const result = await read(answer, asked);
       this.#wasUp = true;
-      return await read(answer);
+      return result;
     } catch (error) {
       throw error instanceof TargetError ? error : this.#failure(error);
     }
   }
 
-  #once({ method, key, query = {}, headers = {}, body }: S3Request): Promise<IncomingMessage> {
+  async #isListed(key: string): Promise<boolean> {
+    const page = await this.#attempt(listingRequest({ 'max-keys': '1', prefix: key }), this.#readListing);
+    return textsOf(page, 'Key').includes(key);
+  }
+
+  #request({ method, key, query = {}, headers = {}, body }: S3Request): Promise<IncomingMessage> {
     const { bucket, credentials } = this.#options;
     const { protocol, hostname, port, host, pathname } = this.#url;
     const path = [
@@ -142,13 +180,17 @@ export class S3Client {
         service: 's3',
         region: this.#region,
         method,
-        path: `/${path.map(encodeURIComponent).join('/')}${search ? `?${search}` : ''}`,
+        path: `/${path.map(encodeSegment).join('/')}${search ? `?${search}` : ''}`,
         headers: {
-          ...headers,
           // Buckets with object lock require it, and no server rejects it, unlike the newer checksums.
           ...(method === 'PUT' && { 'content-md5': hash('md5', body ?? '', 'base64') }),
           host: this.#inHost ? `${bucket}.${host}` : host,
-          'content-length': String(body?.byteLength ?? 0),
+          // Proxies drop `Content-Length: 0`, so it must not be signed. Node.js adds it where a method needs it.
+          ...(body?.byteLength && { 'content-length': String(body.byteLength) }),
+          ...(body && { 'content-type': 'application/octet-stream' }),
+          ...headers,
+          // Some firewalls refuse requests without one.
+          'user-agent': 'kontiki',
           'x-amz-content-sha256': hash('sha256', body ?? ''),
         },
       },
@@ -184,29 +226,45 @@ export class S3Client {
     return new TargetError('Server', `${origin} ${why}`, { isTransient: true }, error);
   }
 
-  /** Only the server's code and message: the rest of the response may echo the signed request. */
-  async #errorOf(answer: IncomingMessage, { method, key }: S3Request): Promise<TargetError> {
-    const { bucket } = this.#options;
+  async #errorOf(answer: IncomingMessage, asked: S3Request): Promise<TargetError> {
     const text = await readText(answer).catch(() => '');
-    const [[code = ''], [message = '']] = [textsOf(text, 'Code'), textsOf(text, 'Message')];
-    if (code === 'NoSuchBucket') return new TargetError('NoPlace', `${this.#url.origin} has no bucket ${bucket}`);
-    if (answer.statusCode === 404) return new TargetError('NoSuchBackup', `no such object in bucket ${bucket}: ${key}`);
+    if (answer.statusCode !== 404 || textsOf(text, 'Code').length > 0) return this.#refusal(answer, text, asked);
 
-    const status = answer.statusCode ?? 0;
-    const request = key === '' ? '' : ` to ${method} ${key}`;
-    const details = [`${this.#url.origin} responded${request} with ${status}`, code, message]
-      .filter((part) => part !== '')
-      .join(': ');
-    // MinIO reports a disk that fills during the upload as an internal error.
-    if (status === 507 || quotaCodes.includes(code) || message.includes('no space left on device'))
-      return new TargetError('Full', `${details}; free some space, or keep fewer backups`);
+    // A proxy also responds with 404, such as Traefik while the server restarts. So only a listing proves that an object is gone.
+    const { method, key, query } = asked;
+    if (query?.['list-type'] || ['PUT', 'POST'].includes(method)) return this.#notS3(answer);
+    const isListed = await this.#isListed(key);
+    return isListed && !query ? this.#notS3(answer) : missingObject(this.#options.bucket, key);
+  }
 
-    const fields = {
-      status,
-      isTransient: again.has(status) || code === 'RequestTimeout',
-      isUnreadable: unreadableCodes.includes(code),
-    };
-    return new TargetError(status === 501 ? 'Unsupported' : 'Server', `${details}${ownProperty(fixes, code) ?? ''}`, fields);
+  #refusal({ statusCode: status = 0, headers }: IncomingMessage, body: string, { method, key }: S3Request): TargetError {
+    const server = { origin: this.#url.origin, bucket: this.#options.bucket, region: this.#region };
+    const context = { ...server, method, key, hasEndpoint: this.#hasEndpoint, wasAccepted: this.#wasUp };
+    return refusalError({ status, headers, body }, context);
+  }
+
+  /** It is an outage if the server has answered before, and else a wrong address. */
+  #notS3({ statusCode }: IncomingMessage): TargetError {
+    const message = `${this.#url.origin} responded with ${statusCode}, but not as an S3 server: ${endpointFix}`;
+    return new TargetError('Server', message, { isTransient: this.#wasUp });
+  }
+}
+
+const listingRequest = (query: Record<string, string>): S3Request => ({
+  method: 'GET',
+  key: '',
+  query: { 'list-type': '2', ...query },
+});
+
+/** Encodes as the signature does, since some servers check the path as they get it. */
+const encodeSegment = (text: string): string =>
+  encodeURIComponent(text).replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
+
+function readCaFile(file: string): Buffer {
+  try {
+    return readFileSync(file);
+  } catch (error) {
+    throw new TargetError('Credentials', `failed to read backup.s3.caFile: ${errorMessage(error)}`, {}, error);
   }
 }
 
@@ -223,16 +281,6 @@ function rethrowAsDamage(error: unknown): never {
   if (!(error instanceof TargetError && error.fields.isUnreadable)) throw error;
   throw new TargetError('Damaged', `${error.message}; check the disks of the S3 server`, {}, error);
 }
-
-const fixes: Record<string, string> = {
-  AccessDenied: "; check the account's permissions on the bucket",
-  SignatureDoesNotMatch: '; check the secret access key',
-  InvalidAccessKeyId: '; check the access key ID',
-  IncompleteBody: '; check the free space of the S3 server',
-  RequestTimeTooSkewed: '; check the clock of this node',
-  AuthorizationHeaderMalformed: '; check backup.s3.region',
-  PermanentRedirect: '; check backup.s3.region',
-};
 
 async function readText(answer: IncomingMessage): Promise<string> {
   const tooLarge = () => new TargetError('Server', 'the response of the S3 server is too large');

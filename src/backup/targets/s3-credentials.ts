@@ -25,7 +25,7 @@ export function withoutKeys<Task extends { place: TargetSettings }>(task: Task):
   return { task: { ...task, place: { ...task.place, s3 } }, env };
 }
 
-/** The settings take precedence over the environment. TargetError 'Credentials' lists where they can be set. */
+/** The settings take precedence over the environment. The error lists where they can be set. */
 export async function readCredentials(
   { accessKeyId: id, secretAccessKey: secret, credentialsFile }: Partial<S3Settings>,
   env: NodeJS.ProcessEnv = process.env,
@@ -38,7 +38,10 @@ export async function readCredentials(
   const fix =
     'set backup.s3.accessKeyId and secretAccessKey, point backup.s3.credentialsFile to a file with aws_access_key_id and aws_secret_access_key';
   const where = file === undefined ? 'no credentials for the S3 server' : `${file} lacks credentials for the S3 server`;
-  throw new TargetError('Credentials', `${where}: ${fix}, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
+  throw new TargetError(
+    file === undefined ? 'NoCredentials' : 'Credentials',
+    `${where}: ${fix}, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
+  );
 }
 
 /** Lines like `aws_access_key_id = …`, of one profile where the file has several. */

@@ -2,7 +2,7 @@
 import { allOrFirstError } from '../../lib/async/promises.ts';
 import { errorMessage, ignoring } from '../../lib/errors.ts';
 import { TargetError } from '../target.ts';
-import { ignoreRefusal, type S3Client } from './s3-client.ts';
+import { ignoreRefusal, type S3Client, xmlHeaders } from './s3-client.ts';
 import { textsOf } from './s3-xml.ts';
 
 interface Lock {
@@ -25,8 +25,9 @@ export async function extendLocks(client: S3Client, keys: readonly string[], lik
         // Verification reports a missing object.
         await extend(client, key, wanted).catch(ignoring('NoSuchBackup'));
       } catch (error) {
-        const fix = 'the account needs s3:PutObjectRetention';
-        throw new TargetError('Server', `failed to extend an object lock: ${errorMessage(error)}; ${fix}`, {}, error);
+        const fix =
+          error instanceof TargetError && error.fields.status === 403 ? '; the account needs s3:PutObjectRetention' : '';
+        throw new TargetError('Server', `failed to extend an object lock: ${errorMessage(error)}${fix}`, {}, error);
       }
     }
   };
@@ -59,7 +60,7 @@ async function extend(client: S3Client, key: string, wanted: Lock): Promise<void
   const until = new Date(Math.ceil(wanted.untilMs / dayMs) * dayMs).toISOString();
   const fields = `<Mode>${mode}</Mode><RetainUntilDate>${until}</RetainUntilDate>`;
   const body = Buffer.from(`<Retention xmlns="http://s3.amazonaws.com/doc/2006-03-01/">${fields}</Retention>`);
-  await client.text({ method: 'PUT', key, query: { retention: '' }, body });
+  await client.text({ method: 'PUT', key, query: { retention: '' }, headers: xmlHeaders, body });
 }
 
 /** Servers show a lock only to accounts with s3:GetObjectRetention. */

@@ -1,19 +1,22 @@
 /** Backups in a bucket of an S3 server, below a prefix. */
 
+import { randomUUID } from 'node:crypto';
 import { errorCode, errorMessage, ignoring } from '../../lib/errors.ts';
 import { inChunks } from '../chunks.ts';
-import { type BackupTarget, type Resumption, type Stored, TargetError } from '../target.ts';
-import { ignoreRefusal, type S3Client } from './s3-client.ts';
+import { repositoryDir } from '../repository.ts';
+import { type BackupTarget, type Examination, type Resumption, type Stored, type TargetAdvice, TargetError } from '../target.ts';
+import { readTimedName } from '../timed-name.ts';
+import { readAll } from '../volumes/blobs.ts';
+import { ignoreRefusal, type S3Client, xmlHeaders } from './s3-client.ts';
+import { examineLifecycle } from './s3-lifecycle.ts';
+import { listObjects, listParts, listUploads, type StoredParts } from './s3-listing.ts';
 import { extendLocks } from './s3-locks.ts';
-import { recordsOf, textsOf } from './s3-xml.ts';
+import { textsOf } from './s3-xml.ts';
 
 /** S3 allows at most 10,000 parts per object, and only the last below 5 MiB. */
 const partBytes = 16 << 20;
 /** A download fails when it breaks this often in a row without progress. */
 const resumesMax = 5;
-
-/** By part number. With server-side encryption an ETag is no checksum, so only the read-back verifies the content. */
-type StoredParts = Map<number, { bytes: number; etag: string }>;
 
 export interface S3TargetOptions {
   client: S3Client;
@@ -35,41 +38,46 @@ export class S3Target implements BackupTarget {
   }
 
   async checkWritable(): Promise<void> {
-    await this.#client.text({ method: 'GET', key: '', query: { 'list-type': '2', 'max-keys': '1', prefix: this.#prefix } });
+    await this.#client.listing({ 'max-keys': '1', prefix: this.#prefix });
+  }
+
+  async examine(how: Examination): Promise<TargetAdvice[]> {
+    await this.checkWritable();
+    if (how === 'read') return examineLifecycle(this.#client, this.#prefix, () => this.#latestStateKey());
+
+    const name = `${repositoryDir}/${randomUUID()}.test`;
+    const key = this.#prefix + name;
+    const body = Buffer.from('Kontiki has tested the bucket. This file can be deleted.\n');
+    await this.#client.once({ method: 'PUT', key, body });
+    let advice: TargetAdvice[];
+    try {
+      await readAll(this.read(name));
+      advice = await examineLifecycle(this.#client, this.#prefix, async () => key);
+    } catch (error) {
+      // The original error matters more than a failed cleanup.
+      await this.remove(name).catch(() => undefined);
+      throw error;
+    }
+
+    // An account that may only add files is a valid choice.
+    const wasRemoved = await this.remove(name).then(() => true, ignoreRefusal);
+    const message = 'the account may not delete files, so pruning frees no space';
+    return wasRemoved
+      ? advice
+      : [...advice, { code: 'CannotDelete', message, fix: 'allow s3:DeleteObject, and turn versioning on' }];
+  }
+
+  async #latestStateKey(): Promise<string | undefined> {
+    const latest = (await this.list('')).findLast(({ name }) => readTimedName(name, 'snapshot'));
+    return latest && this.#prefix + latest.name;
   }
 
   async list(dir: string): Promise<Stored[]> {
-    const prefix = this.#dir(dir);
-    const found: Stored[] = [];
-    for await (const page of this.#pages(prefix)) {
-      for (const { Key: key = '', Size: size } of recordsOf(page, 'Contents')) {
-        const name = key.slice(prefix.length);
-        // Not every server honours prefix and delimiter.
-        if (key.startsWith(prefix) && name !== '' && !name.includes('/')) found.push({ name, bytes: Number(size) });
-      }
-    }
-    return found.sort((a, b) => (a.name < b.name ? -1 : 1));
+    return (await listObjects(this.#client, this.#dir(dir))).files;
   }
 
   async dirs(dir: string): Promise<string[]> {
-    const prefix = this.#dir(dir);
-    const found: string[] = [];
-    for await (const page of this.#pages(prefix)) {
-      for (const { Prefix: each = '' } of recordsOf(page, 'CommonPrefixes'))
-        if (each.startsWith(prefix)) found.push(each.slice(prefix.length, -1));
-    }
-    return found.sort();
-  }
-
-  async *#pages(prefix: string): AsyncGenerator<string> {
-    for (let next: string | undefined = ''; next !== undefined; ) {
-      const query = { 'list-type': '2', delimiter: '/', prefix, ...(next ? { 'continuation-token': next } : {}) };
-      const page = await this.#client.text({ method: 'GET', key: '', query });
-      yield page;
-      next = textsOf(page, 'NextContinuationToken')[0];
-      if (next === undefined && textsOf(page, 'IsTruncated')[0] === 'true')
-        throw new TargetError('Unsupported', 'the S3 server returned an incomplete listing: it does not support ListObjectsV2');
-    }
+    return (await listObjects(this.#client, this.#dir(dir))).dirs;
   }
 
   /** Resumes after a broken connection, unless the object has changed. */
@@ -132,11 +140,8 @@ export class S3Target implements BackupTarget {
   async tidy(dir: string, isOurs: (name: string) => boolean): Promise<void> {
     const prefix = this.#dir(dir);
     try {
-      const answer = await this.#client.text({ method: 'GET', key: '', query: { uploads: '', prefix } });
-      // A server that does not support this request lists the objects instead.
-      for (const { Key: key = '', UploadId: id = '' } of recordsOf(answer, 'Upload')) {
-        if (id !== '' && key.startsWith(prefix) && isOurs(key.slice(prefix.length))) await this.#abort(key, id);
-      }
+      for (const { key, uploadId } of await listUploads(this.#client, prefix))
+        if (isOurs(key.slice(prefix.length))) await this.#abort(key, uploadId);
     } catch (error) {
       if (!(error instanceof TargetError)) throw error;
     }
@@ -182,11 +187,8 @@ export class S3Target implements BackupTarget {
       for await (const part of parts) await send(part);
       const list = tags.map((tag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${tag}</ETag></Part>`);
       const body = Buffer.from(`<CompleteMultipartUpload>${list.join('')}</CompleteMultipartUpload>`);
-      const answer = await this.#client.text({ method: 'POST', key, query: { uploadId }, body });
-      // The request can fail after the server has sent status 200.
-      const [problem] = textsOf(answer, 'Message');
-      if (textsOf(answer, 'ETag').length === 0)
-        throw new TargetError('Server', `the upload failed: ${problem ?? 'no reason given'}`, { isTransient: false });
+      const answer = await this.#client.text({ method: 'POST', key, query: { uploadId }, headers: xmlHeaders, body });
+      if (textsOf(answer, 'ETag').length === 0) throw new TargetError('Server', 'the S3 server did not complete the upload');
     } catch (error) {
       if (!resumption) await this.#abort(key, uploadId).catch(() => undefined);
       throw error;
@@ -196,7 +198,7 @@ export class S3Target implements BackupTarget {
   async #openUpload(key: string, resumption?: Resumption): Promise<{ uploadId: string; stored: StoredParts }> {
     const earlier = resumption?.uploadId;
     if (earlier) {
-      const stored = await this.#partsOf(key, earlier).catch(ignoreRefusal);
+      const stored = await listParts(this.#client, key, earlier).catch(ignoreRefusal);
       if (stored) return { uploadId: earlier, stored };
       await this.#abort(key, earlier).catch(ignoreRefusal);
     }
@@ -205,19 +207,6 @@ export class S3Target implements BackupTarget {
     if (!uploadId) throw new TargetError('Server', 'the S3 server did not start the multipart upload');
     await resumption?.onStarted(uploadId);
     return { uploadId, stored: new Map() };
-  }
-
-  async #partsOf(key: string, uploadId: string): Promise<StoredParts> {
-    const parts: StoredParts = new Map();
-    for (let after = 0; ; ) {
-      const page = await this.#client.text({ method: 'GET', key, query: { uploadId, 'part-number-marker': String(after) } });
-      for (const { PartNumber: number, Size: size, ETag: etag } of recordsOf(page, 'Part'))
-        if (etag) parts.set(Number(number), { bytes: Number(size), etag });
-
-      const next = Number(textsOf(page, 'NextPartNumberMarker')[0]);
-      if (textsOf(page, 'IsTruncated')[0] !== 'true' || !(next > after)) return parts;
-      after = next;
-    }
   }
 
   async #abort(key: string, uploadId: string): Promise<void> {

@@ -45,6 +45,7 @@ import { readProblems } from '../client/problems.ts';
 import { hostState, noClusterText } from '../client/this-host.ts';
 import { LabNetwork } from '../lab/network.ts';
 import { isAlive, type LabPeer, type LabState } from '../lab-state/state.ts';
+import { targetOfDaemon } from '../recovery/target-relay.ts';
 import { writeSupportBundle } from '../support/support-bundle.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { print, textTable, wantsJson, withOutput } from '../terminal/output.ts';
@@ -120,7 +121,7 @@ async function checkNode({ config, bundle }: DoctorOptions, isJson: boolean): Pr
   // Outside that network, the peers' addresses belong to unrelated hosts.
   if (network && ranInNetwork(network)) return;
   const checkHost = async () => {
-    const found = await examineNode(settings);
+    const found = await examineNode(settings, (place) => targetOfDaemon(settings, place));
     return local && daemon === undefined ? [...found.filter(({ about }) => about !== 'daemon'), peerDown(local.peer)] : found;
   };
   if (bundle !== undefined) {

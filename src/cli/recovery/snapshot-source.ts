@@ -12,7 +12,6 @@ import type { NodeConfig } from '../../config/config.ts';
 import { pathsOf } from '../../config/paths.ts';
 import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { linuxFiles } from '../../host/linux/index.ts';
-import { trustSystemCas } from '../../lib/net/system-trust.ts';
 import { systemClock } from '../../lib/time/clock.ts';
 import type { BackupStatus } from '../../rpc/messages/backup.ts';
 import type { AccessOptions } from '../client/api-access.ts';
@@ -62,8 +61,7 @@ export async function openBackupTarget(
     throw usageError(`no backup target is configured on this node (backup.to): ${fix}`);
   }
   const to = withoutSlash(place);
-  if (isBucket(to)) trustSystemCas();
-  else if (canBeNode) await userFiles.probe(to);
+  if (!isBucket(to) && canBeNode) await userFiles.probe(to);
 
   const socket = pathsOf(config.dataDir).controlSocket;
   return {

@@ -1,7 +1,8 @@
 /** The cluster's backup target for a host that has only a kubeconfig (docs/adr/0128-relayed-backup-targets.md). */
 import { existsSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
-import { type BackupTarget, TargetError, type TargetSettings } from '../../backup/target.ts';
+import { locationOf } from '../../backup/repository.ts';
+import { type BackupTarget, type TargetAdvice, TargetError, type TargetSettings } from '../../backup/target.ts';
 import { decodeReply, keepaliveMs, RelayedTarget } from '../../backup/targets/relayed.ts';
 import { knownBackup } from '../../cluster/settings/cli.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
@@ -12,6 +13,7 @@ import { systemClock } from '../../lib/time/clock.ts';
 import type { BackupStatus, LastBackup, TargetCall, TargetDescription } from '../../rpc/messages/backup.ts';
 import type { AccessOptions, Api } from '../client/api-access.ts';
 import { controlPath } from '../client/cluster-call.ts';
+import { requestStream } from '../client/control-client.ts';
 import { apiUnless, isNode, readStatus, refusal } from '../client/remote-node.ts';
 import { commandFailed } from '../terminal/errors.ts';
 
@@ -41,8 +43,8 @@ export class TargetRelay {
   }
 
   /** For a target that is not yet the cluster's. */
-  async checkWritable(place: TargetSettings, signal?: AbortSignal): Promise<void> {
-    await json(this.#send({ verb: 'check', place }, signal));
+  examine(place: TargetSettings, signal?: AbortSignal): Promise<TargetAdvice[]> {
+    return new RelayedTarget((request) => this.#send({ ...request, place }, signal)).examine('write');
   }
 
   async backUp(): Promise<LastBackup> {
@@ -85,6 +87,20 @@ function send(api: Api, body: TargetCall, signal?: AbortSignal): AsyncIterable<U
     }
   }
   return decodeReply(reply());
+}
+
+/** Undefined unless this host's daemon runs, relays, and backs up to that place. It needs no quorum. */
+export async function targetOfDaemon(
+  { dataDir, nodeName }: NodeConfig,
+  place: TargetSettings,
+): Promise<BackupTarget | undefined> {
+  async function* call(body: TargetCall): AsyncGenerator<Uint8Array> {
+    yield* decodeReply(await requestStream(pathsOf(dataDir).controlSocket, 'POST /backup/target', { ...body, node: nodeName }));
+  }
+  const location = locationOf(place);
+  // Other checks report a daemon that does not answer.
+  const description = (await json(call({ verb: 'describe' })).catch(() => undefined)) as TargetDescription | undefined;
+  return description?.target?.location === location ? new RelayedTarget((request) => call({ ...request, location })) : undefined;
 }
 
 export const isControlPlane = ({ dataDir }: NodeConfig): boolean => existsSync(pathsOf(dataDir).kubeconfig);

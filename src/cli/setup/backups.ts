@@ -1,14 +1,12 @@
 /** `kontiki setup backups`. */
 import { locationOf } from '../../backup/repository.ts';
-import { isBucket, openTarget } from '../../backup/targets/index.ts';
+import { isBucket, openTarget, type TargetSettings } from '../../backup/targets/index.ts';
 import { targetAt } from '../../cluster/backup/cli.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { userFiles } from '../../host/linux/file-systems/user-files.ts';
-import { abortable } from '../../lib/async/deferred.ts';
 import { poll } from '../../lib/async/poll.ts';
-import { trustSystemCas } from '../../lib/net/system-trust.ts';
-import { type Clock, systemClock, timeoutSignal } from '../../lib/time/clock.ts';
+import { systemClock } from '../../lib/time/clock.ts';
 import type { ClusterSettings } from '../../machinery/kinds/types.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../machinery/resources/resources.ts';
 import { checkSettings } from '../../machinery/settings/cluster-settings.ts';
@@ -24,20 +22,17 @@ import { backUpNow } from '../recovery/volume-backup-request.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
-import { type Ask, required } from './answers.ts';
+import type { Ask } from './answers.ts';
+import { askBucket, type BucketOptions, checkBucket } from './bucket.ts';
 import { apply, readSettings, type SetupOptions, settingsChange, show } from './changes.ts';
 
-export interface BackupOptions extends SetupOptions {
-  endpoint?: string;
-  region?: string;
-}
-
-type Backup = NodeConfig['backup'];
+export type BackupOptions = SetupOptions & BucketOptions;
 
 /** The node that checks the target, and makes the first backup of the state. */
 interface BackupNode {
   name: string;
-  checkWritable(backup: Backup): Promise<void>;
+  /** Throws unless the target can be used. Returns warnings. */
+  check(place: TargetSettings): Promise<string[]>;
   uses(location: string): Promise<boolean>;
   backUp(): Promise<LastBackup>;
 }
@@ -45,8 +40,6 @@ interface BackupNode {
 const ownSettingsFix = 'remove the section backup from its configuration file, and restart it';
 /** The wait for the new settings to take effect. They stay set when it fails. */
 const waiting = { clock: systemClock, intervalMs: 250, timeoutMs: 60_000 };
-/** A backup waits minutes for a silent S3 server. Here the address is more likely wrong, so the command fails. */
-const bucketTimeoutMs = 12_000;
 
 export async function setUpBackups(api: Api, ask: Ask, named: string | undefined, options: BackupOptions): Promise<void> {
   const present = (await readSettings(api).catch(forAdministrators(backUpOwnClaim))).spec?.backup;
@@ -56,15 +49,15 @@ export async function setUpBackups(api: Api, ask: Ask, named: string | undefined
 
   const node = options.dryRun ? undefined : await backupNode(api, to, options);
 
-  const hasKeys = (present?.s3?.accessKeyId ?? present?.s3?.credentialsFile) !== undefined;
-  const keyQuestion = hasKeys ? 'Access key ID (Enter keeps the current one)' : 'Access key ID';
-  const s3 = await askBucket(ask, to, named === undefined ? undefined : keyQuestion, options);
+  if (!isBucket(to) && (options.endpoint ?? options.region) !== undefined)
+    throw usageError('--endpoint and --region are for a target such as s3://BUCKET/PREFIX');
+  const s3 = isBucket(to) ? await askBucket(ask, named, present, options) : undefined;
   const change = settingsChange(await readSettings(api), { backup: { to, allVolumes: true, ...(s3 && { s3 }) } });
   if (!node) return show(api, [change]);
 
   const { spec } = (await apply(api, change, true)) as ClusterSettings;
-  const { backup } = checkSettings(spec).value as { backup: Backup };
-  await withProgress(`checking ${to}`, node.checkWritable(backup));
+  const { backup } = checkSettings(spec).value as Pick<NodeConfig, 'backup'>;
+  for (const warning of await withProgress(`checking ${to}`, node.check(targetAt(to, backup)))) say(`WARNING: ${warning}`);
 
   await apply(api, change);
   say(`the cluster state and all local and replicated volumes are backed up to ${to} every ${backup.every}`);
@@ -80,15 +73,20 @@ export async function setUpBackups(api: Api, ask: Ask, named: string | undefined
 async function backupNode(api: Api, to: string, options: BackupOptions): Promise<BackupNode> {
   const config = loadConfig(options.config);
   const isThisNode = options.config !== undefined || isControlPlane(config) || (isNode(config) && !isBucket(to));
-  return isThisNode && !selectsIdentity(options) ? thisNode(config, to) : relayedNode(api, to);
+  return isThisNode && !selectsIdentity(options) ? thisNode(api, config) : relayedNode(api);
 }
 
-async function thisNode({ dataDir }: NodeConfig, to: string): Promise<BackupNode> {
-  const { controlSocket } = pathsOf(dataDir);
+async function thisNode(api: Api, config: NodeConfig): Promise<BackupNode> {
+  const { controlSocket } = pathsOf(config.dataDir);
   await callDaemon(controlSocket, 'GET /settings');
   return {
     name: 'this node',
-    checkWritable: (backup) => checkWritable(to, backup),
+    async check(place) {
+      if (isBucket(place.to)) return checkBucket(api, place, isControlPlane(config) ? config.nodeName : undefined);
+      await userFiles.probe(place.to);
+      await (await openTarget(place, systemClock)).checkWritable();
+      return [];
+    },
     async uses(location) {
       const { held, now } = await callDaemon(controlSocket, 'GET /settings');
       // A worker does not get settings that have a secret.
@@ -99,13 +97,13 @@ async function thisNode({ dataDir }: NodeConfig, to: string): Promise<BackupNode
   };
 }
 
-async function relayedNode(api: Api, to: string): Promise<BackupNode> {
+async function relayedNode(api: Api): Promise<BackupNode> {
   const relay = await TargetRelay.open(api);
   const { nodeName: name, isFromFile } = relay.description;
   if (isFromFile) throw commandFailed(`${name} has backup settings of its own: ${ownSettingsFix}`);
   return {
     name,
-    checkWritable: (backup) => inTime(to, backup, (signal) => relay.checkWritable(targetAt(to, backup), signal)),
+    check: (place) => (isBucket(place.to) ? checkBucket(api, place, name) : relay.examine(place).then(() => [])),
     uses: async (location) => (await TargetRelay.open(api, name)).description.target?.location === location,
     backUp: () => relay.backUp(),
   };
@@ -117,41 +115,6 @@ async function requireKeyChoice(api: Api): Promise<void> {
   throw usageError(
     'first create the recovery key: kontiki backup key create recovery.key; or, for no encryption: kontiki backup key off',
   );
-}
-
-async function askBucket(ask: Ask, to: string, keyQuestion: string | undefined, { endpoint, region }: BackupOptions) {
-  const given = { ...(endpoint !== undefined && { endpoint }), ...(region !== undefined && { region }) };
-  const hasOptions = Object.keys(given).length > 0;
-  if (!isBucket(to)) {
-    if (hasOptions) throw usageError('--endpoint and --region are for a target such as s3://BUCKET/PREFIX');
-    return undefined;
-  }
-
-  const accessKeyId = keyQuestion === undefined ? undefined : await ask(keyQuestion);
-  if (accessKeyId === undefined) return hasOptions ? given : undefined;
-  return { ...given, accessKeyId, secretAccessKey: await required(ask, 'Secret access key') };
-}
-
-export async function checkWritable(to: string, backup: Backup, clock: Clock = systemClock): Promise<void> {
-  if (isBucket(to)) trustSystemCas();
-  else await userFiles.probe(to);
-
-  const target = await openTarget(targetAt(to, backup), clock);
-  await inTime(to, backup, () => target.checkWritable(), clock);
-}
-
-async function inTime(
-  to: string,
-  backup: Backup,
-  check: (signal?: AbortSignal) => Promise<void>,
-  clock = systemClock,
-): Promise<void> {
-  const timeout = isBucket(to) ? timeoutSignal(clock, bucketTimeoutMs) : undefined;
-  await abortable(check(timeout), timeout).catch((error: unknown) => {
-    if (!timeout?.aborted) throw error;
-    const fix = 'check the host and port of --endpoint, and the firewalls between the nodes and that host';
-    throw commandFailed(`${backup.s3.endpoint ?? to} did not answer within ${bucketTimeoutMs / 1_000} s: ${fix}`, error);
-  });
 }
 
 /** The leader marks the volumes a moment after the setting has changed. */

@@ -28,7 +28,7 @@ export function addSetupCommands(program: Command): void {
 
   const backups = `schedule backups of the cluster state and of all volumes, and make the first. TARGET is a directory or s3://BUCKET/PREFIX; the default is the current one. For a bucket, it asks for the access key ID and the secret key; ${secretsHelp}`;
   withAccess(command('backups [target]', backups))
-    .option('--endpoint <url>', 'URL of the S3 server; default: the current one, else Amazon S3')
+    .option('--endpoint <url>', 'URL of the S3 server; default: the current one, AWS_ENDPOINT_URL, or Amazon S3')
     .option('--region <name>', 'region of the bucket')
     .action(async (target: string | undefined, options: BackupOptions) => {
       const { setUpBackups } = await import('./backups.ts');

@@ -10,7 +10,7 @@ export type { Inventory } from './recovery/linux/restore.ts';
 export type { SingleMember } from './recovery/linux/single-member.ts';
 export type { EncryptedSnapshot, VerifiedSnapshot } from './recovery/linux/snapshot-files.ts';
 export type { Inspected, RecoveryPlan, UncertainEntry } from './recovery/recovery-plan.ts';
-export { targetAt } from './settings.ts';
+export { savesVolumes, targetAt } from './settings.ts';
 
 export const loadRecover = () => import('./recovery/linux/recover.ts');
 export const loadRestore = () => import('./recovery/linux/restore.ts');

@@ -3,7 +3,6 @@
  * over IPC, since it may hold credentials.
  */
 import { errorCode, errorMessage } from '../../lib/errors.ts';
-import { trustSystemCas } from '../../lib/net/system-trust.ts';
 import { ImageFile } from './image-file.ts';
 import { type CaptureRequest, type CaptureResult, runTask } from './tasks.ts';
 
@@ -35,7 +34,6 @@ function report(type: keyof typeof reportedMs, message: CaptureMessage): void {
 
 async function answer(request: CaptureRequest): Promise<CaptureMessage> {
   try {
-    if ('place' in request.task) trustSystemCas();
     const result = await runTask(
       request,
       (volume, doneBytes, totalBytes) => report('progress', { progress: { volume, doneBytes, totalBytes } }),

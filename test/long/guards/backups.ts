@@ -18,6 +18,19 @@ export const backupGuards: GuardedFile[] = [
     [['a backup continues on a swapped disk', 'this.#id = id;', '']],
   ),
   guarded(
+    'backup/targets/s3-listing.ts',
+    ['unit/backup/targets/s3-responses'],
+    [['an incomplete listing passes for a whole one', "throw broken('is incomplete')", 'return']],
+  ),
+  guarded(
+    'backup/targets/s3-client.ts',
+    ['unit/backup/targets/s3-responses'],
+    [
+      ['a listing that is cut off passes for a whole one', 'isWhole(text)', 'true'],
+      ["a proxy's 404 passes for a missing file", 'isListed && !query', 'false'],
+    ],
+  ),
+  guarded(
     'backup/volumes/garbage.ts',
     ['unit/backup/volumes/garbage'],
     [

@@ -3,7 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import { exampleAccount } from '../../support/registry.ts';
-import { account } from '../s3/servers.ts';
+import { account } from '../../system/buckets/servers.ts';
 import { eventually, shell } from './commands.ts';
 import { addresses, receiverUrl, registryHost, s3Endpoint } from './lan.ts';
 import { Server } from './server.ts';

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import type { Finding } from '../../../src/doctor/finding.ts';
 import { alertRecordCodec } from '../../../src/rpc/codecs.ts';
 import type { AlertRecord } from '../../../src/rpc/messages/alerts.ts';
-import { account } from '../s3/servers.ts';
+import { account } from '../../system/buckets/servers.ts';
 import { blog, type Send } from './applications.ts';
 import type { Cluster } from './cluster.ts';
 import { eventually, say, shell } from './commands.ts';

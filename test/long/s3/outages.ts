@@ -12,14 +12,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import * as assert from 'uvu/assert';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
-import { openTarget, type TargetSettings } from '../../../src/backup/targets/index.ts';
+import { openTarget } from '../../../src/backup/targets/index.ts';
 import { claimDir } from '../../../src/backup/volumes/catalog.ts';
 import { openVolumeBackup } from '../../../src/backup/volumes/restore.ts';
 import { ignoring } from '../../../src/lib/errors.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import { runCapture } from '../../../src/storage/capture/run-capture.ts';
 import type { BackupTask } from '../../../src/storage/capture/tasks.ts';
-import { account, servers, withServer } from './servers.ts';
+import { placeAt, type Running, servers } from '../../system/buckets/servers.ts';
 
 const { values } = parseArgs({
   options: { mib: { type: 'string', default: '5120' }, seconds: { type: 'string', default: '60' } },
@@ -76,16 +76,12 @@ function* incompressible(): Generator<Buffer> {
   for (let at = 0; at < bytes; at += mebibyte) yield cipher.update(zeros);
 }
 
-const placeAt = (endpoint: string): TargetSettings => ({
-  to: 's3://open/k',
-  onRootDisk: false,
-  s3: { endpoint, addressing: 'auto', ...account },
-});
+const to = 's3://open/k';
 
 /** Returns the name of the backup. */
-async function backUp(dir: string, file: string, recipient: string): Promise<string> {
+async function backUp({ dir, port }: Running, file: string, recipient: string): Promise<string> {
   const kill = new AbortController();
-  using link = await breakingLink(servers.MinIO.port, (count) => count === 2 && kill.abort({ code: 'Killed' }));
+  using link = await breakingLink(port, (count) => count === 2 && kill.abort({ code: 'Killed' }));
 
   const series = {
     ...claim,
@@ -95,7 +91,13 @@ async function backUp(dir: string, file: string, recipient: string): Promise<str
     encryption: { recipient, salt: 'salt' },
   };
   const volumes = [{ series, about: { ...claim, node: 'one', volumeMode: 'Block' } }];
-  const task: BackupTask = { type: 'backup', place: placeAt(link.endpoint), isUndecided: false, retention: { keep: 1 }, volumes };
+  const task: BackupTask = {
+    type: 'backup',
+    place: placeAt(link.endpoint, to),
+    isUndecided: false,
+    retention: { keep: 1 },
+    volumes,
+  };
   const request = { task, sources: [{ file, content: file }], spool: { dir, bytesMax: mebibyte } };
   // The image is not mounted, so no command has to thaw it.
   const run = (signal: AbortSignal) => runCapture({} as never, request, signal);
@@ -110,13 +112,14 @@ async function backUp(dir: string, file: string, recipient: string): Promise<str
   return backups![0]!.name;
 }
 
-await withServer(servers.MinIO, async (endpoint, dir) => {
-  const file = join(dir, 'volume.raw');
+{
+  await using server = await servers.MinIO();
+  const file = join(server.dir, 'volume.raw');
   await writeFile(file, incompressible());
   const { recipient, secret } = await newRecoveryKey();
-  const name = await backUp(dir, file, recipient);
+  const name = await backUp(server, file, recipient);
 
-  const target = await openTarget(placeAt(endpoint), systemClock);
+  const target = await openTarget(placeAt(server.endpoint, to), systemClock);
   const backup = await openVolumeBackup(target, `${claimDir(claim)}/${name}`, async () => [secret]);
   await using original = await open(file);
   let restoredBytes = 0;
@@ -127,4 +130,4 @@ await withServer(servers.MinIO, async (endpoint, dir) => {
   }
   assert.is(restoredBytes, bytes);
   console.log('the backup restores byte for byte');
-});
+}

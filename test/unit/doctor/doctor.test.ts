@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { decode, encode } from 'dns-packet';
 import * as assert from 'uvu/assert';
+import { openTarget } from '../../../src/backup/targets/index.ts';
 import { findingsText } from '../../../src/cli/nodes/doctor-command.ts';
 import { lateBackups } from '../../../src/cluster/problems/detectors/backups.ts';
 import { examineBackupTarget } from '../../../src/doctor/backups.ts';
@@ -125,9 +126,24 @@ test('an unusable backup target is a problem, and an overdue backup a warning', 
     server.objects.set('backups/of-us/repository/a.id', Buffer.alloc(0));
     assert.is(await examine(dir), `good: backup target ${dir} is writable`);
     assert.match(await examine(join(dir, 'nas')), /^problem: directory .*nas does not exist: mount the backup disk/);
-    assert.is(await examine('s3://backups/of-us'), 'good: backup target s3://backups/of-us is writable');
-    assert.match(await examine('s3://backups', 'wrong'), /^problem: .* responded with 403: .*check the secret access key/);
+    assert.is(await examine('s3://backups/of-us'), 'good: backup target s3://backups/of-us is reachable');
+    assert.match(await examine('s3://backups', 'wrong'), /^problem: .* responded with 403: .*the secret access key/);
     assert.match(await examine('s3://others'), /^problem: .* has no bucket others/);
+
+    server.disturb = ({ url = '' }, response) => {
+      if (url.includes('?versioning'))
+        response.end('<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>');
+      if (url.includes('?lifecycle')) response.end('<LifecycleConfiguration/>');
+      return response.writableEnded;
+    };
+    assert.match(await examine('s3://backups/of-us'), /^good: .*,warning: .*pruning frees no space$/);
+
+    // Only the daemon has keys, in its environment.
+    const backup = { to: 's3://backups/of-us', every: '6h', s3: { endpoint: server.url, credentialsFile: join(dir, 'none') } };
+    const [{ state } = {}] = await examineBackupTarget({ backup, backupTargetFile: join(dir, 'none') } as never, (place) =>
+      openTarget({ ...place, s3: { ...place.s3, accessKeyId: accessKey.id, secretAccessKey: accessKey.secret } }, systemClock),
+    );
+    assert.is(state, 'good');
   } finally {
     await server.close();
     rmSync(dir, { recursive: true });

@@ -6,7 +6,6 @@
 
 import type { ImageTask } from '../../../backup/image-archive.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
-import { trustSystemCas } from '../../../lib/net/system-trust.ts';
 import { runImageTask } from './agent-images.ts';
 import { unmarked } from './end-marker.ts';
 import { type ServerTask, serveTarget } from './target-server.ts';
@@ -28,7 +27,6 @@ async function run(task: BackupTask | ImageTask | ServerTask): Promise<unknown> 
 }
 
 try {
-  trustSystemCas();
   const task = JSON.parse(process.argv[2] ?? '') as BackupTask | ImageTask | ServerTask;
   process.stdout.write(JSON.stringify(await run(task)));
 } catch (error) {

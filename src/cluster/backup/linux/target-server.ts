@@ -24,10 +24,15 @@ const requestBytesMax = 128 << 10;
 const markerPath = /^(repository\/[\w-]+\.id|volumes\/.+\.deleted)$/;
 
 export async function serveTarget({ place, socket }: ServerTask): Promise<void> {
-  const target = lazily(() => openTarget(place, systemClock));
+  const open = () => lazily(() => openTarget(place, systemClock));
+  let target = open();
   async function* respond(connection: Socket): AsyncGenerator<Uint8Array> {
-    for await (const frame of framesOf(connection.iterator({ destroyOnReturn: false }), requestBytesMax))
-      return yield* serveRequest(await target(), place.to, JSON.parse(frame.toString()));
+    for await (const frame of framesOf(connection.iterator({ destroyOnReturn: false }), requestBytesMax)) {
+      const request = JSON.parse(frame.toString()) as TargetRequest;
+      // A check must see corrected files of keys and CAs, and must not wait for the end of an outage.
+      if (request.verb === 'check') target = open();
+      return yield* serveRequest(await target(), place.to, request);
+    }
   }
 
   await rm(socket, { force: true });
@@ -41,7 +46,10 @@ export async function serveTarget({ place, socket }: ServerTask): Promise<void> 
 
 /** `to` is where the target is. */
 export async function* serveRequest(target: BackupTarget, to: string, request: TargetRequest): AsyncGenerator<Uint8Array> {
-  if (request.verb === 'check') return yield* asJson(() => target.checkWritable());
+  if (request.verb === 'check') {
+    const { examine } = request;
+    return yield* asJson(() => (examine && target.examine ? target.examine(examine) : target.checkWritable()));
+  }
 
   const { verb, path } = request;
   const staysInside = isPlainPath(path) && (isBucket(to) || (await resolvesInside(to, path)));

@@ -220,10 +220,7 @@ test('a busy server is retried, a broken connection is resumed, and no secret is
     assert.match(await refused(backupTarget.list('')), /^Server: http:\S+ responded with 503$/);
   });
   await withServer(async (_, backupTarget) => {
-    assert.match(
-      await refused(backupTarget.list('')),
-      /^Server: .* 403: SignatureDoesNotMatch: It & is SignatureDoesNotMatch; check the secret/,
-    );
+    assert.match(await refused(backupTarget.list('')), /^Server: .* 403: SignatureDoesNotMatch; either the secret/);
   }, 'wrong');
 });
 
@@ -280,6 +277,7 @@ test("each retry is reported, and MinIO's full disk ends them", () =>
 
 test('only shorter locks are extended, and a bucket without locks costs two requests', () =>
   withServer(async (server, backupTarget) => {
+    server.objects.set('backups/of us/new', Buffer.alloc(1));
     await backupTarget.extendLocks(['old'], 'new');
     assert.is(server.requests.length, 2);
 
@@ -287,7 +285,7 @@ test('only shorter locks are extended, and a bucket without locks costs two requ
     server.disturb = ({ url = '' }, response) => {
       const year = years[new URL(url, server.url).pathname.split('/').at(-1)!];
       const lock = { 'x-amz-object-lock-mode': 'COMPLIANCE', 'x-amz-object-lock-retain-until-date': `${year}-01-01T00:00:00Z` };
-      return !!response.writeHead(year ? 200 : 404, lock).end();
+      return !!year && !!response.writeHead(200, lock).end();
     };
     await backupTarget.extendLocks(['old', 'missing', 'longer'], 'new');
     assert.equal(
@@ -298,9 +296,12 @@ test('only shorter locks are extended, and a bucket without locks costs two requ
 
 test('a lock that the account may not read is an error, unlike a missing one', () =>
   withServer(async (server, backupTarget) => {
+    server.objects.set('backups/of us/new', Buffer.alloc(1));
     const outcome = (ofBucket: number, ofObject: number) => {
       server.disturb = ({ method, url = '' }, response) =>
-        method === 'GET' && !!response.writeHead(url.includes('object-lock') ? ofBucket : ofObject).end('<DefaultRetention/>');
+        method === 'GET' &&
+        !url.includes('list-type') &&
+        !!response.writeHead(url.includes('object-lock') ? ofBucket : ofObject).end('<DefaultRetention/>');
       return refused(backupTarget.extendLocks(['old'], 'new'));
     };
     assert.match(await outcome(200, 403), /^Credentials/);

@@ -1,20 +1,15 @@
 /** The commands of `kontiki setup`, against the API in memory. */
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import * as assert from 'uvu/assert';
 import { parseAllDocuments } from 'yaml';
 import type { Api } from '../../../../src/cli/client/api-access.ts';
 import { type AddressIo, type AddressOptions, setUpAddresses } from '../../../../src/cli/setup/addresses.ts';
 import { setUpHeartbeat, setUpReceiver } from '../../../../src/cli/setup/alerts.ts';
-import { checkWritable, setUpBackups } from '../../../../src/cli/setup/backups.ts';
+import { setUpBackups } from '../../../../src/cli/setup/backups.ts';
 import { readSettings } from '../../../../src/cli/setup/changes.ts';
 import type { Message } from '../../../../src/cluster/alerts/messages.ts';
 import { sendTest } from '../../../../src/cluster/alerts/test-notification.ts';
 import { type CheckedNetwork, unusableAddress } from '../../../../src/cluster/vip/check.ts';
-import { parseConfig } from '../../../../src/config/linux/load.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
-import { type Clock, systemClock } from '../../../../src/lib/time/clock.ts';
 import { addressAnnotation } from '../../../../src/machinery/network/address-requests.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import type { AlertTest } from '../../../../src/rpc/messages/alerts.ts';
@@ -219,30 +214,6 @@ test('the question for the access key differs when there is one to keep', async 
     await printedBy(() => setUpBackups(api, async (what) => void questions.add(what), 's3://b/c', { dryRun: true }));
   }
   assert.is(questions.size, 2);
-});
-
-test("an S3 server that is silent or has no TLS is named within 15 s, without OpenSSL's text", async () => {
-  await using server = createServer(() => undefined);
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const check = (scheme: string, clock: Clock) => {
-    const { backup } = parseConfig(`backup: {s3: {endpoint: "${scheme}://${host}", accessKeyId: a, secretAccessKey: b}}`, 'test');
-    return failureOf(checkWritable('s3://b/c', backup, clock));
-  };
-
-  const clock = new ManualClock();
-  const silent = check('http', clock);
-  await once(server, 'request');
-  await clock.advance(15_000);
-  assert.match((await silent).message, host);
-
-  // The pauses between attempts take no time, and the timeout never comes.
-  const hasty: Clock = new ManualClock();
-  hasty.setTimer = (ms, run) => systemClock.setTimer(ms < 10_000 ? 0 : 600_000, run);
-  const { message } = await check('https', hasty);
-  assert.match(message, host);
-  assert.not.match(message, 'SSL routines');
-  server.closeAllConnections();
 });
 
 test.run();
