@@ -53,6 +53,8 @@ interface Target {
 export class Resolver {
   readonly #options: ResolverOptions;
   readonly #known = new ZoneAnswerCache();
+  /** The SOA records of the cluster's domain and the two reverse zones. */
+  readonly #authorities = new Map<string, WireRecord[]>();
 
   constructor(options: ResolverOptions) {
     this.#options = options;
@@ -123,13 +125,17 @@ export class Resolver {
     return first === 0 ? records : [...records.slice(first), ...records.slice(0, first)];
   }
 
+  #authoritiesOf(name: string): WireRecord[] {
+    const zone = reverseZoneOf(name) ?? this.#options.zone.domain;
+    return this.#authorities.getOrInsertComputed(zone, () => [wireRecordOf(soaRecord(zone))]);
+  }
+
   #write(query: Buffer, question: Question, { code, answers, additionals = [] }: Reply, bytesMax: number): Buffer {
-    const authorities = answers.length === 0 ? [soaRecord(reverseZoneOf(question.name) ?? this.#options.zone.domain)] : [];
     // Of thousands of records, only those that fit are converted.
     const content = {
       flags: ownFlags | codes[code],
       answers: this.#rotated(answers).values().map(wireRecordOf),
-      authorities: authorities.map(wireRecordOf),
+      authorities: answers.length === 0 ? this.#authoritiesOf(question.name) : [],
       additionals: additionals.values().map(wireRecordOf),
     };
     return writeResponse(query, question, content, bytesMax);
