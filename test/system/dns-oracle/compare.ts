@@ -12,7 +12,10 @@ export interface Difference extends Trial {
   aspect: string;
 }
 
-export const recordsIn = (section = ''): string[] => section.split('\n').filter(Boolean);
+const recordsIn = (section = ''): string[] => section.split('\n').filter(Boolean);
+
+export const recordCount = ({ answers, additionals }: Observation): number =>
+  recordsIn(answers).length + recordsIn(additionals).length;
 
 function agree({ ours, theirs }: Trial, aspect: string): boolean {
   const isCut = theirs.tc === 'true';
@@ -20,9 +23,8 @@ function agree({ ours, theirs }: Trial, aspect: string): boolean {
   if (!isCut || !['answers', 'additionals'].includes(aspect)) return false;
 
   // Which records fit depends on their order, and so does their number if their names differ in length.
-  const count = ({ answers, additionals }: Observation) => recordsIn(answers).length + recordsIn(additionals).length;
   const tolerance = ours.tc === 'true' && /^\S+ srv /.test(theirs.answers!) ? 2 : 0;
-  return count(ours) >= count(theirs) - tolerance;
+  return recordCount(ours) >= recordCount(theirs) - tolerance;
 }
 
 export function differencesIn(trial: Trial): Difference[] {

@@ -2,7 +2,7 @@
  * The differences from CoreDNS that stay, each with its reason. docs/reference/behavior/services.md has those that users can notice.
  * Keep each condition narrow: it hides every fault that it matches. Pure.
  */
-import type { Difference } from './compare.ts';
+import { type Difference, recordCount } from './compare.ts';
 
 export interface KnownDifference {
   what: string;
@@ -76,13 +76,24 @@ const deliberate: KnownDifference[] = [
       codes(one) === 'NOERROR NXDOMAIN' &&
       (isOf(one, 'protocol') ||
         (isOf(one, 'version') && !asksFor(one, 'TXT')) ||
-        (isOf(one, 'server') && !asksFor(one, 'A')) ||
         (isOf(one, 'reverse', 'reverse endpoint') && !asksFor(one, 'PTR'))),
   },
   {
     what: 'a missing name is missing for SOA and AXFR queries too',
     reason: 'CoreDNS does not look the name up',
     matches: (one) => asksFor(one, 'SOA', 'AXFR') && one.ours.code === 'NXDOMAIN' && one.aspect === 'code',
+  },
+  {
+    what: 'the NS record and ns.dns exist in any letter case, and ns.dns for any type',
+    reason: 'names have no case',
+    matches: (one) =>
+      (isOf(one, 'apex') && asksFor(one, 'NS') && onlyWeAnswer(one)) ||
+      (isOf(one, 'server') && (codes(one) === 'NOERROR NXDOMAIN' || onlyWeAnswer(one))),
+  },
+  {
+    what: 'a response may be complete where that of CoreDNS is truncated',
+    reason: 'its cache keeps the letter case of an earlier query, which compresses worse',
+    matches: ({ aspect, ours, theirs }) => aspect === 'tc' && ours.tc === 'false' && recordCount(ours) > recordCount(theirs),
   },
   {
     what: 'ANY gets addresses or the alias; CoreDNS sends no record',
@@ -153,6 +164,15 @@ const ofOldVersion: KnownDifference[] = [
     what: '1.8.4 asks its upstream for 2,048 bytes, whatever the client accepts',
     reason: later,
     matches: (one) => isOf(one, 'udp-only many') && !one.probe.tcp && one.aspect === 'answers' && one.ours.tc === 'true',
+  },
+  {
+    what: '1.8.4 sends an ExternalName without addresses if they do not fit into the answer of its upstream',
+    reason: 'CoreDNS 1.14 sets the flag for truncation, so that its client gets them over TCP',
+    matches: (one) =>
+      isOf(one, 'alias many', 'alias wide') &&
+      ['answers', 'tc'].includes(one.aspect) &&
+      recordCount(one.theirs) === 1 &&
+      recordCount(one.ours) > 1,
   },
   {
     what: '1.8.4 fails if its upstream sends more than was asked for',

@@ -41,4 +41,6 @@ await Promise.all(
   }),
 );
 
+// Otherwise it complains about its watches.
+process.kill(coredns.pid, 'SIGKILL');
 process.stdout.write(JSON.stringify(trials), () => process.exit());
