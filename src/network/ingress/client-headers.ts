@@ -35,6 +35,6 @@ export function dropRules({ routes, backends }: Pick<Routing, 'routes' | 'backen
     ...[...new Set(read.filter(isMisspelt))].sort().map((name) => `http-request set-var(${savedAs(name)}) req.fhdr(${name})`),
     ...drops,
     // A proxy in the pod would remove the headers that the client names here, also ours.
-    "http-request replace-value Connection '(?i)^(?!upgrade$).*' keep-alive",
+    "http-request replace-value Connection '(?i)^(?!(?:upgrade|close)$).*' keep-alive",
   ];
 }
