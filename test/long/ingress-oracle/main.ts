@@ -3,6 +3,8 @@
  * takes the next seed. `--site` repeats one site of the first round.
  */
 import { parseArgs } from 'node:util';
+// It puts the bundled haproxy on the PATH.
+import '../../support/isolation.ts';
 import type { SiteResult } from '../../system/ingress-oracle/compare.ts';
 import { describe, reportOf, summaryOf } from '../../system/ingress-oracle/report.ts';
 import { runRound } from '../../system/ingress-oracle/run.ts';
