@@ -50,7 +50,7 @@ export function frontendsText(
 
   const common = (accessLog ? streamLogLines : '') + proxies;
   const plainBinds = (port: number) => bindLines(port, '', settings, scope);
-  return requests + streamsText(ports, streams, { inner, common, tlsOptions: tlsOf, binds: plainBinds, scope });
+  return requests + streamsText(routing, { inner, common, tlsOptions: tlsOf, binds: plainBinds, scope });
 }
 
 /** The nginx log format, plus the backend, the pod and the total time in milliseconds. */

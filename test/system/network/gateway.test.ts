@@ -231,6 +231,8 @@ const world = view(
         { name: 'passed', port: 443, protocol: 'TLS', hostname: 'passed.test', tls: { mode: 'Passthrough' } },
         { name: 'ended', port: 443, protocol: 'TLS', hostname: 'ended.test', tls: ended('two') },
         { name: 'again', port: 443, protocol: 'TLS', hostname: 'again.test', tls: ended('two') },
+        { name: 'wide', port: 443, protocol: 'TLS', hostname: '*.wide.test', tls: { mode: 'Passthrough' } },
+        { name: 'within', port: 443, protocol: 'HTTPS', hostname: 'web.wide.test', tls: ended('two') },
         { name: 'tcp', port: 5000, protocol: 'TCP' },
       ],
       { tls: { backend: { clientCertificateRef: { name: 'one' } } } },
@@ -266,6 +268,7 @@ const world = view(
     ],
     TLSRoute: [
       route('tls', 'secure', [to('tls')], on('passed.test')),
+      route('wide', 'secure', [to('tls')], on('*.wide.test')),
       route('end', 'secure', [to('b')], on('ended.test')),
       route('again', 'secure', [to('safe')], on('again.test')),
     ],
@@ -497,6 +500,8 @@ const cases: Case[] = [
     ({ by, seen: got }) => `${by} ${got?.service}`,
     'pods.test tls',
   ],
+  ['a wildcard TLSRoute', { port: 443, tls: 'other.wide.test' }, ({ by }) => String(by), 'pods.test'],
+  ['an HTTPS host within it', { port: 443, host: 'web.wide.test', tls: 'web.wide.test' }, ({ by }) => String(by), 'two'],
   [
     'TLSRouteTerminateSimpleSameNamespace',
     { port: 443, tls: 'ended.test' },
