@@ -69,6 +69,7 @@ const allowedImports: Record<string, string[]> = {
   cli: [
     'lib',
     'scheduler',
+    'network',
     'routing',
     'images',
     'storage',

@@ -16,6 +16,8 @@ import type { DecisionJournal } from '../cluster/state/decision-journal.ts';
 import type { Encryption } from '../cluster/state/encryption.ts';
 import { usualDeadAfterMs } from '../gossip/failure-detector.ts';
 import { fencedAfterMs } from '../gossip/lease.ts';
+import { familyOf } from '../lib/net/addresses.ts';
+import { timeoutSignal } from '../lib/time/clock.ts';
 import type { Node } from '../machinery/kinds/types.ts';
 import type { Manifest } from '../machinery/manifests/reading.ts';
 import { AddressPool } from '../machinery/network/address-pool.ts';
@@ -40,6 +42,7 @@ interface Needs {
 }
 
 const agentTimeoutMs = 5_000;
+const lookupTimeoutMs = 2_000;
 
 export function whyPart(node: PartContext & Needs) {
   const { local, encryption, quorum, shared, journal, later, host, clock, logger } = node;
@@ -90,6 +93,12 @@ export function whyPart(node: PartContext & Needs) {
       nodeProblems: () => nodeProblems(alertsIn(local)),
       failingLoops: () => failingLoopsIn(encryption.store.local, later.health),
       orderOf: (secret) => storedOrder(encryption.store.local, secret),
+      listAll: ({ group, resource }) => storedList(encryption.store.local, `${group || 'core'}/${resource}`),
+      async resolve(name, signal) {
+        // A name without an answer has no address to judge.
+        const found = await host.network.resolve(name, timeoutSignal(clock, lookupTimeoutMs, signal)).catch(() => undefined);
+        return found?.filter((ip) => familyOf(ip) === 'IPv4');
+      },
       hostUses: () => storedHostUses(encryption.store.local),
       namespacedResources: () => listed(later.api.kinds()).filter(({ namespaced }) => namespaced),
       clock,

@@ -37,11 +37,14 @@ export { AddressAnnouncer } from './pod/announcing/address-announcer.ts';
 export { announceAddresses, linkTo, probeOwners, resolveMacs } from './pod/announcing/neighbours.ts';
 export { IpTool, type Link } from './pod/kernel/ip-tool.ts';
 
-// For `kontiki why`, which evaluates Services and policies as a node does.
+// For `kontiki why` and `upgrade check`, which evaluate Services and policies as a node does.
 
 export { parseNetwork } from './cni/network-list.ts';
 export { readNetworkStatus } from './cni/network-status.ts';
 export { dnsPods, isDnsService, ownDnsAddresses } from './dns/dns-service.ts';
+export { type Call, callsOfGatewayRoute, callsOfIngress, callsOfIngressRoute } from './ingress/calls.ts';
+export { type ListAll, type ListedReach, listedReach, reachResources } from './ingress/listed-reach.ts';
+export { nodeIpsOf, type Refusal } from './ingress/reach.ts';
 export { isolationsOf, type PodWithIp, type PolicyView } from './policies/isolation.ts';
 export { allows, type Packet } from './policies/policy-evaluation.ts';
 export { frontendsOf } from './services/frontends.ts';

@@ -244,6 +244,8 @@ export interface AuthServer {
   host?: Authority;
   /** Whether its certificate is verified. Omitted: no TLS. */
   tls?: 'checked' | 'unchecked';
+  /** The namespace whose NetworkPolicies the requests obey. Default: that of the backend. */
+  caller?: Name | '';
 }
 
 /** A regular expression and its replacement, in which `\1` and so on stand for groups. */
@@ -319,6 +321,8 @@ export interface RoutedBackend {
   rewrite?: Rewrite;
   /** Gets the requests instead of pods. */
   external?: ExternalHost;
+  /** For subrequests, see `AuthServer`. Default: `namespace`. */
+  caller?: Name | '' | undefined;
 }
 
 /** What an ExternalName Service stands for. */

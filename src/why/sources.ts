@@ -20,6 +20,7 @@ import type { RetainedLogs } from '../machinery/pods/retained-logs.ts';
 import * as r from '../machinery/resources/resources.ts';
 import type { BuiltIn } from '../machinery/settings/built-ins.ts';
 import { isReason, StatusError, unless } from '../machinery/values/status.ts';
+import { type ListAll, type ListedReach, listedReach } from '../network/index.ts';
 import type { HostUse } from '../routing/hosts/host-uses.ts';
 import { HostIndex, sharedHostMessages } from '../routing/hosts/shared-hosts.ts';
 import type { OrderStatus } from '../routing/ingress/acme-orders.ts';
@@ -72,6 +73,10 @@ export interface SourcesOptions {
   failingLoops?: () => NodeLoopFailure[];
   /** The hosts of all namespaces. If omitted, shared hosts are not reported. */
   hostUses?: (() => HostUse[]) | undefined;
+  /** Has all permissions. If omitted, routes are not checked against NetworkPolicies. */
+  listAll?: ListAll;
+  /** A host name's IPv4 addresses, by this node's DNS. Undefined if it has none. */
+  resolve?: (name: string, signal: AbortSignal) => Promise<string[] | undefined>;
   /** The unfinished ACME order for a Secret, NAMESPACE/NAME. Has all permissions. */
   orderOf?: (secret: string) => OrderStatus | undefined;
   /** '0' reads this node's state, which needs no quorum. Default: the latest. */
@@ -96,6 +101,7 @@ export class Sources {
   readonly nodeEvidence: NodeEvidence;
   readonly #lists = new Map<string, Promise<KubeObject[] | 'forbidden' | undefined>>();
   #failingLoops: NodeLoopFailure[] | undefined;
+  #reach: [ListedReach | undefined] | undefined;
 
   constructor(options: SourcesOptions) {
     this.#options = options;
@@ -123,6 +129,17 @@ export class Sources {
   failuresOf(loop: string): NodeLoopFailure[] {
     this.#failingLoops ??= this.#options.failingLoops?.() ?? [];
     return this.#failingLoops.filter((failure) => failure.loop === loop);
+  }
+
+  /** The proxy's verdicts. They name objects that the caller may not be allowed to read. Undefined without NetworkPolicies. */
+  proxyReach(): ListedReach | undefined {
+    const { listAll } = this.#options;
+    this.#reach ??= [listAll && listedReach(listAll)];
+    return this.#reach[0];
+  }
+
+  async resolve(name: string): Promise<string[] | undefined> {
+    return this.#options.resolve?.(name, this.#options.signal);
   }
 
   /** Only for a Secret that the caller may read. */

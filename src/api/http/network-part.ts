@@ -114,6 +114,8 @@ function partOfSlice(slice: EndpointSlice, namesOnly: boolean): EndpointSlice {
   const { name, namespace, uid, resourceVersion } = metadata;
   const service = metadata.labels?.[serviceNameLabel];
   const labels: Record<string, string> = service === undefined ? {} : { [serviceNameLabel]: service };
+  // The proxy checks other slices' endpoints against NetworkPolicies.
+  if (!namesOnly && metadata.labels?.[managedByLabel] === sliceManager) labels[managedByLabel] = sliceManager;
   const endpoints = namesOnly ? namedEndpoints(slice) : (slice.endpoints ?? []).map(partOfEndpoint);
   return { apiVersion, kind, metadata: { name, namespace, uid, resourceVersion, labels }, addressType, ports, endpoints };
 }

@@ -17,6 +17,7 @@ import {
   withTraefikGuards,
   withWildcardOrigins,
 } from './ingress-rules.ts';
+import { blockedRoutes, policiesClosingNodes } from './network-policies.ts';
 import { oversizedObjects } from './object-sizes.ts';
 import { lackingInBackups } from './partial-backups.ts';
 import type { Finder } from './survey.ts';
@@ -63,6 +64,19 @@ export const releaseChanges: readonly ReleaseChange[] = [
     change: 'with imagePullPolicy Always, the pods of a new revision or Job wait while their registry is unreachable',
     fix: 'make the registry reachable, set imagePullPolicy: IfNotPresent, or import the image on the nodes',
     affected: withUncheckedTags,
+  },
+  {
+    name: 'egress-to-nodes',
+    change: "egress NetworkPolicies also hold towards a pod's own node: its API server, hostNetwork pods and Ingress ports",
+    fix: "where the pods need these, add an egress rule with an ipBlock for the nodes' addresses",
+    affected: policiesClosingNodes,
+  },
+  {
+    name: 'route-policies',
+    change:
+      "a route's auth requests, error pages, ExternalName and hand-written endpoints obey NetworkPolicies as its namespace's",
+    fix: "let the server's policies admit that namespace, and let that namespace's egress policies allow the server",
+    affected: blockedRoutes,
   },
   {
     name: 'object-sizes',

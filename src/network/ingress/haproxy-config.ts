@@ -11,7 +11,7 @@ import { defaultTimeoutSeconds, failureRing } from './failed-requests.ts';
 import { keysFile, ownersFile } from './haproxy-access.ts';
 import { backendText, mirrorFrontend, optionsOf } from './haproxy-backend.ts';
 import { errorPagesFile, errorPagesText } from './haproxy-error-pages.ts';
-import { clusterMap } from './haproxy-external.ts';
+import { clusterMap, destinationMaps } from './haproxy-external.ts';
 import { frontendsText, metricsFrontend } from './haproxy-frontends.ts';
 import { hasCryptHashes, hashesFile, hashesText } from './haproxy-passwords.ts';
 import { rateTablesText } from './haproxy-rates.ts';
@@ -131,6 +131,7 @@ export function haproxyState(
       // Maps change in this order, and a backend's first request must be logged with its name.
       ...(settings.accessLog ? [[namesMap, new Map(backends.map(({ name }) => [name, name]))] as const] : []),
       ...(hasExternal ? [[clusterMap, new Map(settings.clusterRanges?.map((range) => [range, 'cluster']))] as const] : []),
+      ...destinationMaps(backends),
       ...scopes.flatMap(({ maps }) => maps),
     ]),
     servers: serversBy(routing, serversOf),

@@ -64,7 +64,7 @@ function serversOf(backends: readonly RoutedBackend[]): AuthServer[] {
 /** The Services that get subrequests, as additional backends. */
 export const subrequestServices = (backends: readonly RoutedBackend[]): RoutedBackend[] =>
   serversOf(backends).flatMap((server) => {
-    const { at, host, tls } = server;
+    const { at, host, tls, caller } = server;
     if (!('service' in at)) return [];
     const trust = tls === 'checked' && host ? { trust: { host: asId(host.replace(/:\d+$/, '')) } } : {};
     const backendOptions = {
@@ -73,7 +73,7 @@ export const subrequestServices = (backends: readonly RoutedBackend[]): RoutedBa
       ...(tls ? { protocol: 'https' as const } : {}),
       ...trust,
     };
-    return { name: subrequestServerName(server), ...at, backendOptions };
+    return { name: subrequestServerName(server), ...at, caller, backendOptions };
   });
 
 /** Sections for the external servers that get subrequests, by name. */
@@ -93,14 +93,14 @@ export function externalSubrequestBackends(
   });
 }
 
-function linesOf({ host, tls }: AuthServer, { name, port }: { name: Id; port: number }, dir: string): string[] {
+function linesOf({ host, tls, caller = '' }: AuthServer, { name, port }: { name: Id; port: number }, dir: string): string[] {
   const sni = isIP(name) > 0 ? '' : ` sni str(${name})`;
   const check = {
     checked: `ssl verify required ca-file ${dir}/${systemCaFile}${sni} verifyhost ${name}`,
     unchecked: `ssl verify none${sni}`,
   };
   return [
-    ...destinationLines(name),
+    ...destinationLines({ name, port, caller }, dir),
     `http-request set-header Host ${word(host ?? name)}`,
     `server ${name.replaceAll(':', '-')} 0.0.0.0:${port} ${tls ? check[tls] : ''}`.trimEnd(),
   ];

@@ -48,8 +48,9 @@ import { datagramFrontends } from './datagrams.ts';
 import { backendCounters } from './failed-requests.ts';
 import { Haproxy, type HaproxyOptions, RejectedConfiguration } from './haproxy.ts';
 import { type HaproxyState, haproxyState, serversBy } from './haproxy-config.ts';
-import { ipsOf } from './haproxy-external.ts';
+import { destinationMaps, ipsOf } from './haproxy-external.ts';
 import { nodeRouting, type ScopeAddress, servedAddresses } from './node-routing.ts';
+import { ReachWatch, type ReachWatchOptions } from './reach-watch.ts';
 import { ReferencedObjects } from './referenced-objects.ts';
 import { findRejectedParts, withoutParts } from './rejected-parts.ts';
 import type { ServedAddresses } from './served-addresses.ts';
@@ -65,6 +66,8 @@ export interface IngressServerOptions extends Omit<HaproxyOptions, 'defaultCerti
   labels: () => Record<string, string> | undefined;
   /** The addresses that no ExternalName backend may have. */
   clusterRanges: () => readonly string[];
+  /** Unset: NetworkPolicies are not enforced. */
+  policies?: Pick<ReachWatchOptions, 'watches' | 'nodes' | 'podCidrs' | 'signal'> | undefined;
   /** The host's resolv.conf. Default: /etc/resolv.conf. */
   resolvConf?: string | undefined;
   /** Replaces the UDP routes to pods. */
@@ -85,6 +88,7 @@ interface Routed {
   routing: Routing;
   addresses: readonly ScopeAddress[];
   served: readonly ServedAddress[];
+  /** Without servers, and with open destinations: see `#withTargets`. */
   state?: HaproxyState;
   findRejected?: () => ReturnType<typeof findRejectedParts>;
 }
@@ -112,6 +116,7 @@ export class IngressServer {
   readonly #kong: KongObjects;
   readonly #secrets: ReferencedObjects<Secret>;
   readonly #configMaps: ReferencedObjects<ConfigMap>;
+  readonly #policies: ReachWatch | undefined;
   readonly #onChange = () => this.#touch('routes');
   /** Most changes are of pods, for which the routes need not be computed again. */
   #changed: 'routes' | 'pods' | undefined = 'routes';
@@ -154,6 +159,7 @@ export class IngressServer {
     this.#kong = new KongObjects(custom);
     this.#secrets = new ReferencedObjects({ ...options, resource: secrets, onChange: this.#onChange });
     this.#configMaps = new ReferencedObjects({ ...options, resource: configMaps, onChange: this.#onChange });
+    this.#policies = options.policies && new ReachWatch({ ...options, ...options.policies, onChange: () => this.#touch('pods') });
     this.#ingresses = new Informer({ ...options, resource: ingresses, networkOnly: true });
     this.#classes = new Informer({ ...options, resource: ingressClasses });
     for (const informer of [this.#ingresses, this.#classes]) informer.onChange(this.#onChange);
@@ -173,7 +179,7 @@ export class IngressServer {
     const watchesDone = Promise.all(all.map((one) => one.start(signal)));
     const filled = [this.#ingresses, this.#classes, services, slices].map((informer) => informer.synced(signal));
     try {
-      await Promise.all(filled);
+      await Promise.all([...filled, this.#policies?.synced(signal)]);
       this.#signal = signal;
       this.#watch();
     } catch (error) {
@@ -181,6 +187,7 @@ export class IngressServer {
     }
     await watchesDone;
     await this.#applying;
+    await this.#policies?.close();
     this.#secrets.release();
     this.#configMaps.release();
   }
@@ -289,16 +296,28 @@ export class IngressServer {
     const { routing, state, addresses, served } = this.#routed;
     this.#pauseEndsMs =
       clock.monotonicMs() + Math.min(pauseMsMax, routing.backends.length * pauseMsEach[known ? 'pods' : 'routes']);
-    if (known) this.#setDatagrams(routing, addresses);
+    const judge = () => this.#withTargets(routing, state, addresses);
+    const wanted = this.#policies ? await this.#policies.settled(judge) : judge();
+    this.#options.setDatagrams(wanted.datagrams);
 
     await this.#options.addresses?.keepOnly(served);
     this.#listening = undefined;
     let waitMs = 0;
-    if (!state) await this.#haproxy.end();
-    else waitMs = await this.#haproxy.apply(known ? { ...state, servers: serversBy(routing, this.#requestedPods) } : state);
+    if (!wanted.state) await this.#haproxy.end();
+    else waitMs = await this.#haproxy.apply(wanted.state);
     if (waitMs > 0) clock.setTimer(waitMs, () => this.#touch('pods'));
     else this.#listening = served;
     this.#applied = touches;
+  }
+
+  /** Adds what depends on pods and NetworkPolicies. */
+  #withTargets(routing: Routing, state: HaproxyState | undefined, addresses: readonly ScopeAddress[]) {
+    const datagrams = datagramFrontends(routing.datagrams, (one) => this.#podsOf(one, 'UDP').flat(), addresses);
+    if (!state) return { datagrams };
+
+    const reach = this.#policies?.reach;
+    const maps = new Map([...state.maps, ...(reach ? destinationMaps(routing.backends, (one) => reach.mapOf(one)) : [])]);
+    return { datagrams, state: { ...state, maps, servers: serversBy(routing, this.#requestedPods) } };
   }
 
   #currentServers(): HaproxyState['servers'] | undefined {
@@ -359,7 +378,7 @@ export class IngressServer {
     const answersChallenges = !this.#options.disabled?.includes('acme');
     const { routing, routes, addresses } = nodeRouting({ classes, servedClasses, ingresses, referred, view, answersChallenges });
     this.#options.setNames?.(routedNames(ingresses, routes));
-    this.#setDatagrams(routing, addresses);
+    this.#policies?.setMiddlewares(traefik.middlewares);
     const ports = await this.#usable(routing.ports);
     const served = servedAddresses(addresses, routing.ports, ports);
     if (ports.length === 0) return { routing, addresses, served };
@@ -373,14 +392,10 @@ export class IngressServer {
       trustedProxies: this.#trustedProxies,
       clusterRanges: this.#clusterRanges ?? [],
     };
-    const stateOf = (one: Routing) => haproxyState({ ...one, ports }, this.#requestedPods, settings);
+    const stateOf = (one: Routing) => haproxyState({ ...one, ports }, () => [], settings);
     const accepted = withoutParts(routing, this.#rejected);
     const findRejected = () => findRejectedParts(routing, (tried) => this.#haproxy.configErrorOf(stateOf(tried)));
     return { routing: accepted, addresses, served, state: stateOf(accepted), findRejected };
-  }
-
-  #setDatagrams({ datagrams }: Routing, addresses: readonly ScopeAddress[]): void {
-    this.#options.setDatagrams(datagramFrontends(datagrams, (one) => this.#podsOf(one, 'UDP').flat(), addresses));
   }
 
   #gatewayView(): GatewayView {
@@ -440,16 +455,17 @@ export class IngressServer {
   readonly #requestedPods = (backend: RoutedBackend): ServiceBackend[] =>
     this.#podsOf(backend, 'TCP').reduce((most, others) => (others.length > most.length ? others : most), []);
 
-  /** The pods, by family. */
+  /** The pods that NetworkPolicies allow, by family. */
   #podsOf(
-    { namespace, service: name, port }: Pick<RoutedBackend, 'namespace' | 'service' | 'port'>,
+    { namespace, service: name, port, caller = namespace }: Pick<RoutedBackend, 'namespace' | 'service' | 'port' | 'caller'>,
     wanted: 'TCP' | 'UDP',
   ): ServiceBackend[][] {
     const { slices, topology } = this.#options;
-    const spec = this.#service(namespace, name)?.spec;
+    const service = this.#service(namespace, name);
     const isWanted = ({ protocol = 'TCP' }) => protocol === wanted;
-    const found = spec?.ports?.find((one) => isWanted(one) && (one.name === port || one.port === port));
-    if (!found || spec?.type === 'ExternalName') return [];
-    return backendsOf(found, slices.byIndex(sliceIndex, `${namespace}/${name}`), topology());
+    const found = service?.spec?.ports?.find((one) => isWanted(one) && (one.name === port || one.port === port));
+    if (!found || service?.spec?.type === 'ExternalName') return [];
+    const all = backendsOf(found, slices.byIndex(sliceIndex, `${namespace}/${name}`), topology());
+    return all.map((pods) => this.#policies?.reach.admitted(caller, service!, pods, wanted === 'TCP' ? 'tcp' : 'udp') ?? pods);
   }
 }

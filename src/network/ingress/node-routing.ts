@@ -19,6 +19,7 @@ import { merged } from '../../routing/merged.ts';
 import type { ListeningPort, Routing } from '../../routing/model.ts';
 import { withScope } from '../../routing/scopes.ts';
 import { traefikRouting } from '../../routing/traefik/routing.ts';
+import { withCallers } from './calls.ts';
 
 /** Only what this node serves, except for `classes`. */
 export interface ServedObjects {
@@ -51,7 +52,7 @@ export function nodeRouting(objects: ServedObjects): { routing: Routing; routes:
     addresses.push(...own);
   }
 
-  const routing = withDistinctCookies(merged(...parts.map((part) => part.routing)));
+  const routing = withCallers(withDistinctCookies(merged(...parts.map((part) => part.routing))));
   return { routing, routes: parts.flatMap(({ routes }) => routes), addresses };
 }
 

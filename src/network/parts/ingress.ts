@@ -56,6 +56,9 @@ export function ingressPart(context: Needs) {
     topology: () => proxy.topology(),
     labels: () => node().metadata.labels,
     clusterRanges: () => clusterRanges(nodes.list(), services.list(), options.podCidrs ?? []),
+    policies: options.disabled?.includes('network-policy')
+      ? undefined
+      : { watches: context.policies.watches, nodes, podCidrs: options.podCidrs ?? [], signal },
     setDatagrams: (frontends) => proxy.setExtraFrontends(frontends),
     setNames: (names) => localNames.setRouted(names),
     disabled: options.disabled,

@@ -10,11 +10,11 @@ import type { Random } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { type Change, Informer } from '../../machinery/client/informer.ts';
+import type { Change } from '../../machinery/client/informer.ts';
 import { trafficLoops } from '../../machinery/diagnosis/failing-loops.ts';
 import { fixText } from '../../machinery/diagnosis/hints.ts';
 import type { NetworkPolicy } from '../../machinery/kinds/kind-types.ts';
-import type { Namespace, Pod } from '../../machinery/kinds/types.ts';
+import type { Pod } from '../../machinery/kinds/types.ts';
 import { checkPod } from '../../machinery/network-checks/pods.ts';
 import { policyEntriesMax } from '../../machinery/network-checks/policies.ts';
 import { podAddresses } from '../../machinery/pods/addresses.ts';
@@ -23,6 +23,7 @@ import * as r from '../../machinery/resources/resources.ts';
 import type { PodIsolation, PodNetwork } from '../pod/types.ts';
 import { isolationsOf, mayBePeerOf, type PodWithIp, peerNamespacesOf } from './isolation.ts';
 import { PeerPods } from './peer-pods.ts';
+import { differs, PolicyWatches } from './policy-watches.ts';
 
 export interface PolicyEnforcerOptions {
   client: Client;
@@ -51,11 +52,8 @@ const overLimitMessage = [
 ].join(' ');
 
 export class PolicyEnforcer {
+  readonly watches: PolicyWatches;
   readonly #options: PolicyEnforcerOptions;
-  readonly #policies: Informer<NetworkPolicy>;
-  readonly #namespaces: Informer<Namespace>;
-  /** This node's pods from the API, for their labels. */
-  readonly #pods: Informer<Pod>;
   readonly #peers: PeerPods;
   readonly #writes: CoalescingWriter;
   /** This node's pods, by uid. Their addresses are known here before the API has them. */
@@ -63,15 +61,11 @@ export class PolicyEnforcer {
   /** Matches the possible peers as of the last write. Anything that changes the result triggers another write. */
   #mayBePeer: (pod: Pod) => boolean = () => false;
   #live = false;
-  /** Set with the first policy that may select a pod of this node. */
-  #peerWatches: Promise<unknown> | undefined;
 
   constructor(options: PolicyEnforcerOptions) {
     this.#options = options;
-    const { network, nodeName, logger, retry } = options;
-    this.#policies = new Informer({ ...options, resource: r.networkPolicies });
-    this.#namespaces = new Informer({ ...options, resource: r.namespaces });
-    this.#pods = new Informer({ ...options, resource: r.pods, fieldSelector: `spec.nodeName=${nodeName}`, networkOnly: true });
+    const { network, logger, retry } = options;
+    this.watches = new PolicyWatches(options);
     this.#peers = new PeerPods({ ...options, onChange: (change) => this.#peerChanged(change) });
     this.#writes = new CoalescingWriter({
       health: new LoopHealth(trafficLoops.policies, logger),
@@ -79,9 +73,9 @@ export class PolicyEnforcer {
       onError: (error) => options.signal.aborted || logger.warn({ error }, 'failed to apply NetworkPolicy rules; retrying'),
       retry,
     });
-    this.#policies.onChange(({ object }) => this.#ownNamespaces().has(object.metadata.namespace) && this.refresh());
-    this.#namespaces.onChange((change) => differs(change, ({ metadata }) => metadata.labels) && this.refresh());
-    this.#pods.onChange((change) => {
+    this.watches.policies.onChange(({ object }) => this.#ownNamespaces().has(object.metadata.namespace) && this.refresh());
+    this.watches.namespaces.onChange((change) => differs(change, ({ metadata }) => metadata.labels) && this.refresh());
+    this.watches.pods.onChange((change) => {
       const own = this.#own.get(change.object.metadata.uid as string);
       if (own && differs({ previous: own.pod, ...change }, ({ metadata }) => metadata.labels)) this.refresh();
     });
@@ -89,8 +83,8 @@ export class PolicyEnforcer {
 
   /** Resolves after the signal was aborted. */
   async follow(): Promise<void> {
-    await this.#policies.start(this.#options.signal);
-    await Promise.all([this.#peerWatches, this.#peers.close()]);
+    await this.watches.follow();
+    await this.#peers.close();
   }
 
   /** Called when the pod network is up. Resolves when the policies of all running pods are in effect. */
@@ -98,7 +92,7 @@ export class PolicyEnforcer {
     const { client, signal } = this.#options;
     // The informer would retry a refusal forever. This makes it the reason why the node is not ready.
     await client.list(r.networkPolicies, { signal });
-    await this.#policies.synced(signal);
+    await this.watches.policies.synced(signal);
     this.#live = true;
     await this.#writes.written();
   }
@@ -123,8 +117,11 @@ export class PolicyEnforcer {
     try {
       // The API server that delivered the pod need not consult the others.
       const { items } = await client.list(r.networkPolicies, { namespace, resourceVersion: '0', signal });
-      const known = new Map(this.#policies.list(namespace).map(({ metadata }) => [metadata.name, metadata.resourceVersion]));
-      if (items.some(({ metadata }) => known.get(metadata.name) !== metadata.resourceVersion)) await this.#policies.renew(signal);
+      const known = new Map(
+        this.watches.policies.list(namespace).map(({ metadata }) => [metadata.name, metadata.resourceVersion]),
+      );
+      if (items.some(({ metadata }) => known.get(metadata.name) !== metadata.resourceVersion))
+        await this.watches.policies.renew(signal);
     } catch (error) {
       logger.debug({ error }, 'failed to check for newer NetworkPolicies');
     }
@@ -147,7 +144,7 @@ export class PolicyEnforcer {
   /** The policies that may select a pod of this node. */
   #ownPolicies(): NetworkPolicy[] {
     if (this.#options.isDisabled) return [];
-    return [...this.#ownNamespaces()].flatMap((namespace) => this.#policies.list(namespace));
+    return [...this.#ownNamespaces()].flatMap((namespace) => this.watches.policies.list(namespace));
   }
 
   #peerChanged(change: Change<Pod>): void {
@@ -158,20 +155,19 @@ export class PolicyEnforcer {
   }
 
   async #isolations(): Promise<PodIsolation[]> {
-    const { signal, nodeName } = this.#options;
+    const { nodeName } = this.#options;
     if (this.#ownPolicies().length === 0) {
       await this.#peers.follow(new Set());
       return [];
     }
-    this.#peerWatches ??= Promise.all([this.#namespaces.start(signal), this.#pods.start(signal)]);
-    await Promise.all([this.#namespaces.synced(signal), this.#pods.synced(signal)]);
+    await this.watches.startLabels();
     const further = (await this.#options.furtherPods?.()) ?? [];
     const own = [...this.#own.values()].flatMap(({ pod, ips }) => {
       const latest = checkPod(this.#latest(pod)).object;
       return ips.map((ip) => ({ pod: latest, ip }));
     });
     // A change while peers are being listed triggers another write.
-    const rules = { policies: this.#ownPolicies(), namespaces: this.#namespaces.list() };
+    const rules = { policies: this.#ownPolicies(), namespaces: this.watches.namespaces.list() };
     this.#mayBePeer = mayBePeerOf(own, rules.policies);
     const peers = await this.#peers.follow(peerNamespacesOf(own, rules));
     const others = peers().flatMap((pod) =>
@@ -195,11 +191,7 @@ export class PolicyEnforcer {
   /** The pod as last seen, since its labels may have changed. */
   #latest(pod: Pod): Pod {
     const { namespace, name, uid } = pod.metadata;
-    const seen = this.#pods.get(namespace, name);
+    const seen = this.watches.pods.get(namespace, name);
     return seen && seen.metadata.uid === uid ? seen : pod;
   }
-}
-
-function differs<T>({ type, object, previous }: Change<T>, part: (object: T) => unknown): boolean {
-  return type === 'deleted' || !previous || JSON.stringify(part(object)) !== JSON.stringify(part(previous));
 }

@@ -17,10 +17,17 @@ export function allows(allowances: readonly Allowance[] | undefined, peer: strin
     const isMeant = pods
       ? peer !== undefined && pods.ips.includes(peer)
       : !blocks || blocks.some((block) => holds(block, address));
-    const isOpen = ({ protocol, range }: { protocol: string; range?: Range }) =>
-      protocol === packet.protocol && (!range || holds(range, packet.port));
-    return isMeant && (!ports || ports.some(isOpen));
+    return isMeant && opens(ports, packet);
   });
+}
+
+const opens = (ports: Allowance['ports'], packet: Packet) =>
+  !ports || ports.some(({ protocol, range }) => protocol === packet.protocol && (!range || holds(range, packet.port)));
+
+/** The addresses that `allows` accepts without being pods. Undefined: all. */
+export function allowedBlocks(allowances: readonly Allowance[] | undefined, packet: Packet): Range<Address>[] | undefined {
+  const open = allowances?.filter(({ pods, ports }) => !pods && opens(ports, packet));
+  return open?.every(({ blocks }) => blocks) ? open.flatMap(({ blocks = [] }) => blocks) : undefined;
 }
 
 /** An undefined value matches only the full range. */

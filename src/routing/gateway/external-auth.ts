@@ -1,5 +1,6 @@
 /** Reads external auth filters. Pure. Source: Traefik's documentation, "HTTPRoute", `extensionRef`. */
 
+import { asName } from '../checked.ts';
 import { refusalOf } from '../errors.ts';
 import { signInOf } from '../external-auth.ts';
 import type { SignIn } from '../model.ts';
@@ -21,7 +22,11 @@ export function guardsOf({ filters = [], backendRefs = [] }: RouteRule): string 
 }
 
 /** Undefined if there is no external auth. */
-export function signInBy(view: GatewayView, namespace: string, filters: readonly Filter[]): SignIn | Verdict | undefined {
+export function signInBy(
+  view: Pick<GatewayView, 'service' | 'middlewares'>,
+  namespace: string,
+  filters: readonly Filter[],
+): SignIn | Verdict | undefined {
   const [guard, ...others] = filters.filter(isGuard);
   if (!guard) return undefined;
   const { group = '', kind, name = '' } = guard.extensionRef ?? {};
@@ -38,7 +43,9 @@ export function signInBy(view: GatewayView, namespace: string, filters: readonly
   const problem = refusalOf(() => forwardAuth(fieldsIn(fields), draft, namespace));
   if (problem || !draft.signIn) return invalid(`${of} ${problem}`);
   const asked = signInOf(draft.signIn, (where, service) => view.service(where, service));
-  return asked.problem ? { reason: 'BackendNotFound', message: asked.problem } : asked.signIn;
+  if (asked.problem) return { reason: 'BackendNotFound', message: asked.problem };
+  // The rule's backend may be in another namespace.
+  return { ...asked.signIn, server: { ...asked.signIn.server, caller: asName(namespace) } };
 }
 
 /** The problem with a rule's access control filters. */

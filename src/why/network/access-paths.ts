@@ -1,5 +1,7 @@
 /** Access paths from outside the cluster to pods: the address, Ingress or route, and Service of each, and what is broken on it. */
 
+import { adviceText } from '../../machinery/diagnosis/advice.ts';
+import { fixText } from '../../machinery/diagnosis/hints.ts';
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { EndpointSlice, KubeObject, Service } from '../../machinery/kinds/types.ts';
 import { isAddressService } from '../../machinery/network/address-requests.ts';
@@ -7,18 +9,22 @@ import { hasServicePort, type ServicePort } from '../../machinery/network/endpoi
 import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { withoutPeriod } from '../../machinery/values/words.ts';
+import { callsOfGatewayRoute } from '../../network/index.ts';
 import { RoutingError } from '../../routing/errors.ts';
 import { gateways as gatewayResource, routeResources } from '../../routing/gateway/resources.ts';
 import type { Gateway, GatewayCondition, GatewayRoute, Listener } from '../../routing/gateway/types.ts';
 import { readable, readObject } from '../../routing/readable.ts';
 import { addressesOf } from '../../routing/traefik/addresses.ts';
 import { type IngressRoute, ingressRoutes } from '../../routing/traefik/types.ts';
+import { noTraefik } from '../../routing/traefik/view.ts';
 import { SearchScope } from '../search-scope.ts';
 import type { Sources } from '../sources.ts';
 import { addressFindings } from './addresses.ts';
 import { missingBackends } from './backends.ts';
+import { blockedCallCauses } from './blocked-calls.ts';
 import { explainIngress } from './ingress.ts';
 import { ingressRouteMistakes } from './ingress-route.ts';
+import { traefikOf } from './referred-objects.ts';
 import { groupedByService, type OfServices } from './routing-problems.ts';
 
 export interface AccessPath {
@@ -237,7 +243,11 @@ async function ofRoute(
   ];
   const accessPaths: Paths = { ways: [] };
   const dead = new Map<string, string>();
-  const problems = new Set([...routeRefusals(route), ...parents.flatMap(listenerProblems), ...parents.flatMap(addressRefusals)]);
+  const problems = new Set([
+    ...(await gatewayRouteMistakes(route, sources)),
+    ...parents.flatMap(listenerProblems),
+    ...parents.flatMap(addressRefusals),
+  ]);
   if (parents.length === 0) problems.add('none of its parentRefs is an existing Gateway that you have permission to read');
   for (const { matches = [], backendRefs = [] } of rules) {
     const paths = [...new Set(matches.length > 0 ? matches.map(({ path }) => path?.value ?? '') : [''])];
@@ -267,8 +277,15 @@ const refusals = (conditions: readonly GatewayCondition[] = []) =>
     needed.includes(type) && status === 'False' ? [withoutPeriod(message)] : [],
   );
 
-export const routeRefusals = ({ status }: GatewayRoute): string[] =>
-  refusals(status?.parents.flatMap(({ conditions }) => conditions));
+/** Such a route has no explanation of its own, so each text has its fix. */
+export async function gatewayRouteMistakes(route: GatewayRoute, sources: Sources): Promise<string[]> {
+  const traefik = (await traefikOf(sources, { own: route.metadata.namespace, namesOptions: false })) ?? noTraefik;
+  const blocked = await blockedCallCauses((findService) => callsOfGatewayRoute(route, findService, traefik), sources);
+  return [
+    ...refusals(route.status?.parents.flatMap(({ conditions }) => conditions)),
+    ...blocked.map(({ why, fix }) => `${why}. ${fixText([adviceText(fix)])}`),
+  ];
+}
 
 export const gatewayRefusals = (gateway: Gateway): string[] => [
   ...listenerProblems({ gateway, listeners: gateway.spec.listeners }),

@@ -1,6 +1,8 @@
 /** Explains why a Traefik IngressRoute does not route traffic. */
 
 import * as r from '../../machinery/resources/resources.ts';
+import { callsOfIngressRoute } from '../../network/index.ts';
+import type { FindService } from '../../routing/finders.ts';
 import { ownClassOfRoute } from '../../routing/ingress/traefik-classes.ts';
 import type { RoutedBackend } from '../../routing/model.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
@@ -10,6 +12,8 @@ import { joinDiagnoses } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { routedCausesOf } from './addresses.ts';
 import { missingBackends } from './backends.ts';
+import { blockedCallCauses } from './blocked-calls.ts';
+import { withCalledServices } from './called-services.ts';
 import { problemsWithOrders } from './certificate-orders.ts';
 import { routedCertificateCauses } from './certificates.ts';
 import { traefikOf } from './referred-objects.ts';
@@ -32,8 +36,10 @@ async function inspectRules(route: IngressRoute, sources: Sources) {
   const services = await sources.list(r.services, { namespace });
   if (!services) return unexamined('possibly not served', 'you have no permission to read Services');
 
-  const serviceOf = (of: string, name: string) =>
+  const ownService = (of: string, name: string) =>
     of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
+  const callsOf = (findService: FindService) => callsOfIngressRoute(route, findService, traefik);
+  const serviceOf = await withCalledServices(ownService, callsOf, sources);
   const secrets = await readSecrets(secretsOfRoutes(view), sources);
   const routing = traefikRouting(view, secrets.find, serviceOf);
   const secretName = route.spec?.tls?.secretName ?? '';
@@ -42,7 +48,9 @@ async function inspectRules(route: IngressRoute, sources: Sources) {
   );
 
   const ownClass = ownClassOfRoute(route, classes ?? []);
-  const problems = withCauses(await problemsWithOrders(route, ownClass, routing.problems, secrets, sources), invalid);
+  const blocked = await blockedCallCauses(callsOf, sources);
+  const known = await problemsWithOrders(route, ownClass, routing.problems, secrets, sources);
+  const problems = withCauses(known, [...blocked, ...invalid]);
 
   const harmless = routing.problems.filter(({ reason }) => reason === 'FieldIgnored').map(({ message }) => message);
   return {

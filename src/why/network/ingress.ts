@@ -9,8 +9,10 @@ import { addressFix } from '../../machinery/network/address-requests.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { disabledText } from '../../machinery/settings/built-ins.ts';
 import { listed } from '../../machinery/values/words.ts';
+import { callsOfIngress } from '../../network/index.ts';
 import { classAnnotation, classNameOf } from '../../routing/class-name.ts';
 import { addressServiceName, addressServiceOf, annotatedRequest } from '../../routing/dedicated-addresses.ts';
+import type { FindService } from '../../routing/finders.ts';
 import { routeOptionsOf } from '../../routing/ingress/annotations.ts';
 import { isServed, ownClassOf, secretsOf, sharesAddress } from '../../routing/ingress/classes.ts';
 import { routingOf } from '../../routing/ingress/routing.ts';
@@ -23,6 +25,8 @@ import { type Cause, cause, causedBy, joinDiagnoses } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { addressFindings, offSubnetDoubts, routedCausesOf } from './addresses.ts';
 import { missingBackends, slicesOf } from './backends.ts';
+import { blockedCallCauses } from './blocked-calls.ts';
+import { withCalledServices } from './called-services.ts';
 import { problemsWithOrders } from './certificate-orders.ts';
 import { certificateCauses, chainNotes } from './certificates.ts';
 import { ingressPortsMissing } from './host-ports.ts';
@@ -138,7 +142,7 @@ async function inspectRules(
   // A caller who may not read that namespace cannot tell whether the Service is missing.
   const assumed = { metadata: errorService, spec: { ports: [{ port: 80 }] } } as Service;
   const readable = [...services, ...(ofSystem ?? [assumed])];
-  const serviceOf = (of: string, name: string) =>
+  const listedService = (of: string, name: string) =>
     readable.find(({ metadata }) => metadata.namespace === of && metadata.name === name);
 
   const traefik = await traefikOf(sources, traefikNeedsOf(ingress));
@@ -151,6 +155,8 @@ async function inspectRules(
   }
 
   const referred = { ...(traefik && { traefik }), ...(kong && { kong }) };
+  const callsOf = (findService: FindService) => callsOfIngress(ingress, findService, referred);
+  const serviceOf = await withCalledServices(listedService, callsOf, sources);
   const keys = [ingress, ...neighbours].flatMap((one) => secretsOf(one, referred, serviceOf));
   const secrets = await readSecrets(keys, sources);
   const rivals = neighbours.filter((one) => !readClasses || sharesAddress(one, ingress, readClasses));
@@ -158,6 +164,7 @@ async function inspectRules(
   const known = await problemsWithOrders(ingress, ownClassOf(ingress, classes), found, secrets, sources);
 
   const more = [
+    ...(await blockedCallCauses(callsOf, sources)),
     ...certificateCauses(ingress, secrets.find, sources.nowMs),
     ...(readClasses ? [] : unclaimed(ingress, sources.nowMs)),
   ];

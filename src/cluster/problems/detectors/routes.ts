@@ -13,7 +13,7 @@ import { certificateUsers } from '../../../routing/hosts/certificate-secrets.ts'
 import { ownClassOf } from '../../../routing/ingress/classes.ts';
 import { readObject } from '../../../routing/readable.ts';
 import { ingressRoutes } from '../../../routing/traefik/types.ts';
-import { gatewayRefusals, routeRefusals } from '../../../why/network/access-paths.ts';
+import { gatewayRefusals, gatewayRouteMistakes } from '../../../why/network/access-paths.ts';
 import { addressFindings } from '../../../why/network/addresses.ts';
 import { backendMistake, slicesOf } from '../../../why/network/backends.ts';
 import { isUsable } from '../../../why/network/certificates.ts';
@@ -58,7 +58,7 @@ export const routeDetector: Detector = {
       broken(r.ingresses, async (ingress) => (await ingressMistakes(ingress, sources)).map(({ why }) => why)),
       ...ingressRoutes.map((resource) => broken(resource, (route) => ingressRouteMistakes(route, sources))),
       broken(gateways, gatewayRefusals),
-      ...routeResources.map((resource) => broken(resource, routeRefusals)),
+      ...routeResources.map((resource) => broken(resource, (route) => gatewayRouteMistakes(route, sources))),
     ]);
     return sharingAlerts(found.flat(), ({ object, evidence }) => [object?.namespace, evidence]);
   },

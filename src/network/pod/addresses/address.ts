@@ -42,7 +42,7 @@ export function macOf(address: Address): string {
 }
 
 /** The bridge's address, the pods' default gateway. All pods see it as the source of the node's own packets. */
-export function gatewayOf(range: PodRange): Address {
+export function gatewayOf(range: Pick<PodRange, 'first'>): Address {
   return plus(range.first, 1);
 }
 

@@ -46,6 +46,18 @@ export function addressesOf(block: string, family: Family): Range<Address> | und
   return [firstOf(address, prefixBits), lastOf(address, prefixBits)];
 }
 
+/** The fewest CIDRs that make up the range. */
+export function cidrsOf([first, last]: Range<Address>): string[] {
+  const cidrs: string[] = [];
+  for (let next = first; next <= last; ) {
+    let bits = 0;
+    while (firstOf(next, bits) !== next || lastOf(next, bits) > last) bits++;
+    cidrs.push(`${formatAddress(next)}/${bits}`);
+    next = plus(lastOf(next, bits), 1);
+  }
+  return cidrs;
+}
+
 /** Blocks of one family without those that lie in others: the kernel refuses a set in which ranges overlap. */
 export function outermost(blocks: readonly string[]): string[] {
   const ranges = blocks.flatMap((block) => {

@@ -309,7 +309,7 @@ test('a burst of changes waits for a pause that grows with the backends, and is 
     assert.equal(synced, []);
     freezeClock(nowMs + 20);
     await settled();
-    assert.equal(synced, ['pods', 'ports']);
+    assert.equal(synced, ['ports', 'pods']);
   }));
 
 test('a failed reload counts as a failing sync, also during the pause before the next', () =>
