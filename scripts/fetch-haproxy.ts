@@ -45,7 +45,9 @@ if (!isCurrent()) {
     fetchHaproxy(work);
   } catch (error) {
     const isUsable = hasHaproxy(`${programs}:${process.env.PATH}`);
-    const consequence = isUsable ? 'The one that is installed is used' : `Otherwise ${haproxyMissing}: ${haproxyFix}`;
+    const consequence = isUsable
+      ? 'The one that is installed is used'
+      : `Ingresses need it, and ${haproxyMissing}: ${haproxyFix}`;
     console.error(`kontiki: cannot fetch haproxy: ${errorMessage(error)}. ${consequence}`);
     if (!isUsable) process.exitCode = 1;
   } finally {

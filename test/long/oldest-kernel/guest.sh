@@ -53,6 +53,12 @@ check() {
 }
 
 check "the kernel is $(uname -r)" 'uname -r | grep -q "^5\.10\."'
+tools='PATH=/opt/kontiki/tools/bin:$PATH MKE2FS_CONFIG=/opt/kontiki/tools/share/mke2fs.conf; export MKE2FS_CONFIG'
+check 'haproxy starts' "$tools; haproxy -v"
+# The copy of a mounted image is what a crash leaves.
+check 'a volume is writable after a crash' "$tools; modprobe loop; cd \$(mktemp -d) && mkdir before after &&
+  mkfs.ext4 -q -O $(cat /ext4-features) disk 40M && mount -o loop disk before && echo kept >before/file && sync &&
+  cp disk crashed && mount -o loop crashed after && grep kept after/file && touch after/new"
 # The log goes to the console at once, so that a run that times out still shows why.
 kontiki up 2>&1 | cat &
 export KUBECONFIG=/var/lib/kontiki/admin.kubeconfig

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { busyboxImage, staticBusybox, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { settleTools } from '../../../scripts/package/tools.ts';
+import { ext4Features } from '../../../src/storage/index.ts';
 import { countChecks } from '../../support/emulated-checks.ts';
 
 const [kernelRoot = '', binary = ''] = process.argv.slice(2);
@@ -27,6 +28,7 @@ function makeInitramfs(directory: string): string {
   renameSync(globSync(join(directory, 'cache/*'))[0] ?? '', join(root, 'opt/kontiki'));
   settleTools(join(root, 'opt/kontiki'), '/opt/kontiki');
   writeImageArchive(join(root, 'image.tar'), busyboxImage('test:1'));
+  writeFileSync(join(root, 'ext4-features'), ext4Features);
   copyFileSync(join(import.meta.dirname, 'guest.sh'), join(root, 'guest.sh'));
   writeFileSync(join(root, '../init'), init, { mode: 0o755 });
   const file = join(directory, 'initramfs.cpio');
