@@ -202,9 +202,9 @@ const addedBytes = 4 * 1024;
 
 /**
  * What haproxy buffers for the uploads of an HTTP/2 connection, while their pods read more slowly than the client sends. It cannot
- * pause one stream, so at the limit the connection's other requests wait too.
+ * pause one stream, so at the limit the connection's other requests wait too. Any client can fill it, so it stays small.
  */
-const uploadBufferBytes = 32 * 1024 * 1024;
+const uploadBufferBytes = 8 * 1024 * 1024;
 
 /** The freed memory that each thread keeps for reuse. haproxy's default holds only five buffers of our size, so most requests would allocate. */
 const threadCacheBytes = 4 * 1024 * 1024;

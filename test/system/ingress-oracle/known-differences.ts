@@ -136,7 +136,7 @@ const fromBoth: KnownDifference[] = [
     reason: 'sharing connections halves the CPU time',
   },
   {
-    kontiki: "stalls an HTTP/2 connection's other requests while pods leave over 32 MiB of its uploads unread",
+    kontiki: "stalls an HTTP/2 connection's other requests while pods leave over 8 MiB of its uploads unread",
     they: 'serve them',
     reason: 'HAProxy cannot pause one stream',
   },

@@ -209,7 +209,7 @@ test('a response whose pod ends in its body is reset for an HTTP/2 client', asyn
 
 test('HTTP/2 uploads that their pods do not read delay no other request of the connection', async () => {
   const shared = { h2: true, connection: 'uploads' };
-  const [paths, bodyBytes] = [['/stall-1', '/stall-2'], 15 * 2 ** 20];
+  const [paths, bodyBytes] = [['/stall-1', '/stall-2'], 3.5 * 2 ** 20];
   const uploads = paths.map((path) => ask('plain', { ...shared, method: 'PUT', path, bodyBytes }));
   await until(async () => (await progress()).sentBytes === paths.length * bodyBytes);
   for (const method of ['GET', 'POST']) assert.is((await ask('plain', { ...shared, method })).status, 200);
