@@ -85,29 +85,33 @@ export class ForwardingSysctls {
   /** Whether this node reports the path MTU to pods. Otherwise the tunnel would silently drop large packets. */
   async #forwardIPv4(): Promise<boolean> {
     const pathMtu = '/proc/sys/net/ipv4/ip_forward_use_pmtu';
-    // Where pods see their neighbors on a bridge, IP rules must also apply to bridged traffic. Otherwise a
-    // reply from a neighbor reached through a Service has the wrong source address.
-    const filter = '/proc/sys/net/bridge/bridge-nf-call-iptables';
     const present = await this.#sysctls.set({
       [pathMtu]: '1',
       '/proc/sys/net/ipv4/ip_forward': '1',
       // Pods must reach their neighbors through this node, so it must not send ICMP redirects.
       '/proc/sys/net/ipv4/conf/all/send_redirects': '0',
       ...(this.#hasPlugins && { [loopbackSetting('all')]: '1' }),
-      [filter]: '1',
     });
 
-    if (!present.has(filter)) {
-      await this.#executor.run('modprobe', ['br_netfilter']);
-      if (!(await this.#sysctls.set({ [filter]: '1' })).has(filter))
-        this.#logger.warn({}, 'the kernel lacks br_netfilter: Service traffic between pods on the same node may fail');
-    }
+    // A reply from a neighbor that was reached through a Service would have the wrong source address.
+    await this.#filterBridged('iptables', 'Service traffic between pods on the same node may fail');
     return present.has(pathMtu);
+  }
+
+  /** Applies the IP rules to traffic that pods send directly to their neighbors on the bridge. */
+  async #filterBridged(tables: 'iptables' | 'ip6tables', consequence: string): Promise<void> {
+    const filter = `/proc/sys/net/bridge/bridge-nf-call-${tables}`;
+    const enable = async () => (await this.#sysctls.set({ [filter]: '1' })).has(filter);
+    if (await enable()) return;
+
+    await this.#executor.run('modprobe', ['br_netfilter']);
+    if (!(await enable())) this.#logger.warn({}, `the kernel lacks br_netfilter: ${consequence}`);
   }
 
   /** False if the kernel cannot report the path MTU to pods. */
   async #forwardIPv6(): Promise<boolean> {
     await this.#acceptRouters();
+    await this.#filterBridged('ip6tables', "NetworkPolicies do not cover pods' link-local addresses");
     const forwarding = '/proc/sys/net/ipv6/conf/all/forwarding';
     if ((await this.#sysctls.set({ [forwarding]: '1' })).has(forwarding)) return false;
     throw new NetworkError('Network', "the cluster has an IPv6 pod CIDR, but IPv6 is disabled in this node's kernel");

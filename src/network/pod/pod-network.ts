@@ -295,10 +295,11 @@ class NodePodNetwork implements PodNetwork {
       if (gone.length + orphans.length > 0)
         this.#logger.info({ pods: gone, devices: orphans }, 'removed orphaned network interfaces and IP allocations');
       for (const [podUid, netnsFile] of pods) if (known.has(podUid)) this.#pods.set(podUid, namespaceAt(netnsFile));
+      const hasIpv6 = this.#families.some(({ family }) => family === 'IPv6');
       for (const device of devices) {
         const netnsFile = wanted.get(device.ifname);
         if (!netnsFile) continue;
-        await this.#links.renew(device, netnsFile, this.#mtu).catch((error: unknown) => {
+        await this.#links.renew(device, netnsFile, this.#mtu, hasIpv6).catch((error: unknown) => {
           this.#logger.warn({ device: device.ifname, error }, "failed to update a pod's network settings");
         });
       }

@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as assert from 'uvu/assert';
+import { until } from '../../support/until.ts';
 import { test } from '../../support/uvu.ts';
 import { EchoPeers } from './programs.ts';
 import { run, type TestNode, TestNodes } from './test-hosts.ts';
@@ -39,6 +40,8 @@ test('a cluster of one family gets the second: new pods have both, old ones go o
   const before = await one!.network.attach('old', old);
   assert.equal(before.ips, [before.ip]);
   assert.not.match(one!.run('ip', 'address', 'show', 'dev', 'kontiki0'), 'inet6', 'no policy would guard a link-local address');
+  assert.not.match(run('nsenter', `--net=${old}`, 'ip', 'address', 'show', 'dev', 'eth0'), 'inet6', 'nor one of a pod');
+  assert.is(run('nsenter', `--net=${old}`, 'cat', '/proc/sys/net/ipv6/conf/eth0/disable_ipv6').trim(), '1');
   await one!.network.setServices([], ['10.43.0.0/16', 'fd43::/112']);
   await Promise.all(members.map((node) => node.network.start(podCidr(node), node.nodeIp)));
   const peers = members.map((node) => ({
@@ -138,6 +141,20 @@ test('egress rules hold towards the own node in both families, and neighbor disc
   for (const ip of a!.ips) assert.match(await ask(one!.netnsFile, ip), 'a ');
   for (const host of [one!.nodeIp, v6(one!), 'fd98:0:0:1::1', `${linkLocal}%eth0`])
     assert.is(await toNode(host), 'ECONNREFUSED', host);
+  await one!.network.setPolicies([]);
+});
+
+test("a pod cannot pass its neighbor's policies by link-local addresses", async () => {
+  const [a, b] = pods;
+  const linkLocalOf = ({ netnsFile }: { netnsFile: string }) =>
+    until('a usable link-local address', () => {
+      const shown = run('nsenter', `--net=${netnsFile}`, 'ip', 'address', 'show', 'dev', 'eth0', '-tentative');
+      return /inet6 (fe80:[^/]+)/.exec(shown)?.[1];
+    });
+  const [, target] = await Promise.all([a!, b!].map(linkLocalOf));
+
+  await one!.network.setPolicies(b!.ips.map((ip) => ({ ip, ingress: [] })));
+  assert.is(await ask(a!.netnsFile, `${target}%eth0`), 'ECONNREFUSED');
   await one!.network.setPolicies([]);
 });
 

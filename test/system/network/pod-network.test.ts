@@ -208,6 +208,8 @@ test("neither a pod nor the host accepts a neighbor as a router, but a secondary
   const [a, b] = [nodes.pod('a'), nodes.pod('b')];
   await one!.network.attach('pod-a', a);
   await one!.network.attach('pod-b', b);
+  // As in a cluster with IPv6.
+  for (const pod of [a, b]) inPod(pod, 'sh', '-c', 'echo 0 > /proc/sys/net/ipv6/conf/eth0/disable_ipv6');
   // A device that receives the same advertisements, with the kernel's default settings.
   const further = nodes.pod('further');
   one!.run('ip', 'link', 'add', 'further', 'type', 'veth', 'peer', 'name', 'net1', 'netns', further);

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { statfsSync, statSync } from 'node:fs';
 import type { Executor } from '../../../host/executor.ts';
 import { changeNetwork, setInNetwork } from '../../../host/linux/executor/system-calls.ts';
-import { parseAddress } from '../../../lib/net/addresses.ts';
+import { familyOf, parseAddress } from '../../../lib/net/addresses.ts';
 import type { PodRange } from '../addresses/address.ts';
 import { gatewayOf, macOf } from '../addresses/address.ts';
 import { IpTool, isUp, type Link } from '../kernel/ip-tool.ts';
@@ -68,7 +68,10 @@ export class PodLinks {
     const link = { device, mac: macOf(addresses[0]!.ip), mtu, addresses };
     await changeNetwork(this.#executor, insideMessages(link), netnsFile);
     // Set before the other end is up, so that no packet has been received yet.
-    await setInNetwork(this.#executor, netnsFile, '0', podSettings);
+    await this.#configure(
+      netnsFile,
+      ips.some((ip) => familyOf(ip) === 'IPv6'),
+    );
     await changeNetwork(this.#executor, outsideMessages(device, this.#bridge.index));
   }
 
@@ -99,10 +102,16 @@ export class PodLinks {
    * Updates a running pod to the current settings without breaking its connections. Neighbors with different MTUs would lose each
    * other's large packets.
    */
-  async renew({ ifname, mtu: present }: Link, netnsFile: string, mtu: number): Promise<void> {
-    await setInNetwork(this.#executor, netnsFile, '0', podSettings);
+  async renew({ ifname, mtu: present }: Link, netnsFile: string, mtu: number, hasIpv6: boolean): Promise<void> {
+    await this.#configure(netnsFile, hasIpv6);
     if (present === mtu) return;
     await this.#ip.batch([`link set dev ${ifname} mtu ${mtu}`]);
     await this.#ip.batch([`link set dev eth0 mtu ${mtu}`], netnsFile);
+  }
+
+  /** Without IPv6 the node has no rules for it, so a link-local address would let neighbors pass the pod's policies. */
+  async #configure(netnsFile: string, hasIpv6: boolean): Promise<void> {
+    await setInNetwork(this.#executor, netnsFile, '0', podSettings);
+    if (!hasIpv6) await setInNetwork(this.#executor, netnsFile, '1', ['/proc/sys/net/ipv6/conf/eth0/disable_ipv6']);
   }
 }

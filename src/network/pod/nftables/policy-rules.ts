@@ -52,11 +52,12 @@ const fixed = [
   `add rule ${table} policies ip daddr vmap @policies_in`,
 ];
 
-const neighbourRules = [
-  'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept',
-  // Policies do not know a pod's link-local address, from which it could reach the node.
-  `iifname ${bridgeName} ip saddr fe80::/10 meta l4proto != ipv6-icmp goto policy_refuse`,
-];
+/** Policies do not know a pod's link-local address, from which it could reach the node and its neighbors. */
+const linkLocalRule = `iifname ${bridgeName} ip saddr fe80::/10 meta l4proto != ipv6-icmp goto policy_refuse`;
+const neighbourRules = ['icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept', linkLocalRule];
+const linkLocalForwardRules = [linkLocalRule, linkLocalRule.replace('saddr', 'daddr')].map(
+  (rule) => `add rule ${table} policies ${rule}`,
+);
 
 /** The chain for packets to the node. It runs before the one that rewrites the ports of the DNS. */
 const nodeChain = (family: Family) => [
@@ -100,7 +101,7 @@ export class PolicyRules {
     const before = this.#applied;
     const changed = [...chains].filter(([name, rules]) => before?.get(name) !== rules);
     const lines = [
-      ...(before ? [] : [...fixed, ...nodeChain(this.#family)]),
+      ...(before ? [] : [...fixed, ...(this.#family === 'IPv6' ? linkLocalForwardRules : []), ...nodeChain(this.#family)]),
       ...[...sets.keys()].flatMap((name) => (present.has(name) ? [] : [`add set ${table} ${name} { type ipv4_addr; }`])),
       ...changed.flatMap(([name, rules]) => [
         `add chain ${table} ${name}`,
