@@ -150,6 +150,7 @@ export type CauseCode =
   | 'built-in-disabled'
   | 'sync-failing'
   | 'ingress-not-served'
+  | 'route-closed'
   | 'address-not-assigned'
   | 'address-unreachable'
   | 'credentials-unusable'
@@ -165,6 +166,7 @@ export type CauseCode =
   | 'backend-timeout'
   | 'backend-unreachable'
   | 'backend-protocol'
+  | 'auth-unavailable'
   | 'body-too-large'
   | 'requests-denied';
 

@@ -91,6 +91,8 @@ export interface SourcesOptions {
 const usageSecondsMax = 30 * 86_400;
 /** The agent waits 2 s for packets. */
 const connectionTestMs = 10_000;
+/** Each may wait for the DNS. Further names of a question are not looked up. */
+const lookupsMax = 5;
 
 export const eventTimeMs = ({ lastTimestamp, eventTime, metadata }: Event): number =>
   Date.parse(lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? '');
@@ -100,6 +102,7 @@ export class Sources {
   readonly #options: SourcesOptions;
   readonly nodeEvidence: NodeEvidence;
   readonly #lists = new Map<string, Promise<KubeObject[] | 'forbidden' | undefined>>();
+  readonly #lookups = new Map<string, Promise<string[]>>();
   #failingLoops: NodeLoopFailure[] | undefined;
   #reach: [ListedReach | undefined] | undefined;
 
@@ -138,8 +141,11 @@ export class Sources {
     return this.#reach[0];
   }
 
+  /** A host name's IPv4 addresses, which may be none. Undefined if it is not looked up. */
   async resolve(name: string): Promise<string[] | undefined> {
-    return this.#options.resolve?.(name, this.#options.signal);
+    const { resolve, signal } = this.#options;
+    if (!resolve || this.recentListeners || this.#lookups.size >= lookupsMax) return this.#lookups.get(name);
+    return this.#lookups.getOrInsertComputed(name, async () => (await resolve(name, signal)) ?? []);
   }
 
   /** Only for a Secret that the caller may read. */

@@ -21,7 +21,8 @@ export interface SearchDetector {
   name: string;
   /** See `StateDetector`. */
   area: string;
-  search(scope: SearchScope, sources: Sources): Promise<Problem[]>;
+  /** `alerted`: the IDs of the firing and pending alerts. */
+  search(scope: SearchScope, sources: Sources, alerted: ReadonlySet<string>): Promise<Problem[]>;
 }
 
 export type Detector = StateDetector | SearchDetector;

@@ -46,9 +46,11 @@ export class ProblemFinder {
   /** The problems in the scope that the caller may see. */
   async list(scope: SearchScope, sources: Sources): Promise<ProblemList> {
     const facts = new Facts(this.#node, this.#cache, true);
+    const { alerts, waiting = [] } = this.#node.alerts();
+    const alerted = new Set([...alerts.filter(({ endedMs }) => endedMs === undefined), ...waiting].map(({ id }) => id));
     const run = async (detector: Detector) => {
       try {
-        return await ('search' in detector ? detector.search(scope, sources) : visibleProblems(detector, facts, scope));
+        return await ('search' in detector ? detector.search(scope, sources, alerted) : visibleProblems(detector, facts, scope));
       } catch (error) {
         scope.fail(detector.name, error);
         return [];

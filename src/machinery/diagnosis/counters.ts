@@ -75,6 +75,8 @@ export interface BackendCounters {
   recentRequests: number;
   /** The recent ones, except at pods that have left the backend. */
   failures: Partial<Record<RequestFailure, number>>;
-  /** The seconds since the latest request, and since the first and the latest failure at a pod. Missing without recent requests. */
+  /** The recent requests for which the auth server gave no verdict. Not in `failures`, where 1.3.0 knows no further type. */
+  authFailures?: { server: string; count: number } | undefined;
+  /** The seconds since the latest request to a pod, and since the first and the latest failure. Missing without such requests. */
   ages?: { request: number; firstFailure?: number; lastFailure?: number };
 }

@@ -47,12 +47,21 @@ export function backendCounters(backends: readonly RoutedBackend[], report: Prox
 
     const failures: BackendCounters['failures'] = {};
     const failureAges: number[] = [];
+    const { signIn, answer } = backendOptions;
+    let authFailures: BackendCounters['authFailures'];
     for (const { atMs, server, status, state } of byProxy.get(proxy) ?? []) {
+      const age = Math.round((nowMs - atMs) / 1_000);
+      // The proxy's own 503. Without a pod, the state is SC.
+      if (signIn && answer?.status !== 503 && status === 503 && state === 'LR') {
+        authFailures = { server: signIn.server.host ?? "at the request's host", count: (authFailures?.count ?? 0) + 1 };
+        failureAges.push(age);
+      }
+
       const isAtPod = report.servers.get(proxy)?.includes(server);
       const type = refusalOf(status, state, backendOptions) ?? (isAtPod ? podFailureOf(status, state) : undefined);
       if (!type) continue;
       failures[type] = (failures[type] ?? 0) + 1;
-      if (isAtPod) failureAges.push(Math.round((nowMs - atMs) / 1_000));
+      if (isAtPod) failureAges.push(age);
     }
     const ages =
       idleSeconds >= 0 ? { request: idleSeconds, firstFailure: failureAges[0], lastFailure: failureAges.at(-1) } : undefined;
@@ -61,7 +70,8 @@ export function backendCounters(backends: readonly RoutedBackend[], report: Prox
     const usesTls = protocol === 'https' || protocol === 'h2' || trust !== undefined;
     const recentRequests = Math.ceil(responses.all * Math.min(1, recentMs / uptimeMs));
     const timeoutSeconds = answerSeconds || defaultTimeoutSeconds;
-    return { name, namespace, service, usesTls, timeoutSeconds, bodyBytesMax, responses, recentRequests, failures, ages };
+    const counts = { responses, recentRequests, failures, authFailures, ages };
+    return { name, namespace, service, usesTls, timeoutSeconds, bodyBytesMax, ...counts };
   });
 }
 

@@ -96,8 +96,9 @@ end
 
 core.register_action('sign-in', { 'http-req' }, function(txn, name, socket)
   local signIn = signIns[name]
-  -- An auth server that is itself behind forward auth would cause an endless loop.
-  if txn.f:req_fhdr('x-sent-from') == 'kontiki' then return end
+  -- An auth server that is itself behind forward auth would cause an endless loop. Any client can send this header, so the
+  -- status is not the 503 that counts as a failure of the auth server.
+  if txn.f:req_fhdr('x-sent-from') == 'kontiki' then return txn:done(txn:reply({ status = 508 })) end
   if signIn.toldPattern and not signIn.pattern then
     local isValid, pattern = Regex.new(signIn.toldPattern, false)
     if not isValid then return end

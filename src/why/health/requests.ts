@@ -19,7 +19,10 @@ const pause = { seconds: 15, intervals: 3 };
 /** The proxy's times are whole seconds. */
 const roundingSeconds = 1;
 
-const podFailures: readonly RequestFailure[] = ['server-error', 'timeout', 'connection-failed', 'invalid-response'];
+type Failure = RequestFailure | 'auth-unavailable';
+
+/** The failures of a server. The others are refusals. */
+const outages: readonly Failure[] = ['server-error', 'timeout', 'connection-failed', 'invalid-response', 'auth-unavailable'];
 export const nginx = 'on an Ingress: nginx.ingress.kubernetes.io';
 export const protocolFix = remedy(
   'set-backend-protocol',
@@ -48,7 +51,9 @@ function sumOf(a: BackendCounters, b: BackendCounters): BackendCounters {
     Object.fromEntries(Object.keys({ ...x, ...y }).map((key) => [key, (x[key] ?? 0) + (y[key] ?? 0)])) as T;
   const recentRequests = a.recentRequests + b.recentRequests;
   const [responses, failures] = [add(a.responses, b.responses), add(a.failures, b.failures)];
-  return { ...a, recentRequests, responses, failures, ages: joinedAges(a, b) };
+  const auth = a.authFailures ?? b.authFailures;
+  const authFailures = auth && { ...auth, count: (a.authFailures?.count ?? 0) + (b.authFailures?.count ?? 0) };
+  return { ...a, recentRequests, responses, failures, authFailures, ages: joinedAges(a, b) };
 }
 
 function joinedAges(...both: BackendCounters[]): BackendCounters['ages'] {
@@ -58,13 +63,17 @@ function joinedAges(...both: BackendCounters[]): BackendCounters['ages'] {
   return { request: Math.min(...all.map(({ request }) => request)), ...ofFailures };
 }
 
-const podFailureCount = ({ failures }: BackendCounters): number =>
-  podFailures.reduce((sum, type) => sum + (failures[type] ?? 0), 0);
+const failuresOf = ({ failures, authFailures }: BackendCounters) =>
+  Object.entries({ ...failures, ...(authFailures && { 'auth-unavailable': authFailures.count }) }) as [Failure, number][];
 
-/** Whether the failures at pods have stopped, and a later request has succeeded. */
+const outageCounts = (backend: BackendCounters): number[] =>
+  failuresOf(backend).flatMap(([type, count]) => (outages.includes(type) ? count : []));
+
+/** Whether the failures of servers have stopped, and a later request has succeeded. */
 function hasRecovered(backend: BackendCounters): boolean {
   const { request = 0, firstFailure = 0, lastFailure = 0 } = backend.ages ?? {};
-  const interval = (firstFailure - lastFailure) / Math.max(1, podFailureCount(backend) - 1);
+  const count = outageCounts(backend).reduce((sum, one) => sum + one, 0);
+  const interval = (firstFailure - lastFailure) / Math.max(1, count - 1);
   return lastFailure > Math.max(request + roundingSeconds, pause.seconds, pause.intervals * interval);
 }
 
@@ -73,13 +82,13 @@ const isFrequent = ({ recentRequests }: BackendCounters, count: number) =>
 
 /** Refusals do not count: any client can cause them. */
 export const isFailing = (backend: BackendCounters): boolean =>
-  !hasRecovered(backend) && podFailures.some((type) => isFrequent(backend, backend.failures[type] ?? 0));
+  !hasRecovered(backend) && outageCounts(backend).some((count) => isFrequent(backend, count));
 
 export function trafficFindings({ backends, silentNodes }: Traffic): Diagnosis {
   const findings = backends.flatMap((backend) =>
-    (Object.entries(backend.failures) as [RequestFailure, number][]).map(([type, count]): Diagnosis => {
+    failuresOf(backend).map(([type, count]): Diagnosis => {
       const found = failureCause(backend, type, `${counted(count, 'request')} for Service ${backend.service} ${lately}`);
-      if (podFailures.includes(type) && hasRecovered(backend)) return { notes: [`${found.why}; later ones have succeeded`] };
+      if (outages.includes(type) && hasRecovered(backend)) return { notes: [`${found.why}; later ones have succeeded`] };
 
       const isObvious = count >= Math.max(backend.recentRequests, Math.min(backend.responses.all, 100)) * obviousShare;
       if (found.code !== 'requests-denied')
@@ -95,7 +104,7 @@ export function trafficFindings({ backends, silentNodes }: Traffic): Diagnosis {
   return joinDiagnoses(findings);
 }
 
-function failureCause(backend: BackendCounters, type: RequestFailure, requests: string): Cause {
+function failureCause(backend: BackendCounters, type: Failure, requests: string): Cause {
   const { namespace, service, usesTls, timeoutSeconds, bodyBytesMax = 0 } = backend;
 
   switch (type) {
@@ -117,6 +126,10 @@ function failureCause(backend: BackendCounters, type: RequestFailure, requests: 
     case 'invalid-response': {
       const why = `${requests} got HTTP 502: the pods sent no valid HTTP response; they expect another protocol, such as ${usesTls ? '' : 'HTTPS or '}gRPC, or abort requests`;
       return cause('backend-protocol', why, protocolFix);
+    }
+    case 'auth-unavailable': {
+      const why = `${requests} got HTTP 503 from the proxy, because the auth server ${backend.authFailures?.server} gave no usable answer`;
+      return cause('auth-unavailable', why, "correct the auth server's address, or make it answer with 2xx, 401 or 403");
     }
     case 'body-too-large': {
       const why = `${requests} exceeded the route's body limit of ${amountText('memory', bodyBytesMax)} (HTTP 413)`;

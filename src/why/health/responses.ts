@@ -1,14 +1,15 @@
-/** Redirects and 4xx responses. Working sites send them too, and the proxy counts only their class, so alone they are no cause. */
+/** Responses that are no recent failures. Working sites send them too, and the proxy counts only their class, so alone they are no cause. */
 import type { BackendCounters } from '../../machinery/diagnosis/counters.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import { namedPort } from '../../machinery/pods/named-port.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { counted } from '../../machinery/values/words.ts';
+import { denies } from '../../routing/access.ts';
 import type { RoutedBackend, Routing } from '../../routing/model.ts';
 import { type Cause, cause, type Diagnosis } from '../explanation.ts';
 import { backendPods } from '../selected-pods.ts';
 import type { Sources } from '../sources.ts';
-import { nginx, protocolFix } from './requests.ts';
+import { nginx, protocolFix, type Traffic } from './requests.ts';
 
 export async function responseFindings(counters: BackendCounters, routing: Routing, sources: Sources): Promise<Diagnosis> {
   const { name, service, responses, failures, usesTls } = counters;
@@ -16,7 +17,13 @@ export async function responseFindings(counters: BackendCounters, routing: Routi
   const backend = routing.backends.find((one) => one.name === name);
   // Requests before the first pod was ready got HTTP 503.
   const all = responses.all - serverErrors;
-  if (!backend || all === 0 || answersItself(backend) || Object.keys(failures).length > 0) return {};
+  if (all === 0) {
+    const notes = [
+      `${serverErrors} of ${counted(serverErrors, 'request')} for Service ${service} got HTTP 5xx since the proxy's last reload`,
+    ];
+    return { health: 'unknown', notes, unchecked: ['whether a request succeeds now'] };
+  }
+  if (!backend || answersItself(backend) || Object.keys(failures).length > 0) return {};
 
   const mismatch = redirects + clientErrors === all && !usesTls && (await plainToTls(backend, sources));
   if (mismatch) return { causes: [mismatch] };
@@ -38,8 +45,20 @@ export async function responseFindings(counters: BackendCounters, routing: Routi
   return { health: 'unknown', notes: [`${seen}; ${paths}; ${hint}`], unchecked: ['whether the program serves these paths'] };
 }
 
-const answersItself = ({ backendOptions: { login, signIn, key, answer, redirects } }: RoutedBackend): boolean =>
-  Boolean(login || signIn || key || answer || redirects);
+/** The counters include the proxy's own responses, which the Service never saw. */
+const answersItself = ({ backendOptions }: RoutedBackend): boolean =>
+  denies(backendOptions) || Boolean(backendOptions.answer || backendOptions.redirects || backendOptions.rates?.length);
+
+/** Only a response shows that an auth server outside the cluster works. */
+export function untriedAuthServers(backends: readonly RoutedBackend[], traffic: Traffic): Diagnosis {
+  const tried = traffic.backends.filter(({ responses }) => responses.all > responses.serverErrors);
+  const unchecked = backends.flatMap(({ name, backendOptions: { signIn } }) =>
+    signIn && 'name' in signIn.server.at && !tried.some((one) => one.name === name)
+      ? `whether its auth server ${signIn.server.host} answers`
+      : [],
+  );
+  return unchecked.length > 0 ? { health: 'unknown', unchecked } : {};
+}
 
 /** Many TLS servers answer plain HTTP with 400, or redirect it. */
 async function plainToTls({ namespace, service: name, port }: RoutedBackend, sources: Sources): Promise<Cause | undefined> {

@@ -15,7 +15,7 @@ import { workloadPods } from '../pods/missing-pods.ts';
 import { backendPods } from '../selected-pods.ts';
 import type { Sources } from '../sources.ts';
 import { readTraffic, type Traffic, trafficFindings } from './requests.ts';
-import { responseFindings } from './responses.ts';
+import { responseFindings, untriedAuthServers } from './responses.ts';
 
 /** The pods of further Services are not examined. */
 const servicesMax = 4;
@@ -72,6 +72,7 @@ export async function ingressHealth(ingress: Ingress, sources: Sources): Promise
     await backendFindings(ingress.metadata.namespace, services, sources),
     isIdle ? idle : await requestFindings(traffic, sources),
     ...(await Promise.all(traffic.backends.map((backend) => responseFindings(backend, routing, sources)))),
+    untriedAuthServers(routing.backends, traffic),
     { notes: pathNotes(ingress) },
   ]);
 }
@@ -85,7 +86,11 @@ export async function ingressRouteHealth(route: IngressRoute, sources: Sources):
   // Other routes to the same Services have backends of their own, if they have other settings.
   const backends = await backendsOfIngressRoute(route, sources);
   const traffic = await readTraffic(sources, ({ name }) => backends.some((one) => one.name === name));
-  return joinDiagnoses([await backendFindings(namespace, services, sources), await requestFindings(traffic, sources)]);
+  return joinDiagnoses([
+    await backendFindings(namespace, services, sources),
+    await requestFindings(traffic, sources),
+    untriedAuthServers(backends, traffic),
+  ]);
 }
 
 async function backendFindings(namespace: string | undefined, names: readonly string[], sources: Sources): Promise<Diagnosis> {

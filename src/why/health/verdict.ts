@@ -16,8 +16,9 @@ export const caveats = {
 export function observedState({ state, causes = [], health }: Explanation): string {
   // Details may follow a comma: `healthy, 2 of 2 ready`.
   const [first = '', ...details] = state.split(', ');
+  const isFailing = causes.some(({ code }) => !outdatedCodes.includes(code));
+  if (isFailing && [...goodStates, 'possibly not served'].includes(first)) return ['failing', ...details].join(', ');
   if (!goodStates.includes(first)) return state;
-  if (causes.some(({ code }) => !outdatedCodes.includes(code))) return ['failing', ...details].join(', ');
 
   const caveat = causes.length > 0 ? 'outdated' : health;
   if (!caveat) return state;

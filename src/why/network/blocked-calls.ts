@@ -6,13 +6,12 @@ import type { Call, ListedReach, Refusal } from '../../network/index.ts';
 import type { FindService } from '../../routing/finders.ts';
 import type { Cause } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
+import { effects, hostNameOf } from './called-services.ts';
 
 type Blocked = Cause<Advice> & { fix: Advice };
 
 /** Of a route with more, only the first are judged. */
 const callsMax = 100;
-/** Each may wait for the DNS. */
-const lookupsMax = 3;
 
 /** `callsOf` gets the Services of all namespaces, as the proxy does. */
 export async function blockedCallCauses(callsOf: (findService: FindService) => Call[], sources: Sources): Promise<Blocked[]> {
@@ -21,24 +20,21 @@ export async function blockedCallCauses(callsOf: (findService: FindService) => C
 
   const calls = [...new Map(callsOf(listed.findService).map((call) => [JSON.stringify(call), call])).values()];
   const causes: Blocked[] = [];
-  // A search of the whole cluster must stay cheap.
-  let lookupsLeft = sources.recentListeners ? 0 : lookupsMax;
   for (const call of calls.slice(0, callsMax)) {
-    const name = 'name' in call.to && !isIP(call.to.name) ? call.to.name : undefined;
-    if (name && lookupsLeft-- <= 0) continue;
+    const name = hostNameOf(call);
+    const addresses = name ? await sources.resolve(name) : undefined;
+    if (name && !addresses) continue;
 
-    const refusals = listed.reach.refusals(call, name ? await sources.resolve(name) : undefined);
+    const refusals = listed.reach.refusals(call, addresses);
     const refusal = refusals.find(({ directions, isNamedPod }) => directions.length > 0 || isNamedPod);
     if (refusal) causes.push(...(await causesOf(call, refusal, listed, sources)));
   }
   return causes;
 }
 
-const effects = {
-  'auth server': 'requests that need it are denied',
-  'error pages': 'they are not shown',
-  backend: 'it gets no requests',
-};
+/** A rule without the server's labels and port would open its whole namespace. */
+const askAdministrator =
+  "ask an administrator to run this `kontiki why`, which shows them a new NetworkPolicy for only that server's pods and port";
 
 /** These change with each rollout. */
 const revisionLabels = ['pod-template-hash', 'controller-revision-hash'];
@@ -53,7 +49,6 @@ async function causesOf(call: Call, refusal: Refusal, { reach }: ListedReach, so
   // The route shows the caller only what it names. Its Service may lead to a pod of any namespace.
   const home = (pod ?? service)?.metadata.namespace ?? caller;
   const isShown = await sources.mayList(pod ? r.pods : r.endpointSlices, home);
-  const owner = isShown || ('service' in to && to.namespace === home) ? home : undefined;
 
   const selector = service?.metadata.namespace === home ? service?.spec?.selector : undefined;
   const labels = Object.entries(selector ?? pod?.metadata.labels ?? {});
@@ -65,18 +60,16 @@ async function causesOf(call: Call, refusal: Refusal, { reach }: ListedReach, so
     const from = [namespaceNamed(caller)];
     const why = `the NetworkPolicies of ${target} do not admit namespace ${caller}`;
     const text = `admit namespace ${caller} to it`;
-    if (isShown) return blocked(why, policyFix(text, home, `from-${caller}`, { podSelector, ingress: [{ from, ports }] }));
-    const who = owner ? `the owner of namespace ${owner}` : 'an administrator';
-    return blocked(why, `ask ${who} to add this ingress rule to its NetworkPolicy: ${JSON.stringify({ from })}`);
+    if (!isShown) return blocked(why, askAdministrator);
+    return blocked(why, policyFix(text, home, `from-${caller}`, { podSelector, ingress: [{ from, ports }] }));
   }
 
   function ofEgress(): Blocked {
     const why = `the egress NetworkPolicies of namespace ${caller} do not allow ${target}`;
-    const block = { ipBlock: { cidr: ip ? `${ip}/${isIP(ip) === 6 ? 128 : 32}` : '0.0.0.0/0' } };
-    const shownRule = { to: [pod ? { ...namespaceNamed(home), podSelector } : block], ports };
-    const rule = isShown ? shownRule : pod && owner && { to: [namespaceNamed(owner)] };
-    if (!rule) return blocked(why, 'ask an administrator for the egress rule, which `kontiki why` shows them');
+    if (!isShown) return blocked(why, askAdministrator);
 
+    const block = { ipBlock: { cidr: ip ? `${ip}/${isIP(ip) === 6 ? 128 : 32}` : '0.0.0.0/0' } };
+    const rule = { to: [pod ? { ...namespaceNamed(home), podSelector } : block], ports };
     // With another selector, the new policy would isolate further pods.
     const spec = { podSelector: reach.egressPolicyOf(caller)?.spec?.podSelector ?? {}, egress: [rule] };
     return blocked(why, policyFix(`allow namespace ${caller} to reach it`, caller, `to-${pod ? home : 'outside'}`, spec));

@@ -13,7 +13,7 @@ import type { Sources } from '../sources.ts';
 import { routedCausesOf } from './addresses.ts';
 import { missingBackends } from './backends.ts';
 import { blockedCallCauses } from './blocked-calls.ts';
-import { withCalledServices } from './called-services.ts';
+import { unknownNameCauses, withCalledServices, withUnreadAuthServers } from './called-services.ts';
 import { problemsWithOrders } from './certificate-orders.ts';
 import { routedCertificateCauses } from './certificates.ts';
 import { traefikOf } from './referred-objects.ts';
@@ -39,7 +39,7 @@ async function inspectRules(route: IngressRoute, sources: Sources) {
   const ownService = (of: string, name: string) =>
     of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
   const callsOf = (findService: FindService) => callsOfIngressRoute(route, findService, traefik);
-  const serviceOf = await withCalledServices(ownService, callsOf, sources);
+  const { find: serviceOf, unreadAuthServers } = await withCalledServices(ownService, callsOf, sources);
   const secrets = await readSecrets(secretsOfRoutes(view), sources);
   const routing = traefikRouting(view, secrets.find, serviceOf);
   const secretName = route.spec?.tls?.secretName ?? '';
@@ -48,9 +48,11 @@ async function inspectRules(route: IngressRoute, sources: Sources) {
   );
 
   const ownClass = ownClassOfRoute(route, classes ?? []);
+  const unknown = await unknownNameCauses(callsOf(serviceOf), sources);
   const blocked = await blockedCallCauses(callsOf, sources);
   const known = await problemsWithOrders(route, ownClass, routing.problems, secrets, sources);
-  const problems = withCauses(known, [...blocked, ...invalid]);
+  const found = withCauses(known, [...unknown, ...blocked, ...invalid]);
+  const problems = await withUnreadAuthServers(found, unreadAuthServers, route, sources);
 
   const harmless = routing.problems.filter(({ reason }) => reason === 'FieldIgnored').map(({ message }) => message);
   return {

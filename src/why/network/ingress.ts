@@ -15,6 +15,7 @@ import { addressServiceName, addressServiceOf, annotatedRequest } from '../../ro
 import type { FindService } from '../../routing/finders.ts';
 import { routeOptionsOf } from '../../routing/ingress/annotations.ts';
 import { isServed, ownClassOf, secretsOf, sharesAddress } from '../../routing/ingress/classes.ts';
+import { hostsOf } from '../../routing/ingress/host-names.ts';
 import { routingOf } from '../../routing/ingress/routing.ts';
 import { pluginsOf } from '../../routing/kong/view.ts';
 import type { Routing } from '../../routing/model.ts';
@@ -26,7 +27,7 @@ import type { Sources } from '../sources.ts';
 import { addressFindings, offSubnetDoubts, routedCausesOf } from './addresses.ts';
 import { missingBackends, slicesOf } from './backends.ts';
 import { blockedCallCauses } from './blocked-calls.ts';
-import { withCalledServices } from './called-services.ts';
+import { unknownNameCauses, withCalledServices, withUnreadAuthServers } from './called-services.ts';
 import { problemsWithOrders } from './certificate-orders.ts';
 import { certificateCauses, chainNotes } from './certificates.ts';
 import { ingressPortsMissing } from './host-ports.ts';
@@ -43,9 +44,29 @@ export interface IngressExplanation extends Explanation {
 /** An IngressClass is hidden from a namespace's users. For them, an Ingress that has no address after this time is not served. */
 const addressMs = 10_000;
 
-/** The mistakes in the Ingress itself. Its backends and other Ingresses are not examined. */
-export async function ingressMistakes(ingress: Ingress, sources: Sources): Promise<Cause[]> {
-  const found = await inspectRules(ingress, [], sources);
+/** A search checks an Ingress beside no more of those that share its host. */
+const neighboursMax = 10;
+
+/** Finds the Ingresses that may close one, or serve its canary. Those that share a path with it come first. */
+export function neighboursAmong(all: readonly Ingress[]): (ingress: Ingress) => Ingress[] {
+  const keysOf = (ingress: Ingress) => {
+    const paths = (ingress.spec?.rules ?? []).flatMap(
+      ({ host, http }) => http?.paths?.map(({ path }) => `${host} ${path}`) ?? [],
+    );
+    return [...new Set([...paths, ...hostsOf(ingress)])].map((key) => `${ingress.metadata.namespace} ${key}`);
+  };
+  const index = new Map<string, Ingress[]>();
+  for (const one of all) for (const key of keysOf(one)) index.getOrInsertComputed(key, () => []).push(one);
+
+  return (ingress) => {
+    const sharing = new Set(keysOf(ingress).flatMap((key) => index.get(key)?.slice(0, neighboursMax + 1) ?? []));
+    return [...sharing].filter(({ metadata }) => metadata.name !== ingress.metadata.name).slice(0, neighboursMax);
+  };
+}
+
+/** The mistakes that keep the Ingress from being served. Its backends are not examined. */
+export async function ingressMistakes(ingress: Ingress, neighbours: readonly Ingress[], sources: Sources): Promise<Cause[]> {
+  const found = await inspectRules(ingress, neighbours, sources);
   return 'state' in found ? (found.causes ?? []) : found.problems.causes;
 }
 
@@ -156,7 +177,7 @@ async function inspectRules(
 
   const referred = { ...(traefik && { traefik }), ...(kong && { kong }) };
   const callsOf = (findService: FindService) => callsOfIngress(ingress, findService, referred);
-  const serviceOf = await withCalledServices(listedService, callsOf, sources);
+  const { find: serviceOf, unreadAuthServers } = await withCalledServices(listedService, callsOf, sources);
   const keys = [ingress, ...neighbours].flatMap((one) => secretsOf(one, referred, serviceOf));
   const secrets = await readSecrets(keys, sources);
   const rivals = neighbours.filter((one) => !readClasses || sharesAddress(one, ingress, readClasses));
@@ -164,11 +185,13 @@ async function inspectRules(
   const known = await problemsWithOrders(ingress, ownClassOf(ingress, classes), found, secrets, sources);
 
   const more = [
+    ...(await unknownNameCauses(callsOf(serviceOf), sources)),
     ...(await blockedCallCauses(callsOf, sources)),
     ...certificateCauses(ingress, secrets.find, sources.nowMs),
     ...(readClasses ? [] : unclaimed(ingress, sources.nowMs)),
   ];
-  const problems = { ...withCauses(known, more), notes: chainNotes(ingress, secrets.find) };
+  const checked = await withUnreadAuthServers(withCauses(known, more), unreadAuthServers, ingress, sources);
+  const problems = { ...checked, notes: chainNotes(ingress, secrets.find) };
   return { classes, services, problems, routing: () => routingOf([ingress], secrets.find, serviceOf, referred) };
 }
 

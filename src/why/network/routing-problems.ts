@@ -7,7 +7,7 @@ import { isReason } from '../../machinery/values/status.ts';
 import { listed } from '../../machinery/values/words.ts';
 import type { RoutingError } from '../../routing/errors.ts';
 import type { FindSecret } from '../../routing/finders.ts';
-import type { Cause, RoutingProblem } from '../../routing/problems.ts';
+import { type Cause, invalidRoute, type RoutingProblem } from '../../routing/problems.ts';
 import { type Explanation, fixesOf } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 
@@ -38,7 +38,7 @@ export type OfServices = Record<string, string[]>;
 
 export interface KnownProblems extends Required<Pick<Explanation, 'why' | 'fixes' | 'causes'>>, Pick<Explanation, 'notes'> {
   ofServices: OfServices;
-  /** Checks that require permission to read the Secrets. */
+  /** Checks that require further permissions. */
   open: string[];
   /** All requests may be denied. */
   isPerhapsClosed: boolean;
@@ -50,6 +50,9 @@ const causeCodes = {
   service: 'object-missing',
   port: 'service-port-missing',
 } as const;
+
+/** With these, requests fail, also if the problem has no `cause`. */
+const closingReasons = ['AccessClosed', 'SignInMissing', 'BackendMissing', invalidRoute];
 
 export function knownProblems(problems: readonly RoutingProblem[], { unread }: ReadSecrets): KnownProblems {
   const unreadOf = ({ cause }: RoutingProblem) => secretsOf(cause).filter((key) => unread.has(key));
@@ -65,9 +68,10 @@ export function knownProblems(problems: readonly RoutingProblem[], { unread }: R
     why: known.map(({ message }) => message),
     ofServices: groupedByService(known.map(({ cause, message }) => ({ service: serviceOf(cause), why: message }))),
     fixes: known.flatMap(({ cause }) => fixOf(cause)),
-    causes: known.flatMap(({ cause, message }) =>
-      cause ? { code: causeCodes[cause.type], why: message, fix: fixOf(cause)[0] } : [],
-    ),
+    causes: known.flatMap(({ reason, cause, message }): KnownProblems['causes'] => {
+      if (cause) return [{ code: causeCodes[cause.type], why: message, fix: fixOf(cause)[0] }];
+      return closingReasons.includes(reason) ? [{ code: 'route-closed', why: message }] : [];
+    }),
     open: [...new Set(open)],
     isPerhapsClosed: hidden.some(({ cause }) => cause?.type === 'visitors'),
   };

@@ -8,11 +8,13 @@ import { linksOf, memoryOf } from '../../../src/host/linux/processes/process-ide
 import { type Logger, silentLogger } from '../../../src/lib/logging/logger.ts';
 import { type Clock, systemClock } from '../../../src/lib/time/clock.ts';
 import type { BackendCounters } from '../../../src/machinery/diagnosis/counters.ts';
+import { withCallers } from '../../../src/network/ingress/calls.ts';
 import { backendCounters } from '../../../src/network/ingress/failed-requests.ts';
 import { Haproxy } from '../../../src/network/ingress/haproxy.ts';
 import { type HaproxyState, haproxyState } from '../../../src/network/ingress/haproxy-config.ts';
 import { nodeRouting } from '../../../src/network/ingress/node-routing.ts';
 import { ingressController } from '../../../src/routing/ingress/classes.ts';
+import { routingOf } from '../../../src/routing/ingress/routing.ts';
 import { countsPassedOn } from '../../support/rate-tables.ts';
 import { until } from '../../support/until.ts';
 import { suite } from '../../support/uvu.ts';
@@ -177,6 +179,19 @@ test('a request whose pod ends without a response gets a 502, and only a GET is 
     BackendCounters,
   ];
   assert.equal([failures, responses.serverErrors], [{ 'invalid-response': 15 }, 15]);
+});
+
+test('a request without a verdict of its auth server is counted, unless its client has caused that', async () => {
+  // The proxy refuses to connect to this address.
+  const guarded = ingress('guarded', { 'auth-url': 'http://127.0.0.1:1/' });
+  await serve({ ingresses: [guarded] });
+  assert.is((await ask('guarded', { path: '/loop', headers: { 'x-sent-from': 'kontiki' } })).status, 508);
+  assert.is((await ask('guarded', { path: '/no-verdict' })).status, 503);
+  await logLineOf('/no-verdict');
+
+  const { backends } = withCallers(routingOf([guarded as never], () => undefined));
+  const [counters] = backendCounters(backends, await haproxy.report(), clock.wallMs());
+  assert.equal(counters?.authFailures, { server: '127.0.0.1:1', count: 1 });
 });
 
 test('a client that leaves is not logged as a failure of the pod', async () => {

@@ -53,6 +53,14 @@ test('the 403 of a route that is closed for a mistake is not blamed on an allowl
   assert.equal([failuresWith([{}]), failuresWith([])], [{ 'source-denied': 100 }, {}]);
 });
 
+test("the proxy's own 503 is a failure of the auth server, until a request passes again", () => {
+  const guarded = { signIn: { server: { host: 'sso.test' } } };
+  assert.equal(trafficCodes(3, '990 spare_1 <NOSRV> 503 LR', 3, -1, guarded), ['auth-unavailable']);
+  assert.equal(trafficCodes(100, '940 spare_1 <NOSRV> 503 LR', 50, 1, guarded), []);
+  assert.equal(trafficCodes(3, '990 spare_1 <NOSRV> 503 SC', 3, -1, guarded), []);
+  assert.equal(trafficCodes(3, '990 spare_1 <NOSRV> 503 LR', 3), []);
+});
+
 test('failed requests count if they are frequent, recent, and at a present pod', () => {
   assert.equal(trafficCodes(100, '990 spare_1 pod 500 --', 5), ['backend-errors']);
   assert.equal(trafficCodes(1, '990 spare_1 pod 504 sH', 1), ['backend-timeout']);

@@ -17,7 +17,7 @@ import { gatewayRefusals, gatewayRouteMistakes } from '../../../why/network/acce
 import { addressFindings } from '../../../why/network/addresses.ts';
 import { backendMistake, slicesOf } from '../../../why/network/backends.ts';
 import { isUsable } from '../../../why/network/certificates.ts';
-import { ingressMistakes } from '../../../why/network/ingress.ts';
+import { ingressMistakes, neighboursAmong } from '../../../why/network/ingress.ts';
 import { ingressRouteMistakes } from '../../../why/network/ingress-route.ts';
 import { readSecrets } from '../../../why/network/routing-problems.ts';
 import { silentPorts } from '../../../why/network/service.ts';
@@ -30,20 +30,22 @@ import { unmetRequest } from './addresses.ts';
 import { notIssuedId, notIssuedMs, overdueId } from './certificates.ts';
 import { unreachableId } from './unreachable-addresses.ts';
 
-/** Of each kind, only the newest are checked. */
+/** Of each kind, a search checks this many of the newest, and as many older ones in turn. */
 const checkedMax = 200;
+/** Twice the interval of the alerts' searches, so that they miss no turn. */
+const turnMs = 120_000;
 /** A newer object may still wait for the rest of its manifest. */
 const settledMs = 10_000;
 
 export const routeDetector: Detector = {
   name: 'routes',
   area: 'routes',
-  async search(scope, sources) {
+  async search(scope, sources, alerted) {
     const broken = async <T extends KubeObject>(
       resource: r.Resource<T>,
       mistakesOf: (route: T) => Promise<string[]> | string[],
     ) => {
-      const routes = await settled(resource, scope, sources);
+      const routes = await dueForCheck(resource, scope, sources, alerted);
       return scope.each(resource, routes, async (stored) => {
         const route = readObject(resource, stored);
         if (route instanceof RoutingError) return [routeProblem(resource, stored, [route.message])];
@@ -54,8 +56,11 @@ export const routeDetector: Detector = {
       });
     };
 
+    const neighboursOf = neighboursAmong(await scope.list(r.ingresses));
     const found = await Promise.all([
-      broken(r.ingresses, async (ingress) => (await ingressMistakes(ingress, sources)).map(({ why }) => why)),
+      broken(r.ingresses, async (ingress) =>
+        (await ingressMistakes(ingress, neighboursOf(ingress), sources)).map(({ why }) => why),
+      ),
       ...ingressRoutes.map((resource) => broken(resource, (route) => ingressRouteMistakes(route, sources))),
       broken(gateways, gatewayRefusals),
       ...routeResources.map((resource) => broken(resource, (route) => gatewayRouteMistakes(route, sources))),
@@ -67,8 +72,8 @@ export const routeDetector: Detector = {
 export const serviceDetector: Detector = {
   name: 'Services',
   area: 'routes',
-  async search(scope, sources) {
-    const services = await settled(r.services, scope, sources);
+  async search(scope, sources, alerted) {
+    const services = await dueForCheck(r.services, scope, sources, alerted);
     const mistakes = new Map<string, unknown>();
 
     const problems = await scope.each(r.services, services, async (service): Promise<Problem[]> => {
@@ -120,15 +125,27 @@ async function outerCauses(resource: r.Resource, route: KubeObject, sources: Sou
   };
 }
 
-async function settled<T extends KubeObject>(resource: r.Resource<T>, scope: SearchScope, { nowMs }: Sources): Promise<T[]> {
+/** The newest first. An object with an alert is in every search, or the alert would end with its turn. */
+async function dueForCheck<T extends KubeObject>(
+  resource: r.Resource<T>,
+  scope: SearchScope,
+  { nowMs }: Sources,
+  alerted: ReadonlySet<string>,
+): Promise<T[]> {
   const ageMs = ({ metadata }: T) => nowMs - Date.parse(metadata.creationTimestamp ?? '');
   const all = (await scope.list(resource)).filter((object) => ageMs(object) > settledMs && !object.metadata.deletionTimestamp);
 
-  if (all.length > checkedMax) {
-    const reason = `a search covers the newest ${checkedMax}`;
-    scope.unknown.push({ check: `${all.length - checkedMax} ${resource.resource}`, reason });
+  const turns = Math.max(1, Math.ceil(all.length / checkedMax) - 1);
+  const group = 1 + (Math.floor(nowMs / turnMs) % turns);
+  const isDue = ({ metadata }: T, index: number) =>
+    [0, group].includes(Math.floor(index / checkedMax)) || alerted.has(explainedObject('routes', resource, metadata).id);
+  const due = all.sort((a, b) => ageMs(a) - ageMs(b)).filter(isDue);
+
+  if (due.length < all.length) {
+    const reason = `a search covers the newest ${checkedMax}; each older one has its turn within ${(turns * turnMs) / 60_000} minutes`;
+    scope.unknown.push({ check: `${all.length - due.length} ${resource.resource}`, reason });
   }
-  return all.sort((a, b) => ageMs(a) - ageMs(b)).slice(0, checkedMax);
+  return due;
 }
 
 function routeProblem(resource: r.Resource, { metadata }: KubeObject, evidence: string[]): Problem {

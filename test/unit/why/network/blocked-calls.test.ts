@@ -63,7 +63,7 @@ test('a user of one namespace learns nothing of another that the route does not 
     assert.is(blocks.length, 2);
 
     const text = JSON.stringify(answer);
-    assert.match(text, c.nameLabel);
+    assert.not.match(text, 'namespaceSelector', 'a rule without the pods and the port opens too much');
     for (const secret of ['bank', 'ledger', c.ips.ledger, '8080'])
       assert.ok(JSON.stringify(route).includes(secret) || !text.includes(secret), `${secret} in ${text}`);
   }
@@ -77,6 +77,13 @@ test("another namespace's auth server is reported as missing only if it is", asy
 
 test("a host name that leads to a pod's own address is reported", async () => {
   assert.is((await explained({ authUrl: 'http://pod.test:8080/' }, [c.closedBank])).blocks.length, 1);
+});
+
+test('a name that does not resolve is the cause, with and without policies', async () => {
+  for (const policies of [[], [c.closedShop]]) {
+    const { answer } = await explained({ authUrl: 'http://a.shop.svc.cluster.locl/auth' }, policies);
+    assert.equal([answer.state, answer.causes?.map(({ code }) => code)], ['not fully served', ['name-unknown']]);
+  }
 });
 
 test.run();
