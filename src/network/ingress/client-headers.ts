@@ -8,9 +8,12 @@ const isMisspelt = (name: string) => /[^a-z\d-]/i.test(name);
 /** CGI turns `Proxy` into HTTP_PROXY. With `HTTP2-Settings`, a pod may upgrade to a connection whose requests pass no rule. */
 const harmful = `${misspelt}|proxy|proxy-connection|http2-settings`;
 
-/** ingress-nginx or Traefik sets these, so applications believe them. */
-const ofProxies =
-  'x-(?:scheme|original-forwarded-(?:for|host)|forwarded-(?:prefix|server|scheme|uri|method|tls-client-cert(?:-info)?))';
+/** Some routes, ingress-nginx or Traefik set these, so applications believe them, also on a route that does not. */
+const ofProxies = [
+  'x-(?:scheme|original-forwarded-(?:for|host)|forwarded-(?:prefix|server|scheme|uri|method))',
+  '(?:(?:x-)?ssl-client-|x-forwarded-tls-client-cert)[^,]*',
+  'x-(?:consumer-username|credential-identifier)',
+].join('|');
 
 /** Most requests have none of them, and pay for one search of their names. */
 const dropRule = (names: string, tests = '') =>

@@ -116,7 +116,7 @@ const checkLines = [
   'http-request return status 403 content-type text/plain string "A valid client certificate is required." unless { ssl_c_used } { ssl_c_verify 0 }',
 ];
 
-/** Pods trust these headers, so clients must not send them. */
+/** A trusted proxy's headers would describe another certificate than the one that is checked here. */
 const clientLines = [
   'http-request del-header ssl-client- -m beg',
   'http-request del-header x-ssl-client- -m beg',

@@ -16,7 +16,7 @@ export interface KnownDifference {
 
 const ownStatus = '204|30[1278]|40[13]|413|503';
 const addedHeaders = /^(pod|auth)\.x-(request-id|scheme|forwarded-(scheme|server)|original-(forwarded-.*|uri)|replaced-path)$/;
-const droppedHeaders = /^(pod|auth)\.(proxy|.*[_.].*|x-scheme|x-forwarded-(prefix|server|uri|tls-client-cert))$/;
+const droppedHeaders = /^(pod|auth)\.(proxy|.*[_.].*|x-scheme|ssl-client-.*|x-forwarded-(prefix|server|uri|tls-client-cert))$/;
 const authHeaders = /^auth\.(x-(forwarded-.*|original-(url|method)|ssl-client-.*)|ssl-client-.*|accept)$/;
 const configuredHeaders =
   /^response\.(access-control-.*|vary|x-(frame-options|robots-tag|tier|xss-.*)|referrer-policy|strict-.*)$/;

@@ -22,6 +22,8 @@ export const forged = {
   'x-forwarded-tls-client-cert': 'forged',
   'x-forwarded-uri': '/forged',
   'x-scheme': 'forged',
+  'ssl-client-verify': 'SUCCESS',
+  forwarded: `for=${office.ip}`,
   x_forwarded_for: office.ip,
   'x.real.ip': office.ip,
   'x-real-ip': office.ip,

@@ -425,14 +425,19 @@ test('pods get no header that passes for one of a proxy, and a rule can still re
   await until(async () => (await ask('route', { headers: { api_key: 'a' } })).status === 200);
   assert.is((await ask('route', { headers: { api_key: 'b' } })).status, 404);
 
-  const names = ['Proxy', 'X_Forwarded_For', 'X.Real.IP', 'X-Forwarded-Prefix', 'X-Proxy', 'Proxy-Id'];
+  const ofProxies = [
+    ...['x-forwarded-prefix', 'ssl-client-verify', 'ssl-client-subject-dn', 'ssl-client-cert', 'x-ssl-client-cn'],
+    ...['x-forwarded-tls-client-cert', 'x-forwarded-tls-client-cert-info', 'x-consumer-username', 'x-credential-identifier'],
+  ];
+  const others = ['x-proxy', 'proxy-id', 'x-consumer-key'];
+  const names = ['Proxy', 'X_Forwarded_For', 'X.Real.IP', 'SSL_Client_Verify', ...ofProxies.map((name) => name.toUpperCase()), ...others];
   const headers = { ...Object.fromEntries(names.map((name) => [name, 'forged'])), connection: 'X-Real-IP, forged' };
   const passed = async (from: string) =>
     Object.entries((await ask('plain', { headers, from })).headers!).flatMap(([name, value]) =>
       /forged/.test(value) ? name : [],
     );
-  assert.equal(await passed('127.0.3.1'), ['x-proxy', 'proxy-id']);
-  assert.equal(await passed(proxy), ['x-forwarded-prefix', 'x-proxy', 'proxy-id']);
+  assert.equal(await passed('127.0.3.1'), others);
+  assert.equal(await passed(proxy), [...ofProxies, ...others]);
 });
 
 test("a host's second Ingress needs its client certificate, also on a connection for another host", async () => {
