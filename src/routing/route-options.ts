@@ -82,6 +82,8 @@ export interface RouteOptions extends PathOptions {
   ignoredFields: string[];
   /** Ignored access control options, which make the route fail closed. */
   closing: string[];
+  /** The one of `closing` that is not there, although another annotation needs it. */
+  missing?: string;
   /** Why an annotation in `ignored` or `closing` is not supported, if that is known. */
   reasons?: Record<string, string>;
   /** Other reasons to deny all requests. */
@@ -157,6 +159,7 @@ export function finishDraft(draft: Draft, owner: readonly string[]): RouteOption
   const { wanted: isCanary, ...which } = canary;
   // The proxy reads no Secrets across namespaces.
   const [secret = '', of = login.namespace] = login.secret.split('/').reverse();
+  const missing = wanted && !secret && !closing.includes(wanted) ? wanted : undefined;
   if (wanted && (!secret || of !== login.namespace)) closing.push(wanted);
   if (wanted && backendOptions.login) refusals.push('basic auth is configured twice');
   const forwardAuth = externalAuthOf(draft.forwardAuth, draft.namespace);
@@ -192,6 +195,7 @@ export function finishDraft(draft: Draft, owner: readonly string[]): RouteOption
     ...(strips && { strips }),
     ...(regular && { regular }),
     ...(exact && { exact }),
+    ...(missing && { missing }),
     ...(isNginx && { isNginx }),
     ...(draft.middlewares.length > 0 && { isTraefik: true }),
     ...(aliases && { aliases }),

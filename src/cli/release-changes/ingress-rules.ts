@@ -2,11 +2,13 @@
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { accessRulesOf } from '../../routing/access.ts';
+import { attempt, RoutingError } from '../../routing/errors.ts';
 import { routeOptionsOf } from '../../routing/ingress/annotations.ts';
 import { isServed } from '../../routing/ingress/classes.ts';
 import { isAmong } from '../../routing/ingress/clients.ts';
 import { hostsOf } from '../../routing/ingress/host-names.ts';
 import { tlsHostsIn } from '../../routing/ingress/host-tls.ts';
+import { meantBy } from '../../routing/ingress/misspellings.ts';
 import { kongClusterPlugins, kongPlugins } from '../../routing/kong/types.ts';
 import type { BackendOptions } from '../../routing/model.ts';
 import { readable } from '../../routing/readable.ts';
@@ -14,7 +16,7 @@ import type { RouteOptions } from '../../routing/route-options.ts';
 import { traefikRouting } from '../../routing/traefik/routing.ts';
 import { ingressRoutes, middlewares } from '../../routing/traefik/types.ts';
 import { noTraefik, type TraefikView } from '../../routing/traefik/view.ts';
-import { fieldsIn, textsIn } from '../../routing/values.ts';
+import { accessListIn, fieldsIn, isMapping, textsIn } from '../../routing/values.ts';
 import { anyOf, type Finder, objects, type Survey } from './survey.ts';
 
 async function traefikOf(survey: Survey): Promise<TraefikView> {
@@ -100,4 +102,24 @@ const hasOpenPrefix = ({ spec }: Ingress) =>
 export const withTraefikGuards: Finder = anyOf(
   routes(({ beforeSignIn }) => beforeSignIn),
   ingresses((options, ingress) => options.isTraefik && accessRulesOf(options) && hasOpenPrefix(ingress)),
+);
+
+export const withMistypedGuards: Finder = ingresses(({ closing }) => closing.some(meantBy));
+
+const isNoList = (value: unknown) => attempt(() => accessListIn(value, '')) instanceof RoutingError;
+
+const isMisshapen = ([type, value]: [string, unknown]) =>
+  (type === 'chain' && !isMapping(value)) ||
+  (Array.isArray(value) && value.length > 0) ||
+  (type === 'headers' && isNoList(fieldsIn(value).allowedHosts));
+
+export const withMisshapenGuards: Finder = anyOf(
+  ...middlewares.map((kind) => objects(kind, ({ spec }) => Object.entries(fieldsIn(spec)).some(isMisshapen))),
+  ...[kongPlugins, kongClusterPlugins].map((kind) =>
+    objects(kind, ({ plugin, disabled, config }) => {
+      const { allow, deny, whitelist, blacklist } = fieldsIn(config);
+      const isGuard = disabled !== true && (plugin === 'ip-restriction' || plugin === 'acl');
+      return isGuard && [allow ?? whitelist, deny ?? blacklist].some(isNoList);
+    }),
+  ),
 );

@@ -7,11 +7,14 @@
  */
 import { unavailableApiServices } from './api-services.ts';
 import { convertedWorkloads, mistypedComposeKeys, oldComposeProjects, unnamedComposeProjects } from './compose.ts';
+import { closingGatewayRoutes, withCredentialsForAll } from './gateway-routes.ts';
 import { lackingHostKeys } from './git-host-keys.ts';
 import { writingToHostPaths } from './host-paths.ts';
 import {
   withAffinity,
   withHostsTls,
+  withMisshapenGuards,
+  withMistypedGuards,
   withNginxDefaults,
   withRateLimits,
   withTraefikGuards,
@@ -119,6 +122,30 @@ export const releaseChanges: readonly ReleaseChange[] = [
     change: 'as in Traefik, forwardAuth sees what earlier middlewares changed, and a guarded Prefix /admin also gets /admin.php',
     fix: 'put forwardAuth first; give paths such as /admin-help their own rule',
     affected: withTraefikGuards,
+  },
+  {
+    name: 'ingress-mistyped-rules',
+    change: 'an access rule whose annotation has a mistyped name or prefix, or no prefix, closes its paths',
+    fix: 'correct the annotation, which then applies, or remove it',
+    affected: withMistypedGuards,
+  },
+  {
+    name: 'access-lists',
+    change: 'a Middleware or Kong plugin with a list in place of a mapping or string, or the reverse, closes its routes',
+    fix: 'write its settings as a mapping, and its hosts, addresses and groups as lists of strings',
+    affected: withMisshapenGuards,
+  },
+  {
+    name: 'gateway-guards',
+    change: "a Gateway route with an auth filter closes its namespace's paths on its hosts where it is not served",
+    fix: "correct the route's parentRefs and rules, or the listener, as their statuses say",
+    affected: closingGatewayRoutes,
+  },
+  {
+    name: 'gateway-cors-credentials',
+    change: 'a CORS filter with the origin * and allowCredentials lets every site send credentials',
+    fix: 'list the origins',
+    affected: withCredentialsForAll,
   },
   {
     name: 'compose-convert',

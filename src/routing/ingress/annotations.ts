@@ -78,7 +78,7 @@ function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: r
     const value = text.trim();
     const meant = known.includes(nginx) ? meantBy(name) : undefined;
     if (meant) addReason(draft, name, suggestionOf(meant));
-    const isMistypedGuard = meant !== undefined && (mayGuard(nginx, meant, value) || restrictionOf(meant, value) !== 'none');
+    const isMistypedGuard = meant && (mayGuard(meant.dialect, meant.short, value) || restrictionOf(meant.short, value) !== 'none');
     if (!dialect && meant) (isMistypedGuard ? draft.closing : draft.ignored).push(name);
     if (!dialect || name === classAnnotation) continue;
 
@@ -113,7 +113,7 @@ const ofPaths = /path-?(regex|type|matcher)$|rule-type$|use-regex$|regex-prefix$
 
 /** The unsupported annotations that make an Ingress's access rules reach beyond the paths that Kontiki reads. */
 export const beyondPaths = ({ closing, ignored }: RouteOptions): string[] => [
-  ...closing.filter((name) => ofHost.test(name) || ofHost.test(`/${meantBy(name)}`)),
+  ...closing.filter((name) => ofHost.test(name) || ofHost.test(`/${meantBy(name)?.short}`)),
   ...[...closing, ...ignored].filter((name) => ofPaths.test(name)),
 ];
 
@@ -149,5 +149,16 @@ export const withReasons = (names: readonly string[], { reasons = {} }: RouteOpt
 export const ignoredText = (names: readonly string[], service?: string): string =>
   `These annotations${service ? ` of Service ${service}` : ''} or their values are not supported and have no effect: ${names.join(', ')}`;
 
-export const closingText = (names: readonly string[]): string =>
-  `All requests are refused, because these annotations or their values are not supported: ${names.join(', ')}`;
+/** Why its annotations deny all requests. */
+export function closingTexts(options: RouteOptions): string[] {
+  const { closing, missing } = options;
+  const unsupported = withReasons(
+    closing.filter((name) => name !== missing),
+    options,
+  );
+  const causes = [
+    unsupported.length > 0 ? `these annotations or their values are not supported: ${unsupported.join(', ')}` : [],
+    missing ? `basic auth has no users: add the annotation ${missing}, with the name of their Secret` : [],
+  ];
+  return causes.flat().map((cause) => `All requests are refused, because ${cause}`);
+}

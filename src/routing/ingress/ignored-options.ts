@@ -13,13 +13,14 @@ import { pluginRefusals } from '../kong/view.ts';
 import { closingProblems } from '../outcomes.ts';
 import { invalidRoute, type RoutingProblem } from '../problems.ts';
 import { readObject } from '../readable.ts';
+import type { RouteOptions } from '../route-options.ts';
 import { ignoredTraefikFields } from '../traefik/ignored.ts';
 import { middlewareProblems } from '../traefik/middlewares.ts';
 import { traefikRouting } from '../traefik/routing.ts';
 import { traefikGroups } from '../traefik/types.ts';
 import { noTraefik } from '../traefik/view.ts';
 import { unreadableProblems } from '../unreadable.ts';
-import { closingText, hasDialectAnnotations, ignoredText, routeOptionsOf, withReasons } from './annotations.ts';
+import { closingTexts, hasDialectAnnotations, ignoredText, routeOptionsOf, withReasons } from './annotations.ts';
 import { isServed, servicesOf, sharesAddress } from './classes.ts';
 import { hostsOf } from './host-names.ts';
 import { routingOf } from './routing.ts';
@@ -105,12 +106,11 @@ function problemsOf(ingress: Ingress, neighbours: readonly Ingress[], { service 
 function ofIngress(ingress: Ingress, lookups: RoutingLookups): string[] {
   const { service } = lookups;
   const options = routeOptionsOf(ingress);
-  const { ignored, closing } = options;
   const services = servicesOf(ingress).flatMap((key) => service(key.slice(key.indexOf('/') + 1)) ?? []);
   const mayBeGuarded = accessRulesOf(options) !== '' || services.some(hasDialectAnnotations);
   const problems = problemsOf(ingress, mayBeGuarded || options.passesTls ? neighboursOf(ingress, lookups) : [], lookups);
   const all = [
-    ...sentences(withReasons(ignored, options), withReasons(closing, options)),
+    ...sentences(options),
     ...services.flatMap((one) => ofService(one)),
     ...problems,
   ];
@@ -124,11 +124,10 @@ function ofUsedService(service: Service, { ingresses, classes }: RoutingLookups)
 
 function ofService(service: Service): string[] {
   const { name, namespace = '' } = service.metadata;
-  const { ignored, closing } = routeOptionsOf({ metadata: { name, namespace } } as Ingress, {}, service);
-  return sentences(ignored, closing, name);
+  return sentences(routeOptionsOf({ metadata: { name, namespace } } as Ingress, {}, service), name);
 }
 
-const sentences = (ignored: readonly string[], closing: readonly string[], service?: string) => [
-  ...(ignored.length > 0 ? [ignoredText(ignored, service)] : []),
-  ...(closing.length > 0 ? [closingText(closing)] : []),
+const sentences = (options: RouteOptions, service?: string) => [
+  ...(options.ignored.length > 0 ? [ignoredText(withReasons(options.ignored, options), service)] : []),
+  ...closingTexts(options),
 ];

@@ -20,7 +20,7 @@ import { invalidRoute, type RoutingProblem } from '../problems.ts';
 import type { LoginSpec, RouteOptions } from '../route-options.ts';
 import { errorPageProblems } from '../traefik/error-pages.ts';
 import {
-  closingText,
+  closingTexts,
   dialectBytesOf,
   hasDialectAnnotations,
   ignoredText,
@@ -413,9 +413,9 @@ export class Table {
   reportAnnotations(ingress: Ingress): void {
     const options = this.routeOptionsOf(ingress);
     const { refusals } = options;
-    const [ignored, closing] = [withReasons(options.ignored, options), withReasons(options.closing, options)];
+    const ignored = withReasons(options.ignored, options);
     if (ignored.length > 0) this.report({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored) });
-    if (closing.length > 0) this.report({ ingress, reason: 'AccessClosed', message: closingText(closing) });
+    for (const message of closingTexts(options)) this.report({ ingress, reason: 'AccessClosed', message });
     if (refusals.length > 0) {
       const message = `All requests are refused: ${refusals.join('; ')}`;
       this.report({ ingress, reason: 'AccessClosed', message });

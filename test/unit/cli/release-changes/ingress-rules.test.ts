@@ -31,8 +31,13 @@ const objects: Record<string, object[]> = {
     ingress('sticky', 'c.test', { affinity: 'cookie', 'enable-cors': 'true' }),
     ingress('api', 'c.test', { 'limit-rps': '5', 'enable-cors': 'true', 'cors-allow-origin': 'https://*.c.test' }),
     ingress('admin', 'c.test', { 'traefik.ingress.kubernetes.io/router.middlewares': 'shop-auth@kubernetescrd' }),
+    ingress('typo', 'd.test', { 'nginx.ingress.k8s.io/whitelist-source-range': '10.0.0.0/8' }),
+    ingress('harmless', 'd.test', { 'nginx.ingress.k8s.io/rewrite-target': '/', 'enable-modsecurity': 'true' }),
   ],
   Middleware: [
+    traefikObject('listed', { headers: [{ allowedHosts: ['a.test'] }] }),
+    traefikObject('host', { headers: { allowedHosts: 'a.test' } }),
+    traefikObject('chain', { chain: 'auth' }),
     traefikObject('auth', { forwardAuth: { address: 'http://auth.shop.svc/' } }),
     traefikObject('strip', { stripPrefix: { prefixes: ['/a'] } }),
     traefikObject('rate', { rateLimit: { average: 5 } }),
@@ -43,7 +48,10 @@ const objects: Record<string, object[]> = {
     route('late', ['auth', 'strip', 'rate']),
     route('kept', [], { sticky: { cookie: {} } }),
   ],
-  KongPlugin: [{ metadata: { namespace: 'shop', name: 'slow' }, plugin: 'rate-limiting' }],
+  KongPlugin: [{ metadata: { namespace: 'shop', name: 'slow' }, plugin: 'rate-limiting' },
+{ metadata: { namespace: 'shop', name: 'office' }, plugin: 'ip-restriction', config: { allow: ['10.0.0.0/8'] } },
+{ metadata: { namespace: 'shop', name: 'staff' }, plugin: 'acl', config: { allow: ['staff'], deny: 'guests' } },
+],
 };
 const survey: Survey = {
   list: async ({ kind, group }) => (group === 'traefik.containo.us' ? [] : (objects[kind] ?? [])) as never,
@@ -55,6 +63,8 @@ for (const [name, expected] of Object.entries({
   'ingress-affinity': ['Ingress shop/sticky', 'IngressRoute shop/kept'],
   'ingress-rate-limits': ['Ingress shop/api', 'IngressRoute shop/late', 'KongPlugin shop/slow'],
   'ingress-cors-origins': ['Ingress shop/api', 'Middleware shop/cors'],
+  'ingress-mistyped-rules': ['Ingress shop/typo'],
+  'access-lists': ['Middleware shop/listed', 'Middleware shop/host', 'Middleware shop/chain', 'KongPlugin shop/staff'],
   'traefik-guards': ['IngressRoute shop/early', 'Ingress shop/admin'],
 }))
   test(`${name} names only the affected objects of the built-in controller`, async () => {
