@@ -2,7 +2,8 @@
 import { asExpression, asId, asText, type Host } from './checked.ts';
 import { suffixesOf } from './host-suffixes.ts';
 import type { BackendOptions, Condition, Route, RoutedBackend, Routing } from './model.ts';
-import { type ClaimedHost, closedBy } from './outcomes.ts';
+import { closedBy } from './outcomes.ts';
+import type { ClaimedHost } from './problems.ts';
 import { literal } from './replacements.ts';
 import type { RouteOptions } from './route-options.ts';
 
@@ -31,8 +32,7 @@ export function accessRulesOf({ backendOptions, login, signIn, pathRules, hostRu
 /** For the merged routes of all kinds. Closes what refused rules leave unguarded, and lets nothing bypass a route that denies requests. */
 export function withAccessEnforced({ refused = [], ...routing }: Routing): Routing {
   const backends = new Map<string, RoutedBackend>(routing.backends.map((one) => [one.name, one]));
-  const byNamespace = Map.groupBy(closedBy(refused), ({ namespace }) => namespace);
-  const closed = new Map([...byNamespace].map(([namespace, hosts]) => [namespace, byPort(hosts)]));
+  const closed = byNamespace(closedBy(refused));
   const isDenying = ({ backend }: Route) => backend === closedBackend.name || denies(backends.get(backend)?.backendOptions ?? {});
 
   const namespaceOf = ({ backend }: Route) => backends.get(backend)?.namespace ?? '';
@@ -49,6 +49,12 @@ export function withAccessEnforced({ refused = [], ...routing }: Routing): Routi
     backends: isUsed ? [...routing.backends, closedBackend] : routing.backends,
     streams: routing.streams.filter(({ host, replacesRoutes }) => !replacesRoutes || !guardedHosts.has(host)),
   };
+}
+
+/** Tells whether closing these hosts closes a route, or some of its hosts. `namespace`: that of its backend. */
+export function closesRoute(hosts: readonly ClaimedHost[]): (route: Route, namespace: string) => boolean {
+  const closed = byNamespace(hosts);
+  return (route, namespace) => closingOnPorts(route, closed.get(namespace)).some(({ backend }) => backend !== route.backend);
 }
 
 /** An alias takes no request from a rule for that host, nor from another namespace's wildcard. */
@@ -133,6 +139,9 @@ interface ClosedHosts {
 
 /** Undefined stands for all ports. */
 type ClosedPorts = ReadonlyMap<number | undefined, ClosedHosts>;
+
+const byNamespace = (closed: readonly ClaimedHost[]): ReadonlyMap<string, ClosedPorts> =>
+  new Map([...Map.groupBy(closed, ({ namespace }) => namespace)].map(([namespace, hosts]) => [namespace, byPort(hosts)]));
 
 const byPort = (closed: readonly ClaimedHost[]): ClosedPorts =>
   new Map([...Map.groupBy(closed, ({ port }) => port)].map(([port, hosts]) => [port, indexed(hosts)]));

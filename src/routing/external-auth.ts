@@ -5,6 +5,7 @@ import { unreachable } from '../lib/net/unreachable-addresses.ts';
 import { type Authority, asAuthority, asId, asName, asText, type HeaderName, type Id, type Text } from './checked.ts';
 import type { FindService } from './finders.ts';
 import type { AuthServer, RequestPart, SignIn, Template } from './model.ts';
+import { unavailableText } from './problems.ts';
 
 export interface AuthAddress {
   scheme: 'http' | 'https';
@@ -101,14 +102,19 @@ function resolveServer(
   const found = more.length === 0 ? findService(of, service) : undefined;
   if (!found && short === name && name.includes('.')) return { at: { name, port } };
   const at = { namespace: asName(of), service: asName(service), port };
-  if (!found) return { at, problem: `Service ${of}/${service} does not exist` };
+  const failed = (problem: string, where: AuthServer['at'] = at) => ({
+    at: where,
+    problem: of === namespace ? problem : unavailableText(of, service, port),
+  });
+  if (!found) return failed(`Service ${of}/${service} does not exist`);
   const { type, externalName = '', ports = [] } = found.spec ?? {};
   if (type === 'ExternalName') {
     const next = addressIn(`${scheme}://${externalName}:${port}`);
-    if (next && hops < hopsMax) return resolveServer(next, of, findService, hops + 1);
-    return { at, problem: `the externalName of Service ${of}/${service} is invalid or forms a loop` };
+    if (!next || hops >= hopsMax) return failed(`the externalName of Service ${of}/${service} is invalid or forms a loop`);
+    const target = resolveServer(next, of, findService, hops + 1);
+    return target.problem ? failed(target.problem, target.at) : target;
   }
-  return ports.some((one) => one.port === port) ? { at } : { at, problem: `Service ${of}/${service} has no port ${port}` };
+  return ports.some((one) => one.port === port) ? { at } : failed(`Service ${of}/${service} has no port ${port}`);
 }
 
 /** The ingress-nginx auth annotations, which apply only with an address. */

@@ -2,16 +2,8 @@
  * What every reader returns for a rule: it is served or refused, with its hosts and access rules. No reader decides what a refusal
  * closes; `closedBy` does (docs/adr/0121-ingress-nginx.md). Pure.
  */
-import { asHost, type Host, isName } from './checked.ts';
-import type { Cause, RoutingProblem } from './problems.ts';
-
-export interface ClaimedHost {
-  namespace: string;
-  /** Default: any host. */
-  host?: Host;
-  /** Default: any port. */
-  port?: number;
-}
+import { asHost, isName } from './checked.ts';
+import type { Cause, ClaimedHost, RoutingProblem } from './problems.ts';
 
 /** What a rule asks for. It must be known even if the rest of the rule cannot be read. */
 export interface Claim {
@@ -72,5 +64,5 @@ export function closingProblems(outcome: Outcome<unknown>): RoutingProblem[] {
   const { why, cause } = outcome.refused;
   const where = `${closed.slice(0, shownHostsMax).map(hostText).join(', ')}${closed.length > shownHostsMax ? ' and more' : ''}`;
   const message = `The paths of namespace ${closed[0].namespace} for ${where} are closed, so that no access rule is dropped: ${why}`;
-  return [{ reason: 'AccessClosed', message, closesOthers: true, ...(cause && { cause }) }];
+  return [{ reason: 'AccessClosed', message, closesOthers: true, closes: outcome.hosts, ...(cause && { cause }) }];
 }

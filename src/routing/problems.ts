@@ -1,3 +1,4 @@
+import type { Host } from './checked.ts';
 import type { RoutingError } from './errors.ts';
 
 /** A problem with an Ingress or route: a message, and a machine-readable cause. */
@@ -9,6 +10,16 @@ export interface RoutingProblem {
   cause?: Cause;
   /** Routes of other objects are closed, because an access rule of this one cannot be applied. */
   closesOthers?: true;
+  /** With `closesOthers`, if whole hosts are closed. */
+  closes?: readonly ClaimedHost[];
+}
+
+export interface ClaimedHost {
+  namespace: string;
+  /** Default: any host. */
+  host?: Host;
+  /** Default: any port. */
+  port?: number;
 }
 
 /** Secrets are named as `NAMESPACE/NAME`. */
@@ -32,3 +43,7 @@ export const notServedProblem = ({ message }: RoutingError): RoutingProblem => (
   reason: invalidRoute,
   message: `It is not served: ${message}`,
 });
+
+/** For a Service of another namespace. Which of the two it is would tell what that namespace has. */
+export const unavailableText = (namespace: string, service: string, port: number | string): string =>
+  `Service ${namespace}/${service} does not exist or has no port ${port}`;

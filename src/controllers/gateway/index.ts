@@ -2,14 +2,12 @@
 
 import { errorMessage } from '../../lib/errors.ts';
 import { keyOf } from '../../machinery/client/informer.ts';
-import type { ConfigMap, KubeObject, Secret } from '../../machinery/kinds/types.ts';
+import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { type Port, takenAt } from '../../machinery/network/host-ports.ts';
-import * as r from '../../machinery/resources/resources.ts';
-import { ifFound, isReason, unless } from '../../machinery/values/status.ts';
+import { isReason, unless } from '../../machinery/values/status.ts';
 import { gatewayRequest } from '../../routing/dedicated-addresses.ts';
 import { setsOf } from '../../routing/gateway/listeners.ts';
 import { GatewayObjects } from '../../routing/gateway/objects.ts';
-import { gatewayReferences } from '../../routing/gateway/references.ts';
 import { gatewayClasses } from '../../routing/gateway/resources.ts';
 import type { Gateway } from '../../routing/gateway/types.ts';
 import { gatewayController as controllerName, type GatewayView, ownGateways } from '../../routing/gateway/view.ts';
@@ -17,6 +15,7 @@ import { invalidRoute } from '../../routing/problems.ts';
 import { changesAddresses } from '../address-changes.ts';
 import { syncAddressService } from '../address-service.ts';
 import type { Controller, ControllerContext } from '../context.ts';
+import { readGatewayReferences } from '../gateway-references.ts';
 import { HeldPorts, servicesByPort } from '../held-ports.ts';
 import { addressesFor, nodesFor } from '../ingress/plan.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
@@ -29,7 +28,7 @@ const className = 'kontiki';
 const onlyKey = 'all';
 /** Batches changes. */
 const gatherMs = 50;
-/** Secrets and ConfigMaps are polled, since a watch would make the leader cache all of them. */
+/** For Secrets and ConfigMaps. */
 const pollIntervalMs = 10_000;
 
 const portOf = ({ port, protocol }: Port): Port => ({ port, protocol: protocol === 'UDP' ? 'UDP' : 'TCP' });
@@ -63,19 +62,14 @@ export function gatewayController(context: ControllerContext): Controller {
     const { view } = objects;
     // Create the GatewayClass up front, so that users can reference it.
     if (!isDisabled && !view.classes.some(({ metadata }) => metadata.name === className)) await provideClass(signal);
-    const { secrets, configMaps } = gatewayReferences(view);
-    const found = {
-      secrets: await read<Secret>(r.secrets, secrets, signal),
-      configMaps: await read<ConfigMap>(r.configMaps, configMaps, signal),
-    };
+    const { needsPolling, ...referenced } = await readGatewayReferences(client, view, signal);
     const complete: GatewayView = {
       ...view,
       service(namespace, name) {
         needed.add(`${namespace}/${name}`);
         return services.get(namespace, name);
       },
-      secret: (namespace, name) => found.secrets.get(`${namespace}/${name}`),
-      configMap: (namespace, name) => found.configMaps.get(`${namespace}/${name}`),
+      ...referenced,
       isDedicated: (gateway) => requestOf(gateway) !== undefined,
       taken(listener, { spec }) {
         const own = view.classes.find(({ metadata }) => metadata.name === spec.gatewayClassName)!;
@@ -101,7 +95,7 @@ export function gatewayController(context: ControllerContext): Controller {
       await update.catch((error) => errors.push(error));
       signal.throwIfAborted();
     }
-    if (secrets.size + configMaps.size > 0) queue.addAfter(onlyKey, pollIntervalMs);
+    if (needsPolling) queue.addAfter(onlyKey, pollIntervalMs);
     throwIfFailed(errors, 'failed to sync Gateways and their routes', {});
   }
 
@@ -124,16 +118,6 @@ export function gatewayController(context: ControllerContext): Controller {
       ['AlreadyExists', 'NotFound'],
       client.create(gatewayClasses, { metadata: { name: className }, spec: { controllerName } }, { signal }),
     );
-  }
-
-  async function read<T extends KubeObject>(resource: r.Resource<T>, keys: ReadonlySet<string>, signal: AbortSignal) {
-    const found = new Map<string, T>();
-    for (const key of keys) {
-      const [namespace = '', name = ''] = key.split('/');
-      const object = await ifFound(client.get(resource, name, { namespace, signal }));
-      if (object) found.set(key, object);
-    }
-    return found;
   }
 
   return controller;

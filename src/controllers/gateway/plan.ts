@@ -35,7 +35,7 @@ export function gatewayStatuses(
   return [
     ...own.map((one) => classStatus(one, nowMs)),
     ...gateways,
-    ...routeStatuses(outcome.routes, view, nowMs),
+    ...routeStatuses(outcome, view, nowMs),
     ...policyStatuses(outcome, nowMs),
   ];
 }

@@ -2,17 +2,21 @@
 
 import type { Resource } from '../../machinery/resources/resources.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
+import { closedObjects } from '../../routing/closed-objects.ts';
 import type { AttachedRoute, Attachment } from '../../routing/gateway/attachment.ts';
+import { servedAndClosing } from '../../routing/gateway/closed-routes.ts';
 import { backendTlsPolicies, routeResources } from '../../routing/gateway/resources.ts';
 import type { GatewayRouting } from '../../routing/gateway/routing.ts';
 import type { GatewayRoute, ParentReference, ParentStatus } from '../../routing/gateway/types.ts';
 import type { Verdict } from '../../routing/gateway/view.ts';
 import { type GatewayView, gatewayController } from '../../routing/gateway/view.ts';
-import { closingProblems } from '../../routing/outcomes.ts';
+import { closedBy, closingProblems } from '../../routing/outcomes.ts';
 import { holds, type Judged, type StatusUpdate, stamped } from './conditions.ts';
 
-export function routeStatuses(outcomes: readonly AttachedRoute[], view: GatewayView, nowMs: number): StatusUpdate[] {
-  const served = outcomes.map((outcome) => statusOf(outcome, nowMs));
+export function routeStatuses({ routes: outcomes, routing }: GatewayRouting, view: GatewayView, nowMs: number): StatusUpdate[] {
+  const uses = closedBy(routing.refused ?? []).length > 0 ? servedAndClosing(view) : undefined;
+  const closed = uses && closedObjects(uses.served, uses.closing);
+  const served = outcomes.map((outcome) => statusOf(outcome, closed?.get(outcome.route), nowMs));
   // Remove the status entry of a parent that a route no longer has here.
   const left = [...view.routes].flatMap(([kind, routes]) =>
     routes
@@ -30,7 +34,12 @@ const update = (kind: string, object: GatewayRoute, parents: ParentStatus[]): St
   status: { parents },
 });
 
-function statusOf({ kind, route, attachments, unresolved, dropped, refused: left }: AttachedRoute, nowMs: number): StatusUpdate {
+/** `closed`: says which other route closes this one. */
+function statusOf(
+  { kind, route, attachments, unresolved, dropped, refused: left }: AttachedRoute,
+  closed: string | undefined,
+  nowMs: number,
+): StatusUpdate {
   const { metadata, spec, status } = route;
   const others = (status?.parents ?? []).filter((one) => !isOurs(one));
   const [closing] = left.values().flatMap(closingProblems);
@@ -47,6 +56,7 @@ function statusOf({ kind, route, attachments, unresolved, dropped, refused: left
     const previous = status?.parents.find((one) => isOurs(one) && sameJson(one.parentRef, parentRef))?.conditions;
     const accepted = holds('Accepted', refused ?? unsupported);
     if (closing && dropped.size === 0) accepted.message = [accepted.message, closing.message].filter(Boolean).join('; ');
+    if (closed && accepted.status === 'True') accepted.message = [accepted.message, closed].filter(Boolean).join('; ');
     const judged = [accepted, holds('ResolvedRefs', unresolved), ...partly];
     const conditions = stamped(judged, previous, metadata.generation, nowMs);
     return { parentRef, controllerName: gatewayController, conditions };

@@ -8,8 +8,9 @@ import * as r from '../../machinery/resources/resources.ts';
 import { disabledText } from '../../machinery/settings/built-ins.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import { ifFound } from '../../machinery/values/status.ts';
-import { addressServiceName, annotatedRequest } from '../../routing/dedicated-addresses.ts';
+import { addressServiceName, annotatedRequest, gatewayRequest } from '../../routing/dedicated-addresses.ts';
 import { GatewayObjects } from '../../routing/gateway/objects.ts';
+import type { Gateway } from '../../routing/gateway/types.ts';
 import { usesOfIngress } from '../../routing/hosts/host-uses.ts';
 import {
   ingressController as controllerName,
@@ -33,8 +34,10 @@ import { unreadableProblems } from '../../routing/unreadable.ts';
 import { changesAddresses } from '../address-changes.ts';
 import { addressStatus, syncAddressService } from '../address-service.ts';
 import type { Controller, ControllerContext } from '../context.ts';
+import { readGatewayReferences } from '../gateway-references.ts';
 import { HeldPorts, servicesByPort } from '../held-ports.ts';
 import { queueController, throwIfFailed, writeAll } from '../queue-controller.ts';
+import { ClosedEvents } from './closed-events.ts';
 import { type Entries, entriesFor, portProblem, portsOf, problemsOf } from './plan.ts';
 import { SharedHostEvents } from './shared-host-events.ts';
 
@@ -47,7 +50,9 @@ const webPorts = [80, 443].map((port) => ({ port, protocol: 'TCP' }));
 const routesKey = 'routes';
 /** Special key: report the hosts that several namespaces use. */
 const hostsKey = 'hosts';
-/** That reads all objects with hosts, so changes are batched. */
+/** Special key: report the objects that another one closes. */
+const closedKey = 'closed';
+/** Both read all objects with hosts, so changes are batched. */
 const hostsDelayMs = 500;
 const hostIndex = 'host';
 const serviceIndex = 'service';
@@ -79,16 +84,19 @@ export function ingressController(context: ControllerContext): Controller {
   const traefik = new TraefikObjects({ ...context, definitions, onChange: () => addAll() });
   const kong = new KongObjects({ ...context, definitions, onChange: () => addAll() });
   const checkHosts = () => queue.addAfter(hostsKey, hostsDelayMs);
+  const checkClosed = () => queue.addAfter(closedKey, hostsDelayMs);
   const gateways: GatewayObjects = new GatewayObjects({
     ...context,
     definitions,
     onChange: () => {
       checkHosts();
+      if (gateways.hasGateways) checkClosed();
       if (gateways.unreadable.length > 0) queue.add(routesKey);
     },
   });
   const isDisabled = context.isDisabled('ingress');
   const sharedHosts = new SharedHostEvents(recorder);
+  const closed = new ClosedEvents(recorder);
   const serviceIn = (namespace: string, name: string) => services.get(namespace, name);
   const slicesOf = (namespace: string, name: string) => slices.byIndex(writtenIndex, `${namespace}/${name}`);
   const controller = queueController(context, {
@@ -116,6 +124,7 @@ export function ingressController(context: ControllerContext): Controller {
   const watchTraefik = () => traefik.follow(ingresses.countIn(namingIndex, '') > 0);
   ingresses.onChange(({ type, object }) => {
     if (type === 'deleted') reported.delete(object.metadata.uid ?? '');
+    if (type === 'deleted' && closed.update(object, [])) checkClosed();
     // Other Ingresses with the same host may gain or lose paths.
     for (const host of hostsOf(object)) for (const one of ingresses.byIndex(hostIndex, host)) queue.add(keyOf(one));
     queue.add(keyOf(object));
@@ -162,6 +171,7 @@ export function ingressController(context: ControllerContext): Controller {
     if (key === nodesKey) return syncNodes();
     if (key === addressesKey) return syncAddresses(signal);
     if (key === hostsKey) return reportHosts();
+    if (key === closedKey) return reportClosed(signal);
     if (key === routesKey) return reportRoutes(signal);
     const { namespace, name } = splitKey(key);
     const ingress = ingresses.get(namespace, name);
@@ -224,6 +234,22 @@ export function ingressController(context: ControllerContext): Controller {
       uid,
       shown.map(({ message }) => message),
     );
+    if (closed.update(object, problems)) checkClosed();
+  }
+
+  async function reportClosed(signal: AbortSignal): Promise<void> {
+    // Until then, a missing ReferenceGrant could make a listener look broken. The sync of each kind queues this key.
+    if (gateways.hasGateways && !gateways.isSynced) return;
+    const { view } = gateways;
+    const { needsPolling, ...referenced } = await readGatewayReferences(client, view, signal);
+    const isDedicated = (gateway: Gateway) => gatewayRequest(gateway, nodes.list()) !== undefined;
+    closed.report({
+      classes: isDisabled ? [] : classes.list(),
+      ingresses: ingresses.list(),
+      traefik: traefik.view,
+      gateways: { ...view, ...referenced, service: serviceIn, isDedicated },
+    });
+    if (needsPolling) queue.addAfter(closedKey, secretPollIntervalMs);
   }
 
   function reportHosts(): void {

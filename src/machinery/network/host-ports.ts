@@ -132,8 +132,8 @@ export function takenAt(
     );
   const taken = nodes.flatMap((node) => {
     const pod = podOn(node);
-    if (pod) return { node, by: `The pod ${pod.metadata.namespace}/${pod.metadata.name}` };
-    // It may be another team's, so it is not named.
+    // The holder may be another team's, so it is not named.
+    if (pod) return { node, by: `A pod in namespace ${pod.metadata.namespace}` };
     if (!isServed(node, port) && services.some((one) => hasPort(one, port, node))) return { node, by: 'A Service' };
     if (!isTaken(node, port)) return [];
     const isTunnel = port.protocol === 'UDP' && tunnelPortsOf(node).includes(port.port);

@@ -1,5 +1,6 @@
 /** Decides which listeners accept a route. Pure. Source: Gateway API specification, "ParentReference" and "AllowedRoutes". */
 import type { KubeObject } from '../../machinery/kinds/types.ts';
+import type { Route } from '../model.ts';
 import type { Refused } from '../outcomes.ts';
 import { sharedHostnames } from './hostnames.ts';
 import type { HeldListener } from './listeners.ts';
@@ -28,6 +29,8 @@ export interface AttachedRoute {
   dropped: Map<number, string>;
   /** The dropped rules of an HTTPRoute or a GRPCRoute, and where it is not served. */
   refused: Refused[];
+  /** The routes of its other rules. */
+  served: Route[];
 }
 
 /** One for each parent that is among the listeners' owners; other parents belong to other controllers. */

@@ -1,6 +1,7 @@
 /** Resolves a rule's Services and their backend protocols. Pure. */
 import { asName, type Name } from '../checked.ts';
 import type { BackendOptions } from '../model.ts';
+import { unavailableText } from '../problems.ts';
 import { type PolicyUse, trustFor } from './policies.ts';
 import type { BackendReference } from './types.ts';
 import type { Verdict } from './view.ts';
@@ -30,12 +31,15 @@ export function serviceOf(
     );
   }
   const found = view.service(namespace, name);
-  if (!found) return verdict('BackendNotFound', `Service ${namespace}/${name} does not exist`);
+  const isOwn = namespace === from.namespace;
+  const notFound = (why: string) =>
+    verdict('BackendNotFound', isOwn ? `Service ${namespace}/${name} ${why}` : unavailableText(namespace, name, port));
+  if (!found) return notFound('does not exist');
   if (found.spec?.type === 'ExternalName') {
     return verdict('BackendNotFound', `Service ${namespace}/${name} is of type ExternalName, which routes cannot use`);
   }
   const served = found.spec?.ports?.find((one) => one.port === port);
-  if (!served) return verdict('BackendNotFound', `Service ${namespace}/${name} has no port ${port}`);
+  if (!served) return notFound(`has no port ${port}`);
   const trust = trustFor(policies, namespace, name, served.name);
   if (trust && 'reason' in trust) return trust;
   const h2 = served.appProtocol === 'kubernetes.io/h2c' || from.kind === 'GRPCRoute';

@@ -68,6 +68,6 @@ export function trustFor(
     );
   const use = (portName && at(portName)) || at(undefined);
   if (!use || use.trust) return use?.trust;
-  const message = `BackendTLSPolicy ${use.policy.metadata.name} for Service ${namespace}/${service} cannot be applied`;
+  const message = `The BackendTLSPolicy for Service ${namespace}/${service} cannot be applied`;
   return { reason: 'BackendNotFound', message };
 }

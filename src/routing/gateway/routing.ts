@@ -35,7 +35,7 @@ export function gatewayRouting(view: GatewayView): GatewayRouting {
       const attachments = attachmentsOf(view, kind, route, listeners);
       if (attachments.length === 0) return [];
       const unresolved = unresolvedIn(backends, kind, route) ?? guardProblemIn(view, route);
-      return [{ kind, route, attachments, dropped: new Map(), refused: [], ...(unresolved ? { unresolved } : {}) }];
+      return [{ kind, route, attachments, dropped: new Map(), refused: [], served: [], ...(unresolved ? { unresolved } : {}) }];
     }),
   );
   const { streams, datagrams } = streamsOf(routes, backends);
@@ -64,6 +64,7 @@ function requestOutcomes(attached: AttachedRoute, working: readonly HeldListener
   for (const [index, one] of ofRules.entries()) if (isRefused(one)) attached.dropped.set(index, one.refused.why);
   const outcomes = [...ofRules, ...listenerOutcomes(attached)];
   attached.refused = outcomes.filter(isRefused);
+  attached.served = servedIn(outcomes).map(({ route }) => route);
   return outcomes;
 }
 

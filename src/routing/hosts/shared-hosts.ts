@@ -120,12 +120,12 @@ export function sharedHostMessages(shared: readonly SharedHost[]): string[] {
 
 function sharedHostMessage(shared: SharedHost): string {
   const { host, other } = namesOf(shared);
-  if (shared.other.isSolver) return `${other} answers an ACME challenge for host ${host}, so its namespace can get a certificate`;
+  if (shared.other.isSolver) return `An ACME challenge for host ${host} is answered by ${other}, which can get a certificate`;
   return `Host ${host} is also used by ${other}. Each namespace can take the other's requests`;
 }
 
-/** Names the narrower of the two hosts, and the other namespace's object. */
+/** Names the narrower of the two hosts, and the other namespace. Its objects are not for this one's users to see. */
 export function namesOf({ own, other }: SharedHost): { host: string; other: string } {
   const { host } = covers(own, other) ? other : own;
-  return { host: host.replace('**', '*'), other: `${other.kind} ${namespaceOf(other)}/${other.object.metadata.name}` };
+  return { host: host.replace('**', '*'), other: `namespace ${namespaceOf(other)}` };
 }

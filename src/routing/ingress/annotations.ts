@@ -78,7 +78,8 @@ function read({ metadata }: Pick<KubeObject, 'metadata'>, draft: Draft, known: r
     const value = text.trim();
     const meant = known.includes(nginx) ? meantBy(name) : undefined;
     if (meant) addReason(draft, name, suggestionOf(meant));
-    const isMistypedGuard = meant && (mayGuard(meant.dialect, meant.short, value) || restrictionOf(meant.short, value) !== 'none');
+    const isMistypedGuard =
+      meant && (mayGuard(meant.dialect, meant.short, value) || restrictionOf(meant.short, value) !== 'none');
     if (!dialect && meant) (isMistypedGuard ? draft.closing : draft.ignored).push(name);
     if (!dialect || name === classAnnotation) continue;
 

@@ -109,11 +109,7 @@ function ofIngress(ingress: Ingress, lookups: RoutingLookups): string[] {
   const services = servicesOf(ingress).flatMap((key) => service(key.slice(key.indexOf('/') + 1)) ?? []);
   const mayBeGuarded = accessRulesOf(options) !== '' || services.some(hasDialectAnnotations);
   const problems = problemsOf(ingress, mayBeGuarded || options.passesTls ? neighboursOf(ingress, lookups) : [], lookups);
-  const all = [
-    ...sentences(options),
-    ...services.flatMap((one) => ofService(one)),
-    ...problems,
-  ];
+  const all = [...sentences(options), ...services.flatMap((one) => ofService(one)), ...problems];
   return [...new Set(all)];
 }
 

@@ -88,7 +88,9 @@ function addPath(table: Table, ingress: Ingress, path: RulePath): Route[] | Refu
 
   const owner = claimPath(table, ingress, path, match);
   if (owner && owner.ingress !== ingress) {
-    const message = `Path ${textOf(path)} is served by the older Ingress ${namespaceOf(owner.ingress)}/${owner.ingress.metadata.name}`;
+    const of = namespaceOf(owner.ingress);
+    const older = of === namespaceOf(ingress) ? `the older Ingress ${of}/${owner.ingress.metadata.name}` : `namespace ${of}`;
+    const message = `Path ${textOf(path)} is served by ${older}`;
     table.report({ ingress, reason: 'PathTaken', message });
   }
   return owner ? routesOf(owner) : { why: 'one of its backends is not supported' };

@@ -2,7 +2,7 @@
 import { asName, asText } from '../checked.ts';
 import type { FindService } from '../finders.ts';
 import type { BackendOptions, ErrorPage, StatusRange } from '../model.ts';
-import type { RoutingProblem } from '../problems.ts';
+import { type RoutingProblem, unavailableText } from '../problems.ts';
 import type { Draft } from '../route-options.ts';
 import { type Fields, fieldsIn, textIn, textsIn, wholeIn } from '../values.ts';
 
@@ -52,7 +52,9 @@ export function errorPageProblems({ errorPages: pages = [] }: BackendOptions, fi
   return pages.flatMap(({ server: { at } }) => {
     const ports = findService(at.namespace, at.service)?.spec?.ports;
     if (ports?.some(({ name, port }) => name === at.port || port === at.port)) return [];
-    const why = ports ? `has no port ${at.port}` : 'does not exist or has no ports';
-    return { reason: 'ErrorPagesMissing', message: `Error pages are not shown: Service ${at.namespace}/${at.service} ${why}` };
+    return {
+      reason: 'ErrorPagesMissing',
+      message: `Error pages are not shown: ${unavailableText(at.namespace, at.service, at.port)}`,
+    };
   });
 }

@@ -135,7 +135,8 @@ class Table implements TraefikRouting {
 
     this.routes = servedIn(outcomes);
     this.refused = outcomes.filter(isRefused);
-    for (const problem of outcomes.flatMap(closingProblems)) this.problems.push({ route, ...this.#budget.spend(problem) });
+    for (const { closes, ...problem } of outcomes.flatMap(closingProblems))
+      this.problems.push({ route, closes, ...this.#budget.spend(problem) });
     this.#addCertificate([...new Set(this.routes.map(({ host }) => host))].filter((host) => host !== anyHost));
   }
 

@@ -430,7 +430,14 @@ test('pods get no header that passes for one of a proxy, and a rule can still re
     ...['x-forwarded-tls-client-cert', 'x-forwarded-tls-client-cert-info', 'x-consumer-username', 'x-credential-identifier'],
   ];
   const others = ['x-proxy', 'proxy-id', 'x-consumer-key'];
-  const names = ['Proxy', 'X_Forwarded_For', 'X.Real.IP', 'SSL_Client_Verify', ...ofProxies.map((name) => name.toUpperCase()), ...others];
+  const names = [
+    'Proxy',
+    'X_Forwarded_For',
+    'X.Real.IP',
+    'SSL_Client_Verify',
+    ...ofProxies.map((name) => name.toUpperCase()),
+    ...others,
+  ];
   const headers = { ...Object.fromEntries(names.map((name) => [name, 'forged'])), connection: 'X-Real-IP, forged' };
   const passed = async (from: string) =>
     Object.entries((await ask('plain', { headers, from })).headers!).flatMap(([name, value]) =>

@@ -72,7 +72,9 @@ test("every way to use another namespace's host gets a warning that names the ow
   await using teams = await withOwner();
 
   for (const [path, object] of takeovers) {
-    assert.match((await teams.create(path, object)).warning, 'owner/web', JSON.stringify(object));
+    const { warning } = await teams.create(path, object);
+    assert.match(warning, 'namespace owner', JSON.stringify(object));
+    assert.not.match(warning, 'owner/web');
   }
 });
 
@@ -137,7 +139,7 @@ test("cert-manager's solver works from any namespace, and gives that namespace n
   await teams.create(ingresses('owner'), ingress('new', 'new.test'));
 });
 
-test('why names the other Ingress, also to a user with one namespace', async () => {
+test('why names the other namespace, but not its Ingress', async () => {
   await using teams = await withOwner();
   await teams.grant({ apiGroups: ['*'], resources: ['*'], verbs: ['get', 'list'] });
   await teams.create(ingresses('owner'), ingress('intruder', 'older.test', '/login'));
@@ -154,7 +156,8 @@ test('why names the other Ingress, also to a user with one namespace', async () 
     client: teams.it.api.client({ name: 'guest', groups: ['system:authenticated'] }),
     signal: new AbortController().signal,
   });
-  assert.match(text, 'owner/intruder');
+  assert.match(text, 'namespace owner');
+  assert.not.match(text, 'intruder');
 });
 
 test.run();

@@ -48,10 +48,11 @@ const objects: Record<string, object[]> = {
     route('late', ['auth', 'strip', 'rate']),
     route('kept', [], { sticky: { cookie: {} } }),
   ],
-  KongPlugin: [{ metadata: { namespace: 'shop', name: 'slow' }, plugin: 'rate-limiting' },
-{ metadata: { namespace: 'shop', name: 'office' }, plugin: 'ip-restriction', config: { allow: ['10.0.0.0/8'] } },
-{ metadata: { namespace: 'shop', name: 'staff' }, plugin: 'acl', config: { allow: ['staff'], deny: 'guests' } },
-],
+  KongPlugin: [
+    { metadata: { namespace: 'shop', name: 'slow' }, plugin: 'rate-limiting' },
+    { metadata: { namespace: 'shop', name: 'office' }, plugin: 'ip-restriction', config: { allow: ['10.0.0.0/8'] } },
+    { metadata: { namespace: 'shop', name: 'staff' }, plugin: 'acl', config: { allow: ['staff'], deny: 'guests' } },
+  ],
 };
 const survey: Survey = {
   list: async ({ kind, group }) => (group === 'traefik.containo.us' ? [] : (objects[kind] ?? [])) as never,

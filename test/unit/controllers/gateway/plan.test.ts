@@ -512,4 +512,37 @@ test('times stay as long as statuses do', () => {
   assert.equal(times, ['1970-01-01T00:00:00Z', '1970-01-01T00:01:00Z', '1970-01-01T00:00:00Z']);
 });
 
+test('a route that another one closes says so, and names that one only in its own namespace', () => {
+  const guard = { type: 'ExtensionRef', extensionRef: { group: 'traefik.io', kind: 'Middleware', name: 'office' } };
+  const gateways = [
+    gateway('g', [{ allowedRoutes: { namespaces: { from: 'All' } } }], { allowedListeners: { namespaces: { from: 'All' } } }),
+    gateway('dedicated', [{ port: 80 }]),
+  ];
+  const on = (host: string) => ({ hostnames: [host] });
+  const parent = { name: 'g', namespace: 'default' };
+  const HTTPRoute = [
+    route('guarded', { kind: 'ListenerSet', name: 'set' }, [{ filters: [guard], ...to('a') }], on('a.test')),
+    route('closed', 'g', [to('a')], on('a.test')),
+    route('borrowing', parent, [to('a', { namespace: 'default' })], on('a.test'), 'web'),
+    route('other-host', 'g', [to('a')], on('b.test')),
+    route('other-address', 'dedicated', [to('a')], on('a.test')),
+    route('other-namespace', parent, [to('a')], on('a.test'), 'web'),
+  ];
+  const seen = view(
+    gateways,
+    { HTTPRoute },
+    {
+      listenerSets: [listenerSet('set', 'g', [{}])],
+      grants: [grant('default', { kind: 'HTTPRoute', namespace: 'web' }, { kind: 'Service' })],
+      isDedicated: ({ metadata }) => metadata.name === 'dedicated',
+    },
+  );
+  const messageOf = (name: string) => plannedStatus(seen, name).parents[0].conditions[0].message;
+
+  assert.match(messageOf('closed'), 'HTTPRoute guarded');
+  assert.match(messageOf('borrowing'), 'namespace default');
+  assert.not.match(messageOf('borrowing'), 'guarded');
+  assert.equal(['other-host', 'other-address', 'other-namespace'].map(messageOf), ['', '', '']);
+});
+
 test.run();

@@ -4,8 +4,12 @@ import * as assert from 'uvu/assert';
 import { addressesFor, publicAddresses } from '../../../../src/controllers/ingress/plan.ts';
 import type { Node } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
+import * as g from '../../../../src/routing/gateway/resources.ts';
+import { ingressRoutes } from '../../../../src/routing/traefik/types.ts';
 import { suite } from '../../../support/uvu.ts';
+import { gateway, route, to } from '../../routing/gateway/gateway-view.ts';
 import { withControllers } from '../real-controllers.ts';
+import { withWholeCluster } from '../whole-cluster.ts';
 
 const test = suite('the status and Events of Ingresses');
 
@@ -16,6 +20,11 @@ const nodeOf = (name: string, ready: string, addresses: Record<string, string>) 
     addresses: Object.entries(addresses).map(([type, address]) => ({ type, address })),
   },
 });
+
+const siteOf = (name: string, host: string, annotations = {}) => {
+  const paths = [{ path: '/', pathType: 'Prefix', backend: { service: { name: 'web', port: { number: 80 } } } }];
+  return { metadata: { name, annotations }, spec: { rules: [{ host, http: { paths } }] } };
+};
 
 test('the addresses are those of ready nodes, external ones where they exist', () => {
   const nodes = [
@@ -104,7 +113,62 @@ test('both namespaces get an Event when they share a host', () =>
     const events = async () => (await client.list(r.events)).items.filter(({ reason }) => reason === 'HostShared');
     await check(async () => (await events()).length === 2, 'both are notified');
     const ofFirst = (await events()).find(({ metadata }) => metadata.namespace === 'default');
-    assert.match(ofFirst?.message ?? '', 'kube-public/web');
+    assert.match(ofFirst?.message ?? '', 'namespace kube-public');
+  }));
+
+test("an Ingress's Events name no Ingress of another namespace", () =>
+  withControllers(async ({ client, make, check }) => {
+    await make('Ingress', siteOf('hidden', 'a.test'), 'kube-public');
+    await check(async () => (await client.list(r.events, { namespace: 'kube-public' })).items.length > 0, 'it is the older one');
+    await make('Ingress', siteOf('web', 'a.test'));
+
+    const events = async () => (await client.list(r.events, { namespace: 'default' })).items;
+    const has = async (wanted: string) => (await events()).some(({ reason }) => reason === wanted);
+    await check(async () => (await has('PathTaken')) && has('HostShared'), 'the newer one is notified');
+    for (const { message = '' } of await events()) assert.not.match(message, 'hidden');
+  }));
+
+test('an object that one of another kind closes gets an Event that names it', () =>
+  withWholeCluster(async ({ client, clock }) => {
+    const create = (resource: r.Resource, { metadata, spec }: { metadata: object; spec: object }) =>
+      client.create(resource, { metadata, spec } as never, { namespace: 'default' });
+    const guard = { type: 'ExtensionRef', extensionRef: { group: 'traefik.io', kind: 'Middleware', name: 'office' } };
+    const on = (host: string) => ({ hostnames: [host] });
+    const ingressRoute = (name: string, host: string, more: object = {}) => ({
+      metadata: { name },
+      spec: { routes: [{ kind: 'Rule', match: `Host(\`${host}\`)`, services: [{ name: 'web', port: 80 }], ...more }] },
+    });
+
+    await clock.advance(5_000);
+    await create(r.services, { metadata: { name: 'web' }, spec: { ports: [{ port: 80 }] } });
+    await create(g.gateways, gateway('g', [{}]));
+    await create(
+      g.httpRoutes,
+      route('guarded', { name: 'g', sectionName: 'typo' }, [{ filters: [guard], ...to('web') }], on('a.test')),
+    );
+    await create(g.httpRoutes, route('a', 'g', [to('web')], on('a.test')));
+    await create(r.ingresses, siteOf('a', 'a.test'));
+    await create(ingressRoutes[0]!, ingressRoute('a', 'a.test'));
+
+    await create(r.ingresses, siteOf('guarded', 'b.test', { 'nginx.ingress.kubernetes.io/server-snippet': 'dney all;' }));
+    await create(g.httpRoutes, route('b', 'g', [to('web')], on('b.test')));
+    await create(g.httpRoutes, route('open', 'g', [to('web')], on('c.test')));
+
+    const closed = async () =>
+      (await client.list(r.events)).items
+        .filter(({ reason, involvedObject }) => reason === 'AccessClosed' && involvedObject.name !== 'guarded')
+        .map(({ involvedObject: { kind, name }, message = '' }) => {
+          const closer = ['HTTPRoute', 'Ingress'].find((one) => message.includes(`${one} guarded`));
+          return `${kind} ${name} by ${closer}`;
+        });
+    const expected = [
+      'HTTPRoute a by HTTPRoute',
+      'HTTPRoute b by Ingress',
+      'Ingress a by HTTPRoute',
+      'IngressRoute a by HTTPRoute',
+    ];
+    await clock.advance(30_000);
+    assert.equal((await closed()).sort(), expected);
   }));
 
 test.run();

@@ -122,7 +122,7 @@ test('ports held by host processes and pods stay theirs, and the service reports
     await check(async () => (await addresses('web')) === '192.0.2.2', 'its own pod is no obstacle, another one is');
     await check(
       async () =>
-        (await eventMessages()).includes('The pod default/edge is using port 8080 on one. The Service is not served there'),
+        (await eventMessages()).includes('A pod in namespace default is using port 8080 on one. The Service is not served there'),
       'reported',
     );
     for (const name of ['one', 'two']) await programs(name, null);

@@ -78,7 +78,7 @@ test('the report shows who holds a port on which nodes', () => {
   const both = takenAt(port, nodes.slice(0, 2), [podWith({ hostPort: 22 })])!;
   assert.equal(
     [both.message, both.everywhere],
-    ['The pod web/edge is using port 22 on 1. Another process is using port 22 on 2', true],
+    ['A pod in namespace web is using port 22 on 1. Another process is using port 22 on 2', true],
   );
   assert.is(takenAt(port, nodes.slice(2), [podWith({ hostPort: 22 })]), undefined);
 });
