@@ -80,7 +80,7 @@ store.onDurable((position) => peer.setDurable(position));
 await peer.call('start', { members: options.members, bootstrap: options.bootstrap, expectsLog: false });
 
 const server = http2.createServer({ settings: { maxConcurrentStreams: 1_000 } });
-server.on('stream', (stream, headers) => {
+server.on('stream', (stream: http2.ServerHttp2Stream, headers) => {
   const unframer = new Unframer();
   stream.on('error', () => undefined);
   stream.on('data', (chunk: Buffer) => {

@@ -163,7 +163,7 @@ export async function failover(contestant: Contestant): Promise<number> {
 /** Waits until every member has acknowledged a write, and gives the rest a moment to catch up. */
 async function caughtUp(contestant: Contestant): Promise<void> {
   for (const port of contestant.ports) {
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       // A connection that was refused cannot be reused.
       const client = new KvClient(port);
       done = await client.put('/ready', value, AbortSignal.timeout(1_000)).then(

@@ -230,7 +230,7 @@ export class FleetNode {
   async #retry(attempt: () => Promise<void>): Promise<void> {
     const { signal } = this.#stopping;
     const backoff = new Backoff(1_000, retryMsMax);
-    for (let done = false; !done && !signal.aborted; ) {
+    for (let done = false; !done && !signal.aborted;) {
       try {
         await attempt();
         done = true;

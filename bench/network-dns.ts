@@ -77,7 +77,7 @@ export async function measureDns({ netnsFile, dir, row, save }: DnsBench): Promi
 
 /** Resolves when the server answers. */
 async function answers(netnsFile: string, child: ChildProcess): Promise<void> {
-  for (const endMs = performance.now() + 15_000; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + 15_000; performance.now() < endMs;) {
     if (child.exitCode !== null) throw new Error(`the server ended with code ${child.exitCode}`);
     const once = ['dnsperf', '-s', '127.0.0.1', '-p', String(port), '-n', '1', '-t', '1', '-d', '/dev/stdin'];
     const text = run('sh', '-c', `echo '${nameOf(1)} A' | nsenter --net=${netnsFile} ${once.join(' ')} 2>&1 || true`);

@@ -117,7 +117,7 @@ async function createWaiting(creator: LeanClient, podCount: number, nodeCount: n
 /** Resolves when the leader has cleaned up after the previous round, and uses less than a third of a CPU. */
 async function untilIdle(): Promise<void> {
   const usedMs = () => [...cpuMs(pid, []).values()].reduce((sum, ms) => sum + ms, 0);
-  for (let before = Number.NEGATIVE_INFINITY; ; ) {
+  for (let before = Number.NEGATIVE_INFINITY; ;) {
     const now = usedMs();
     if (now - before < idleSampleMs / 3) return;
     before = now;

@@ -45,20 +45,6 @@ const addOns: Plugin = {
   },
 };
 
-/** More than a hundred modules require tslib, and each would get a copy of its own with a getter for each function. */
-const oneCopy: Plugin = {
-  name: 'one copy',
-  setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^tslib$/ }, ({ path, kind, namespace }) =>
-      kind === 'require-call' && namespace !== 'one-copy' ? { path, namespace: 'one-copy' } : undefined,
-    );
-    onLoad({ filter: /.*/, namespace: 'one-copy' }, ({ path }) => ({
-      contents: `module.exports = { ...require('${path}') };`,
-      resolveDir: import.meta.dirname,
-    }));
-  },
-};
-
 /** Embeds the build's version. */
 const ownVersion: Plugin = {
   name: 'own version',
@@ -83,9 +69,9 @@ const common = {
   minifyWhitespace: true,
   minifySyntax: true,
   logLevel: 'warning',
-  external: ['@node-rs/*', 'msgpackr-extract', 'cbor-extract', 'osx-temperature-sensor'],
+  external: ['@node-rs/*', 'msgpackr-extract', 'cbor-extract'],
 } satisfies BuildOptions;
-const plugins = [builtInModules, unusedParts, addOns, oneCopy, ownVersion];
+const plugins = [builtInModules, unusedParts, addOns, ownVersion];
 
 /** The daemon and the frequent commands are bundled separately: see bundlePrograms. */
 const programsApart: Plugin = {

@@ -13,7 +13,7 @@ Clone the repository in a Linux VM, and run this there as root. To get a VM:
   Windows:  wsl --install -d Debian
 kubectl on this computer can use a cluster on any Linux host: see docs/user/install.md" ;;
 esac
-command -v npm >/dev/null || fail "npm is missing; install Node.js 20 or newer with npm"
+command -v npm >/dev/null || fail "npm is missing; install Node.js 26 or newer with npm"
 
 . scripts/debian-packages.sh
 case "${1:-}" in
@@ -29,12 +29,12 @@ esac
 [ ! -L node_modules ] || fail "node_modules is a link; remove it, then try again"
 stamp=node_modules/.kontiki-installed
 if [ ! -e "$stamp" ] || [ package-lock.json -nt "$stamp" ]; then
+  version=$(node -p process.versions.node)
+  [ "${version%%.*}" -ge 26 ] || fail "Node.js 26 or newer is required, but this is $version"
   if [ ! -e node_modules/.package-lock.json ] || ! node scripts/is-installed.js; then
     echo "== installing npm packages"
     npm ci --no-progress --loglevel=error
   fi
-  # Debian's npm 9 deletes this link together with the other architecture's package.
-  [ -e node_modules/.bin/node ] || ln -sfr node_modules/node-linux-*/bin/node node_modules/.bin/node
   # The checkout may belong to another user.
   [ ! -w node_modules ] || touch "$stamp"
 fi

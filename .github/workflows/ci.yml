@@ -25,7 +25,7 @@ jobs:
       # Only for npm: the project runs on the Node.js of its lock file.
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
           cache: npm
       - run: npm test
 

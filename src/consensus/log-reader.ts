@@ -87,7 +87,7 @@ async function readSparse(path: string, size: number): Promise<Buffer> {
   await using file = await open(path);
   const bytes = Buffer.alloc(size);
   const piece = Buffer.allocUnsafe(pieceBytes);
-  for (let at = 0; at < size; ) {
+  for (let at = 0; at < size;) {
     const { bytesRead } = await file.read(piece, 0, Math.min(pieceBytes, size - at), at);
     if (bytesRead === 0) throw corrupt('a segment file shrank while it was read', { file: path, bytes: at });
     if (!isBlank(piece, 0, bytesRead)) piece.copy(bytes, at, 0, bytesRead);

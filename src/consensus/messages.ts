@@ -72,14 +72,7 @@ export interface TimeoutNow extends Envelope {
 }
 
 export type Message =
-  | VoteRequest
-  | VoteResponse
-  | Append
-  | AppendResponse
-  | Heartbeat
-  | HeartbeatResponse
-  | SnapshotOffer
-  | TimeoutNow;
+  VoteRequest | VoteResponse | Append | AppendResponse | Heartbeat | HeartbeatResponse | SnapshotOffer | TimeoutNow;
 
 /**
  * Whether a message promises state that must survive a crash of its sender. It is sent only once all earlier decisions of the

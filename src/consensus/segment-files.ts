@@ -110,7 +110,7 @@ export async function readUsed(
   const piece = Buffer.allocUnsafeSlow(Math.min(fillBytes, bytes));
   let isOlder = false;
   async function* pieces(): AsyncGenerator<Buffer> {
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const { bytesRead } = await file.read(piece, 0, Math.min(piece.length, bytes - at), at);
       const whole = bytesRead - (bytesRead % sectorBytes);
       if (whole === 0) return;
@@ -192,7 +192,7 @@ const emptyWritesMax = 100;
 /** Like `writeAt`, but blocks the thread. */
 export function writeAtSync(fd: number, bytes: Buffer, position: number): void {
   let empty = 0;
-  for (let from = 0; from < bytes.length; ) {
+  for (let from = 0; from < bytes.length;) {
     const written = writeSync(fd, bytes, from, bytes.length - from, position + from);
     if (written === 0 && ++empty > emptyWritesMax) throw new Error('short write: 0 bytes written');
     from += written;

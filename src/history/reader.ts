@@ -149,7 +149,7 @@ export class HistoryReader {
       return [{ revision: reached - 1, atMs: reachedMs, user: '', program: '', value: undefined, missing }];
     };
     yield* found(recent);
-    for (let gone = 0; gone < goneMax; ) {
+    for (let gone = 0; gone < goneMax;) {
       // Chosen each time, since a damaged file may have been replaced from another node.
       const state = this.#archive.files.findLast(({ kind, to }) => kind === 'state' && to < reached);
       const file = this.#archive.files.findLast(({ kind, from }) => kind === 'changes' && from < reached);

@@ -105,7 +105,7 @@ async function index(handle: FileHandle): Promise<Map<string, EntryLocation>> {
   const locations = new Map<string, EntryLocation>();
   const fileBytes = (await handle.stat()).size;
   let metadata = new EntryMetadata();
-  for (let at = 0, entries = 0; at + blockBytes <= fileBytes; ) {
+  for (let at = 0, entries = 0; at + blockBytes <= fileBytes;) {
     const header = decodeHeader(await bytesAt(handle, at, blockBytes));
     if (!header) break;
     if (++entries > entriesMax) throw refuse(`more than ${entriesMax} entries`);

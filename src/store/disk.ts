@@ -210,7 +210,7 @@ export class StoreDisk {
 
   async #each(prefix: string, visit: (key: string, value: Buffer) => void): Promise<void> {
     await using iterator = this.#db.iterator({ gte: prefix, lt: after(prefix), highWaterMarkBytes: loadBatchBytes });
-    for (let entries = await iterator.nextv(loadBatchLength); entries.length > 0; ) {
+    for (let entries = await iterator.nextv(loadBatchLength); entries.length > 0;) {
       const batch = entries;
       const visitAll = async () => {
         for (const [key, value] of batch) visit(key, value);

@@ -49,7 +49,7 @@ export async function* writeSnapshot(image: SnapshotImage): AsyncGenerator<Uint8
   let block: Buffer = Buffer.allocUnsafe(firstBytes);
   let length = blockHeaderBytes;
   for (const item of snapshotItems(image)) {
-    for (let from = 0; from < item.length; ) {
+    for (let from = 0; from < item.length;) {
       const part = item.subarray(from, from + snapshotChunkBytesMax - length);
       if (length + part.length > block.length) block = enlarged(block, length, part.length);
       block.set(part, length);

@@ -109,7 +109,7 @@ export function splitTransactions(data: Uint8Array): Uint8Array[] {
   if (data[0] !== severalVersion) return [data];
   const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
   const parts: Uint8Array[] = [];
-  for (let at = 1; at < data.length; ) {
+  for (let at = 1; at < data.length;) {
     const from = at + lengthBytes;
     const end = from > data.length ? data.length + 1 : from + view.getUint32(at);
     // Everything from the first truncated part on is invalid.

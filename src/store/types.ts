@@ -47,8 +47,7 @@ export type Write = Omit<Transaction, 'requestId'> & {
 
 /** Each transaction that changes something gets the next revision. After a failed condition, nothing has changed. */
 export type TransactionResult =
-  | { ok: true; revision: number }
-  | { ok: false; revision: number; failed: { key: string; modRevision: number } };
+  { ok: true; revision: number } | { ok: false; revision: number; failed: { key: string; modRevision: number } };
 
 export interface StoreEvent {
   type: 'put' | 'delete';

@@ -2,7 +2,7 @@
  * Damages valid objects as typos, templates and hostile users do, for the property tests of what nodes read. The results need not
  * pass any schema: an earlier release, or a chart's own CRD, may have admitted them.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** For `fc.assert`. MALFORMED_SEED and MALFORMED_RUNS select the long form. */
 export const malformedRuns = (quickRuns: number) => ({

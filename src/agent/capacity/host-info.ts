@@ -1,11 +1,11 @@
 /**
  * Host facts and usage, for Node.status and the per-second heartbeat. Facts are read once. `usage()` reads /proc and spawns no
- * process, which rules out systeminformation's currentLoad and osInfo.
+ * process, which rules out systeminformation's cpuCurrentLoad and osInfo.
  */
 import { readFileSync } from 'node:fs';
 import { readFile, statfs } from 'node:fs/promises';
 import { availableParallelism, cpus, loadavg, release, totalmem } from 'node:os';
-import systeminformation from 'systeminformation';
+import { mem } from 'systeminformation/linux/mem';
 import { isInUserNamespace } from '../../host/linux/processes/own-namespace.ts';
 import { readHugePages } from './huge-pages.ts';
 
@@ -80,11 +80,11 @@ function usageReader(dataDir: string): () => Promise<HostUsage> {
   let previous: CpuTicks = { busy: 0, total: 0 };
   let cpuMilli = 0;
   const cpuCount = cpus().length;
-  let memory: Promise<systeminformation.Systeminformation.MemData> | undefined;
+  let memory: ReturnType<typeof mem> | undefined;
   let calls = 0;
   return async () => {
     // The most expensive of these figures, and it changes slowly.
-    if (calls++ % memoryEveryCalls === 0) memory = systeminformation.mem();
+    if (calls++ % memoryEveryCalls === 0) memory = mem();
     const [{ total, available }, files] = await Promise.all([memory!, statfs(dataDir)]);
     // It waits for no disk, and an asynchronous read would wake an I/O thread five times.
     const current = cpuTicks(readFileSync('/proc/stat', 'utf8'));

@@ -51,7 +51,7 @@ export function choose<T extends Candidate>(candidates: readonly T[], resource: 
 function fewest<T extends Candidate>(pods: readonly T[], resource: string, missing: number): T[] {
   const left = [...pods];
   const chosen: T[] = [];
-  for (let still = missing; still > 0 && left.length > 0; ) {
+  for (let still = missing; still > 0 && left.length > 0;) {
     const wanted = still;
     const lacking = (one: T) => Math.max(0, wanted - requestOf(one, resource));
     left.sort(

@@ -13,7 +13,7 @@ export interface EnvFile {
 
 export function parseEnvFile(text: string): EnvFile {
   const values = new Map<string, string>();
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     blank.lastIndex = assignment.lastIndex = at;
     const [line, name, value = ''] = blank.exec(text) ?? assignment.exec(text) ?? [];
     if (line === undefined)

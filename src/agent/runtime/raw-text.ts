@@ -17,7 +17,7 @@ const firstHalf = 0xdc00;
 export function rawText(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString('utf8');
   let text = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = [1, 2, 3, 4].find((size) => at + size <= bytes.length && isUtf8(bytes.subarray(at, at + size)));
     text += length ? bytes.toString('utf8', at, at + length) : String.fromCharCode(firstHalf + bytes[at]!);
     at += length ?? 1;

@@ -203,7 +203,7 @@ async function tailStart(handle: FileHandle, lines: number, size: number): Promi
   let ends = 0;
   /** Where the line after the present one starts. */
   let next = size;
-  for (let end = size; end > 0; ) {
+  for (let end = size; end > 0;) {
     const start = Math.max(0, end - blockBytes);
     const { bytesRead } = await handle.read(buffer, 0, Math.min(end + headBytes, size) - start, start);
     for (let at = end - start; at >= 0; at--) {

@@ -85,7 +85,7 @@ export class FrameWriter {
 /** The complete frames of a file, filtered by `wanted`. Stops at the first corrupt or truncated one. */
 export function* readFrames(bytes: Buffer, wanted: Wanted = () => true): Generator<UsageFrame> {
   const known: Known[] = [];
-  for (let at = 0; at + headBytes <= bytes.length; ) {
+  for (let at = 0; at + headBytes <= bytes.length;) {
     const length = bytes.readUInt32LE(at);
     const body = bytes.subarray(at + headBytes, at + headBytes + length);
     if (length === 0 || body.length < length || crc32(body) !== bytes.readUInt32LE(at + 4)) return;

@@ -24,9 +24,7 @@ export type ThreadRequest = { resource: Resource; controller?: string | undefine
 
 /** A stored object, an object as JSON, or an error. */
 export type ThreadAnswer =
-  | { value: Uint8Array; revision: number }
-  | { object: unknown }
-  | { failure: Status; check?: AdmissionCheck };
+  { value: Uint8Array; revision: number } | { object: unknown } | { failure: Status; check?: AdmissionCheck };
 
 /** A list, which ends with its revision, or a watch. */
 export type ThreadStream = { stream: number; resource: Resource } & (

@@ -161,7 +161,7 @@ export class Listeners {
       // Connections forwarded by other nodes may be half-open. Their watches would outlive the client and buffer events.
       session.socket.allowHalfOpen = false;
       session.on('close', () => this.#sessions.delete(session));
-      session.on('error', (error) => this.#logger.debug({ error }, 'client connection error'));
+      session.on('error', (error: Error) => this.#logger.debug({ error }, 'client connection error'));
       // The handshake finished after shutdown began. Otherwise requests would keep coming until connections are force-closed.
       if (this.#closing) session.close();
       else endWhenIdle(session, this.#clock);

@@ -252,7 +252,7 @@ class WatchSession {
   }
 
   async #sendRest(records: readonly StoreRecord[], from: number, done: () => void): Promise<void> {
-    for (let sent = from; sent < records.length; ) {
+    for (let sent = from; sent < records.length;) {
       await this.#sink.whenWritable?.();
       await this.#context.turns.next(this.#lane);
       sent = this.#sendSome(records, sent);

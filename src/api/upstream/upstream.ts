@@ -6,7 +6,7 @@
 import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { isIP } from 'node:net';
-import { Duplex } from 'node:stream';
+import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
@@ -14,6 +14,7 @@ import { outgoingTunnel } from '../../lib/http/client.ts';
 import { connectTcp } from '../../lib/net/connect-tcp.ts';
 import { trustSystemCas } from '../../lib/net/system-trust.ts';
 import { unreachable } from '../../lib/net/unreachable-addresses.ts';
+import { duplexOf } from '../../lib/streams/duplex-of.ts';
 import { readWhole } from '../../lib/streams/read-all.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { type AgentConnector, openAgentStream } from '../streams/agent-link.ts';
@@ -146,7 +147,7 @@ function secured(socket: Duplex, { ca, cert, key, serverName, insecure }: TlsTru
   const secure = tls.connect({
     // Node.js closes a new connection if data arrives before the request is sent, which can be part of the TLS handshake when this
     // thread is busy. It does not check this for a wrapped stream.
-    socket: Duplex.from({ readable: socket, writable: socket }),
+    socket: duplexOf(socket, socket),
     ...(ca ? { ca } : {}),
     ...(cert && key ? { cert, key } : {}),
     // Server Name Indication does not support addresses (RFC 6066, 3), but certificates do.

@@ -45,7 +45,7 @@ export async function* encodeReply(content: Bytes, clock: Clock): AsyncGenerator
   const chunks = content[Symbol.asyncIterator]();
   let outcome = {};
   try {
-    for (let next = chunks.next(); ; ) {
+    for (let next = chunks.next(); ;) {
       const chunk = await waitAtMost(clock, keepaliveMs, next);
       if (chunk?.done) break;
       if (!chunk) {

@@ -21,7 +21,7 @@ const broken = (why: string) =>
 /** `markers` has the element of a page for each parameter of the next request. The first one is required. */
 async function* pages(get: (marker: Query) => Promise<string>, markers: Query): AsyncGenerator<string> {
   const seen = new Set<string>();
-  for (let marker: Query = {}; ; ) {
+  for (let marker: Query = {}; ;) {
     const page = await get(marker);
     yield page;
 

@@ -49,7 +49,7 @@ export function findAll(text: string, pattern: string, most: number): string[] {
   const matcher = matcherFor(pattern);
   const found: string[] = [];
   let previousEnd = -1;
-  for (let from = 0; from <= points.length && (most < 0 || found.length < most); ) {
+  for (let from = 0; from <= points.length && (most < 0 || found.length < most);) {
     const match = matcher.search(points, from, false);
     if (!match) break;
     // Patterns that look far ahead for every short match would take quadratic time.

@@ -17,7 +17,7 @@ function instructionsOf(text: string): Instruction[] {
   const positionsByText = Map.groupBy(lines.keys(), (index) => lines[index]!.trim());
 
   const instructions: Instruction[] = [];
-  for (let at = 0; at < lines.length; ) {
+  for (let at = 0; at < lines.length;) {
     const start = at++;
     let [joined, last] = ['', isBlank(lines[start]!) ? '' : lines[start]!];
     for (let continues = continuation.test(last); continues && at < lines.length; at++) {

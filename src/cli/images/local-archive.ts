@@ -73,7 +73,7 @@ export async function* plainContent(file: string, range: FileRange): AsyncGenera
   const packed = createReadStream(file, { start, end: start + lengthBytes - 1, highWaterMark: readBytes });
   if (!compression) return yield* packed;
   const createDecompressor = compression === 'gzip' ? createGunzip : createZstdDecompress;
-  yield* packed.compose<Readable>(createDecompressor({ chunkSize: readBytes }));
+  yield* packed.compose(createDecompressor({ chunkSize: readBytes }));
 }
 
 export async function plainBytes(file: string, range: FileRange): Promise<number> {

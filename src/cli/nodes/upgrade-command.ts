@@ -85,7 +85,7 @@ async function send(path: string, call: ClusterCall): Promise<string> {
   await using file = await open(path);
   const [sha256, { size }] = [await digestOf(path), await file.stat()];
   const buffer = Buffer.alloc(partBytes);
-  for (let from = 0, rewinds = 0; from < size; ) {
+  for (let from = 0, rewinds = 0; from < size;) {
     const { bytesRead } = await file.read(buffer, 0, partBytes, from);
     const data = buffer.toString('base64', 0, bytesRead);
     const { has } = await call('POST /upgrade/part', { sha256, from, data, bytes: size });

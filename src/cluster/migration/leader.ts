@@ -47,7 +47,7 @@ export async function migrate(options: MigrationOptions, signal: AbortSignal): P
 /** Returns how many it has rewritten. */
 async function migrateObjects({ store, clock }: MigrationOptions, kind: KindDefinition, signal: AbortSignal): Promise<number> {
   let rewritten = 0;
-  for (let startAfter: string | undefined; ; ) {
+  for (let startAfter: string | undefined; ;) {
     const { records, remaining } = store.list(prefixOf(kind), { startAfter, limit: objectsAtOnce });
     for (const { key } of records) {
       if (await new TypedRecord(key, bytes).update(store, (stored) => currentObject(kind, stored), signal)) rewritten++;

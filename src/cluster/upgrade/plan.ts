@@ -20,9 +20,7 @@ export interface UpgradeNode {
 }
 
 export type Step =
-  | { do: 'wait' | 'end' }
-  | { do: 'begin' | 'accept' | 'pass'; peer: string }
-  | { do: 'rollback'; failure: UpgradeProblem };
+  { do: 'wait' | 'end' } | { do: 'begin' | 'accept' | 'pass'; peer: string } | { do: 'rollback'; failure: UpgradeProblem };
 
 const minute = 60_000;
 /** How long a node may stay in each phase. It may have to download the binary over a slow link. */

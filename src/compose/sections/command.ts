@@ -56,7 +56,7 @@ function split(value: Value): { words: string[]; stop?: string } {
   const words: string[] = [];
   let word: string | undefined;
   let pattern = piece;
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     pattern.lastIndex = at;
     const found = pattern.exec(text);
     if (!found) throw new ComposeError(value.location, 'unterminated quote');

@@ -7,9 +7,7 @@ import { type Condition, withCondition } from '../../machinery/objects/condition
 import { sameJson } from '../../machinery/values/same-json.ts';
 
 export type Step<S, T> =
-  | { step: 'create'; object: { metadata: KubeObject['metadata']; spec: S } }
-  | { step: 'update'; object: T }
-  | { step: 'delete' };
+  { step: 'create'; object: { metadata: KubeObject['metadata']; spec: S } } | { step: 'update'; object: T } | { step: 'delete' };
 
 /** `wanted` is missing for an object that is not a default (any more), `object` for one that does not exist. */
 export function defaultStep<S, T extends KubeObject & { spec?: S }>(

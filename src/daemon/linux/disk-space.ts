@@ -142,6 +142,6 @@ function allocate(file: string, bytes: number): boolean {
 /** Writes zeros instead of truncating the file to this length, because only written blocks are really reserved. */
 function writeZeros(handle: number, bytes: number): void {
   const zeros = Buffer.alloc(2 ** 20);
-  for (let written = 0; written < bytes; ) written += writeSync(handle, zeros, 0, Math.min(zeros.length, bytes - written));
+  for (let written = 0; written < bytes;) written += writeSync(handle, zeros, 0, Math.min(zeros.length, bytes - written));
   fsyncSync(handle);
 }

@@ -13,7 +13,7 @@ export async function awaitRestore(
   isLost: (error: unknown) => boolean,
   onProgress: (run: RestorationRun) => void,
 ): Promise<RestorationRun> {
-  for (let silentSince: number | undefined; ; ) {
+  for (let silentSince: number | undefined; ;) {
     try {
       const run = await ask();
       if (run.state !== 'running') return run;

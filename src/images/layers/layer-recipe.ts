@@ -42,7 +42,7 @@ export class RecipeWriter implements Disposable {
     this.#literalBytes += part.length;
     if (!this.isUsable) return;
 
-    for (let from = 0; from < part.length; ) {
+    for (let from = 0; from < part.length;) {
       this.#makeRoom(literalHeadBytes + 1);
       this.#literalAt ??= this.#beginFrame('L', literalHeadBytes);
       const copied = part.copy(this.#member, this.#usedBytes, from);
@@ -148,7 +148,7 @@ async function* fileBody(dir: string, { path, sizeBytes }: FilePart, from: numbe
   await using handle = await open(name, flags).catch((error) => {
     throw changed(error);
   });
-  for (let at = from; at < sizeBytes; ) {
+  for (let at = from; at < sizeBytes;) {
     const length = Math.min(chunkBytes, sizeBytes - at);
     const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(length), 0, length, at);
     if (bytesRead === 0) throw changed();

@@ -119,7 +119,7 @@ function signedAt(block: Buffer, at: number, length: number): number {
 /** Parses the records of a pax header: `<length> <key>=<value>\n`. */
 function decodePax(body: Buffer): Map<string, Buffer> {
   const records = new Map<string, Buffer>();
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const space = body.indexOf(32, at);
     const length = Number(body.toString('latin1', at, Math.max(at, space)));
     const equals = body.indexOf(61, space);

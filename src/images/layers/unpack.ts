@@ -198,7 +198,7 @@ function bodyWriter(descriptor: number, { sparse, sizeBytes }: TarHeader): (part
   let [index, doneBytes] = [0, 0];
 
   return (part) => {
-    for (let from = 0; from < part.length; ) {
+    for (let from = 0; from < part.length;) {
       const { at, length } = extents[index]!;
       const written = writeSync(descriptor, part, from, Math.min(part.length - from, length - doneBytes), at + doneBytes);
       from += written;

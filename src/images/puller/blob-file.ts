@@ -68,7 +68,7 @@ export async function* readGrowing(file: string, from: number, lengthBytes: numb
   const firstBytes = lengthBytes <= chunkBytes ? lengthBytes : signatureBytes;
   const descriptor = openSync(file, 'r');
   try {
-    for (let done = 0; done < lengthBytes; ) {
+    for (let done = 0; done < lengthBytes;) {
       signal.throwIfAborted();
       const available = Math.min(fstatSync(descriptor).size - from, lengthBytes) - done;
       if (available < (done === 0 ? firstBytes : 1)) {

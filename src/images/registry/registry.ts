@@ -237,7 +237,7 @@ export class Registry {
 
   /** An attempt during which `progress` grows does not count as failed. */
   async #retry<T>(signal: AbortSignal, attempt: () => Promise<T>, progress = () => 0): Promise<T> {
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const before = progress();
       try {
         return await attempt();

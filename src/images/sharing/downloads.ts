@@ -64,7 +64,7 @@ export class Download {
   /** The blob from this byte on, as it arrives. Ends early if the download fails; the reader verifies the digest. */
   async *read(from: number, signal: AbortSignal): AsyncGenerator<Buffer> {
     await using handle = await open(this.file);
-    for (let at = from; at < this.wanted.blob.sizeBytes; ) {
+    for (let at = from; at < this.wanted.blob.sizeBytes;) {
       if (at >= this.#fileBytes) {
         if (this.#hasEnded) return;
         await once(this.#changes, 'change', { signal });

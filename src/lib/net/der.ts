@@ -20,7 +20,7 @@ export function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
 export function readDer(bytes: Uint8Array): DerValue[] {
   const all = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const values: DerValue[] = [];
-  for (let at = 0; at < all.length; ) {
+  for (let at = 0; at < all.length;) {
     const first = all.readUInt8(at + 1);
     // Above 127, the first byte gives the size of the length field.
     const lengthBytes = first < 0x80 ? 0 : first - 0x80;

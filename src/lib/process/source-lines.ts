@@ -39,7 +39,7 @@ export function sourceLookup(fd: number, directory: { path: string; url: string 
     table ??= readHeader();
     const [first, count] = table.header[file.slice(prefix.length)] ?? [0, 0];
     let found: Buffer | undefined;
-    for (let low = first, high = first + count; low < high; ) {
+    for (let low = first, high = first + count; low < high;) {
       const middle = (low + high) >>> 1;
       const record = read(table.body + middle * recordBytes, recordBytes);
       if ((record.readUInt32LE(0) - line || record.readUInt32LE(4) - column) > 0) high = middle;

@@ -22,7 +22,6 @@ export async function signingRequest(
   hosts: readonly string[],
   type: KeyType = 'ECDSAP256',
 ): Promise<{ csr: Buffer; key: string }> {
-  x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
   const algorithm = algorithms[type];
   const keys = (await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])) as webcrypto.CryptoKeyPair;
   const names = hosts.map((value) => ({ type: 'dns' as const, value }));

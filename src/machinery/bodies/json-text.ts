@@ -133,7 +133,7 @@ class Scanner {
 
   /** Reads a value with everything inside it. */
   #values(): void {
-    for (let open = this.#opens('looking for beginning of value'); ; ) {
+    for (let open = this.#opens('looking for beginning of value'); ;) {
       if (!open && !this.#next()) return;
       open = this.#opens('looking for beginning of value');
     }

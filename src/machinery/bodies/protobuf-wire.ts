@@ -50,7 +50,7 @@ export function* fieldsOf(bytes: Buffer): Generator<Wire> {
 
 /** The elements of a packed list of integers. */
 export function* packedVarints(bytes: Buffer): Generator<bigint> {
-  for (const cursor = { at: 0 }; cursor.at < bytes.length; ) yield readVarint(bytes, cursor);
+  for (const cursor = { at: 0 }; cursor.at < bytes.length;) yield readVarint(bytes, cursor);
 }
 
 export function varint(value: number | bigint): number[] {

@@ -6,7 +6,7 @@
 import { CST, Lexer } from 'yaml';
 
 export function* looseLexemes(text: string): Generator<string, void> {
-  for (let at = 0; at < text.length; ) at = yield* untilFlowEnds(text, at);
+  for (let at = 0; at < text.length;) at = yield* untilFlowEnds(text, at);
 }
 
 /** Lexes through the next multi-line flow collection or quoted scalar, and returns its end offset. */

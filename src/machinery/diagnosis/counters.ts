@@ -53,13 +53,7 @@ export interface FullVolume {
 }
 
 export type RequestFailure =
-  | 'server-error'
-  | 'timeout'
-  | 'connection-failed'
-  | 'invalid-response'
-  | 'body-too-large'
-  | 'rate-limited'
-  | 'source-denied';
+  'server-error' | 'timeout' | 'connection-failed' | 'invalid-response' | 'body-too-large' | 'rate-limited' | 'source-denied';
 
 export interface BackendCounters {
   /** As in src/routing. */

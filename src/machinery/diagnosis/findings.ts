@@ -11,8 +11,7 @@ export type ProbeKind = 'startup' | 'readiness' | 'liveness';
 
 /** The admission check that refused an object, and the name of its ResourceQuota or ServiceAccount. */
 export type AdmissionCheck =
-  | { type: 'quota-exceeded' | 'quota-undeclared' | 'account-missing'; name: string }
-  | { type: 'limit-range' };
+  { type: 'quota-exceeded' | 'quota-undeclared' | 'account-missing'; name: string } | { type: 'limit-range' };
 
 export type PullRefusal =
   | 'rate-limit'

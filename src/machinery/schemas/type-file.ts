@@ -32,7 +32,7 @@ export class TypeFile<T> {
   #open(): Buffer {
     if (this.#bytes) return this.#bytes;
     const bytes = readFileSync(locate(this.#file));
-    for (let start = 0; start < bytes.length; ) {
+    for (let start = 0; start < bytes.length;) {
       const newline = bytes.indexOf(10, start);
       const end = newline < 0 ? bytes.length : newline;
       if (bytes[start] === 0x22) {

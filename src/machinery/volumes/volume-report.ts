@@ -8,15 +8,7 @@ export const volumesPath = '/kontiki/volumes';
  * differ, or are unverified since a restore.
  */
 export type VolumeHealth =
-  | 'Healthy'
-  | 'Resyncing'
-  | 'Degraded'
-  | 'ReadOnly'
-  | 'Stalled'
-  | 'Inconsistent'
-  | 'Unavailable'
-  | 'RestorePending'
-  | 'Lost';
+  'Healthy' | 'Resyncing' | 'Degraded' | 'ReadOnly' | 'Stalled' | 'Inconsistent' | 'Unavailable' | 'RestorePending' | 'Lost';
 
 export interface ReplicaReport {
   node: string;

@@ -24,7 +24,7 @@ export function countIndexes(text: string, completions: number): number | string
 export function firstShared(one: string, other: string, completions: number): number | undefined {
   const [left, right] = [validIntervals(one, completions), validIntervals(other, completions)];
   // Both lists are sorted, so one pass suffices, however long they are.
-  for (let [i, j] = [0, 0]; i < left.length && j < right.length; ) {
+  for (let [i, j] = [0, 0]; i < left.length && j < right.length;) {
     const [a, b] = [left[i] as Interval, right[j] as Interval];
     if (a.first <= b.last && b.first <= a.last) return Math.max(a.first, b.first);
     if (a.first <= b.first) i++;

@@ -149,7 +149,7 @@ export class Exchanges {
 
     let received = Buffer.alloc(0);
     socket.write(framed(query));
-    socket.on('data', (data) => {
+    socket.on('data', (data: Buffer) => {
       this.#onHeard(server);
       received = Buffer.concat([received, data]);
       const message = firstMessage(received);

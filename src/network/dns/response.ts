@@ -79,7 +79,7 @@ class RecordWriter {
 
   #name(name: string, mayPoint: boolean): void {
     this.#offsets ??= offsetsInQuestion();
-    for (let start = 0; start < name.length; ) {
+    for (let start = 0; start < name.length;) {
       const suffix = name.slice(start);
       const known = this.#offsets.get(suffix);
       if (known !== undefined && mayPoint) {

@@ -104,7 +104,7 @@ export class DnsServer {
     socket.setTimeout(idleMs, () => socket.destroy());
     socket.on('error', () => socket.destroy());
     socket.on('drain', proceed).on('end', proceed);
-    socket.on('data', (data) => {
+    socket.on('data', (data: Buffer) => {
       received = Buffer.concat([received, data]);
       proceed();
     });

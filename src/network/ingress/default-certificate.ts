@@ -18,7 +18,6 @@ export async function defaultCertificate(file: string, clock: Clock): Promise<st
     // A certificate created with a wrong clock may not be valid yet.
     if (Date.parse(validFrom) <= clock.wallMs() && Date.parse(validTo) - clock.wallMs() > renewBeforeMs) return known;
   }
-  x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     name: [{ CN: ['Kontiki Ingress default certificate'] }],

@@ -2,7 +2,8 @@
  * Older Go gRPC clients, and so many device plugins, send the socket path as `:authority`. Node.js rejects such a request before
  * any handler sees it. This filter replaces the incoming value. Formats: RFC 9113 (frames), RFC 7541 (fields).
  */
-import { Duplex, Transform } from 'node:stream';
+import { type Duplex, Transform } from 'node:stream';
+import { duplexOf } from '../../lib/streams/duplex-of.ts';
 
 const prefaceBytes = 24;
 const frameHeadBytes = 9;
@@ -33,7 +34,7 @@ export function withoutAuthority(socket: Duplex): Duplex {
     },
   });
   socket.on('error', (error) => filter.destroy(error));
-  return Duplex.from({ readable: socket.pipe(filter), writable: socket });
+  return duplexOf(socket.pipe(filter), socket);
 }
 
 /**

@@ -62,7 +62,7 @@ function takeRequests(sessions: Set<ServerHttp2Session>, methods: (name: string)
     session.on('close', () => sessions.delete(session));
     session.on('error', () => session.destroy());
   });
-  requests.on('stream', (stream, headers) => {
+  requests.on('stream', (stream: ServerHttp2Stream, headers) => {
     stream.on('error', () => stream.destroy());
     void answer(stream, String(headers[':path']).slice(1), methods);
   });

@@ -29,7 +29,7 @@ export class ImageFile implements Disposable {
   }
 
   write({ offset, data }: Extent): void {
-    for (let done = 0; done < data.length; ) done += writeSync(this.#descriptor, data, done, data.length - done, offset + done);
+    for (let done = 0; done < data.length;) done += writeSync(this.#descriptor, data, done, data.length - done, offset + done);
   }
 
   /** The pages that are not holes. */

@@ -12,7 +12,7 @@ const isBitSet = (bits: Uint8Array, index: number): boolean => (bits[index >> 3]
 
 /** The runs of equal bits with this value, between two bit indices. */
 export function* runsOf(bits: Uint8Array, value: boolean, from: number, to: number): Generator<Range> {
-  for (let start = skip(bits, !value, from, to); start < to; ) {
+  for (let start = skip(bits, !value, from, to); start < to;) {
     const end = skip(bits, value, start, to);
     yield [start, end];
     start = skip(bits, !value, end, to);

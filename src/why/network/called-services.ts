@@ -30,7 +30,7 @@ export async function withCalledServices(
   const unread = new Set<string>();
   const find: FindService = (namespace, name) => own(namespace, name) ?? others.get(`${namespace}/${name}`);
 
-  for (let isComplete = false; !isComplete; ) {
+  for (let isComplete = false; !isComplete;) {
     isComplete = true;
     const called = callsOf(find).flatMap(({ caller, to }) => ('service' in to && to.namespace !== caller ? to : []));
     for (const [key, targets] of Map.groupBy(called, ({ namespace, service }) => `${namespace}/${service}`)) {

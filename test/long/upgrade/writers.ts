@@ -44,7 +44,7 @@ export class Writers {
     for (let count = 0; !this.#stop.signal.aborted; count++) {
       const name = `written-${number}-${count}`;
       const timeout = AbortSignal.timeout(timeoutMs);
-      for (let outcome = 'again'; outcome === 'again'; ) {
+      for (let outcome = 'again'; outcome === 'again';) {
         try {
           if (!session || session.closed) session = await this.#open(number + count, timeout);
           outcome = await this.#create(session, name, timeout);

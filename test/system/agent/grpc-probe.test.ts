@@ -11,7 +11,7 @@ import { AgentLab, image } from './support/agent-lab.ts';
 const statuses: Record<string, number> = { '': 1, up: 1, down: 2 };
 const asked: string[] = [];
 const server = http2.createServer();
-server.on('stream', (stream, headers) => {
+server.on('stream', (stream: http2.ServerHttp2Stream, headers) => {
   const chunks: Buffer[] = [];
   stream.on('error', () => {});
   stream.on('data', (chunk: Buffer) => chunks.push(chunk));

@@ -98,7 +98,7 @@ async function runInPod(session: AgentSession, dir: string): Promise<void> {
   child.stderr.on('data', (chunk) => session.write(channels.stderr, chunk));
   child.on('close', (code) => session.end(code === 0 ? undefined : exited(code ?? 137)));
   child.stdin.on('error', () => undefined); // The command may exit without reading.
-  for (let open = searchParams.get('stdin') === 'true'; open; ) {
+  for (let open = searchParams.get('stdin') === 'true'; open;) {
     const { channel, payload } = await session.next();
     if (channel === channels.stdin) child.stdin.write(payload);
     open = channel !== channels.close;

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { parseAllDocuments } from 'yaml';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
@@ -178,7 +178,7 @@ const strings = fc
   .filter((text) => !/^\s/.test(text) || !text.includes('\n'));
 
 test('generated strings are quoted as by sops', async () => {
-  const all = fc.sample(strings, { seed, numRuns: 100 * numRuns });
+  const all = await fc.sample(strings, { seed, numRuns: 100 * numRuns });
   // An encrypted file must fit the buffer for the output of sops.
   const textsPerFile = 2_000;
   for (let at = 0; at < all.length; at += textsPerFile) await compareQuoting(all.slice(at, at + textsPerFile));
@@ -226,7 +226,7 @@ function collections(depth: number, isList: boolean): fc.Arbitrary<string[]> {
 test('generated YAML with comments is written as by sops, or keeps its values', async () => {
   const options = fc.constantFrom([], [partly]);
   let same = 0;
-  for (const [lines, chosen] of fc.sample(fc.tuple(collections(3, false), options), { seed, numRuns })) {
+  for (const [lines, chosen] of await fc.sample(fc.tuple(collections(3, false), options), { seed, numRuns })) {
     const result = await compare('a.yaml', 'yaml', `${lines.join('\n')}\n`, ...chosen);
     assert.is.not(result, 'refused', lines.join('\n'));
     if (result === 'same') same++;

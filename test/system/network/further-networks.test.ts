@@ -157,7 +157,7 @@ test('a DHCP server gives the address, and gets it back; a new daemon knows the 
   assert.is.not(daemon().pid, pid);
   await network.detach(pod.metadata.uid!);
   const isRunning = (one: number) => existsSync(`/proc/${one}`);
-  for (const other = daemon().pid; isRunning(other); ) {
+  for (const other = daemon().pid; isRunning(other);) {
     await network.repair();
     await new Promise((resolve) => setTimeout(resolve, 20));
   }

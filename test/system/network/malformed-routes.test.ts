@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { Objects } from '../../../src/agent/pod-facts/objects.ts';
 import { RouteReferences } from '../../../src/api/access/rbac/ingress-secrets.ts';
@@ -207,12 +207,12 @@ test('malformed objects of any kind harm no other team', async () => {
   const named = secretNames.map((text) => [withSpec('IngressRoute', { tls: { secretName: `cert${text}` } })]);
 
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.oneof({ arbitrary: fc.tuple(...objects).map((all) => all.flat()), weight: 3 }, { arbitrary: named, weight: 1 }),
       assertHarmless,
     ),
     // Shrinking would start hundreds of servers.
-    { ...malformedRuns(40), endOnFailure: true, includeErrorInReport: true },
+    { ...malformedRuns(40), endOnFailure: true },
   );
 });
 

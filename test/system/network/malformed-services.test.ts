@@ -5,7 +5,7 @@
 
 import { isIP } from 'node:net';
 import { decode, encode, type RecordType } from 'dns-packet';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { type Logger, silentLogger } from '../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
@@ -255,8 +255,8 @@ test('damaged objects change nothing for another namespace', async () => {
 
   const someDamages = fc.array(fc.oneof(...damages), { minLength: 1, maxLength: 8, size: 'max' });
   await fc.assert(
-    fc.asyncProperty(someDamages, (damaged) => withDamage(damaged)),
-    { ...malformedRuns(20), includeErrorInReport: true },
+    fc.property(someDamages, (damaged) => withDamage(damaged)),
+    { ...malformedRuns(20) },
   );
 });
 

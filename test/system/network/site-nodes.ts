@@ -24,15 +24,7 @@ export interface SiteNodeOptions {
 
 type Methods = Required<PodNetwork>;
 type Method =
-  | 'start'
-  | 'setPeers'
-  | 'attach'
-  | 'setServices'
-  | 'setHostPorts'
-  | 'setPolicies'
-  | 'setClientFilters'
-  | 'repair'
-  | 'stop';
+  'start' | 'setPeers' | 'attach' | 'setServices' | 'setHostPorts' | 'setPolicies' | 'setClientFilters' | 'repair' | 'stop';
 type Message = { id?: number; result?: unknown; error?: string; annotations?: Record<string, string> };
 
 export const until = untilWith({ timeoutMs: 120_000, intervalMs: 100 });

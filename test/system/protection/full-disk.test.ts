@@ -40,7 +40,7 @@ function fill(leftBytes: number): void {
   const { bsize, bavail } = statfsSync(lab.dir);
   const handle = openSync(join(lab.dir, 'filling'), 'a');
   try {
-    for (let left = bavail * bsize - leftBytes; left > 0; ) left -= writeSync(handle, Buffer.alloc(Math.min(mib, left)));
+    for (let left = bavail * bsize - leftBytes; left > 0;) left -= writeSync(handle, Buffer.alloc(Math.min(mib, left)));
   } finally {
     closeSync(handle);
   }

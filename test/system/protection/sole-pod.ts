@@ -43,7 +43,7 @@ export async function solePodMoves(): Promise<void> {
   const before = runningPids();
   assert.is(before.length, 1);
   const timeout = AbortSignal.timeout(240_000);
-  for (let seen = before; seen.every((pid) => before.includes(pid)); ) {
+  for (let seen = before; seen.every((pid) => before.includes(pid));) {
     timeout.throwIfAborted();
     await delay(systemClock, pollMs);
     seen = runningPids();

@@ -114,7 +114,7 @@ test('two saves at a time; a slot is freed when one completes, fails or is aband
   await first.return?.();
   const third = await open();
   assert.is(await codeOf(snapshots.open()), 'Busy');
-  for (let next = await second.next(); !next.done; ) next = await second.next();
+  for (let next = await second.next(); !next.done;) next = await second.next();
   refuse = true;
   assert.match(await codeOf(snapshots.open()), /no quorum/);
   refuse = false;

@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, normalize } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { ClaimedDevices } from '../../../src/agent/devices/claims/claimed-devices.ts';
 import { containerLogName, podLogName } from '../../../src/agent/layout/names.ts';
@@ -42,7 +42,7 @@ const { client } = await testRegistry();
 
 /** `use` may refuse the value, but only with one of our errors. */
 function holds<T>(values: fc.Arbitrary<T>, runs: number, use: (value: T) => unknown): Promise<void> {
-  const property = fc.asyncProperty(values, async (value) => {
+  const property = fc.property(values, async (value) => {
     try {
       await use(value);
     } catch (error) {

@@ -204,14 +204,14 @@ test('no pattern takes more than linear time', () => {
   );
 });
 
-test('patterns match what the RegExp of JavaScript matches, where both mean the same', () => {
+test('patterns match what the RegExp of JavaScript matches, where both mean the same', async () => {
   const piece = fc.constantFrom('a', 'b', '.', '[ab]', '[^a]', '(a|b)', '(?:ab|a)', '\\w', '\\d', '^', '$', '\\b');
   const repeat = fc.constantFrom('', '', '*', '+', '?', '{2}', '{1,2}', '*?', '+?');
   const pattern = fc
     .array(fc.tuple(piece, repeat), { maxLength: 6 })
     .map((parts) => parts.map(([part, count]) => part + (/^(\^|\$|\\b)$/.test(part) ? '' : count)).join(''));
   const subject = fc.string({ unit: fc.constantFrom('a', 'b', 'c', ' '), maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(pattern, subject, (source, text) => {
       const budget = new CelBudget(10_000_000);
       const program = unbounded.compile(`text.find(${JSON.stringify(source)})`);
@@ -222,7 +222,7 @@ test('patterns match what the RegExp of JavaScript matches, where both mean the 
   );
 });
 
-test('literals of what a program makes mean the same again', () => {
+test('literals of what a program makes mean the same again', async () => {
   const json = fc.letrec((tie) => ({
     value: fc.oneof({ depthSize: 'small' }, fc.string(), fc.integer(), fc.boolean(), tie('list'), tie('map')),
     list: fc.array(tie('value'), { maxLength: 4 }),
@@ -238,7 +238,7 @@ test('literals of what a program makes mean the same again', () => {
   };
   const quoted = (text: string) =>
     `"${[...text].map((character) => `\\U${(character.codePointAt(0) as number).toString(16).padStart(8, '0')}`).join('')}"`;
-  fc.assert(
+  await fc.assert(
     fc.property(json, (value) => {
       const made = dyn.compile(written(value)).evaluate({}, new CelBudget(1_000_000));
       assert.equal(toJson(made), value);
@@ -248,9 +248,9 @@ test('literals of what a program makes mean the same again', () => {
   );
 });
 
-test('escaped names of fields come back', () => {
+test('escaped names of fields come back', async () => {
   const name = fc.string({ unit: fc.constantFrom('a', 'Z', '0', '_', '.', '-', '/'), minLength: 1, maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(name, (field) => {
       const escaped = escapeFieldName(field);
       if (escaped === undefined) return /^\d/.test(field);

@@ -21,7 +21,7 @@ const options = { logFullBytes: 20 * bytes, logBytesMax: 5 * bytes, logEntriesMa
 
 /** Logs are compacted only once per tick, so the leader may refuse now and then. */
 async function proposeAll(node: ConsensusNode, count: number): Promise<void> {
-  for (let accepted = 0; accepted < count; ) {
+  for (let accepted = 0; accepted < count;) {
     const took = await node.propose(text('x'.repeat(bytes))).then(
       () => true,
       (error: unknown) => {

@@ -21,7 +21,7 @@ test('a borrower leaves the same bytes as the log itself, also in files that are
   const random = seededRandom(1);
   const [own, lent] = [await opened(), await opened()];
   const seen = { borrowed: 0, inUsedFiles: 0 };
-  for (let last = 1; last < 400; ) {
+  for (let last = 1; last < 400;) {
     // `close` ends the log's background work, which gets no time to run from the next write on.
     for (const { storage } of [own, lent]) await storage.close();
     await lent.storage.write({});

@@ -42,7 +42,7 @@ function roughBatch(log: StoredLog, random: Random): LogBatch {
 function lastRecord(files: Files): { name: string; at: number; end: number } {
   let last: { name: string; at: number; end: number } | undefined;
   for (const [name, bytes] of files) {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const header = readHeader(bytes, at);
       if (!header) break;
       last = { name, at, end: at + header.bytes };

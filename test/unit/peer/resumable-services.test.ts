@@ -132,7 +132,7 @@ test('no byte is lost or repeated, wherever the cuts fall and whichever end noti
     const sent = ends.map(() => randomBytes(random.int(4_000_000)));
     const received = ends.map(collect);
     for (const [index, end] of ends.entries()) {
-      for (let rest = sent[index]!; rest.length > 0; ) {
+      for (let rest = sent[index]!; rest.length > 0;) {
         const size = 1 + random.int(random.int(2) ? 100 : 300_000);
         end.write(rest.subarray(0, size));
         rest = rest.subarray(size);

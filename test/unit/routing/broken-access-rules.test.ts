@@ -2,7 +2,7 @@
  * Whatever is broken in an object that has an access rule, no request that the rule would have stopped gets to a backend. Open routes
  * of the same namespace wait for those requests. MALFORMED_SEED and MALFORMED_RUNS select more cases.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import type { KubeObject } from '../../../src/machinery/kinds/types.ts';
 import { isLongForm } from '../../support/long-form.ts';
@@ -179,13 +179,13 @@ test('without an access rule, each open site gets the request', () => {
 });
 
 for (const [name, [object, ...others]] of Object.entries(cases)) {
-  test(`${name} stops the request, however it is broken`, () => {
+  test(`${name} stops the request, however it is broken`, async () => {
     for (const site of openSites) assert.is(reached([site, object!, ...others]), undefined, 'while it is whole');
 
     const property = fc.property(brokenForms(object!), fc.constantFrom(...openSites), (broken, site) => {
       assert.is(reached([site, broken, ...others]), undefined);
     });
-    fc.assert(property, malformedRuns(isLongForm ? 3_000 : 150));
+    await fc.assert(property, malformedRuns(isLongForm ? 3_000 : 150));
   });
 }
 

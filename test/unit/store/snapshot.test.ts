@@ -106,7 +106,7 @@ test('it does not matter how the bytes were cut on their way', async () => {
   const whole = Buffer.concat(await collect(chunks));
   const random = seededRandom(1);
   const pieces: Buffer[] = [];
-  for (let at = 0; at < whole.length; ) {
+  for (let at = 0; at < whole.length;) {
     const length = 1 + random.int(700);
     pieces.push(whole.subarray(at, at + length));
     at += length;

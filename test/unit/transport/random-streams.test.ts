@@ -15,7 +15,7 @@ const pattern = Buffer.from(Uint8Array.from({ length: 65_521 }, (_, i) => (i * 3
 /** The bytes of every stream from `at` on. */
 function bytesFrom(at: number, length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length);
-  for (let done = 0; done < length; ) {
+  for (let done = 0; done < length;) {
     const start = (at + done) % pattern.length;
     done += pattern.copy(bytes, done, start, Math.min(pattern.length, start + length - done));
   }
@@ -49,7 +49,7 @@ function planOf(random: Random): Plan {
 
 /** Resolves with the outcome on this side: 'whole' once everything is written and the end was sent. */
 async function write(stream: Duplex, plan: Plan, random: Random): Promise<string> {
-  for (let at = 0; at < plan.bytes; ) {
+  for (let at = 0; at < plan.bytes;) {
     if (plan.writerCuts !== undefined && at >= plan.writerCuts) return stream.destroy() && 'cut';
     const length = Math.min(plan.bytes - at, 1 + random.int(plan.chunkBytesMax));
     const sent = await new Promise<boolean>((resolve) => stream.write(bytesFrom(at, length), (error) => resolve(!error)));

@@ -3,7 +3,7 @@
  * Discovery 1.0.
  */
 
-import { createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto';
+import { createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
 import { isObject } from '../../../lib/collections/json.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
@@ -120,7 +120,7 @@ export class OpenId {
 
   async #fetchKeys(): Promise<void> {
     const { keys } = await this.requests.get(endpointIn(await this.requests.about(), 'jwks_uri'));
-    const all = [keys].flat().filter(isObject) as (JsonWebKey & { kid?: string })[];
+    const all = [keys].flat().filter(isObject) as (webcrypto.JsonWebKey & { kid?: string })[];
     const usable = all.filter(({ kty, use = 'sig' }) => use === 'sig' && (kty === 'RSA' || kty === 'EC'));
     this.#keysFailure = undefined;
     this.#keys = usable.flatMap((jwk) => {

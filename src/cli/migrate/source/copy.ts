@@ -82,7 +82,7 @@ async function fetchParts(shell: Shell, parts: readonly Part[], request: CopyReq
   let buffered: Uint8Array = new Uint8Array();
 
   async function* take(bytes: number): AsyncGenerator<Uint8Array> {
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       if (buffered.length === 0) {
         const next = await output.next();
         if (next.done) return;

@@ -101,7 +101,7 @@ function chosen(tree: string): { entries: Entry[]; gaps: Map<string, Gap> } {
 /** Parses `HASH blob SIZE`, a line break, the content and another line break, for each blob. */
 function blobsIn(output: Buffer): Buffer[] {
   const blobs: Buffer[] = [];
-  for (let at = 0; at < output.length; ) {
+  for (let at = 0; at < output.length;) {
     const end = output.indexOf(10, at);
     const size = Number(output.toString('latin1', at, end).split(' ')[2]);
     if (end < 0 || !Number.isInteger(size)) throw failed('git failed to read a file in the commit');

@@ -41,7 +41,7 @@ export function* filesBelow(files: Pick<Files, 'list' | 'has'>, root: string): G
 export function filesOf(contents: ReadonlyMap<string, Uint8Array>, gaps: ReadonlyMap<string, Gap> = new Map()): Files {
   const dirs = new Map<string, Set<string>>([['', new Set()]]);
   for (let path of [...contents.keys(), ...gaps.keys()]) {
-    for (let isListed = false; !isListed; ) {
+    for (let isListed = false; !isListed;) {
       const slash = path.lastIndexOf('/');
       const dir = path.slice(0, Math.max(0, slash));
       isListed = dirs.has(dir);

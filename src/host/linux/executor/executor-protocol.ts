@@ -76,7 +76,7 @@ export function listOf(parts: readonly (string | Uint8Array)[]): Buffer {
 /** `message`: the content of a frame. */
 export function partsOf(message: Buffer): Buffer[] {
   const parts: Buffer[] = [];
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const start = at + lengthBytes;
     at = start + message.readUInt32BE(at);
     parts.push(message.subarray(start, at));

@@ -108,7 +108,7 @@ export async function readPathHandle(pathHandle: FileHandle, { name, bytesMax, o
   });
   const bytes = Buffer.alloc(Math.min(found.size, bytesMax));
   const begin = onlyStart ? 0 : found.size - bytes.length;
-  for (let length = 0; ; ) {
+  for (let length = 0; ;) {
     const { bytesRead } = await file.read(bytes, length, bytes.length - length, begin + length);
     length += bytesRead;
     if (bytesRead === 0 || length === bytes.length) return bytes.subarray(0, length);

@@ -49,7 +49,7 @@ export function addressesOf(block: string, family: Family): Range<Address> | und
 /** The fewest CIDRs that make up the range. */
 export function cidrsOf([first, last]: Range<Address>): string[] {
   const cidrs: string[] = [];
-  for (let next = first; next <= last; ) {
+  for (let next = first; next <= last;) {
     let bits = 0;
     while (firstOf(next, bits) !== next || lastOf(next, bits) > last) bits++;
     cidrs.push(`${formatAddress(next)}/${bits}`);

@@ -18,7 +18,7 @@ export class Allocations {
   }
 
   *ranges(): Generator<Extent> {
-    for (let first = this.#units.indexOf(1); first >= 0; ) {
+    for (let first = this.#units.indexOf(1); first >= 0;) {
       const end = this.#units.indexOf(0, first);
       yield { from: first * unitBytes, to: end * unitBytes };
       first = this.#units.indexOf(1, end);

@@ -102,7 +102,7 @@ export class FileIo {
 
   #readInPool(data: Buffer, at: number): Promise<Uint8Array> {
     return this.#poolReads.run(never, async () => {
-      for (let done = 0; done < data.length; ) {
+      for (let done = 0; done < data.length;) {
         const { bytesRead } = await inPool.read(this.#file.fd, data, done, data.length - done, at + done);
         if (bytesRead === 0) return data.subarray(0, done);
         done += bytesRead;
@@ -113,7 +113,7 @@ export class FileIo {
 
   #writeInPool(data: Uint8Array, at: number): Promise<void> {
     return this.#poolWrites.run(never, async () => {
-      for (let done = 0; done < data.length; ) {
+      for (let done = 0; done < data.length;) {
         done += (await inPool.write(this.#file.fd, data, done, data.length - done, at + done)).bytesWritten;
       }
     });

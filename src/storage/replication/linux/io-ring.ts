@@ -117,7 +117,7 @@ export class IoRing {
     const { queues, layout } = this.#ring;
     const tail = Atomics.load(queues, layout.completionTail);
 
-    for (let head = queues[layout.completionHead]!; head !== tail; ) {
+    for (let head = queues[layout.completionHead]!; head !== tail;) {
       const word = layout.completions + (head % (2 * requestsMax)) * completionWords;
       const slot = queues[word]!;
       const result = queues[word + 2]! | 0;

@@ -22,7 +22,7 @@ export class SimFile {
 
   read(target: Uint8Array, position: number): number {
     const length = Math.max(0, Math.min(target.length, this.size - position));
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const offset = (position + done) % pageBytes;
       const page = this.pages.get(Math.floor((position + done) / pageBytes)) ?? zeroPage;
       done += page.copy(target, done, offset, Math.min(pageBytes, offset + length - done));
@@ -97,7 +97,7 @@ export class SimDisk {
   write(file: SimFile, bytes: Uint8Array, position: number): void {
     this.resize(file, Math.max(file.size, position + bytes.length));
     this.#world.usage.diskBytes += bytes.length;
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const [number, offset] = [Math.floor((position + done) / pageBytes), (position + done) % pageBytes];
       const piece = bytes.subarray(done, done + pageBytes - offset);
       const old = file.pages.get(number);

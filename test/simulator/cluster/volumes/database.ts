@@ -29,7 +29,7 @@ export async function runDatabase(
       if (isLocked()) continue;
       const numbers = new Uint32Array(blocks).map((_, block) => (data.length > 0 ? data.readUInt32LE(block * blockBytes) : 0));
       const session = audit.start(process, numbers.slice());
-      for (let [block, isLast] = [random.int(blocks), false]; !isLast; ) {
+      for (let [block, isLast] = [random.int(blocks), false]; !isLast;) {
         await delay(clock, random.float() * paceMs);
         isLast = isEnding();
         const written = random.int(4) === 0 ? await changeRange(device, audit, numbers, random) : [];

@@ -1,5 +1,5 @@
 /** Exclusive CPUs: which ones a container gets, and that none is assigned twice. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { type Cpu, formatList, parseList } from '../../../../src/agent/cgroups/cpu-topology.ts';
 import { CpuLedger, choose } from '../../../../src/agent/pod-facts/exclusive-cpus.ts';
@@ -77,7 +77,7 @@ test("a new agent restores the containers' assignments, unless the host has chan
 
 const seed = 20_261_222;
 
-test('no CPU is assigned to two running containers, whatever starts, exits and restarts', () => {
+test('no CPU is assigned to two running containers, whatever starts, exits and restarts', async () => {
   const size = fc.constantFrom('500m', '1', '2', '3', '1500m');
   const pod = fc.record({
     init: fc.array(fc.tuple(size, fc.boolean()), { maxLength: 3 }),
@@ -89,7 +89,7 @@ test('no CPU is assigned to two running containers, whatever starts, exits and r
     fc.constant({ does: 'restart' as const }),
   );
   const shape = fc.tuple(fc.integer({ min: 1, max: 2 }), fc.integer({ min: 1, max: 6 }), fc.integer({ min: 1, max: 2 }));
-  fc.assert(
+  await fc.assert(
     fc.property(shape, fc.integer({ min: 0, max: 2_500 }), fc.array(step, { maxLength: 30 }), (of, reservedMilli, steps) => {
       const usable = node(...of);
       let ledger = new CpuLedger(usable, reservedMilli);

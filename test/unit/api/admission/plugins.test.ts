@@ -354,7 +354,6 @@ for (const [spec, why] of wrongRuntimes) {
 }
 
 async function signingRequest(signerName: string, subject: string) {
-  x509.cryptoProvider.set(webcrypto as never);
   const signingAlgorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
   const keys = await webcrypto.subtle.generateKey(signingAlgorithm, false, ['sign', 'verify']);
   const made = await x509.Pkcs10CertificateRequestGenerator.create({ name: subject, keys: keys as never, signingAlgorithm });

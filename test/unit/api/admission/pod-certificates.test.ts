@@ -18,7 +18,6 @@ const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const hourMs = 3_600_000;
 const agent = (node: string): User => ({ name: `system:node:${node}`, groups: ['system:nodes', 'system:authenticated'] });
 
-x509.cryptoProvider.set(webcrypto as never);
 const newKeys = () => webcrypto.subtle.generateKey(algorithm, false, ['sign', 'verify']) as Promise<webcrypto.CryptoKeyPair>;
 
 /** A pod on node `one` that mounts a certificate, and a request for it. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { SiblingPods } from '../../../../src/api/clients/sibling-pods.ts';
 import { test } from '../../../support/uvu.ts';
@@ -20,7 +20,7 @@ test('pods of a workload share what is equal, also with those of another between
   assert.equal([first, second], [pod('web', 'web-1', 'a'), pod('web', 'web-2', 'b')]);
 });
 
-test('sharing never changes a pod’s content, whatever its siblings contain', () => {
+test('sharing never changes a pod’s content, whatever its siblings contain', async () => {
   const name = fc.constantFrom('a', 'b', '0', 'length', 'constructor', '__proto__');
   const { value } = fc.letrec((tie) => ({
     value: fc.oneof(
@@ -37,7 +37,7 @@ test('sharing never changes a pod’s content, whatever its siblings contain', (
     for (const one of pods) siblings.share(one, 1_000);
     assert.is(JSON.stringify(pods), before);
   };
-  fc.assert(fc.property(fc.array(value, { minLength: 10, maxLength: 20 }), assertUnchanged), { seed: 1, numRuns: 300 });
+  await fc.assert(fc.property(fc.array(value, { minLength: 10, maxLength: 20 }), assertUnchanged), { seed: 1, numRuns: 300 });
 });
 
 test.run();

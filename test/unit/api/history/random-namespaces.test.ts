@@ -89,7 +89,7 @@ function specialStates({ client }: RestoringApi, namespace: string, choices: Cho
 /** Creates the samples in random order, with random managers and owners. Marks some as being deleted. */
 async function fill({ client }: RestoringApi, namespace: string, samples: Sample[], choices: Choices): Promise<void> {
   const owners: Loose[] = [];
-  for (const left = [...samples]; left.length > 0; ) {
+  for (const left = [...samples]; left.length > 0;) {
     const [sample] = left.splice(choices.int(left.length), 1) as [Sample];
     const { resource, name, fields, annotations } = sample;
     const options = () => ({ namespace, fieldManager: choices.pick(managers) });

@@ -90,7 +90,7 @@ const claimOf = (it: ListeningApi) => ifFound(it.api.client().get(r.persistentVo
 /** Restores the PVC while the agent answers the new volume with `patch`. */
 async function restored(it: ListeningApi, patch: object, headers = {}): Promise<RestorationRun> {
   const address = `${await addressOf(it, 'data')}&id=${randomUUID()}`;
-  for (let isAnswered = false; ; ) {
+  for (let isAnswered = false; ;) {
     const answer = await it.request(address, { method: 'POST', headers });
     assert.is(answer.code, 200, answer.text);
     const run = answer.json<RestorationRun>();

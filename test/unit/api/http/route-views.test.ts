@@ -1,7 +1,7 @@
 /** Each node's agent and DNS get the minimal view of Services, EndpointSlices and Ingresses that yields the same routes and names. */
 import { once } from 'node:events';
 import https from 'node:https';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { systemRandom } from '../../../../src/lib/random.ts';
@@ -84,7 +84,10 @@ test('routes and names are those of the whole slice, after a list and after each
     void informer.start(stop.signal);
     await informer.synced();
   }
-  const steps = fc.sample(fc.tuple(headlessCases, fc.array(endpoint, { maxLength: 3 }), fc.nat(3)), { seed: 1, numRuns: 60 });
+  const steps = await fc.sample(fc.tuple(headlessCases, fc.array(endpoint, { maxLength: 3 }), fc.nat(3)), {
+    seed: 1,
+    numRuns: 60,
+  });
   for (const [step, [[isHeadless, labels], added, gone]] of steps.entries()) {
     const wanted = sliceOf('web', labels, [...(slice.endpoints ?? []).toSpliced(gone, 2), ...added]);
     slice = await client.update(endpointSlices, wanted);

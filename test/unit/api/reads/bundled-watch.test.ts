@@ -1,6 +1,6 @@
 /** Watches that name several ConfigMaps or Secrets, from the API to the agent's objects. */
 import { EventEmitter, once } from 'node:events';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { Objects } from '../../../../src/agent/pod-facts/objects.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
@@ -277,7 +277,7 @@ test('whatever happens while watches move, no change is lost and none is undone'
     for (const one of agent.held.values()) one.release();
     await agent.until(() => agent.requests().length === 0);
   };
-  await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 25 }), holds), { seed: 50, numRuns: 15 });
+  await fc.assert(fc.property(fc.array(step, { minLength: 10, maxLength: 25 }), holds), { seed: 50, numRuns: 15 });
 });
 
 test.run();

@@ -68,7 +68,7 @@ async function balance(...peers: string[][]) {
 function received(socket: Socket): Promise<Buffer> {
   const pieces: Buffer[] = [];
   return new Promise((resolve, reject) => {
-    socket.on('data', (piece) => pieces.push(piece)).on('error', reject);
+    socket.on('data', (piece: Buffer) => pieces.push(piece)).on('error', reject);
     socket.on('end', () => resolve(Buffer.concat(pieces)));
   });
 }

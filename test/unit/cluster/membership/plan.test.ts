@@ -1,5 +1,5 @@
 /** Voter promotion and demotion; no step may ever endanger the quorum. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import {
   deadVoterGraceMs,
@@ -272,8 +272,8 @@ const anyCluster = fc
   .map((others): Node[] => [{ ...node('a'), wanted: 'auto' }, ...others])
   .filter(isQuorum);
 
-test('whatever happens: the quorum lives through every step, healthy voters stay, and there is an end', () => {
-  fc.assert(
+test('whatever happens: the quorum lives through every step, healthy voters stay, and there is an end', async () => {
+  await fc.assert(
     fc.property(anyCluster, (start) => {
       let nodes = start;
       for (let round = 0; ; round++) {

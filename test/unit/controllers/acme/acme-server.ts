@@ -1,6 +1,6 @@
 /** A small ACME CA (RFC 8555) on loopback, as strict as a client can observe. It validates http-01 at `hostPort`, if any. */
 import 'reflect-metadata';
-import { createHash, createHmac, createPublicKey, type JsonWebKey, verify, webcrypto } from 'node:crypto';
+import { createHash, createHmac, createPublicKey, verify, webcrypto } from 'node:crypto';
 import { once } from 'node:events';
 import { request as ask, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -32,7 +32,7 @@ function isBound(
   binding: Record<string, string> | undefined,
   { keyId, hmacKey }: ExternalAccount,
   url: string,
-  jwk: JsonWebKey,
+  jwk: webcrypto.JsonWebKey,
 ): boolean {
   const { protected: header = '', payload = '', signature } = binding ?? {};
   if (!header || !isDeepStrictEqual(decode(header), { alg: 'HS256', kid: keyId, url })) return false;
@@ -42,7 +42,7 @@ function isBound(
 
 export async function acmeCa(hostPort: (() => number) | undefined, validMs: number, customer?: ExternalAccount) {
   const nonces = new Set<string>();
-  const accounts: { jwk: JsonWebKey; thumbprint: string }[] = [];
+  const accounts: { jwk: webcrypto.JsonWebKey; thumbprint: string }[] = [];
   const orders: Order[] = [];
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   let serial = 1;

@@ -1,5 +1,5 @@
 /** Black-box tests of DaemonSets: one pod on each eligible node, through any change of nodes, templates and pods. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { nodeOf, podFor } from '../../../../src/controllers/daemonset/nodes.ts';
 import { planPods, planStatus } from '../../../../src/controllers/daemonset/plan.ts';
@@ -203,7 +203,7 @@ test('a pod that fails is replaced, each time later', () =>
     );
   }));
 
-test('from any start, repeated planning ends with one pod on each node, and never has more unavailable than allowed', () => {
+test('from any start, repeated planning ends with one pod on each node, and never has more unavailable than allowed', async () => {
   const start = fc.array(
     fc.record({ node: fc.nat(5), hash: fc.constantFrom('a', 'b'), ready: fc.boolean(), failed: fc.boolean() }),
     { maxLength: 8 },
@@ -214,7 +214,7 @@ test('from any start, repeated planning ends with one pod on each node, and neve
     { maxUnavailable: 0, maxSurge: 1 },
     { maxUnavailable: 0, maxSurge: '50%' },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(start, limits, (existing, rollingUpdate) => {
       const daemonSet = daemonSetNamed('d', { updateStrategy: { type: 'RollingUpdate', rollingUpdate } });
       const nodes = Array.from({ length: 4 }, (_, index) => nodeNamed(`n${index}`));

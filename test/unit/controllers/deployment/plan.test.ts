@@ -1,5 +1,5 @@
 /** The rolling update as a pure plan: its invariants for any sizes, limits and order of events, and the numbers of the documentation. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { limitsOf } from '../../../../src/controllers/deployment/limits.ts';
 import { planDeployment } from '../../../../src/controllers/deployment/plan.ts';
@@ -272,8 +272,8 @@ const step = fc.tuple(
   fc.integer({ min: 1, max: 6 }),
 );
 
-test('a rolling update never goes below the minimum, never above the maximum, and always arrives', () => {
-  fc.assert(
+test('a rolling update never goes below the minimum, never above the maximum, and always arrives', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 20 }),
       amounts,
@@ -323,8 +323,8 @@ test('a rolling update never goes below the minimum, never above the maximum, an
   );
 });
 
-test('a change of the number in the middle of a rollout always arrives', () => {
-  fc.assert(
+test('a change of the number in the middle of a rollout always arrives', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 20 }),
       fc.integer({ min: 0, max: 20 }),

@@ -1,5 +1,5 @@
 /** HorizontalPodAutoscalers: table tests of the arithmetic, and scaling in an in-memory cluster. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { applyBehavior, type History } from '../../../../src/controllers/horizontal-pod-autoscaler/behavior.ts';
 import { replicasForPods } from '../../../../src/controllers/horizontal-pod-autoscaler/replicas.ts';
@@ -172,9 +172,9 @@ for (const [why, behavior, current, recommended, { recommendations = [], changes
   });
 }
 
-test('from any start a steady load ends in a size that stays, within the bounds and never faster than allowed', () => {
+test('from any start a steady load ends in a size that stays, within the bounds and never faster than allowed', async () => {
   const bounds = fc.record({ minReplicas: fc.integer({ min: 1, max: 10 }), more: fc.nat(30) });
-  fc.assert(
+  await fc.assert(
     fc.property(
       bounds,
       fc.integer({ min: 1, max: 60 }),

@@ -1,5 +1,5 @@
 /** Black-box tests of StatefulSets: names, order, PVCs, revisions, and pod and node failures. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { planPods, planStatus, rangeOf } from '../../../../src/controllers/statefulset/plan.ts';
 import type { StatefulSet } from '../../../../src/machinery/kinds/kind-types.ts';
@@ -291,7 +291,7 @@ interface Step {
   revision: string;
 }
 
-test('from any start, repeated planning ends with the desired pods, and never has more unavailable than allowed', () => {
+test('from any start, repeated planning ends with the desired pods, and never has more unavailable than allowed', async () => {
   const pod = fc.record({
     ordinal: fc.nat(7),
     revision: fc.constantFrom('db-a', 'db-b', 'db-c'),
@@ -305,7 +305,7 @@ test('from any start, repeated planning ends with the desired pods, and never ha
     revision: fc.constantFrom('db-b', 'db-c'),
   });
   const parallel = fc.constantFrom('OrderedReady', 'Parallel');
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uniqueArray(pod, { selector: ({ ordinal }) => ordinal }),
       step,

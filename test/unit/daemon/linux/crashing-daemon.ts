@@ -22,7 +22,7 @@ const hangs = (workerData ?? new Int32Array(new SharedArrayBuffer(4))) as Int32A
 
 const deaths: Record<string, () => unknown> = {
   heap() {
-    for (const all = []; ; ) all.push(new Array(1_000).fill(0.5));
+    for (const all = []; ;) all.push(new Array(1_000).fill(0.5));
   },
   exception: () => new Promise(() => process.nextTick(() => JSON.parse('{'))),
   rejection: () => new Promise(() => void Promise.reject(new Error('unhandled'))),

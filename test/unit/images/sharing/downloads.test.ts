@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { Download, Downloads } from '../../../../src/images/sharing/downloads.ts';
 import { layerToken } from '../../../../src/images/sharing/messages.ts';
@@ -7,9 +7,9 @@ import { test } from '../../../support/uvu.ts';
 const wanted = { repository: 'example.test/app', blob: { digest: 'sha256:1', sizeBytes: 1 }, diffId: 'sha256:2' } as never;
 const asker = (from: string, to: string) => ({ from, to, speaksForCluster: false });
 
-test('in whatever order nodes register, ask and decide, exactly one uses the registry and all others lead to it', () => {
+test('in whatever order nodes register, ask and decide, exactly one uses the registry and all others lead to it', async () => {
   const ids = ['a', 'b', 'c', 'd'];
-  const property = fc.property(fc.infiniteStream(fc.nat()), (choices) => {
+  const property = fc.property(fc.iterator(fc.nat(), { minLength: Number.POSITIVE_INFINITY }), (choices) => {
     const tables = new Map(ids.map((id) => [id, new Downloads()]));
     const leaders = new Map<string, string | undefined>();
 
@@ -26,8 +26,8 @@ test('in whatever order nodes register, ask and decide, exactly one uses the reg
       download.usesRegistry = leader === undefined;
       leaders.set(id, leader);
     }
-    for (const running = ids.map(steps); running.length > 0; ) {
-      const at = choices.next().value % running.length;
+    for (const running = ids.map(steps); running.length > 0;) {
+      const at = choices.next().value! % running.length;
       if (running[at]!.next().done) running.splice(at, 1);
     }
 
@@ -37,7 +37,7 @@ test('in whatever order nodes register, ask and decide, exactly one uses the reg
     };
     assert.is(new Set(ids.map((id) => rootOf(id))).size, 1);
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });
 
 test('the id of a download, which every asked node sees, does not open it', () => {

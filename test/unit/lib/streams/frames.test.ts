@@ -10,7 +10,7 @@ test('frames come out as they went in, however the bytes were cut', () => {
   const bytes = Buffer.concat(frames.flatMap((frame) => [encodeFrame(frame), encodeFrame(new Uint8Array(0))]));
   const out: Buffer[] = [];
   const reader = new FrameReader(5000, (frame) => out.push(Buffer.from(frame)));
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = 1 + random.int(900);
     reader.push(bytes.subarray(at, at + length));
     at += length;

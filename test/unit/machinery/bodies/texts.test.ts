@@ -1,5 +1,5 @@
 /** JSON and YAML text: syntax errors and their positions, duplicate keys, and YAML scalars. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { duplicateKeys, duplicatesMax, jsonProblem } from '../../../../src/machinery/bodies/json-text.ts';
 import { readYaml, Unquoted, YamlProblem } from '../../../../src/machinery/bodies/yaml-text.ts';
@@ -14,8 +14,8 @@ const parses = (text: string) => {
   }
 };
 
-test('JSON is complained about exactly when it does not parse', () => {
-  fc.assert(
+test('JSON is complained about exactly when it does not parse', async () => {
+  await fc.assert(
     fc.property(fc.json(), fc.nat(), fc.constantFrom(...'{}[],:"\\01-.etfn \n'), (text, position, character) => {
       const at = position % (text.length + 1);
       for (const changed of [
@@ -31,8 +31,8 @@ test('JSON is complained about exactly when it does not parse', () => {
   );
 });
 
-test('what a text holds once is no duplicate', () => {
-  fc.assert(
+test('what a text holds once is no duplicate', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const text = JSON.stringify(value);
       assert.equal(duplicateKeys(text, JSON.parse(text)), []);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
@@ -38,8 +38,8 @@ test('each pod of a selector is found once, and each selector of a pod', async (
     fc.constantFrom('a', 'b'),
     fc.dictionary(fc.constantFrom('app', 'tier', 'x'), fc.constantFrom('', '1', '2')),
   );
-  const pods = await informerOf(r.pods, fc.sample(placed, { seed: 1, numRuns: 150 }).map(pod));
-  const services = await informerOf(r.services, fc.sample(placed, { seed: 2, numRuns: 80 }).map(service));
+  const pods = await informerOf(r.pods, (await fc.sample(placed, { seed: 1, numRuns: 150 })).map(pod));
+  const services = await informerOf(r.services, (await fc.sample(placed, { seed: 2, numRuns: 80 })).map(service));
   const selects = (one: Service, { metadata }: Pod) =>
     one.metadata.namespace === metadata.namespace &&
     labelSelectorMatches({ matchLabels: selectorOf(one) ?? {} }, metadata.labels);

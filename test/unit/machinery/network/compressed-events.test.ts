@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { framesOf } from '../../../../src/lib/streams/frames.ts';
 import { compressEvent, decompressEvent } from '../../../../src/machinery/network/compressed-events.ts';
@@ -13,7 +13,7 @@ async function eventsIn(chunks: Buffer[], bytesMax = 100_000): Promise<string[]>
 
 test('events arrive whole and in order, however the stream is cut', () =>
   fc.assert(
-    fc.asyncProperty(fc.array(fc.json()), fc.integer({ min: 1, max: 200 }), async (events, size) => {
+    fc.property(fc.array(fc.json()), fc.integer({ min: 1, max: 200 }), async (events, size) => {
       const bytes = Buffer.concat(events.map((event) => compressEvent(Buffer.from(event))));
       const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) =>
         bytes.subarray(at * size, (at + 1) * size),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import type { KubeObject, Service } from '../../../../src/machinery/kinds/types.ts';
 import { changedObject, listChange } from '../../../../src/machinery/network/list-changes.ts';
@@ -17,14 +17,14 @@ const service = (at: string, hosts: readonly number[]) =>
     status: { conditions: [], loadBalancer: { ingress: hosts.map((host) => ({ ip: `10.0.0.${host}` })) } },
   });
 
-test('a change and the version before give the new version, with its order and its repetitions', () => {
+test('a change and the version before give the new version, with its order and its repetitions', async () => {
   const hosts = fc.array(fc.nat(8), { minLength: 1, maxLength: 12 });
   const isRestored = (make: typeof slice, had: number[], has: number[]) => {
     const [before, now] = [make('1', had), make('2', has)];
     assert.equal(changedObject(before, JSON.parse(JSON.stringify(listChange(before, now)))), make('2', has));
     assert.equal([before, now], [make('1', had), make('2', has)]);
   };
-  fc.assert(fc.property(fc.constantFrom(slice, service), hosts, hosts, isRestored), { seed: 1, numRuns: 500 });
+  await fc.assert(fc.property(fc.constantFrom(slice, service), hosts, hosts, isRestored), { seed: 1, numRuns: 500 });
 });
 
 test('a change names only what is new', () => {

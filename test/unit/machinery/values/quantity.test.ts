@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import {
   addQuantities,
@@ -85,9 +85,9 @@ test('numbers become amounts', () => {
   assert.is(formatBytes(0), '0');
 });
 
-test('writing an amount in its canonical form does not change it', () => {
+test('writing an amount in its canonical form does not change it', async () => {
   const suffix = fc.constantFrom('', 'm', 'k', 'M', 'G', 'Ki', 'Mi', 'Gi', 'e3', 'E-2', 'u');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: -100_000, max: 100_000 }), suffix, (number, letters) => {
       const once = canonicalQuantity(`${number}${letters}`);
       assert.is(canonicalQuantity(once), once);

@@ -157,7 +157,7 @@ async function upstream(): Promise<{ port: number; asked: string[]; close: () =>
   };
   const port = await freePort();
   const tcp: Server = createServer((socket) =>
-    socket.on('data', (data) => socket.end(streamEncode(reply(data.subarray(2), true)))),
+    socket.on('data', (data: Buffer) => socket.end(streamEncode(reply(data.subarray(2), true)))),
   );
   tcp.listen(port, '127.0.0.1');
   await once(tcp, 'listening');

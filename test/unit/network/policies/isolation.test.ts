@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import type { NetworkPolicy } from '../../../../src/machinery/kinds/kind-types.ts';
 import type { Namespace } from '../../../../src/machinery/kinds/types.ts';
@@ -35,7 +35,7 @@ const [own, ...others] = ['aa', 'aa', 'ab', 'ac', 'ba', 'bb', 'bc'].map(([namesp
   pod: { metadata: { namespace, labels: { app } }, spec },
 })) as unknown as [PodWithIp, ...PodWithIp[]];
 
-test('isolations are the same without the pods that cannot be peers', () => {
+test('isolations are the same without the pods that cannot be peers', async () => {
   let leftOut = 0;
   const isTheSame = (policies: NetworkPolicy[]) => {
     const mayBePeer = mayBePeerOf([own], policies);
@@ -44,11 +44,11 @@ test('isolations are the same without the pods that cannot be peers', () => {
     const among = (pods: PodWithIp[]) => isolationsOf([own], { policies, namespaces, pods: [own, ...pods] });
     assert.equal(among(kept), among(others));
   };
-  fc.assert(fc.property(fc.array(policy, { minLength: 1, maxLength: 3 }), isTheSame), { seed: 1, numRuns: 1_000 });
+  await fc.assert(fc.property(fc.array(policy, { minLength: 1, maxLength: 3 }), isTheSame), { seed: 1, numRuns: 1_000 });
   assert.ok(leftOut > 3_000, `${leftOut}`);
 });
 
-test('isolations are the same without the namespaces that no policy names', () => {
+test('isolations are the same without the namespaces that no policy names', async () => {
   let leftOut = 0;
   const isTheSame = (policies: NetworkPolicy[]) => {
     const named = peerNamespacesOf([own], { policies, namespaces });
@@ -57,7 +57,7 @@ test('isolations are the same without the namespaces that no policy names', () =
     const among = (pods: PodWithIp[]) => isolationsOf([own], { policies, namespaces, pods: [own, ...pods] });
     assert.equal(among(kept), among(others));
   };
-  fc.assert(fc.property(fc.array(policy, { minLength: 1, maxLength: 3 }), isTheSame), { seed: 1, numRuns: 1_000 });
+  await fc.assert(fc.property(fc.array(policy, { minLength: 1, maxLength: 3 }), isTheSame), { seed: 1, numRuns: 1_000 });
   assert.ok(leftOut > 2_000, `${leftOut}`);
 });
 

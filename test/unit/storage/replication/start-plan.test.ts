@@ -23,7 +23,7 @@ const restored = changedReplicaRecord(record, { type: 'restore' })!;
 
 /** Plans on node a until a term begins or it has to wait. */
 function start(first: ReplicaRecord, disks: Record<string, ReplicaState | undefined>) {
-  for (let copies = first; ; ) {
+  for (let copies = first; ;) {
     const next = planStart(copies, 'a', new Map(Object.entries(disks)), at);
     if (next.step === 'wait') return { copies, waits: next.obstacle.type };
     copies = changedReplicaRecord(copies, next.change)!;

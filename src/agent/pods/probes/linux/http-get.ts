@@ -155,7 +155,7 @@ async function readHeaders(next: () => Promise<string | undefined>): Promise<Map
 async function readBody(source: ByteSource, bytes: Head['bodyBytes'], parts: Buffer[]): Promise<void> {
   let bytesLeft = bodyBytesMax;
   const take = async (length: number) => {
-    for (let left = Math.min(length, bytesLeft); left > 0; ) {
+    for (let left = Math.min(length, bytesLeft); left > 0;) {
       const part = await source.some(left);
       if (!part && length === Number.POSITIVE_INFINITY) return;
       if (!part) throw new Error('unexpected EOF');

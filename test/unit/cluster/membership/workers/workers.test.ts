@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
-import { Duplex, PassThrough, Readable } from 'node:stream';
+import { type Duplex, PassThrough, Readable } from 'node:stream';
 import * as assert from 'uvu/assert';
 import { linuxGitops } from '../../../../../src/cluster/gitops/linux/index.ts';
 import { controlPlaneSize } from '../../../../../src/cluster/membership/control-plane-size.ts';
@@ -19,6 +19,7 @@ import type { ObservedVoter } from '../../../../../src/gossip/types.ts';
 import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
+import { duplexOf } from '../../../../../src/lib/streams/duplex-of.ts';
 import { decodeJson } from '../../../../../src/lib/text/bytes.ts';
 import { systemClock } from '../../../../../src/lib/time/clock.ts';
 import { endpointSlices } from '../../../../../src/machinery/resources/resources.ts';
@@ -107,7 +108,7 @@ test('without a quorum the reachable voter stays, and a node never heard from is
 /** A stream of which the test has both ends. */
 function streamPair(): { near: Duplex; far: Duplex } {
   const [there, back] = [new PassThrough(), new PassThrough()];
-  return { near: Duplex.from({ readable: back, writable: there }), far: Duplex.from({ readable: there, writable: back }) };
+  return { near: duplexOf(back, there), far: duplexOf(there, back) };
 }
 
 function relay(peers: Record<string, 'takes' | 'refuses' | 'is busy'>, voters: ObservedVoter[]) {

@@ -1,6 +1,6 @@
 /** The nftables maps and sets for Services. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
 import { silentLogger } from '../../../../../src/lib/logging/logger.ts';
 import type { Service } from '../../../../../src/machinery/kinds/types.ts';
@@ -76,7 +76,7 @@ function apply(kernel: Map<string, string>, lines: readonly string[]): void {
   }
 }
 
-test('after any changes the kernel has what a new agent would write, also when some were not written', () => {
+test('after any changes the kernel has what a new agent would write, also when some were not written', async () => {
   const maybe = <T>(values: fc.Arbitrary<T>) => fc.option(values, { nil: undefined, freq: 2 });
   // The last two have the same session affinity number.
   const pods = fc.subarray(['10.42.0.5', '10.42.1.6', '10.9.1.6']).map((ips) => ips.map((ip) => ({ ip, port: 80 })));
@@ -113,7 +113,7 @@ test('after any changes the kernel has what a new agent would write, also when s
       for (const line of anew.lines) assert.ok(declared.includes(line), line);
     }
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 6, maxLength: 12 }), staysInSync), { seed: 1, numRuns: 150 });
+  await fc.assert(fc.property(fc.array(step, { minLength: 6, maxLength: 12 }), staysInSync), { seed: 1, numRuns: 150 });
 });
 
 test('a changed Service does not read the backends of other Services', () => {
