@@ -256,6 +256,8 @@ export interface PathChange {
   query?: Text;
   /** Passes the removed part to pods in X-Forwarded-Prefix. */
   forwardsPrefix?: true;
+  /** Adds a prefix right after one was removed. If that was the whole path, the result has no final slash, as in Traefik. */
+  replacesPrefix?: true;
 }
 
 /** Like PathChange, for the whole request URL. */

@@ -30,7 +30,7 @@ const lengthMax = 2_000;
 /** Returns the reason if unsupported. */
 export function changePath(
   { backendOptions }: Draft,
-  change: { match: string; to: string; forwardsPrefix?: true },
+  change: { match: string; to: string; forwardsPrefix?: true; replacesPrefix?: true },
 ): string | undefined {
   if (change.match.length + change.to.length > lengthMax) return `is longer than ${lengthMax} characters`;
   backendOptions.paths ??= [];

@@ -43,9 +43,12 @@ export function redirectLines(all: readonly MovedAddress[]): string[] {
   ];
 }
 
-export function pathLines({ match, to, query, forwardsPrefix }: PathChange): string[] {
+export function pathLines({ match, to, query, forwardsPrefix, replacesPrefix }: PathChange): string[] {
   const change = [
     `http-request set-var(txn.changed) ${replaced('path', match, to)}`,
+    ...(replacesPrefix
+      ? ["http-request set-var(txn.changed) 'var(txn.changed),regsub(/$,)' if { var(txn.emptied) -m found }"]
+      : []),
     'http-request set-path %[var(txn.changed)]',
     ...(query ? [`http-request set-query ${format(query)}%[query,regsub(^.,&\\0)]`] : []),
   ];
@@ -53,6 +56,7 @@ export function pathLines({ match, to, query, forwardsPrefix }: PathChange): str
   const inner = match.replace(/\/\?$/, '').replace(/^\^/, '');
   return [
     `http-request set-var(txn.gone) ${replaced('path', `^(${inner}).*$`, '\\1')}`,
+    `http-request set-var(txn.emptied) bool(1) if { path,strcmp(txn.gone) eq 0 } ${fits('path', match)}`,
     `http-request set-header X-Forwarded-Prefix %[var(txn.gone)] if ${fits('path', match)}`,
     ...change,
   ];

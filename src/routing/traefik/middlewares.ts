@@ -123,7 +123,11 @@ const settings: Record<string, Setting | undefined> = {
     }
     return undefined;
   },
-  addPrefix: ({ prefix }, draft) => e.changePath(draft, { match: '^', to: e.plainPath(textIn(prefix) ?? '') }),
+  addPrefix: ({ prefix }, draft) => {
+    const to = e.plainPath(textIn(prefix) ?? '');
+    const followsStrip = draft.backendOptions.paths?.at(-1)?.forwardsPrefix && to !== '';
+    return e.changePath(draft, { match: '^', to, ...(followsStrip && { replacesPrefix: true }) });
+  },
   replacePath: ({ path }, draft) => e.changePath(draft, { match: '^.*$', to: e.plainPath(textIn(path) || '/') }),
   replacePathRegex: ({ regex, replacement }, draft) => {
     const found = e.replacementOf(textIn(regex), textIn(replacement));

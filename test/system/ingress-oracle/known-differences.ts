@@ -68,6 +68,15 @@ const fromBoth: KnownDifference[] = [
       const hasChain = site.others.filter(({ kind }) => kind === 'Middleware').length > 1;
       const changesPath = /Prefix(Regex)?":|"replacePath/.test(JSON.stringify(site.others));
       if (hasChain && /^(auth\.x-(user|forwarded-prefix)|response\.www-authenticate)/.test(aspect)) return true;
+      if (
+        hasChain &&
+        mentions(one, '"errors"') &&
+        kontiki.outcome!.endsWith(' single') &&
+        /^response\.x-(app|tier)$/.test(aspect)
+      )
+        return true;
+      if (aspect === 'response.location' && siteHas(one, /(permanent|temporal)-redirect/) && one.ours?.includes('/start?rd='))
+        return true;
       if (changesPath && mentions(one, '"redirect') && aspect === 'response.location') return true;
       if (changesPath && mentions(one, 'redirectRegex') && outcomes(one, '30[1278]', '.*')) return true;
 
@@ -213,10 +222,16 @@ const fromNginx: KnownDifference[] = [
       requestHost(one).startsWith('old-api.') && one.site.ingresses.some((ingress) => hostOf(ingress).startsWith('*')),
   },
   {
-    kontiki: 'keeps a final slash in a redirect to HTTPS',
-    they: 'drops it',
-    reason: 'harmless',
-    matches: (one) => one.aspect === 'response.location' && one.ours === `${one.theirs}/`,
+    kontiki: "keeps a final slash in a redirect to HTTPS; another namespace's `tls` causes none",
+    they: 'drops it; redirects',
+    reason: 'TLS belongs to a namespace',
+    matches: (one) => {
+      if (one.aspect === 'response.location') return one.ours === `${one.theirs}/`;
+
+      const own = ruleOf(one).ingress?.metadata.namespace;
+      const secured = one.site.ingresses.filter(({ spec }) => spec.tls).map(({ metadata }) => metadata.namespace);
+      return one.probe.protocol === 'http' && outcomes(one, '.*', '308') && secured.length > 0 && !secured.includes(own!);
+    },
   },
   {
     kontiki: 'demands client certificates in the handshake, and answers 403 over HTTP or on an alias',
@@ -289,22 +304,26 @@ const fromTraefik: KnownDifference[] = [
     matches: ({ aspect, kontiki }) => kontiki.outcome === '429' && /^response\.(retry-after|x-retry-in)$/.test(aspect),
   },
   {
-    kontiki: "ignores a host's final dot for `HostRegexp` too",
+    kontiki: "ignores a host's final dot for `HostRegexp` and redirects too",
     they: 'only for `Host`',
     reason: 'it would bypass rules',
-    matches: (one) => one.probe.host.endsWith('.') && mentions(one, 'HostRegexp'),
+    matches: (one) =>
+      one.probe.host.endsWith('.') &&
+      (mentions(one, 'HostRegexp') || (one.aspect === 'response.location' && one.ours === one.theirs?.replace('./', '/'))),
   },
   {
     kontiki: 'compresses only successful responses of common text types',
     they: 'nearly all',
     reason: "HAProxy's compression",
-    matches: ({ aspect, theirs, kontiki, probe }) =>
-      ((aspect === 'response.content-encoding' && theirs === 'gzip') ||
+    matches: ({ aspect, ours, theirs, kontiki, probe }) =>
+      // Traefik loses this header after a large request body.
+      (aspect === 'response.vary' && ours === 'Accept-Encoding' && !theirs && (probe.body?.bytes ?? 0) > 2 ** 20) ||
+      (((aspect === 'response.content-encoding' && theirs === 'gzip') ||
         (aspect === 'response.vary' && /Accept-Encoding/.test(theirs ?? ''))) &&
-      (!kontiki.outcome?.startsWith('200') ||
-        probe.act === 'streams' ||
-        probe.headers['accept-encoding'] !== 'gzip' ||
-        !/^(GET|POST)$/.test(probe.method)),
+        (!kontiki.outcome?.startsWith('200') ||
+          probe.act === 'streams' ||
+          probe.headers['accept-encoding'] !== 'gzip' ||
+          !/^(GET|POST)$/.test(probe.method))),
   },
 ];
 

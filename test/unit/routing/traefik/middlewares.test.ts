@@ -139,7 +139,7 @@ test('chains apply all their middlewares', () => {
   assert.equal([toTls, responseHeaders, backendOptions.sources], [true, [], ['10.1.0.0/16']]);
   assert.equal(backendOptions.paths, [
     { match: '^(?:/a\\.b|/c)/?', to: '/', forwardsPrefix: true },
-    { match: '^', to: '/it%27s%20new' },
+    { match: '^', to: '/it%27s%20new', replacesPrefix: true },
   ]);
 });
 
