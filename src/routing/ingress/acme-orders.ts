@@ -70,9 +70,13 @@ export function orderIn(secret: Secret | undefined): Order | undefined {
 export interface OrderStatus extends Pick<Order, 'failure'> {
   /** The host and port. The path of a directory URL may identify a customer. */
   ca: string;
+  /** When the CA is asked again, if the failure has not ended the attempt. */
+  resumesMs?: number | undefined;
 }
 
 export function orderStatusIn(secret: Secret | undefined): OrderStatus | undefined {
   const order = orderIn(secret);
-  return order && { ca: URL.parse(order.directory ?? '')?.host ?? 'the CA', failure: order.failure };
+  const pause = order?.http?.pause;
+  const resumesMs = pause && pause.fromMs + pause.forMs;
+  return order && { ca: URL.parse(order.directory ?? '')?.host ?? 'the CA', failure: order.failure, resumesMs };
 }

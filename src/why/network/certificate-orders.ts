@@ -1,7 +1,8 @@
 /** Explains a missing certificate that an Ingress or IngressRoute has asked the cluster to order. */
+import type { Ingress } from '../../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { counted, sinceText } from '../../machinery/values/words.ts';
-import { asksForCertificate, directoryAnnotation } from '../../routing/ingress/acme.ts';
+import { asksForCertificate, directoryAnnotation, usesDns } from '../../routing/ingress/acme.ts';
 import type { RoutingProblem } from '../../routing/problems.ts';
 import { type Cause, cause } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
@@ -41,6 +42,16 @@ async function orderCause(
   const missing = `Secret ${secret.slice(secret.indexOf('/') + 1)} has no certificate yet, so clients get a self-signed one`;
   if (!order && !asksForCertificate(route)) return certManagerCause(route, missing, sources);
 
+  if (order?.failure && order.resumesMs) {
+    const { reason, lastMs } = order.failure;
+    const next = order.resumesMs > sources.nowMs ? `in ${sinceText(sources.nowMs, order.resumesMs)}` : 'now';
+    const delayed = `its order from ${order.ca} goes on ${next}, after an error ${sinceText(lastMs, sources.nowMs)} ago`;
+    return cause(
+      'certificate-order-failed',
+      `${missing}; ${delayed}: ${reason}`,
+      'wait if the CA is busy; otherwise correct that error',
+    );
+  }
   if (order?.failure) {
     const { count, lastMs, reason } = order.failure;
     const failed = `its order from ${order.ca} has failed ${counted(count, 'time')}, last ${sinceText(lastMs, sources.nowMs)} ago`;
@@ -53,6 +64,15 @@ async function orderCause(
     const fix = `set an ACME CA, unless an add-on issues it: kubectl annotate ingressclass ${name} ${directoryAnnotation}=URL`;
     return cause('certificate-unusable', `${missing}; the cluster orders none, because IngressClass ${name} has no ACME CA`, fix);
   }
+
+  const tls = route.kind === 'Ingress' ? (route as Ingress).spec?.tls : undefined;
+  const hosts = tls?.flatMap(({ secretName, hosts = [] }) => (secret.endsWith(`/${secretName}`) ? hosts : [])) ?? [];
+  if (ownClass && !usesDns(ownClass) && hosts.length > 0 && hosts.every((host) => host.startsWith('*')))
+    return cause(
+      'certificate-unusable',
+      `${missing}; HTTP-01 cannot validate a wildcard`,
+      'use a class with DNS-01, or name each host',
+    );
 
   // An order that waits is not stored, nor are a namespace's failed ones beyond their limit.
   const event = (await sources.events(route)).find(({ reason = '' }) => unstoredReasons.includes(reason));

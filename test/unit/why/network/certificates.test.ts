@@ -30,9 +30,18 @@ const ownClass = (annotations = {}): Stored => [
 const acmeClass = ownClass({ 'kontiki.io/acme-directory': 'https://ca.test/dir' });
 const codesOf = ({ causes = [] }: Answer) => causes.map(({ code }) => code);
 
+test('a wildcard without DNS-01 is never ordered', async () => {
+  const spec = { ingressClassName: 'own', tls: [{ hosts: ['*.shop.test'], secretName: 'web' }] };
+  await using cluster = await problemCluster([acmeClass, [ordering[0], { ...ordering[1], spec }]]);
+  assert.equal(codesOf(await cluster.why<Answer>('administrator', 'ingress/web')), ['certificate-unusable']);
+});
+
 test('an order that waits, runs or has failed is the cause, and no fix is to create the Secret', async () => {
   const order = btoa(JSON.stringify({ directory: 'https://ca.test/customer-7' }));
   const running: Stored = [r.secrets, { metadata: { name: orderName('shop/web'), namespace: 'kube-system' }, data: { order } }];
+  const http = { pause: { fromMs: 1, forMs: Number.MAX_SAFE_INTEGER / 2 } };
+  const busy = btoa(JSON.stringify({ directory: 'https://ca.test/', http, failure: { count: 1, lastMs: 1, reason: 'BUSY' } }));
+  const delayed: Stored = [r.secrets, { ...running[1], data: { order: busy } }];
   const involvedObject = { kind: 'Ingress', name: 'web' };
   const waiting = inShop(r.events, { involvedObject, reason: 'CertificateOrderWaiting', message: 'FULL', lastTimestamp: ago(1) });
 
@@ -41,6 +50,7 @@ test('an order that waits, runs or has failed is the cause, and no fix is to cre
     [acmeClass, 'certificate-order-pending', /web/],
     [waiting, 'certificate-order-pending', /FULL/],
     [running, 'certificate-order-pending', /ca\.test/],
+    [delayed, 'certificate-order-failed', /\d+ d.*BUSY/],
     [failedOrder, 'certificate-order-failed', /ca\.test.*REFUSED/],
   ] as const) {
     await cluster.put(...object);
