@@ -9,6 +9,7 @@ import { unescaped } from '../../../lib/text/escapes.ts';
 import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
 import type { Secret } from '../../../machinery/kinds/types.ts';
 import { type RepositoryConfig, repositoryName, usesSsh } from '../../../machinery/settings/repositories.ts';
+import { ifFound } from '../../../machinery/values/status.ts';
 import { Reconciler, type Source } from '../../part.ts';
 import type { WantedSource } from '../applying.ts';
 import type { Access, GitSession } from '../linux/git.ts';
@@ -123,7 +124,9 @@ export class Repositories extends Reconciler {
   async #access(url: string, secret: string | undefined, signal: AbortSignal): Promise<Access> {
     if (secret === undefined) return {};
     const [namespace = '', name = ''] = secret.split('/');
-    const { data = {} } = await this.#options.secret(namespace, name, signal);
+    const found = await ifFound(this.#options.secret(namespace, name, signal));
+    if (!found) throw new Error(`the Secret ${secret} does not exist`);
+    const { data = {} } = found;
     const text = (key: string) => (data[key] === undefined ? undefined : Buffer.from(data[key], 'base64').toString());
     const [key, knownHosts, username, password] = ['ssh-privatekey', 'known_hosts', 'username', 'password'].map(text);
     if (key === undefined && password === undefined)

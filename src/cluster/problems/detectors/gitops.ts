@@ -54,7 +54,8 @@ const pauses: Record<Pause, string | undefined> = {
 };
 
 export function notApplied({ name, kind, problems, failure, pause, unread, isHung }: ManifestStatus): Problem[] {
-  const why = problems[0] ?? failure ?? unread?.[0] ?? (pause && pauses[pause]);
+  // While a source cannot be read, its problems are those of an earlier version.
+  const why = failure ?? problems[0] ?? unread?.[0] ?? (pause && pauses[pause]);
   if (why === undefined) return [];
   return [
     {
@@ -63,7 +64,7 @@ export function notApplied({ name, kind, problems, failure, pause, unread, isHun
       severity: 'warning',
       about: `manifests of ${name}`,
       cause: `failed to apply the manifests of ${name}: ${why}`,
-      evidence: problems.slice(1),
+      evidence: problems.filter((one) => one !== why),
       fix: isHung ? 'bring its server or disk back' : 'fix the errors that kontiki status lists',
       // The node has already waited for its file system.
       afterMs: isHung ? 0 : manifestsMs,

@@ -80,7 +80,7 @@ test('rejected or unreadable manifests alert; those deliberately set aside do no
     of('bad.yaml', { isDone: false, problems: ['bad.yaml:3: no', 'bad.yaml:4: no'] }),
     of('away.yaml', { pause: 'missing' }),
     of('big.yaml', { pause: 'large' }),
-    of('home', { kind: 'git', failure: 'no answer' }),
+    of('home', { kind: 'git', failure: 'no answer', problems: ['of an earlier commit'] }),
   ].flatMap(notApplied);
   assert.equal(causes(found), [
     'failed to apply the manifests of bad.yaml: bad.yaml:3: no',
