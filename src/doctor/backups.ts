@@ -12,6 +12,7 @@ import { unlessDamaged } from '../lib/files/stored-file.ts';
 import { guidePath } from '../lib/manual.ts';
 import { systemClock } from '../lib/time/clock.ts';
 import { whyNoTracking } from '../storage/index.ts';
+import { adviceFindings } from './bucket-advice.ts';
 import { type Finding, good, hint, problem, warning } from './finding.ts';
 
 const about = 'backups';
@@ -29,10 +30,7 @@ export async function examineBackupTarget(config: NodeConfig, ofDaemon?: DaemonT
   try {
     if (!isBucket(to)) await userFiles.probe(to);
     const target = (isBucket(to) && (await ofDaemon?.(settings.place))) || (await openTarget(settings.place, systemClock));
-    const advice = (await (target.examine?.('read') ?? target.checkWritable())) ?? [];
-    const findings = advice.map(({ code, message, fix }) =>
-      (code === 'KeepsVersions' || code === 'ExpiresBackups' ? warning : hint)(about, message, fix),
-    );
+    const findings = adviceFindings((await (target.examine?.('read') ?? target.checkWritable())) ?? []);
 
     // A test file for each run would pile up in a bucket that forbids deletions.
     const works = `backup target ${to} is ${isBucket(to) ? 'reachable' : 'writable'}`;

@@ -61,7 +61,9 @@ export function refusalError(refusal: Refusal, context: RefusalContext): TargetE
     isTransient: transientStatuses.includes(status) || ['RequestTimeout', 'InternalError', 'SlowDown'].includes(code),
     isUnreadable: unreadableCodes.includes(code),
   };
-  const fix = fields.isTransient ? undefined : fixOf(code, message, refusal, context);
+  const isProxyAlone = code === '' && (status === 502 || status === 504);
+  const transientFix = isProxyAlone ? 'check that the proxy reaches the S3 server' : undefined;
+  const fix = fields.isTransient ? transientFix : fixOf(code, message, refusal, context);
   // Callers expect this of an account that may only add files.
   const isAppendOnly = method === 'DELETE' && code === 'AccessDenied';
   const kind = status === 501 ? 'Unsupported' : isAppendOnly ? 'Credentials' : 'Server';
@@ -77,6 +79,8 @@ function fixOf(code: string, message: string, { status, headers, body }: Refusal
     const wanted = region && region !== context.region ? region : "the bucket's region";
     return `set backup.s3.region, --region or AWS_REGION to ${wanted}`;
   }
+  // Go's and nginx's servers say so in plain text.
+  if (status === 400 && /HTTP request.* to (an )?HTTPS/.test(body)) return 'begin the endpoint with https://';
   if (status === 413) return 'let the proxy in front of the S3 server accept requests of 16 MiB';
   if (status >= 300 && status < 400 && headers.location)
     return `it redirects to ${URL.parse(headers.location, context.origin)?.origin}: ${endpointFix}`;

@@ -1,9 +1,12 @@
 /** `kontiki doctor` with a kubeconfig: the cluster's problems and its checklist, with the user's permissions. See ADR 129. */
+import { adviceFindings } from '../../doctor/bucket-advice.ts';
 import { examineChecklist } from '../../doctor/checklist.ts';
 import { examineProblems } from '../../doctor/cluster-problems.ts';
 import { type Finding, good, hint, problem, unknown } from '../../doctor/finding.ts';
 import { examineQuorum } from '../../doctor/quorum.ts';
+import { abortable } from '../../lib/async/deferred.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { systemClock, timeoutSignal } from '../../lib/time/clock.ts';
 import type { ProblemList } from '../../machinery/diagnosis/problems.ts';
 import type { QuorumLoss } from '../../machinery/diagnosis/quorum-loss.ts';
 import { isReason } from '../../machinery/values/status.ts';
@@ -29,12 +32,25 @@ async function examine(api: Api): Promise<Finding[]> {
 
   const found = [good('API', `${api.url} answers; each node checks its own host with kontiki doctor`)];
   try {
-    return [...found, ...problems, ...examineChecklist(await callApi(api, 'GET /checklist', [undefined, clusterCheckMs]))];
+    const checklist = examineChecklist(await callApi(api, 'GET /checklist', [undefined, clusterCheckMs]));
+    return [...found, ...problems, ...(await examineBucket(api)), ...checklist];
   } catch (error) {
     if (!isReason((error as Error).cause, 'Forbidden')) return [...found, ...problems, unknown('checklist', errorMessage(error))];
 
     const readable = problems.map((one) => (one.state === 'good' ? good(one.about, 'no problems in what you may read') : one));
     return [...found, ...readable, unknown('checklist', 'only administrators may see it')];
+  }
+}
+
+/** A control-plane node examines it, since only that has its keys. */
+export async function examineBucket(api: Api): Promise<Finding[]> {
+  const { TargetRelay } = await import('../recovery/target-relay.ts');
+  const signal = timeoutSignal(systemClock, clusterCheckMs);
+  try {
+    const relay = await abortable(TargetRelay.open(api, undefined, signal), signal);
+    return adviceFindings(await abortable(relay.advice(signal), signal));
+  } catch (error) {
+    return [unknown('backups', `the bucket was not checked: ${errorMessage(error)}`)];
   }
 }
 

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
 import { locationOf } from '../../backup/repository.ts';
-import { type BackupTarget, type TargetAdvice, TargetError, type TargetSettings } from '../../backup/target.ts';
+import { type BackupTarget, isBucket, type TargetAdvice, TargetError, type TargetSettings } from '../../backup/target.ts';
 import { decodeReply, keepaliveMs, RelayedTarget } from '../../backup/targets/relayed.ts';
 import { knownBackup } from '../../cluster/settings/cli.ts';
 import { type NodeConfig, pathsOf } from '../../config/config.ts';
@@ -31,8 +31,8 @@ export class TargetRelay {
   }
 
   /** Throws unless the user is an administrator, and the cluster has this call. Without `node`, the cluster chooses. */
-  static async open(api: Api, node?: string): Promise<TargetRelay> {
-    return new TargetRelay(api, (await json(send(api, { verb: 'describe', node }))) as TargetDescription);
+  static async open(api: Api, node?: string, signal?: AbortSignal): Promise<TargetRelay> {
+    return new TargetRelay(api, (await json(send(api, { verb: 'describe', node }, signal))) as TargetDescription);
   }
 
   /** Throws if the cluster has none. */
@@ -40,6 +40,13 @@ export class TargetRelay {
     const { target } = this.description;
     if (!target) throw commandFailed('backup.to is not set: set a backup target with: kontiki setup backups TARGET');
     return { ...target, files: new RelayedTarget((request) => this.#send({ ...request, location: target.location })) };
+  }
+
+  /** For the cluster's bucket, if it has one. Writes nothing. */
+  async advice(signal: AbortSignal): Promise<TargetAdvice[]> {
+    const { to = '', location } = this.description.target ?? {};
+    if (!isBucket(to)) return [];
+    return new RelayedTarget((request) => this.#send({ ...request, location }, signal)).examine('read');
   }
 
   /** For a target that is not yet the cluster's. */

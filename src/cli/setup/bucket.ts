@@ -4,10 +4,11 @@ import { savesVolumes } from '../../cluster/backup/cli.ts';
 import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { type Clock, systemClock, timeoutSignal } from '../../lib/time/clock.ts';
+import { whyEndpointIsRefused } from '../../machinery/settings/s3-endpoint.ts';
 import type { Api } from '../client/api-access.ts';
 import { callApi } from '../client/cluster-call.ts';
 import { TargetRelay } from '../recovery/target-relay.ts';
-import { commandFailed } from '../terminal/errors.ts';
+import { commandFailed, usageError } from '../terminal/errors.ts';
 import { type Ask, required } from './answers.ts';
 import type { Settings } from './changes.ts';
 
@@ -27,6 +28,8 @@ export async function askBucket(ask: Ask, named: string | undefined, present: St
   const usesShell = named !== undefined && named !== present?.to && (options.endpoint ?? present?.s3?.endpoint) === undefined;
   const env = usesShell ? process.env : {};
   const endpoint = options.endpoint ?? (env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL);
+  const refusal = whyEndpointIsRefused(endpoint);
+  if (refusal) throw usageError(`the endpoint ${refusal}`);
   const region = options.region ?? (present?.s3?.region ? undefined : env.AWS_REGION || env.AWS_DEFAULT_REGION);
   const given = { ...(endpoint && { endpoint }), ...(region && { region }) };
 

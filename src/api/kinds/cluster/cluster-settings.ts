@@ -14,6 +14,7 @@ import {
   settingsSchema,
 } from '../../../machinery/settings/cluster-settings.ts';
 import { encryptionWarnings } from '../../../machinery/settings/encrypted-resources.ts';
+import { whyEndpointIsRefused } from '../../../machinery/settings/s3-endpoint.ts';
 import type { JsonSchema as FileSchema } from '../../../machinery/settings/schema-check.ts';
 import { omitted } from '../../../machinery/values/status.ts';
 import { customShape } from '../../custom-schemas/shapes.ts';
@@ -78,8 +79,13 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
     const mark = previous?.metadata.annotations?.[backupOfFiles];
     if (mark !== undefined) next.metadata.annotations = { ...next.metadata.annotations, [backupOfFiles]: mark };
   },
-  validate: ({ spec }) =>
-    checkSettings(spec).problems.map(({ path, text }) => invalidValue(path ? `spec.${path}` : 'spec', omitted, text)),
+  validate({ spec }, previous) {
+    const { problems } = checkSettings(spec);
+    // A stored endpoint works, and must not block other changes.
+    const text = endpointIn(spec) !== endpointIn(previous?.spec) && whyEndpointIsRefused(endpointIn(spec));
+    const all = text ? [...problems, { path: 'backup.s3.endpoint', text }] : problems;
+    return all.map(({ path, text }) => invalidValue(path ? `spec.${path}` : 'spec', omitted, text));
+  },
   validateCreate({ metadata }) {
     const detail = `only the object named ${settingsName} takes effect: kubectl edit clustersettings ${settingsName}`;
     return metadata.name === settingsName ? [] : [notPermitted('metadata.name', detail)];
@@ -96,6 +102,8 @@ export const clusterSettingsKind: KindDefinition<ClusterSettings> = {
     ageColumn,
   ],
 };
+
+const endpointIn = (spec: ClusterSettings['spec']) => (spec?.backup as { s3?: { endpoint?: unknown } } | undefined)?.s3?.endpoint;
 
 /** `kubectl edit` leaves a null where the lines below a key were deleted. */
 function withoutNulls<T>(value: T): T {

@@ -157,6 +157,7 @@ test('an error names its cause, and the key only if that can be the cause', asyn
     ],
     [[301, error('PermanentRedirect'), { 'x-amz-bucket-region': 'eu-west-1' }], 'Server', /to eu-west-1/],
     [[308, '', { location: 'https://s3.test/backups' }], 'Server', /https:\/\/s3.test:/],
+    [[400, 'Client sent an HTTP request to an HTTPS server.'], 'Server', /https:\/\/$/],
     [[413, '<html>Too large</html>'], 'Server', /proxy.* 16 MiB/],
     [[403, '<html>Blocked</html>'], 'Server', /proxy/],
     [[403, error('AccessDenied', 'Cannot upload files, storage cap exceeded.')], 'Full', /space/],

@@ -39,6 +39,8 @@ test("an administrator gets the cluster's problems and the checklist, and nothin
     0,
     'API: good',
     'cluster: warning',
+    // This API relays no backup target.
+    'backups: unknown',
     'checklist backups: hint',
     'checklist: hint',
   ]);

@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert';
 import type { S3Settings, TargetSettings } from '../../../../src/backup/target.ts';
 import { openTarget } from '../../../../src/backup/targets/index.ts';
 import type { Api } from '../../../../src/cli/client/api-access.ts';
+import { examineBucket } from '../../../../src/cli/nodes/remote-doctor.ts';
 import { setUpBackups } from '../../../../src/cli/setup/backups.ts';
 import { askBucket, checkBucket } from '../../../../src/cli/setup/bucket.ts';
 import { readSettings } from '../../../../src/cli/setup/changes.ts';
@@ -34,13 +35,18 @@ const hasty: Clock = new ManualClock();
 hasty.setTimer = (_, run) => systemClock.setTimer(0, run);
 
 /** `nodes` has what is different on each control-plane node. */
-async function cluster(nodes: Record<string, Partial<S3Settings>>) {
+async function cluster(nodes: Record<string, Partial<S3Settings>>, stored?: TargetSettings) {
   const client = await bareTestClient({});
   await client.create(r.clusterSettings, { metadata: { name: 'cluster' }, spec: {} });
   const handlerOf = (nodeName: string) =>
     targetHandlers({
       ...{ nodeName, clusterId: 'c', clock: systemClock },
-      ...{ settings: () => undefined, isFromFile: () => false, last: () => undefined, peer: () => undefined },
+      ...{
+        settings: () => stored && ({ place: stored } as never),
+        isFromFile: () => false,
+        last: () => undefined,
+        peer: () => undefined,
+      },
       backUp: () => Promise.reject(new Error('the target was accepted')),
       async *send(place, request) {
         yield* serveRequest(await openTarget({ ...place, s3: { ...place.s3, ...nodes[nodeName] } }, hasty), place.to, request);
@@ -93,6 +99,32 @@ test("a new bucket gets the shell's endpoint and region, but not its keys", asyn
   assert.equal(await changes(undefined, { endpoint: 'https://s3.test' }), { endpoint: 'https://s3.test' });
   assert.is(await changes({ to: 's3://b' }), undefined);
   assert.is(await changes({ to: 's3://c', s3: { endpoint: 'https://s3.test' } }), undefined);
+});
+
+test('an endpoint with keys is refused by the command and by the API, without showing them', async () => {
+  const { client } = await cluster({ a: {} });
+  const endpoint = 'https://id:HIDDEN@s3.test';
+  const spec = { backup: { to: 's3://b', s3: { endpoint } } };
+  for (const attempt of [
+    () => askBucket(async () => undefined, 's3://b', undefined, { endpoint }),
+    () => client.patch(r.clusterSettings, 'cluster', 'merge', { spec }),
+  ]) {
+    const message = await attempt().then(() => '', errorMessage);
+    assert.ok(message.includes('endpoint') && !message.includes('HIDDEN'), message);
+  }
+});
+
+test("doctor on a workstation gets a node's advice on a versioned bucket", async () => {
+  const { api } = await cluster({ a: {} }, placeAt(server.url));
+  const versioned = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
+  server.disturb = ({ url }, response) =>
+    (url!.includes('versioning') && !!response.end(versioned)) ||
+    (url!.includes('lifecycle') && !!response.writeHead(404).end('<Error><Code>NoSuchLifecycleConfiguration</Code></Error>'));
+  assert.equal(
+    (await examineBucket(api)).map(({ state }) => state),
+    ['warning'],
+  );
+  assert.equal(await examineBucket((await cluster({ a: {} })).api), []);
 });
 
 test('another node that cannot use the bucket is a warning, and an error if it has volumes', async () => {
