@@ -8,7 +8,7 @@ import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted, wallTimeOf } from '../../lib/time/clock.ts';
 import { certificatesIn } from '../../machinery/access/pem.ts';
-import type { KeyType } from '../../machinery/access/signing-request.ts';
+import { type KeyType, signingRequest } from '../../machinery/access/signing-request.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { Held } from '../../machinery/client/held-objects.ts';
 import type { PodCertificateRequest } from '../../machinery/kinds/kind-types.ts';
@@ -131,7 +131,6 @@ export class PodCertificates {
     const { name: nodeName, uid: nodeUID = '' } = node().metadata;
     const serviceAccountName = pod.spec?.serviceAccountName || 'default';
     const account = await client.get(serviceAccounts, serviceAccountName, { namespace, signal });
-    const { signingRequest } = await import('../../machinery/access/signing-request.ts');
     const { csr, key } = await signingRequest([], source.keyType as KeyType);
     const owner = { apiVersion: 'v1', kind: 'Pod', name: podName, uid: podUID };
     const request = {

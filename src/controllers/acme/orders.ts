@@ -2,6 +2,7 @@
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { periodLeftMs } from '../../lib/time/stored-time.ts';
+import { signingRequest } from '../../machinery/access/signing-request.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
 import { splitKey } from '../../machinery/client/informer.ts';
 import type { Secret } from '../../machinery/kinds/types.ts';
@@ -182,7 +183,6 @@ export class Orders {
     const wait = await this.#budget.spend(one, held, signal);
     if (wait) return this.#wait(one, wait);
 
-    const { signingRequest } = await import('../../machinery/access/signing-request.ts');
     const { csr, key } = await signingRequest(one.hosts);
     const attempt = { startedMs: this.#context.clock.wallMs(), key, csr: encoded(csr) };
     const started = usesDns(one.ownerClass)

@@ -1,6 +1,7 @@
 /** Asks CAs when to renew (ARI, RFC 9773). So a certificate that its CA revokes is replaced early. */
 import { createHash, X509Certificate } from 'node:crypto';
 import { errorMessage } from '../../lib/errors.ts';
+import { authorityKeyId } from '../../machinery/access/signing-request.ts';
 import type { ControllerContext } from '../context.ts';
 import { AcmeConnection, AcmeError, bodyOf, errorOf } from './connection.ts';
 
@@ -24,12 +25,11 @@ interface Checked extends RenewalAdvice {
 
 /** Identifies a certificate at its CA (4.1). Undefined if it is damaged, or does not name its issuer's key. */
 export async function certificateId(chain: string): Promise<string | undefined> {
-  const { authorityKeyId } = await import('../../machinery/access/signing-request.ts');
   try {
     const { raw, serialNumber } = new X509Certificate(chain);
     // DER keeps an integer positive with a leading zero byte.
     const serial = /^[89a-f]/i.test(serialNumber) ? `00${serialNumber}` : serialNumber;
-    const keyId = authorityKeyId(raw);
+    const keyId = await authorityKeyId(raw);
     return keyId && [keyId, serial].map((hex) => Buffer.from(hex, 'hex').toString('base64url')).join('.');
   } catch {
     // Such a certificate is due at once.

@@ -1,7 +1,6 @@
-/** What requesting a certificate needs beyond node:crypto. Loaded only where certificates are requested, to save memory. */
-import 'reflect-metadata';
+/** What requesting a certificate needs beyond node:crypto. */
 import { webcrypto } from 'node:crypto';
-import * as x509 from '@peculiar/x509';
+import { certificateLibrary } from './certificate-library.ts';
 
 const rsa = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256', publicExponent: new Uint8Array([1, 0, 1]) };
 
@@ -22,6 +21,7 @@ export async function signingRequest(
   hosts: readonly string[],
   type: KeyType = 'ECDSAP256',
 ): Promise<{ csr: Buffer; key: string }> {
+  const x509 = await certificateLibrary();
   const algorithm = algorithms[type];
   const keys = (await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])) as webcrypto.CryptoKeyPair;
   const names = hosts.map((value) => ({ type: 'dns' as const, value }));
@@ -35,5 +35,7 @@ export async function signingRequest(
 }
 
 /** The ID of the key that signed the certificate, in hex. */
-export const authorityKeyId = (der: Uint8Array): string | undefined =>
-  new x509.X509Certificate(new Uint8Array(der)).getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
+export async function authorityKeyId(der: Uint8Array): Promise<string | undefined> {
+  const x509 = await certificateLibrary();
+  return new x509.X509Certificate(new Uint8Array(der)).getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
+}

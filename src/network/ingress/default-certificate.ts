@@ -1,9 +1,8 @@
 /** The self-signed certificate for hosts without their own. Each node has one, valid for ten years. */
-import 'reflect-metadata';
 import { webcrypto, X509Certificate } from 'node:crypto';
-import * as x509 from '@peculiar/x509';
 import { readOptional, writeAtomic } from '../../host/linux/durable-file.ts';
 import type { Clock } from '../../lib/time/clock.ts';
+import { certificateLibrary } from '../../machinery/access/certificate-library.ts';
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const dayMs = 86_400_000;
@@ -18,6 +17,7 @@ export async function defaultCertificate(file: string, clock: Clock): Promise<st
     // A certificate created with a wrong clock may not be valid yet.
     if (Date.parse(validFrom) <= clock.wallMs() && Date.parse(validTo) - clock.wallMs() > renewBeforeMs) return known;
   }
+  const x509 = await certificateLibrary();
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     name: [{ CN: ['Kontiki Ingress default certificate'] }],
