@@ -57,7 +57,7 @@ async function restartAll(story: Story): Promise<void> {
 const surge = (maxSurge: number | string) => ({ updateStrategy: { rollingUpdate: { maxSurge, maxUnavailable: 0 } } });
 const perIndex = { completionMode: 'Indexed', completions: 2, parallelism: 2, backoffLimitPerIndex: 1 };
 
-const schedules = ['*/90 * * * *', '0 */48 * * *', '0 0 */60 * *', '0 0 */2 * 1', '0 0 1-31 * 1', '@weekly', '0 3, * * *'];
+const schedules = ['*/90 * * * *', '0 */48 * * *', '0 0 */60 * *', '0 0 1-31 * 1', '@weekly', '0 3, * * *'];
 
 export const aimedStories: Record<string, Tell> = {
   'autoscaler-restarted-pods': overloaded({}, restartAll),
@@ -212,6 +212,8 @@ export const aimedStories: Record<string, Tell> = {
     await story.patch('Node', `${id}-n0`, { spec: { unschedulable: true } });
     await advance(story, 2);
   },
+  // Its gaps differ, so on some dates Kubernetes' estimate would miss the latest time of a longer period.
+  'cronjob 0 0 */2 * 1': (story) => missSchedule(story, '0 0 */2 * 1', undefined, 2),
   ...Object.fromEntries(
     schedules.map((text): [string, Tell] => [`cronjob ${text}`, (story) => missSchedule(story, text, undefined, 40)]),
   ),
