@@ -20,7 +20,7 @@ import { FamilyNetwork } from './family-network.ts';
 import { IpTool, type Link } from './kernel/ip-tool.ts';
 import type { KernelChange } from './kernel/kernel-watch.ts';
 import { routeAcceptSysctls } from './kernel/neighbour-settings.ts';
-import { Bridge, bridgeName, bridgeSettings, bridgeWithoutIpv6 } from './links/bridge.ts';
+import { Bridge, bridgeName, bridgeSettings } from './links/bridge.ts';
 import { deviceOf, isPlugged, type Namespace, namespaceAt, PodLinks, podDevices } from './links/pod-links.ts';
 import { HiddenNodes } from './mesh/hidden-nodes.ts';
 import { Mesh } from './mesh/mesh.ts';
@@ -148,15 +148,11 @@ class NodePodNetwork implements PodNetwork {
       this.#nodeIp = nodeIp;
       const links = await this.#ip.links();
       const underlayMtu = this.#underlayMtu || uplinkOf(links, nodeIp)?.mtu || ethernetMtu;
-      const hasIpv6 = started.some(({ family }) => family === 'IPv6');
-      const mtuMin = hasIpv6 ? ipv6MtuMin : 0;
+      const mtuMin = started.some(({ family }) => family === 'IPv6') ? ipv6MtuMin : 0;
       // Where WireGuard starts by itself, pods keep their MTU and learn that of the path.
       this.#meshMtu = Math.max(mtuMin, underlayMtu - wireguardBytes);
       this.#mtu = this.#encrypts ? this.#meshMtu : Math.max(mtuMin, underlayMtu - tunnelBytes[familyOf(nodeIp)]);
       await this.#startMesh(ranges, links);
-      started[0]!.sysctls.keep([bridgeWithoutIpv6], hasIpv6 ? '0' : '1');
-      // The bridge is about to get an IPv6 address, perhaps its first.
-      if (hasIpv6) await started[0]!.sysctls.reapply();
       await this.#bridge.start(ranges, this.#mtu, links, { isGateway: this.#connects });
       for (const [index, family] of started.entries()) {
         // The second IP family was added; the first keeps running.

@@ -39,8 +39,7 @@ test('a cluster of one family gets the second: new pods have both, old ones go o
   const old = nodes.pod('old');
   const before = await one!.network.attach('old', old);
   assert.equal(before.ips, [before.ip]);
-  assert.not.match(one!.run('ip', 'address', 'show', 'dev', 'kontiki0'), 'inet6', 'no policy would guard a link-local address');
-  assert.not.match(run('nsenter', `--net=${old}`, 'ip', 'address', 'show', 'dev', 'eth0'), 'inet6', 'nor one of a pod');
+  assert.not.match(run('nsenter', `--net=${old}`, 'ip', 'address', 'show', 'dev', 'eth0'), 'inet6', 'no policy would guard it');
   assert.is(run('nsenter', `--net=${old}`, 'cat', '/proc/sys/net/ipv6/conf/eth0/disable_ipv6').trim(), '1');
   await one!.network.setServices([], ['10.43.0.0/16', 'fd43::/112']);
   await Promise.all(members.map((node) => node.network.start(podCidr(node), node.nodeIp)));

@@ -14,9 +14,6 @@ export const bridgeName = 'kontiki0';
  */
 export const bridgeSettings = [...routeAcceptSysctls(bridgeName), `/proc/sys/net/ipv6/conf/${bridgeName}/accept_dad`];
 
-/** Without IPv6 the node has no rules for it, and a pod could pass its egress policies from its link-local address. */
-export const bridgeWithoutIpv6 = `/proc/sys/net/ipv6/conf/${bridgeName}/disable_ipv6`;
-
 export class Bridge {
   readonly #ip: IpTool;
   /** The bridge's interface index. */

@@ -109,7 +109,7 @@ export class PodLinks {
     await this.#ip.batch([`link set dev eth0 mtu ${mtu}`], netnsFile);
   }
 
-  /** Without IPv6 the node has no rules for it, so a link-local address would let neighbors pass the pod's policies. */
+  /** Without IPv6 the node has no rules for it, so a link-local address would let the pod and its neighbors pass their policies. */
   async #configure(netnsFile: string, hasIpv6: boolean): Promise<void> {
     await setInNetwork(this.#executor, netnsFile, '0', podSettings);
     if (!hasIpv6) await setInNetwork(this.#executor, netnsFile, '1', ['/proc/sys/net/ipv6/conf/eth0/disable_ipv6']);
