@@ -184,7 +184,7 @@ test('a request whose pod ends without a response gets a 502, and only a GET is 
 test('a request without a verdict of its auth server is counted, unless its client has caused that', async () => {
   // The proxy refuses to connect to this address.
   const guarded = ingress('guarded', { 'auth-url': 'http://127.0.0.1:1/' });
-  await serve({ ingresses: [guarded] });
+  await serve({ ingresses: [ingress('plain'), guarded] });
   assert.is((await ask('guarded', { path: '/loop', headers: { 'x-sent-from': 'kontiki' } })).status, 508);
   assert.is((await ask('guarded', { path: '/no-verdict' })).status, 503);
   await logLineOf('/no-verdict');
