@@ -1,6 +1,7 @@
 /** Starts the dashboard: signs in with the link's code, runs discovery, and shows the URL's view. */
 import { render } from 'preact';
 import { signedIn } from './client/call.ts';
+import { protectDraft } from './client/draft.ts';
 import { failOverIfLost } from './client/failover.ts';
 import { readKinds } from './client/kinds.ts';
 import { codeInAddress, handedTasks, readSession, signIn } from './client/session.ts';
@@ -26,6 +27,7 @@ async function start(): Promise<void> {
   await readSession();
 }
 
+protectDraft();
 document.addEventListener('click', interceptLinks);
 document.addEventListener('keydown', (event) => {
   const isTyping = (event.target as Element).matches('input, textarea, select, [contenteditable]');

@@ -4,7 +4,16 @@ import { computed, signal } from '@preact/signals';
 const root = '/ui/';
 
 const address = signal(location.pathname + location.search);
+
+let mayLeaveFor = (_page: string) => true;
+/** `guard` gets the path of the next page, and returns false to stay. */
+export function guardLeaving(guard: typeof mayLeaveFor): void {
+  mayLeaveFor = guard;
+}
+
 addEventListener('popstate', () => {
+  // The browser has already moved, so staying takes a new entry.
+  if (!mayLeaveFor(location.pathname)) return history.pushState(null, '', address.value);
   address.value = location.pathname + location.search;
 });
 
@@ -27,6 +36,7 @@ export function linkTo(path: readonly string[], query: Record<string, string | u
 }
 
 export function go(link: string, { replace = false } = {}): void {
+  if (!mayLeaveFor(new URL(link, location.origin).pathname)) return;
   if (replace) history.replaceState(null, '', link);
   else history.pushState(null, '', link);
   address.value = link;
