@@ -3,7 +3,7 @@
 import { noCrashGuard } from '../lib/process/crash-guard.ts';
 import { alertsPath } from '../machinery/diagnosis/active-alerts.ts';
 import { pacerOf } from '../machinery/manifests/pacer.ts';
-import { parseManifestsPath } from '../machinery/manifests/pasted.ts';
+import { mergeEditPath, parseManifestsPath } from '../machinery/manifests/pasted.ts';
 import { serviceUnavailable } from '../machinery/values/status.ts';
 import { volumesPath } from '../machinery/volumes/volume-report.ts';
 import { Authenticator } from './access/authentication.ts';
@@ -33,7 +33,7 @@ import { serveThread } from './clients/thread-service.ts';
 import { alertsRoute } from './computed/alert-queries.ts';
 import { dataRoutes } from './computed/data-queries.ts';
 import { LiveQueries } from './computed/live-queries.ts';
-import { pastedObjects } from './computed/pasted-manifests.ts';
+import { mergedEdit, pastedObjects } from './computed/pasted-manifests.ts';
 import { RetainedLogQueries } from './computed/retained-log-queries.ts';
 import { usageQueries } from './computed/usage-queries.ts';
 import { volumesRoute } from './computed/volume-queries.ts';
@@ -241,6 +241,7 @@ export function createApi(options: ApiOptions): Api {
           parseManifestsPath,
           { takesBytes: true, post: (text, signal) => pastedObjects(text as Buffer, table, pacerOf(clock, signal)) },
         ],
+        [mergeEditPath, { post: (edit, signal) => mergedEdit(edit, table, pacerOf(clock, signal)) }],
       ]),
       dataRoutes(client, table),
       retainedLogs.routes(),

@@ -1,16 +1,22 @@
-/** Splits pasted YAML into objects, which the dashboard then applies through the regular API. */
+/** Turns pasted or edited YAML into objects, which the dashboard then writes through the regular API. */
+import { isObject } from '../../lib/collections/json.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { lookalikeSpaces } from '../../lib/text/lookalike-spaces.ts';
 import { nearest } from '../../lib/text/nearest.ts';
 import { ManifestError, ManifestLimitError } from '../../machinery/errors.ts';
+import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { ManifestReader } from '../../machinery/manifests/manifest-reader.ts';
 import { inOrder } from '../../machinery/manifests/order.ts';
 import type { Pacer } from '../../machinery/manifests/pacer.ts';
-import type { PastedObject, PastedObjects } from '../../machinery/manifests/pasted.ts';
+import type { MergedEdit, PastedObject, PastedObjects } from '../../machinery/manifests/pasted.ts';
 import { type Manifest, manifestText } from '../../machinery/manifests/reading.ts';
+import { deduced } from '../../machinery/patches/apply/shapes.ts';
+import { mergeChanges } from '../../machinery/patches/apply/three-way.ts';
 import { checkObject, schema } from '../../machinery/schemas/schemas.ts';
+import type { TypeWords } from '../../machinery/schemas/type-errors.ts';
 import { badRequest } from '../../machinery/values/status.ts';
 import type { KindTable } from '../objects/kind-table.ts';
+import { formsOf } from '../writes/field-tracking.ts';
 
 /** More is refused, also if aliases expand to it. */
 const bytesMax = 1024 * 1024;
@@ -32,11 +38,42 @@ export async function pastedObjects(text: Uint8Array, table: KindTable, pacer: P
     bytes += item.json.length;
     if (bytes > bytesMax) throw tooLarge();
 
-    const mistake = fieldMistake(manifest, item, table);
-    if (mistake) throw badRequest(`${mistake}${item.json.includes('\u00a0') ? lookalikeSpaces(text) : ''}`);
+    checkFields(manifest, item, text, table);
     return item;
   });
   return { items };
+}
+
+/** `body` is an `Edit`. StatusError 400 names the first mistake and its line. */
+export async function mergedEdit(body: unknown, table: KindTable, pacer: Pacer): Promise<MergedEdit> {
+  const { text, meanwhile } = isObject(body) ? body : {};
+  const manifest = await onlyManifest(text, pacer);
+  const edited = pasted(manifest);
+  checkFields(manifest, edited, String(text), table);
+  if (!isObject(meanwhile)) return { edited, json: edited.json, conflicts: [] };
+
+  const base = (await onlyManifest(meanwhile.base, pacer)).object;
+  const live = (await onlyManifest(meanwhile.live, pacer)).object;
+  const served = servedKind(edited, table);
+  const shape = served ? formsOf(served.kind).of(edited.apiVersion).shape : deduced;
+  const { merged, conflicts } = mergeChanges(base, withRevisionOf(base, manifest.object), live, shape);
+  return { edited, json: JSON.stringify(merged), conflicts };
+}
+
+/** A pasted manifest lacks the revision that a Deployment's controller counts. That is no change, and so no conflict. */
+function withRevisionOf(base: KubeObject, edited: KubeObject): KubeObject {
+  const key = 'deployment.kubernetes.io/revision';
+  const revision = base.metadata.annotations?.[key];
+  if (revision === undefined) return edited;
+  return { ...edited, metadata: { ...edited.metadata, annotations: { [key]: revision, ...edited.metadata.annotations } } };
+}
+
+async function onlyManifest(text: unknown, pacer: Pacer): Promise<Manifest> {
+  if (typeof text !== 'string') throw badRequest('the texts of an edit must be strings');
+  const [first, second] = await parsed(Buffer.from(text), pacer);
+  if (!first) throw badRequest('the text has no object');
+  if (second) throw badRequest(`line ${second.line}: the editor takes one object; use Apply YAML for several`);
+  return first;
 }
 
 async function parsed(text: Uint8Array, pacer: Pacer): Promise<Manifest[]> {
@@ -56,27 +93,64 @@ async function parsed(text: Uint8Array, pacer: Pacer): Promise<Manifest[]> {
   }
 }
 
-function pasted({ object, line }: Manifest): PastedObject {
+function pasted({ object, line, fieldLines }: Manifest): PastedObject {
   const { apiVersion = '', kind = '', metadata } = object;
   const { name, namespace } = metadata;
   if (typeof name !== 'string') throw badRequest(`line ${line}: this ${kind} needs a string in metadata.name to be applied`);
   if (typeof (namespace ?? '') !== 'string') throw badRequest(`line ${line}: metadata.namespace must be a string`);
 
-  return { apiVersion, kind, name, ...(namespace && { namespace }), json: JSON.stringify(object) };
+  return {
+    apiVersion,
+    kind,
+    name,
+    ...(namespace && { namespace }),
+    json: JSON.stringify(object),
+    line,
+    fieldLines: fieldLines!(),
+  };
 }
 
-/** Server-side apply would refuse these too, but in Kubernetes' wording, without a line or a fix. */
-function fieldMistake({ object, line, lineOf }: Manifest, { apiVersion, kind, json }: PastedObject, table: KindTable) {
+function servedKind({ apiVersion, kind }: PastedObject, table: KindTable) {
+  const [version = '', group = ''] = apiVersion.split('/').reverse();
+  return table.inVersion(group, version).find((one) => one.kind.kind === kind);
+}
+
+function checkFields(manifest: Manifest, item: PastedObject, text: Uint8Array | string, table: KindTable): void {
+  const mistake = fieldMistake(manifest, item, table);
+  if (mistake) throw badRequest(`${mistake}${item.json.includes('\u00a0') ? lookalikeSpaces(text) : ''}`);
+}
+
+/** They show no value, which may be a secret. */
+function plainWords(kind: string): TypeWords {
+  const base64 = `must be base64${kind === 'Secret' ? '; put plain text under stringData instead of data' : ''}`;
+  return {
+    badBase64: () => base64,
+    badQuantity: 'must be a quantity, such as 64Mi, 1G or 500m',
+    mismatch({ value, goType, form }) {
+      if (goType === '[]uint8') return base64;
+      if (form === 'slice') return 'must be a list';
+      if (form === 'struct' || form === 'map') return 'must be a map';
+      if (goType === 'bool') return 'must be true or false';
+      if (goType === 'float64') return 'must be a number';
+      if (/^int\d+$/.test(goType))
+        return typeof value === 'number' ? `must be a ${goType.slice(3)}-bit integer` : 'must be an integer';
+      return typeof value === 'object' ? 'must be a string' : 'must be a string; put it in quotes';
+    },
+  };
+}
+
+/** The write would refuse these too, but in Kubernetes' wording, without a line or a fix. */
+function fieldMistake({ object, line, lineOf }: Manifest, item: PastedObject, table: KindTable) {
+  const { kind, json } = item;
   if (/[{,]"\u00a0[^"]*":/.test(json)) return `line ${line}: this ${kind} is indented wrongly`;
 
-  const [version = '', group = ''] = apiVersion.split('/').reverse();
-  const served = table.inVersion(group, version).find((one) => one.kind.kind === kind)?.version;
+  const served = servedKind(item, table)?.version;
   // The same text may change the schema of a custom resource.
   if (!served || served.decode) return undefined;
 
-  const { unknownFields, errors } = checkObject(object, served.schema);
+  const { unknownFields, errors, errorPath } = checkObject(object, served.schema, plainWords(kind));
   const [path] = unknownFields;
-  if (path === undefined) return errors[0] && `line ${line}: this ${kind} has a value of the wrong type: ${errors[0]}`;
+  if (path === undefined) return errors[0] && `line ${lineOf?.(errorPath ?? '')}: ${errorPath}: ${errors[0]}`;
 
   const names = path.replace(/\[\d+\]/g, '').split('.');
   const parent = names.slice(0, -1).reduce((of, name) => schema(of?.fields[name]?.ref ?? ''), schema(served.schema));

@@ -3,7 +3,7 @@
 import { nodesGroup } from '../../machinery/access/credentials.ts';
 import { alertsPath } from '../../machinery/diagnosis/active-alerts.ts';
 import type { PolicyRule } from '../../machinery/kinds/types.ts';
-import { parseManifestsPath } from '../../machinery/manifests/pasted.ts';
+import { mergeEditPath, parseManifestsPath } from '../../machinery/manifests/pasted.ts';
 import { certificatesPath, usedByPath } from '../../machinery/objects/data-reports.ts';
 import type { FieldRequirement } from '../../machinery/objects/selectors.ts';
 import { importPaths } from '../../machinery/pods/imported-images.ts';
@@ -29,7 +29,7 @@ const openToGet = new Set([
   ...[explainPath, whatIfPath, usagePath, volumesPath, alertsPath, historyPath],
   ...[backupKeyPath, retainedLogsPath, retainedTextPath, usedByPath, certificatesPath],
 ]);
-const openToPost = new Set([restorationPath, whatIfPath, parseManifestsPath]);
+const openToPost = new Set([restorationPath, whatIfPath, parseManifestsPath, mergeEditPath]);
 
 export const isOpenToAll = ({ verb, path }: Pick<PathAttributes, 'verb' | 'path'>): boolean =>
   imagePaths.has(path) ||

@@ -14,6 +14,8 @@ export interface Manifest {
   line: number;
   /** The line of a field such as `spec.containers[0].name`, or else of its parent. Missing after transfer over the network. */
   lineOf?: (field: string) => number;
+  /** What `lineOf` needs, for a client; see field-lines.ts. Missing with `lineOf`. */
+  fieldLines?: () => number[];
 }
 
 /** The same file extensions as kubectl. */
@@ -53,7 +55,8 @@ export function objectsOf({ objects, problem }: ParsedDocument, file: string): P
 export function manifestOf({ json, line, fieldLines }: ParsedObject, file: string, shift: number): Manifest {
   // The caller may change its object.
   const lineOf = (field: string) => lineOfField(JSON.parse(json), fieldLines, field) + shift;
-  return { object: readJson(json) as KubeObject, file, line: line + shift, lineOf };
+  const lines = () => Array.from(fieldLines, (one) => one + shift);
+  return { object: readJson(json) as KubeObject, file, line: line + shift, lineOf, fieldLines: lines };
 }
 
 /** The values of all documents, a list as its items. Duplicate keys are tolerated. Undefined for text that is not YAML. Throws ManifestLimitError. */

@@ -98,6 +98,8 @@ export interface CheckResult {
   unknownFields: string[];
   /** The type errors, at most 50. The first is the one that Kubernetes would report. */
   errors: string[];
+  /** The path of the first of them. */
+  errorPath?: string;
   /** Whether there are nulls, or empty fields that Kubernetes would leave out: then `pruneUnknown` has something to do. */
   hasEmpty: boolean;
 }
@@ -168,18 +170,21 @@ class Checker {
     this.#words = words;
   }
 
-  #fail(text: string): void {
+  #fail(text: string, { path }: FieldLocation): void {
+    this.result.errorPath ??= path;
     if (this.result.errors.length < errorsMax) this.result.errors.push(text);
   }
 
-  #mismatch(value: unknown, { struct, goPath }: FieldLocation, goType: string, form: Mismatch['form']): void {
-    if (this.result.errors.length < errorsMax) this.#fail(this.#words.mismatch({ value, goType, form, struct, goPath }));
+  #mismatch(value: unknown, location: FieldLocation, goType: string, form: Mismatch['form']): void {
+    const { struct, goPath } = location;
+    if (this.result.errors.length < errorsMax)
+      this.#fail(this.#words.mismatch({ value, goType, form, struct, goPath }), location);
   }
 
   object(value: unknown, of: Schema, location: FieldLocation): void {
     if (value === null || value === undefined) return;
     if (!isObject(value)) this.#mismatch(value, location, of.name.split('.').slice(1).join('.'), 'struct');
-    else if (location.depth > jsonDepthMax) this.#fail(tooDeepText);
+    else if (location.depth > jsonDepthMax) this.#fail(tooDeepText, location);
     else this.#fields(value, of, location);
   }
 
@@ -260,35 +265,35 @@ class Checker {
           typeof value === 'string' || typeof value === 'number' || typeof value === 'bigint'
             ? quantityProblem(String(value))
             : quantityProblem('');
-        if (problem) this.#fail(problem);
+        if (problem) this.#fail(this.#words.badQuantity ?? problem, location);
         return;
       }
       default:
         if (typeof value !== 'string') this.#mismatch(value, location, goMember(field), formOfText(field.type));
-        else this.#text(value, field.type);
+        else this.#text(value, field.type, location);
     }
   }
 
   /** Go decodes these on their own: errors have a path of their own, and unknown fields are dropped without a warning. */
-  #alternative(value: unknown, field: FieldSchema, { depth }: FieldLocation): void {
+  #alternative(value: unknown, field: FieldSchema, location: FieldLocation): void {
     const actual = alternativeOf(value, field);
     const { unknownFields } = this.result;
     const known = unknownFields.length;
-    if (actual) this.#field(value, actual, { path: '', goPath: '', struct: '', depth });
-    else if (field.schemaOr === 'boolean') this.#fail('boolean or JSON schema expected');
+    if (actual) this.#field(value, actual, { path: '', goPath: '', struct: '', depth: location.depth });
+    else if (field.schemaOr === 'boolean') this.#fail('boolean or JSON schema expected', location);
     if (!actual || unknownFields.length > known) this.result.hasEmpty = true;
     unknownFields.length = known;
   }
 
-  #text(value: string, type: ValueType): void {
+  #text(value: string, type: ValueType, location: FieldLocation): void {
     if (type === 'bytes' && !isBase64(value.replace(/[\r\n]/g, ''))) {
       const at = /[^A-Za-z0-9+/\r\n]/.exec(value)?.index ?? Math.max(0, value.length - (value.length % 4 || 4));
-      this.#fail(this.#words.badBase64(at));
+      this.#fail(this.#words.badBase64(at), location);
     }
     const problem = (type === 'time' || type === 'microtime') && timeProblem(value, type === 'microtime');
-    if (problem) this.#fail(problem);
+    if (problem) this.#fail(problem, location);
     if (type === 'duration' && parseGoDuration(value) === undefined)
-      this.#fail(`time: invalid duration ${JSON.stringify(value)}`);
+      this.#fail(`time: invalid duration ${JSON.stringify(value)}`, location);
   }
 }
 

@@ -17,6 +17,8 @@ export interface Mismatch {
 export interface TypeWords {
   mismatch(mismatch: Mismatch): string;
   badBase64(at: number): string;
+  /** Replaces the message of the quantities' parser. */
+  badQuantity?: string;
 }
 
 function jsonName(value: unknown): string {

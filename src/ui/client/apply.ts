@@ -1,8 +1,9 @@
 /** Applies pasted YAML by server-side apply. Only what a dry run has shown is written. */
 import { type PastedObject, type PastedObjects, parseManifestsPath } from '../../machinery/manifests/pasted.ts';
-import { ask, call, ServerFailure, yamlAccepted } from './call.ts';
+import { call, ServerFailure } from './call.ts';
+import { Outdated } from './guarded-write.ts';
 import { pathOf } from './kinds.ts';
-import { withoutServerFields } from './object-text.ts';
+import { commit, dryRun, readLive, unlessMissing, type Write } from './previewed-write.ts';
 
 interface Target {
   object: PastedObject;
@@ -14,9 +15,7 @@ interface Tried extends Target {
   state: 'new' | 'changed' | 'unchanged' | 'applied';
   /** As in the dashboard's URLs. */
   kindName: string;
-  path: string;
-  /** The object as the dry run found it; empty if it did not exist. */
-  before: string;
+  write: Write;
   after: string;
 }
 
@@ -26,9 +25,6 @@ export type Change = Tried | (Target & { state: 'refused' | 'deferred'; why: str
 interface Discovered {
   resources: { name: string; kind: string; namespaced: boolean }[];
 }
-
-/** A manager of its own, so that fields which other clients have set stay if the text omits them. */
-const query = 'fieldManager=dashboard&force=true&fieldValidation=Strict';
 
 export const isPending = (change: Change): change is Tried => change.state === 'new' || change.state === 'changed';
 
@@ -41,9 +37,18 @@ export async function preview(text: string, namespace: string): Promise<Change[]
   for (const object of items) {
     const { apiVersion } = object;
     if (!discovered.has(apiVersion)) discovered.set(apiVersion, await discover(apiVersion));
-    changes.push(await dryRun(object, namespace, discovered.get(apiVersion), changes));
+    const change = await changeOf(object, namespace, discovered.get(apiVersion), changes);
+    const twin = changes.find((earlier) => identityOf(earlier) === identityOf(change));
+    const why = twin && `line ${object.line}: this object is already in line ${twin.object.line}; remove one of them`;
+    changes.push(why ? { object, namespace: change.namespace, state: 'refused', why } : change);
   }
   return changes;
+}
+
+/** It is the same in each version of a kind. */
+function identityOf({ object, ...change }: Change): string {
+  const namespace = 'namespace' in change ? change.namespace : object.namespace;
+  return JSON.stringify([groupVersionOf(object.apiVersion)[0], object.kind, namespace, object.name]);
 }
 
 /** Writes the pending changes in order, and stops at the first failure. */
@@ -60,17 +65,18 @@ export async function apply(changes: readonly Change[]): Promise<Change[]> {
 }
 
 /** Resolves with the reason if it was not written. */
-async function write({ path, object, before }: Tried): Promise<string | undefined> {
+async function write(change: Tried): Promise<string | undefined> {
   try {
-    if ((await stored(path)) !== before) return 'It has changed since the preview. Preview it again.';
-    await patch(path, object, query);
+    await commit(change.write);
     return undefined;
   } catch (error) {
-    return error instanceof ServerFailure ? error.message : 'The node did not respond. Preview again to see if it was applied.';
+    return isRefusal(error) ? error.message : 'The node did not respond. Preview again to see if it was applied.';
   }
 }
 
-async function dryRun(
+const isRefusal = (error: unknown) => error instanceof ServerFailure || error instanceof Outdated;
+
+async function changeOf(
   object: PastedObject,
   usualNamespace: string,
   discovered: Discovered | undefined,
@@ -92,14 +98,16 @@ async function dryRun(
     return { object, namespace, state: 'deferred', why: 'Its dry run follows when its namespace exists.' };
 
   const path = pathOf({ group, version, resource: found.name, namespaced: found.namespaced }, namespace, name);
+  const place = { path, hasStatus: discovered?.resources.some((each) => each.name === `${found.name}/status`) ?? false };
   try {
-    const before = await stored(path);
-    const after = withoutServerFields(await (await patch(path, object, `${query}&dryRun=All`)).text());
+    const before = (await readLive(place)).text;
+    const write: Write = { ...place, how: 'apply', json: object.json, before };
+    const after = await dryRun(write, object);
     const state = before === '' ? 'new' : before === after ? 'unchanged' : 'changed';
     const kindName = group ? `${found.name}.${group}` : found.name;
-    return { object, namespace, state, kindName, path, before, after };
+    return { object, namespace, state, kindName, write, after };
   } catch (error) {
-    if (!(error instanceof ServerFailure)) throw error;
+    if (!isRefusal(error)) throw error;
     return { object, namespace, state: 'refused', why: error.message };
   }
 }
@@ -113,17 +121,4 @@ function groupVersionOf(apiVersion: string): [group: string, version: string] {
 async function discover(apiVersion: string): Promise<Discovered | undefined> {
   if (!/^(?:[a-z0-9][a-z0-9.-]*\/)?[a-z][a-z0-9-]*$/.test(apiVersion)) return undefined;
   return call<Discovered>(`/${apiVersion.includes('/') ? 'apis' : 'api'}/${apiVersion}`).catch(unlessMissing);
-}
-
-async function stored(path: string): Promise<string> {
-  const answer = await ask(path, { accept: yamlAccepted }).catch(unlessMissing);
-  return answer ? withoutServerFields(await answer.text()) : '';
-}
-
-const patch = (path: string, { json }: PastedObject, options: string) =>
-  ask(`${path}?${options}`, { method: 'PATCH', type: 'application/apply-patch+yaml', accept: yamlAccepted, body: json });
-
-function unlessMissing(error: unknown): undefined {
-  if (error instanceof ServerFailure && error.code === 404) return undefined;
-  throw error;
 }

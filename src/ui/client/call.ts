@@ -5,10 +5,13 @@ import { tryParse } from '../../lib/collections/json.ts';
 /** An error response, with the server's message. */
 export class ServerFailure extends Error {
   readonly code: number;
+  /** The fields that were refused. */
+  readonly causes: readonly { field?: string; message: string }[];
 
-  constructor(code: number, message: string) {
+  constructor(code: number, message: string, causes: ServerFailure['causes'] = []) {
     super(message);
     this.code = code;
+    this.causes = causes;
   }
 }
 
@@ -47,7 +50,8 @@ export async function ask(path: string, { method = 'GET', body, type, accept, si
     rejection.value = detailsOf(text);
     signedIn.value = false;
   }
-  throw new ServerFailure(answer.status, messageOf(text, answer.status));
+  const { details } = (tryParse(text) ?? {}) as { details?: Partial<Pick<ServerFailure, 'causes'>> };
+  throw new ServerFailure(answer.status, messageOf(text, answer.status), details?.causes);
 }
 
 const pauseMs = 300;

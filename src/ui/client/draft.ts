@@ -13,6 +13,17 @@ export interface Draft {
 /** Undefined when nothing is unsaved. Set it so to discard the text without a question, as when its user signs out. */
 export const draft = signal<Draft | undefined>(undefined);
 
+export const draftHere = (): Draft | undefined => (draft.value?.page === location.pathname ? draft.value : undefined);
+
+export function setDraft(text: string, base = ''): void {
+  draft.value = text === base ? undefined : { page: location.pathname, text, base };
+}
+
+/** Call it when `text` is written. What the user has typed since then stays. */
+export function settleDraft(text: string): void {
+  if (draft.value?.text === text) draft.value = undefined;
+}
+
 /** Asks first. False if the user keeps the text. */
 export function discardDraft(): boolean {
   if (draft.value && !confirm('Discard your unsaved text?')) return false;

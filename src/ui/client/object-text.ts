@@ -1,22 +1,30 @@
-/** Trims and masks the YAML in which the server prints an object. Pure. */
+/** Reads, trims and masks the texts in which the server prints an object. Pure. */
+import { readJson } from '../../machinery/bodies/exact-json.ts';
 
 /** They change without anybody's edit, or differ in each dry run. */
-const serverFields = new Set([
-  'status',
-  ...['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields'].map((key) => `metadata.${key}`),
-]);
+const serverMetadata = new Set(['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields']);
 
-export function withoutServerFields(text: string): string {
+/** `hasStatus`: the status is the server's too. */
+export function withoutServerFields(text: string, hasStatus: boolean): string {
   let [outer, inner] = ['', ''];
-  const kept = text.split('\n').filter((line) => {
+  const kept = text.split(/(?<=\n)/).filter((line) => {
     // The server indents the rest of a value further than its key.
     const [, indent, key = ''] = /^( {2})?([^\s-][^:]*):/.exec(line) ?? [];
     if (key && indent) inner = key;
     else if (key) [outer, inner] = [key, ''];
 
-    return !serverFields.has(outer) && !serverFields.has(`${outer}.${inner}`);
+    return outer === 'metadata' ? !serverMetadata.has(inner) : !(hasStatus && outer === 'status');
   });
-  return kept.join('\n').trimEnd();
+  return kept.join('');
+}
+
+export const resourceVersionIn = (text: string): string | undefined =>
+  /(?:^|\n)metadata:\n(?:(?: [^\n]*)?\n)*? {2}resourceVersion: "?([^"\n]+)/.exec(text)?.[1];
+
+/** Large integers stay exact. */
+export function withResourceVersion(json: string, resourceVersion: string | undefined): string {
+  const object = readJson(json) as { metadata: object };
+  return JSON.stringify({ ...object, metadata: { ...object.metadata, resourceVersion } });
 }
 
 const mask = '(hidden)';

@@ -29,6 +29,7 @@ export function rolloutOf(
   if (updated >= wanted && ready >= wanted && all <= wanted) {
     return { isOver: true, text: wanted === 0 ? 'Scaled to 0.' : `Done: ${podsText(wanted)} ready.` };
   }
+  if (spec.paused === true) return { isOver: true, text: 'It is paused: its pods are updated only when you resume it.' };
   const isLeft = (spec.updateStrategy as { type?: string } | undefined)?.type === 'OnDelete' && ready >= wanted;
   if (isLeft) return { isOver: true, text: 'Its pods are updated only when you delete them: its updateStrategy is OnDelete.' };
   const text = `${updated} of ${wanted} pods updated, ${ready} ready${all > wanted ? `, ${all - wanted} old pending termination` : ''}.`;

@@ -22,12 +22,6 @@ export const suspend = (kind: Kind, object: KubeObject, isSuspended: boolean) =>
 export const cordon = (kind: Kind, object: KubeObject, isCordoned: boolean) =>
   patch(kind, object, { spec: { unschedulable: isCordoned || null } });
 
-/** Like `kubectl rollout restart`. */
-export function restart(kind: Kind, object: KubeObject): Promise<KubeObject> {
-  const annotations = { 'kubectl.kubernetes.io/restartedAt': new Date().toISOString() };
-  return patch(kind, object, { spec: { template: { metadata: { annotations } } } });
-}
-
 /** Deletes the object, and reports what blocks it until it is gone. */
 export async function remove(kind: Kind, object: KubeObject, report: Report, signal: AbortSignal): Promise<string> {
   const path = pathTo(kind, object);
@@ -88,21 +82,6 @@ export function pause(signal: AbortSignal): Promise<void> {
     }, pollIntervalMs);
     signal.addEventListener('abort', stop, { once: true });
   });
-}
-
-const revisionOf = ({ metadata }: KubeObject) => Number(metadata.annotations?.['deployment.kubernetes.io/revision'] ?? 0);
-
-/** Rolls back to the previous ReplicaSet's template, like `kubectl rollout undo`. */
-export async function rollBack(kind: Kind, deployment: KubeObject): Promise<void> {
-  const { namespace = '', uid } = deployment.metadata;
-  const { items } = await call<{ items: KubeObject[] }>(`/apis/apps/v1/namespaces/${namespace}/replicasets`);
-  const own = items.filter(({ metadata }) => metadata.ownerReferences?.some((owner) => owner.uid === uid));
-  const [before] = own.filter((set) => revisionOf(set) < revisionOf(deployment)).sort((a, b) => revisionOf(b) - revisionOf(a));
-  if (!before) throw new Error('There is no previous revision.');
-  const template = structuredClone(before.spec?.template) as KubeObject;
-  delete template.metadata.labels?.['pod-template-hash'];
-  const body = [{ op: 'replace', path: '/spec/template', value: template }];
-  await call(pathTo(kind, deployment), { method: 'PATCH', type: 'application/json-patch+json', body });
 }
 
 export async function runNow(cronJob: KubeObject): Promise<string> {

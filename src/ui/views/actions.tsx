@@ -3,8 +3,9 @@ import { deleteQuestion } from '../client/consequences.ts';
 import { type Kind, nameOf } from '../client/kinds.ts';
 import type { KubeObject } from '../client/live.ts';
 import { type May, usePermissions } from '../client/permissions.ts';
+import { isPaused, previousRevision, restart, revisionOf, rollBack } from '../client/revisions.ts';
 import { begin } from '../client/tasks.ts';
-import { cordon, drain, drainQuestion, remove, restart, rollBack, rollOut, runNow, scale, suspend } from '../client/writes.ts';
+import { cordon, drain, drainQuestion, remove, rollOut, runNow, scale, suspend } from '../client/writes.ts';
 import { type Action, ActionButtons } from '../parts/action-buttons.tsx';
 import { VolumeMove } from './volume-move.tsx';
 
@@ -33,24 +34,15 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
   if (restartable.has(resource) && changes) {
     found.push({
       name: 'Restart',
-      question: `Start a rolling restart of ${name}?`,
+      // It is refused at once if it is paused.
+      ...(!isPaused(object) && { question: `Start a rolling restart of ${name}?` }),
       run: async (report, signal) => {
         await restart(kind, object);
         return rollOut(kind, object, report, signal);
       },
     });
   }
-  const revision = Number(object.metadata.annotations?.['deployment.kubernetes.io/revision'] ?? 0);
-  if (resource === 'deployments' && revision > 1 && changes) {
-    found.push({
-      name: 'Roll back',
-      question: `Roll back ${name} to its previous revision? The History tab shows that revision and earlier ones.`,
-      run: async (report, signal) => {
-        await rollBack(kind, object);
-        return rollOut(kind, object, report, signal);
-      },
-    });
-  }
+  if (resource === 'deployments' && revisionOf(object) > 1 && changes) found.push(rollBackAction(kind, object));
   if ((resource === 'cronjobs' || resource === 'jobs') && changes) {
     const isSuspended = object.spec?.suspend === true;
     found.push({
@@ -94,6 +86,25 @@ function actionsOf(kind: Kind, object: KubeObject, may: May): Action[] {
     });
   }
   return found;
+}
+
+/** It installs the revision that its question has named. */
+function rollBackAction(kind: Kind, deployment: KubeObject): Action {
+  let target: KubeObject | undefined;
+  const question = async () => {
+    target = await previousRevision(deployment);
+    if (!target) return 'There is no previous revision.';
+    const revisions = `from revision ${revisionOf(deployment)} to revision ${revisionOf(target)}`;
+    return `Roll back ${deployment.metadata.name} ${revisions}? The History tab shows what has changed.`;
+  };
+  return {
+    name: 'Roll back',
+    ...(!isPaused(deployment) && { question }),
+    run: async (report, signal) => {
+      await rollBack(kind, deployment, target);
+      return rollOut(kind, deployment, report, signal);
+    },
+  };
 }
 
 function Scale({ kind, object }: { kind: Kind; object: KubeObject }) {

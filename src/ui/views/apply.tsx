@@ -1,16 +1,14 @@
 /** Applies pasted YAML, after a server-side dry run has shown each object's diff. */
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import { counted } from '../../machinery/values/words.ts';
 import { apply, type Change, isPending, preview } from '../client/apply.ts';
-import { ServerFailure } from '../client/call.ts';
-import { hold } from '../client/failover.ts';
+import { draftHere, setDraft, settleDraft } from '../client/draft.ts';
 import { readKinds } from '../client/kinds.ts';
+import { usePreview } from '../client/previewing.ts';
 import { changedLines } from '../parts/changed-lines.ts';
 import { Difference } from '../parts/difference.tsx';
 import { useSecretMask } from '../parts/secret-mask.tsx';
 import { linkTo } from '../router.ts';
-
-const silence = 'This node is not responding. Try again, or copy your text and open the dashboard on another node.';
 
 const states: Record<Change['state'], { label: string; style: string }> = {
   new: { label: 'will be created', style: 'waiting' },
@@ -22,33 +20,27 @@ const states: Record<Change['state'], { label: string; style: string }> = {
 };
 
 export function Apply({ namespace = 'default' }: { namespace: string | undefined }) {
-  const [text, setText] = useState('');
-  const [result, setResult] = useState<{ text: string; namespace: string; changes: readonly Change[] }>();
-  const [failure, setFailure] = useState('');
-  const [isBusy, setBusy] = useState(false);
-
-  // A preview holds only for the text and the namespace that it was made for.
-  const changes = result?.text === text && result.namespace === namespace ? result.changes : undefined;
+  /** The text stays in view when it is applied, and no longer a draft. */
+  const [settled, setSettled] = useState('');
+  const text = draftHere()?.text ?? settled;
+  const { result: changes, failure, isBusy, run } = usePreview<readonly Change[]>(`${namespace}\n${text}`);
   const pending = changes?.filter(isPending) ?? [];
   const mayApply = pending.length > 0 && !changes?.some(({ state }) => state === 'refused');
 
-  const isUnsaved = text !== '' && !changes?.every(({ state }) => state === 'applied' || state === 'unchanged');
-  useEffect(() => {
-    hold(isUnsaved);
-    return () => hold(false);
-  }, [isUnsaved]);
-
-  const run = async (work: () => Promise<readonly Change[]>) => {
-    setBusy(true);
-    setFailure('');
-    try {
-      setResult({ text, namespace, changes: await work() });
-    } catch (error) {
-      setResult(undefined);
-      setFailure(error instanceof ServerFailure ? error.message : silence);
-    }
-    setBusy(false);
+  const type = (typed: string) => {
+    setSettled('');
+    setDraft(typed);
   };
+  const show = (work: () => Promise<readonly Change[]>) =>
+    void run(async () => {
+      const results = await work();
+      const isDone = results.length > 0 && results.every(({ state }) => state === 'applied' || state === 'unchanged');
+      if (isDone) {
+        setSettled(text);
+        settleDraft(text);
+      }
+      return results;
+    });
 
   return (
     <>
@@ -60,14 +52,14 @@ export function Apply({ namespace = 'default' }: { namespace: string | undefined
         spellcheck={false}
         autocapitalize="off"
         value={text}
-        onInput={(event) => setText(event.currentTarget.value)}
+        onInput={(event) => type(event.currentTarget.value)}
       />
       <p class="actions">
-        <button type="button" disabled={isBusy || text.trim() === ''} onClick={() => void run(() => preview(text, namespace))}>
+        <button type="button" disabled={isBusy || text.trim() === ''} onClick={() => show(() => preview(text, namespace))}>
           Preview changes
         </button>
         {changes && mayApply && (
-          <button type="button" class="primary" disabled={isBusy} onClick={() => void run(() => applied(changes))}>
+          <button type="button" class="primary" disabled={isBusy} onClick={() => show(() => applied(changes))}>
             Apply {counted(pending.length, 'change')}
           </button>
         )}
@@ -103,7 +95,7 @@ function ObjectChange({ change }: { change: Change }) {
   const { object, namespace, state } = change;
   const { label, style } = states[state];
   const { mask, toggle } = useSecretMask(isPending(change) && change.kindName === 'secrets', `${namespace}/${object.name}`);
-  const lines = useMemo(() => isPending(change) && changedLines(change.before, change.after, mask), [change, mask]);
+  const lines = useMemo(() => isPending(change) && changedLines(change.write.before, change.after, mask), [change, mask]);
   const exists = 'kindName' in change && state !== 'new' && state !== 'refused';
   const link = exists && linkTo([change.kindName, ...(namespace ? [namespace] : []), object.name]);
 
@@ -117,7 +109,7 @@ function ObjectChange({ change }: { change: Change }) {
         </small>{' '}
         <span class={style}>{label}</span>
       </h2>
-      {'why' in change && <p class={style}>{change.why}</p>}
+      {'why' in change && <p class={`${style} mistakes`}>{change.why}</p>}
       {toggle}
       {lines && <Difference lines={lines} />}
     </section>

@@ -29,7 +29,7 @@ import { CronJobPods, Pods } from './pods.tsx';
 import { hasRetainedLogs, RetainedLogs } from './retained-logs.tsx';
 import { UsedBy } from './used-by.tsx';
 import { Volume } from './volume.tsx';
-import { Yaml } from './yaml.tsx';
+import { OrphanedDraft, Yaml } from './yaml.tsx';
 
 interface Why {
   state: string;
@@ -80,6 +80,7 @@ export function ObjectPage({ kindName, namespace, name }: { kindName: string; na
       </h1>
       {failure && <p role="alert">{failure}</p>}
       {!object && !failure && <p role="status">{loading ? 'Loading …' : 'Not found.'}</p>}
+      {isGone && <OrphanedDraft />}
       {data && !object && !loading && <UsedBy of={data} />}
       {isGone && hasRetainedLogs(kind) && <RetainedLogs kind={kind} namespace={namespace ?? ''} name={name} />}
       {isGone && <History of={{ kindName: nameOf(kind), namespace, name }} version={undefined} />}

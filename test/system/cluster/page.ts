@@ -181,12 +181,10 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await see('+   replicas: 2');
     await isAccessible('an edited object');
     assert.is(await lab.ok(['get', 'deployment', 'page-talks', '-o', 'jsonpath={.spec.replicas}']), '1');
-    // A concurrent change wins.
+    // A concurrent change is kept.
     await lab.ok(['annotate', 'deployment', 'page-talks', 'note=theirs']);
     await page.getByRole('button', { name: 'Save' }).click();
-    await page.getByRole('button', { name: 'Merge latest version' }).click();
-    await see(/merged with the latest version/);
-    await page.getByRole('button', { name: 'Preview changes' }).click();
+    await see('Review the new diff');
     await see('+   replicas: 2');
     await page.getByRole('button', { name: 'Save' }).click();
     await lab.prints('2', ['get', 'deployment', 'page-talks', '-o', 'jsonpath={.spec.replicas}']);

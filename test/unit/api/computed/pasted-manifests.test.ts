@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert';
-import { pastedObjects } from '../../../../src/api/computed/pasted-manifests.ts';
+import { mergedEdit, pastedObjects } from '../../../../src/api/computed/pasted-manifests.ts';
 import { kinds } from '../../../../src/api/kinds/index.ts';
 import { KindTable } from '../../../../src/api/objects/kind-table.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
@@ -54,6 +54,22 @@ test('a refusal names the line of a stray character or of an unknown field', asy
   assert.match(await refusalOf(pod.replace('  name', '\tname'), table), /line 4 .*tab/);
   assert.match(await refusalOf(['```yaml', pod, '```'].join('\n')), /line 1: ```/);
   assert.match(await refusalOf(pod.replace('image', 'imge'), table), /line 8: .*spec\.containers\[0\]\.imge.*image/);
+});
+
+test('an edit is merged with exact numbers, and must be one object', async () => {
+  const merge = (edit: unknown) => mergedEdit(edit, new KindTable([]), pacerOf(systemClock));
+  const meanwhile = { base: note('a: 1'), live: note('a: 1\nb: 9007199254740993') };
+  const { json, conflicts } = await merge({ text: note('a: 2'), meanwhile });
+  assert.match(json, '"a":2,"b":9007199254740993');
+  assert.equal(conflicts, []);
+
+  for (const edit of [null, { text: '' }, { text: `${note()}---\n${note()}` }, { text: note(), meanwhile: {} }])
+    assert.ok(
+      await merge(edit).then(
+        () => false,
+        (error) => isReason(error, 'BadRequest'),
+      ),
+    );
 });
 
 test.run();

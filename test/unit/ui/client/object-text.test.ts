@@ -1,6 +1,11 @@
 import * as assert from 'uvu/assert';
 import { parse, stringify } from 'yaml';
-import { withoutSecretValues, withoutServerFields } from '../../../../src/ui/client/object-text.ts';
+import {
+  resourceVersionIn,
+  withoutSecretValues,
+  withoutServerFields,
+  withResourceVersion,
+} from '../../../../src/ui/client/object-text.ts';
 import { changedLines } from '../../../../src/ui/parts/changed-lines.ts';
 import { test } from '../../../support/uvu.ts';
 
@@ -10,7 +15,18 @@ test("only the server's own fields are left out, not users' fields or texts of t
   const server = { uid: 'u', generation: 2, managedFields: [{ manager: 'm', fieldsV1: { 'f:spec': {} } }] };
   const text = stringify({ metadata: { ...server, ...metadata }, status: { conditions: [{ type: 'Ready' }] }, ...own });
 
-  assert.equal(parse(withoutServerFields(text)), { metadata, ...own });
+  assert.equal(parse(withoutServerFields(text, true)), { metadata, ...own });
+  assert.ok(parse(withoutServerFields(text, false)).status);
+});
+
+test("a write gets the object's own resourceVersion, and keeps large integers", () => {
+  const other = { resourceVersion: '1' };
+  const metadata = { annotations: { ...other, note: 'a\n\nb\n' }, resourceVersion: '7' };
+  assert.is(resourceVersionIn(stringify({ data: other, metadata, spec: other })), '7');
+  assert.is(
+    withResourceVersion('{"metadata":{},"n":9007199254740993}', '7'),
+    '{"metadata":{"resourceVersion":"7"},"n":9007199254740993}',
+  );
 });
 
 const secretWith = (value: string) => {

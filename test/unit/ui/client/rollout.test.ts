@@ -25,6 +25,7 @@ test('a Deployment is done when all pods are new and ready, and the old ones hav
     /^The rollout is stuck: It waits\. 1 of 3/,
   );
   assert.is(of('deployments', { replicas: 0 }, { replicas: 0 }).text, 'Scaled to 0.');
+  assert.is(of('deployments', { ...spec, paused: true }, { ...done, updatedReplicas: 0 }).isOver, true);
 });
 
 test('a StatefulSet counts the pods that it is configured to leave, and a DaemonSet those of the nodes', () => {

@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert';
-import { changedLines, merged } from '../../../../src/ui/parts/changed-lines.ts';
+import { changedLines } from '../../../../src/ui/parts/changed-lines.ts';
 import { suite } from '../../../support/uvu.ts';
 
 const test = suite('changed lines');
@@ -24,28 +24,10 @@ test('two changes far apart in a huge text are two small differences', () => {
   assert.equal(changed.length, 4);
 });
 
-test('who changed nothing gets what the others have, whatever that is', () => {
-  let seed = 1;
-  const random = (below: number) => {
-    seed = (seed * 48_271) % 2_147_483_647;
-    return seed % below;
-  };
-  const some = () => text(...Array.from({ length: 1 + random(12) }, () => 'abc'[random(3)] as string));
-  for (let round = 0; round < 500; round++) {
-    const [base, theirs] = [some(), some()];
-    assert.is(merged(base, base, theirs), theirs);
-    assert.is(merged(base, theirs, base), theirs);
-  }
-});
-
-test("one's changes go onto those of others; where both changed the same, one's own stay", () => {
-  const base = text('version: 1', 'replicas: 1', 'image: a', 'paused: false');
-  const mine = text('version: 1', 'replicas: 1', 'image: b', 'paused: false', 'new: mine');
-  const theirs = text('version: 2', 'replicas: 5', 'image: a', 'paused: false');
-  assert.is(merged(base, mine, theirs), text('version: 2', 'replicas: 5', 'image: b', 'paused: false', 'new: mine'));
-  assert.is(merged(base, base, theirs), theirs);
-  assert.is(merged(base, mine, base), mine);
-  assert.is(merged('a\nb\n', 'a\nmine\n', 'a\ntheirs\n'), 'a\nmine\n');
+test('a change of final blank lines or spaces is shown, and a rewritten text counts as replaced', () => {
+  assert.equal(shown('a: |+\n  b\n', 'a: |+\n  b\n\n').at(-1), '+');
+  const lines = Array.from({ length: 3_000 }, (_, index) => String(index));
+  assert.is(shown(text(...lines), text(...lines.toReversed())).length, 6_000);
 });
 
 test.run();
