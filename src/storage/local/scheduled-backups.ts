@@ -58,7 +58,7 @@ const pollIntervalMs = 30_000;
 /** Requests for the volumes of one pod arrive one by one, and should share a backup. */
 const gatherMs = 2_000;
 const retryMsMax = 300_000;
-const unconfigured = 'backup.to is not set; to set it: kubectl edit clustersettings';
+const unconfigured = 'backup.to is not set; to set it: kontiki setup backups TARGET';
 
 export class ScheduledBackups {
   readonly #options: ScheduledBackupsOptions;

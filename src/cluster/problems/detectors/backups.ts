@@ -54,7 +54,7 @@ export function lateBackups(
     ...overdueVolumes.map(({ claim, nodeName, isUnconfigured }) => ({
       ...fault(`volume/${claim}`, `volume ${claim}`, `the backup of volume ${claim} on ${nodeName} is overdue`),
       object: problemObject(r.persistentVolumeClaims, claim),
-      fix: isUnconfigured ? 'set backup.to: kubectl edit clustersettings' : 'see kubectl describe pvc for the cause',
+      fix: isUnconfigured ? 'set a backup target: kontiki setup backups TARGET' : 'see kubectl describe pvc for the cause',
     })),
   ];
 }

@@ -209,7 +209,7 @@ test('a backup stops when its volume is to move, and a missing backup target is 
     await createBound(client, volumeOf('a', 'one', { [backupWanted]: 'true' }));
     await clock.advance(60_000);
     assert.equal(reported, [
-      'a BackupFailed: Volume backup failed: backup.to is not set; to set it: kubectl edit clustersettings',
+      'a BackupFailed: Volume backup failed: backup.to is not set; to set it: kontiki setup backups TARGET',
     ]);
   });
 });
