@@ -36,6 +36,7 @@ import { LiveQueries } from './computed/live-queries.ts';
 import { mergedEdit, pastedObjects } from './computed/pasted-manifests.ts';
 import { RetainedLogQueries } from './computed/retained-log-queries.ts';
 import { usageQueries } from './computed/usage-queries.ts';
+import { usedBy } from './computed/used-by.ts';
 import { volumesRoute } from './computed/volume-queries.ts';
 import { webhookConversion } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
@@ -324,6 +325,7 @@ export function createApi(options: ApiOptions): Api {
     },
     askAgent: (asked) => askAgent(upstreams, asked),
     usage: (query, signal) => usage(systemUser, query, signal),
+    usedBy: (object, caller, signal) => usedBy(object, caller, table, signal),
     retainedLogs: (signal) => ({
       list: (query) => retainedLogs.list(systemUser, query, signal),
       text: (query) => retainedLogs.text(systemUser, query, signal),

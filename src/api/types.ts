@@ -16,6 +16,7 @@ import type { RecordDecision } from '../machinery/diagnosis/decisions.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kinds/kind-types.ts';
 import type { UsageAnswer } from '../machinery/metrics/usage.ts';
 import type { NodeHealth } from '../machinery/nodes/node-health.ts';
+import type { DataObject, UsedBy } from '../machinery/objects/data-reports.ts';
 import type { RetainedLogs } from '../machinery/pods/retained-logs.ts';
 import type { DeletableResources } from '../machinery/resources/extension-resources.ts';
 import type { KindDefinition } from '../machinery/resources/kind.ts';
@@ -152,6 +153,8 @@ export interface Api {
   askAgent(asked: AgentQuery): Promise<unknown>;
   /** Queries `usagePath` as the system user. */
   usage(query: URLSearchParams, signal: AbortSignal): Promise<UsageAnswer>;
+  /** The objects that refer to a ConfigMap or a Secret, as far as `client` may list them. */
+  usedBy(object: DataObject, client: Client, signal: AbortSignal): Promise<UsedBy>;
   /** Reads the logs of deleted pods as the system user. */
   retainedLogs(signal: AbortSignal): RetainedLogs;
   /** Signs service account tokens with a new key from now on. Tokens of the most recent older keys stay valid. */

@@ -56,6 +56,8 @@ export function whyPart(node: PartContext & Needs) {
       const answer = await later.api.askAgent({ nodeName, path: '/configz', timeoutMs: agentTimeoutMs });
       return (answer as { kubeletconfig: { allowedUnsafeSysctls?: string[] } }).kubeletconfig.allowedUnsafeSysctls ?? [];
     },
+    resources: () => listed(later.api.kinds()),
+    usedBy: (...asked: Parameters<Api['usedBy']>) => later.api.usedBy(...asked),
     get defaultSpread() {
       return shared.now.scheduler.defaultSpread;
     },
@@ -100,7 +102,7 @@ export function whyPart(node: PartContext & Needs) {
         return found?.filter((ip) => familyOf(ip) === 'IPv4');
       },
       hostUses: () => storedHostUses(encryption.store.local),
-      namespacedResources: () => listed(later.api.kinds()).filter(({ namespaced }) => namespaced),
+      namespacedResources: () => options.resources().filter(({ namespaced }) => namespaced),
       clock,
     }),
     whatIf: whatIf(options),

@@ -26,6 +26,7 @@ interface World {
   nodes: readonly Node[];
   /** Scheduled pods, by node name. */
   pods: ReadonlyMap<string, readonly Pod[]>;
+  unscheduled: readonly Pod[];
   budgets: readonly PodDisruptionBudget[];
   cache: ClusterCache;
   volumes: FreedVolumes;
@@ -71,9 +72,8 @@ export class SchedulingSimulation {
     for (const namespace of await list(r.namespaces)) cache.setNamespace(namespace);
     const nodes = await list(r.nodes);
     for (const node of nodes) cache.setNode(node);
-    const pods = (await list(r.pods)).filter(
-      ({ spec, status }) => spec?.nodeName && !/Succeeded|Failed/.test(status?.phase ?? ''),
-    );
+    const unfinished = (await list(r.pods)).filter(({ status }) => !/Succeeded|Failed/.test(status?.phase ?? ''));
+    const { pods = [], unscheduled = [] } = Object.groupBy(unfinished, ({ spec }) => (spec?.nodeName ? 'pods' : 'unscheduled'));
     const yielder = new TimeSlicer(clock);
     for (const pod of pods) {
       cache.setPod(pod);
@@ -81,7 +81,7 @@ export class SchedulingSimulation {
     }
     const byNode = Map.groupBy(pods, ({ spec }) => spec?.nodeName ?? '');
     const budgets = await list(r.podDisruptionBudgets);
-    return new SchedulingSimulation(options, { nodes, pods: byNode, budgets, cache, volumes, devices, lost });
+    return new SchedulingSimulation(options, { nodes, pods: byNode, unscheduled, budgets, cache, volumes, devices, lost });
   }
 
   get nodes(): readonly Node[] {
@@ -91,6 +91,12 @@ export class SchedulingSimulation {
   /** Pods that run on the node or are about to. */
   podsOn(node: string): readonly Pod[] {
     return this.#world.pods.get(node) ?? [];
+  }
+
+  /** The pods that name a PVC, also those without a node. */
+  usersOf(namespace: string, claim: string): Pod[] {
+    const uses = (pod: Pod) => pod.metadata.namespace === namespace && claimNamesOf(pod).includes(claim);
+    return [...this.#world.pods.values(), this.#world.unscheduled].flat().filter(uses);
   }
 
   /** The node fails, and stays down until its pods have left. `isHeld`: the pod waits for the node in any case. */
@@ -136,8 +142,7 @@ export class SchedulingSimulation {
    */
   misfitOn(node: string, namespace: string, claim: string): { pod: Pod; reasons: readonly string[] } | undefined {
     const { cache, volumes } = this.#world;
-    const uses = (pod: Pod) => pod.metadata.namespace === namespace && claimNamesOf(pod).includes(claim);
-    const pods = [...this.#world.pods.values()].flat().filter((pod) => uses(pod) && isReplaced(pod));
+    const pods = this.usersOf(namespace, claim).filter(isReplaced);
     const isMovable = (name: string) => {
       const volume = volumes.volume(volumes.claim(namespace, name)?.spec?.volumeName ?? '');
       return volume !== undefined && localVolumeOf(volume) !== undefined;
@@ -158,7 +163,10 @@ export class SchedulingSimulation {
       }
       return undefined;
     } finally {
-      for (const pod of pods) cache.setPod(pod);
+      for (const pod of pods) {
+        if (pod.spec?.nodeName) cache.setPod(pod);
+        else cache.removePod(pod.metadata.uid ?? '');
+      }
     }
   }
 

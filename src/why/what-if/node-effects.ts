@@ -161,6 +161,7 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   const hostWriters = isDown ? [] : leaving.filter((pod) => !writers.includes(pod) && awaitedStorage(pod, known)?.hostPath);
   const others = staying?.filter((pod) => !writers.includes(pod)) ?? [];
   const down = leaving.filter((pod) => readyNodes.get(workloadOf(pod))?.size === 1 && !writers.includes(pod));
+  const evicted = isDown ? [] : [...outcome.moved, ...homeless].map(({ pod }) => pod).concat(gone);
   const back = isDown ? 'the node recovers' : 'the node is uncordoned';
   const effects = [
     ...majority,
@@ -202,6 +203,7 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
       : []),
     ...describePods(delayed, 'would be down until volume replicas are rebuilt on a node that can run the pods'),
     ...describePods(down, 'would be down until rescheduled: no ready pod on another node'),
+    ...describePods(evicted.filter(hasEmptyDir), 'would lose the data in emptyDir volumes'),
   ];
   const stuckCount =
     homeless.length +
@@ -218,7 +220,9 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   };
 }
 
-const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
+export const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
+
+const hasEmptyDir = ({ spec }: Pod) => spec?.volumes?.some(({ emptyDir }) => emptyDir);
 
 const writerTexts = {
   outside: { cause: 'the only writer of storage outside the node', risk: `If the node still runs, ${secondWriterText}` },

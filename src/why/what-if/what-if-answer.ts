@@ -31,6 +31,8 @@ export interface WhatIfAnswer extends Pick<NodeFailure, 'effects' | 'harm'> {
   about: string;
   pods: PodOutcome[];
   fixes: string[];
+  /** Only for a volume's move: the nodes on which its pods could run. */
+  targets?: string[];
   /** The whole answer as text. */
   text: string;
 }
@@ -93,9 +95,14 @@ export function podOutcomesOf(
   ];
 }
 
+/** An answer in which no pod is placed. */
+export function plainAnswer(found: Omit<WhatIfAnswer, 'pods' | 'text'>): WhatIfAnswer {
+  return { ...found, pods: [], text: textOf(found, { moved: [] }, () => 0) };
+}
+
 export function textOf(
   { about, effects, fixes }: Pick<WhatIfAnswer, 'about' | 'effects' | 'fixes'>,
-  { moved }: Outcome,
+  { moved }: Pick<Outcome, 'moved'>,
   delayOf: (pod: Pod) => number,
 ): string {
   const lines = [`${about}:`, ...effects.map((effect) => `  ${effect}`)];

@@ -21,6 +21,7 @@ import {
 } from '../pods/outside-storage.ts';
 import { objectAsked } from '../question.ts';
 import { requireNodeImpactAccess } from '../rights.ts';
+import { type DeletionOptions, deleting } from './deletions.ts';
 import { newPods } from './new-pods.ts';
 import {
   awaitedStorage,
@@ -34,9 +35,10 @@ import {
   stoppedOnSurvivors,
 } from './node-effects.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';
-import { effectsOnNew, podOutcomesOf, textOf, type WhatIfAnswer, waitingOutcomes } from './what-if-answer.ts';
+import { moving } from './volume-moves.ts';
+import { effectsOnNew, plainAnswer, podOutcomesOf, textOf, type WhatIfAnswer, waitingOutcomes } from './what-if-answer.ts';
 
-export interface WhatIfOptions extends NodesOptions, StartOptions {
+export interface WhatIfOptions extends NodesOptions, StartOptions, DeletionOptions {
   /** When a silent node counts as dead. */
   readonly deadAfterMs: number;
   /** How much later it has certainly stopped its at-most-once pods. */
@@ -48,15 +50,18 @@ const replicasMax = 10_000;
 
 /**
  * The query has `change`: `fails` or `drain`, with a node in `of`; or `scale`, with `of` such as `deploy/web`, `namespace` and
- * `replicas`.
+ * `replicas`. The dashboard also asks for `delete` and `move`.
  */
 export function whatIf(options: WhatIfOptions): (asked: Question) => Promise<WhatIfAnswer> {
-  return limitConcurrency(async ({ query, client, signal }) => {
+  return limitConcurrency(async (asked) => {
+    const { query, client, signal } = asked;
     const [change, of] = [query.get('change') ?? '', query.get('of') ?? ''];
-    if (change !== 'fails' && change !== 'drain' && change !== 'scale') {
-      throw badRequest(`unknown change "${change}": expected fails, drain or scale`);
+    if (change === 'delete') return deleting(asked, options);
+    if (change !== 'fails' && change !== 'drain' && change !== 'scale' && change !== 'move') {
+      throw badRequest(`unknown change "${change}": expected fails, drain, scale, move or delete`);
     }
     await requireNodeImpactAccess(client, signal);
+    if (change === 'move') return moving(asked, options);
     return change === 'scale' ? scaling(query, client, options, signal) : nodeChange(change, of, options, signal);
   });
 }
@@ -124,7 +129,7 @@ async function scaling(
   const about = `If ${resource.kind} ${namespace}/${name} had ${counted(to, 'pod')} now`;
   if (to <= from) {
     const effects = [to === from ? 'nothing would change' : `${counted(from - to, 'pod')} would be terminated`];
-    return { about, effects, harm: 'none', pods: [], fixes: [], text: `${about}:\n  ${effects}\n` };
+    return plainAnswer({ about, effects, harm: 'none', fixes: [] });
   }
   const system = options.client();
   const nowMs = options.clock.wallMs();

@@ -3,8 +3,6 @@
 import * as assert from 'uvu/assert';
 import { kinds } from '../../../src/api/kinds/index.ts';
 import { podDecisions } from '../../../src/controllers/decision-records/pods.ts';
-import { silentLogger } from '../../../src/lib/logging/logger.ts';
-import { seededRandom } from '../../../src/lib/random.ts';
 import { systemClock as clock } from '../../../src/lib/time/clock.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
 import { type Exemption, exemptionAnnotation, exemptionPatch } from '../../../src/machinery/pods/lease-loss.ts';
@@ -30,6 +28,7 @@ import { whatIf } from '../../../src/why/what-if/what-if.ts';
 import { test } from '../../support/uvu.ts';
 import { testClient } from '../api/test-client.ts';
 import { nodeNamed } from '../controllers/cluster.ts';
+import { whatIfOptions } from './what-if/options.ts';
 
 const namespace = 'default';
 const driver = 'san.example.com';
@@ -84,11 +83,7 @@ async function whyIn(client: Client, of: string) {
 }
 
 async function whatIfIn(client: Client, change: string) {
-  const answer = whatIf({
-    ...{ clock, random: seededRandom(1), logger: silentLogger, defaultSpread: [], deadAfterMs: 2_500, fencedAfterMs: 4_000 },
-    client: () => client,
-    voters: async () => ['a', 'b', 'c'].map((name) => ({ name, lives: true })),
-  });
+  const answer = whatIf(whatIfOptions(client, clock, ['a', 'b', 'c']));
   const asker = { create: async () => ({ status: { allowed: true } }) } as unknown as Client;
   const { pods, ...rest } = await answer({ query: new URLSearchParams({ change, of: 'a' }), client: asker, signal });
   return { ...rest, fates: pods.map(({ pod, fate, afterSeconds }) => [pod, fate, afterSeconds].join()).sort() };

@@ -11,6 +11,7 @@ import type { PodOutcome } from '../../../../src/why/what-if/what-if-answer.ts';
 import { whatIfApplied } from '../../../../src/why/what-if/what-if-applied.ts';
 import { test } from '../../../support/uvu.ts';
 import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
+import { whatIfOptions } from './options.ts';
 
 const seeds = [5, 6, 7, 8];
 const namespace = 'default';
@@ -67,15 +68,7 @@ const counts = (apps: readonly string[]) =>
   );
 
 async function ask({ client, clock }: WholeCluster, asked: Record<string, string>): Promise<PodOutcome[]> {
-  const options = {
-    clock,
-    random: seededRandom(1),
-    logger: silentLogger,
-    defaultSpread: [],
-    deadAfterMs: 2_500,
-    fencedAfterMs: 4_000,
-  };
-  const answer = whatIf({ ...options, client: () => client, voters: async () => [] });
+  const answer = whatIf(whatIfOptions(client, clock));
   const { pods } = await answer({ query: new URLSearchParams(asked), client, signal: new AbortController().signal });
   return pods;
 }

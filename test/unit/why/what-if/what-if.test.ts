@@ -2,8 +2,6 @@
 
 import * as assert from 'uvu/assert';
 import { questionOf } from '../../../../src/cli/monitoring/what-if-command.ts';
-import { silentLogger } from '../../../../src/lib/logging/logger.ts';
-import { seededRandom } from '../../../../src/lib/random.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
 import type { Client } from '../../../../src/machinery/client/client.ts';
 import { type Exemption, exemptionPatch } from '../../../../src/machinery/pods/lease-loss.ts';
@@ -15,6 +13,7 @@ import { test } from '../../../support/uvu.ts';
 import { type TestClient, testClient } from '../../api/test-client.ts';
 import { nodeNamed } from '../../controllers/cluster.ts';
 import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
+import { whatIfOptions } from './options.ts';
 
 /** `allowed`: whether the caller may read the objects that answers name. */
 async function ask(change: string, of: string, { allowed = true, voters = ['a', 'b'], more = async (_: TestClient) => {} } = {}) {
@@ -47,13 +46,7 @@ async function ask(change: string, of: string, { allowed = true, voters = ['a', 
   const status = { disruptionsAllowed: 0, currentHealthy: 1, desiredHealthy: 1 };
   await client.put(r.podDisruptionBudgets, { metadata: { name: 'db', namespace: 'shop' }, spec: budget, status });
   await more(client);
-  const answer = whatIf({
-    ...{ clock: systemClock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] },
-    client: () => client,
-    voters: async () => voters.map((name) => ({ name, lives: true })),
-    deadAfterMs: 2_500,
-    fencedAfterMs: 4_000,
-  });
+  const answer = whatIf(whatIfOptions(client, systemClock, voters));
   const asker = { create: async () => ({ status: { allowed } }) } as unknown as Client;
   const query = new URLSearchParams({ change, of });
   return answer({ query, client: asker, signal: new AbortController().signal });
