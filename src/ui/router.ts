@@ -1,5 +1,6 @@
 /** The router: the current URL as a signal, and client-side navigation. */
 import { computed, signal } from '@preact/signals';
+import { rememberScroll, restoreScroll } from './scroll-position.ts';
 
 const root = '/ui/';
 
@@ -15,6 +16,7 @@ addEventListener('popstate', () => {
   // The browser has already moved, so staying takes a new entry.
   if (!mayLeaveFor(location.pathname)) return history.pushState(null, '', address.value);
   address.value = location.pathname + location.search;
+  restoreScroll();
 });
 
 export interface Route {
@@ -23,24 +25,49 @@ export interface Route {
   query: URLSearchParams;
 }
 
+function decoded(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    // A `%` that starts no escape stands for itself.
+    return segment;
+  }
+}
+
 export const currentRoute = computed<Route>(() => {
   const url = new URL(address.value, location.origin);
-  const path = url.pathname.slice(root.length).split('/').filter(Boolean).map(decodeURIComponent);
+  const path = url.pathname.slice(root.length).split('/').filter(Boolean).map(decoded);
   return { path, query: url.searchParams };
 });
 
+/** The value of a query parameter; '' if it is not set. */
+export const parameter = (name: string): string => currentRoute.value.query.get(name) ?? '';
+
+/** A signal of its own, so that links are not redrawn when another parameter changes. */
+const namespaceInAddress = computed(() => parameter('namespace'));
+
+/** Keeps the selected namespace, unless `query` has that key. */
 export function linkTo(path: readonly string[], query: Record<string, string | undefined> = {}): string {
-  const given = Object.entries(query).filter((pair): pair is [string, string] => Boolean(pair[1]));
+  const given = Object.entries({ namespace: namespaceInAddress.value, ...query }).filter((pair): pair is [string, string] =>
+    Boolean(pair[1]),
+  );
   const search = new URLSearchParams(given).toString();
   return `${root}${path.map(encodeURIComponent).join('/')}${search ? `?${search}` : ''}`;
 }
 
 export function go(link: string, { replace = false } = {}): void {
   if (!mayLeaveFor(new URL(link, location.origin).pathname)) return;
-  if (replace) history.replaceState(null, '', link);
-  else history.pushState(null, '', link);
+  rememberScroll();
+  if (replace) history.replaceState(history.state, '', link);
+  else history.pushState({ top: 0 }, '', link);
   address.value = link;
   if (!replace) scrollTo(0, 0);
+}
+
+/** Keeps a setting of the view in the address, without a new history entry. '' removes it. */
+export function setParameter(name: string, value: string): void {
+  const { path, query } = currentRoute.value;
+  go(linkTo(path, { ...Object.fromEntries(query), [name]: value }), { replace: true });
 }
 
 /** Handles internal links. Clicks with a modifier key are left to the browser. */

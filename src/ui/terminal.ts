@@ -39,9 +39,12 @@ function send(channel: number, text: string): void {
 const sendSize = () => send(resize, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
 let hasOpened = false;
 let end = '';
+/** What was typed before the socket opened. The browser's timeout for connecting bounds it. */
+let typedAhead = '';
 socket.addEventListener('open', () => {
   hasOpened = true;
   sendSize();
+  if (typedAhead) send(stdin, typedAhead);
 });
 socket.addEventListener('message', ({ data }: MessageEvent<ArrayBuffer>) => {
   const bytes = new Uint8Array(data);
@@ -53,6 +56,9 @@ socket.addEventListener('close', () => {
   const refused = 'Cannot open a shell: the container is not running, or you have no permission to exec into it.';
   terminal.write(`\r\n\x1b[2m${hasOpened ? `The shell has exited. ${end}` : refused}\x1b[0m\r\n`);
 });
-terminal.onData((text) => send(stdin, text));
+terminal.onData((text) => {
+  if (socket.readyState === WebSocket.CONNECTING) typedAhead += text;
+  else send(stdin, text);
+});
 terminal.onResize(sendSize);
 addEventListener('resize', () => fit.fit());

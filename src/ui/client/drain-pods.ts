@@ -1,12 +1,12 @@
-/** The pods that a drain evicts, and what is lost with them. Pure. */
+/** The pods that a drain evicts. Pure. */
 interface Pod {
   metadata: {
     name: string;
     namespace?: string;
+    uid: string;
     annotations?: Record<string, string>;
     ownerReferences?: { kind: string; controller?: boolean }[];
   };
-  spec?: Record<string, unknown>;
   status?: Record<string, unknown>;
 }
 
@@ -22,26 +22,11 @@ const isReplicaGuard = ({ metadata }: Pod) => metadata.namespace === 'kube-syste
 export const podsToEvict = <T extends Pod>(pods: readonly T[]): T[] =>
   pods.filter((pod) => (!isOver(pod) || isReplicaGuard(pod)) && !stays(pod));
 
-export const podsText = (count: number) => (count === 1 ? '1 pod' : `${count} pods`);
-
-/** Describes the effect of a drain. `claims` are the PVCs with volumes on the node's disk, as `namespace/name`. */
-export function drainText(node: string, all: readonly Pod[], claims: ReadonlySet<string>): string {
-  const pods = podsToEvict(all).filter((pod) => !isReplicaGuard(pod));
-  if (pods.length === 0) return `Drain ${node}? It will be cordoned; it has no pods to evict.`;
-  const namesOf = (some: readonly Pod[]) => some.map(({ metadata }) => metadata.name).join(', ');
-  const alone = pods.filter((pod) => !controllerOf(pod));
-  const volumesOf = ({ spec }: Pod) =>
-    (spec?.volumes ?? []) as { emptyDir?: object; persistentVolumeClaim?: { claimName: string } }[];
-  const withFiles = pods.filter((pod) => volumesOf(pod).some(({ emptyDir }) => emptyDir));
-  const bound = pods.filter((pod) =>
-    volumesOf(pod).some(({ persistentVolumeClaim: of }) => of && claims.has(`${pod.metadata.namespace}/${of.claimName}`)),
-  );
-  return [
-    `Cordon ${node} and evict ${podsText(pods.length)}?`,
-    ...(alone.length > 0 ? [`These pods have no controller and will not be recreated: ${namesOf(alone)}.`] : []),
-    ...(bound.length > 0
-      ? [`These pods stay Pending until ${node} is uncordoned or you move their volumes: ${namesOf(bound)}.`]
-      : []),
-    ...(withFiles.length > 0 ? [`These pods lose their emptyDir data: ${namesOf(withFiles)}.`] : []),
-  ].join(' ');
+/**
+ * Those that were there at the start. A pod that tolerates the cordon may be recreated on the node, and evicting that one too would
+ * never end. The placeholder may appear later.
+ */
+export function podsLeft<T extends Pod>(pods: readonly T[], atStart: readonly T[]): T[] {
+  const uids = new Set(atStart.map(({ metadata }) => metadata.uid));
+  return podsToEvict(pods).filter((pod) => uids.has(pod.metadata.uid) || isReplicaGuard(pod));
 }

@@ -1,5 +1,5 @@
 /** The namespaces that the user can select. */
-import { currentRoute } from '../router.ts';
+import { currentRoute, parameter } from '../router.ts';
 import { currentUser } from './session.ts';
 
 /** Those in which the user has a role, unless they may list the pods of all. */
@@ -7,9 +7,9 @@ export const ownNamespaces = (): readonly string[] => currentUser.value?.ownName
 
 /** Undefined: all. A user with own namespaces always has one selected, since lists across all would be forbidden. */
 export function selectedNamespace(): string | undefined {
-  const { path, query } = currentRoute.value;
+  const { path } = currentRoute.value;
   const own = ownNamespaces();
   const ofObject = path.length === 3 ? path[1] : undefined;
 
-  return query.get('namespace') || (own.find((name) => name === ofObject) ?? own[0]);
+  return parameter('namespace') || (own.find((name) => name === ofObject) ?? own[0]);
 }

@@ -120,6 +120,9 @@ const templated = new Set(
   'deployments.apps statefulsets.apps daemonsets.apps replicasets.apps replicationcontrollers jobs.batch'.split(' '),
 );
 
+/** Pods and workloads. */
+export const kindsWithPodSpec: readonly string[] = ['pods', 'cronjobs.batch', ...templated];
+
 /** Undefined for other kinds than pods and workloads: a custom resource may have these fields with any content. */
 export function podSpecOf(kindName: string, spec: unknown): PodSpec | undefined {
   if (kindName === 'pods') return spec as PodSpec;

@@ -1,9 +1,12 @@
 /** The writes behind the dashboard's buttons, through the regular API. They reject with ServerFailure. */
+
+import { counted } from '../../machinery/values/words.ts';
 import { call, ServerFailure } from './call.ts';
-import { drainText, podsText, podsToEvict } from './drain-pods.ts';
+import { podsLeft, podsToEvict } from './drain-pods.ts';
 import { type Kind, pathOf } from './kinds.ts';
 import type { KubeObject } from './live.ts';
 import { moveOf, moveStep, moveTarget, nodeOfVolume } from './local-volumes.ts';
+import { withQuery } from './pages.ts';
 import { rolloutOf } from './rollout.ts';
 
 const merge = 'application/merge-patch+json';
@@ -106,28 +109,28 @@ export async function runNow(cronJob: KubeObject): Promise<string> {
   return `Job ${made.metadata.name} was created.`;
 }
 
-async function podsOn(node: KubeObject, signal?: AbortSignal): Promise<KubeObject[]> {
-  const selector = encodeURIComponent(`spec.nodeName=${node.metadata.name}`);
-  return (await call<{ items: KubeObject[] }>(`/api/v1/pods?fieldSelector=${selector}`, { signal })).items;
+async function podsOn(node: KubeObject, signal: AbortSignal): Promise<KubeObject[]> {
+  const path = withQuery('/api/v1/pods', { fieldSelector: `spec.nodeName=${node.metadata.name}` });
+  return (await ifThere(() => call<{ items: KubeObject[] }>(path, { signal }), signal))?.items ?? [];
 }
 
-export async function drainQuestion(node: KubeObject): Promise<string> {
-  const { name } = node.metadata;
-  const [pods, volumes] = await Promise.all([podsOn(node), call<{ items: KubeObject[] }>('/api/v1/persistentvolumes')]);
-  const here = volumes.items.filter((volume) => nodeOfVolume(volume) === name);
-  const claims = here.map(({ spec }) => spec?.claimRef as { namespace: string; name: string } | undefined);
-  return drainText(name, pods, new Set(claims.map((claim) => `${claim?.namespace}/${claim?.name}`)));
-}
-
-/** Drains as `kubectl drain --ignore-daemonsets --delete-emptydir-data --force` does, until the pods have gone. */
+/** Drains as `kubectl drain --ignore-daemonsets --delete-emptydir-data --force` does, while the node is cordoned. */
 export async function drain(kind: Kind, node: KubeObject, report: Report, signal: AbortSignal): Promise<string> {
   await cordon(kind, node, true);
-  for (;;) {
-    const pods = podsToEvict((await ifThere(() => podsOn(node, signal), signal)) ?? []);
-    if (pods.length === 0) return 'Drained. The node stays cordoned.';
+  const atStart = await podsOn(node, signal);
+  for (let all = atStart; ; all = await podsOn(node, signal)) {
+    const now = await ifThere(() => call<KubeObject>(pathTo(kind, node), { signal }), signal);
+    if (!now) return 'Stopped: the node was deleted.';
+    if (now.spec?.unschedulable !== true) return 'Stopped: the node was uncordoned.';
+
+    const pods = podsLeft(all, atStart);
+    if (pods.length === 0) {
+      const added = podsToEvict(all).length;
+      return `Drained${added > 0 ? `, except for ${counted(added, 'new pod')}` : ''}. The node stays cordoned.`;
+    }
     const staying = pods.filter(({ metadata }) => !metadata.deletionTimestamp);
     const refusals = await Promise.all(staying.map((pod) => evict(pod, signal)));
-    report([`${podsText(pods.length)} left to evict.`, ...refusals].join(' ').trim());
+    report([`${counted(pods.length, 'pod')} left to evict.`, ...refusals].join(' ').trim());
     await pause(signal);
   }
 }

@@ -4,7 +4,7 @@ import { begin, tasks, type Work } from '../client/tasks.ts';
 
 export interface Action {
   name: string;
-  /** The confirmation text. Without it the action runs at once. */
+  /** The confirmation text; further lines are shown as a list. Without it the action runs at once. */
   question?: string | (() => Promise<string>);
   run: Work;
   /** See Task. */
@@ -32,6 +32,7 @@ export function ActionButtons({ actions, of = '' }: { actions: readonly Action[]
     if (dialog.current?.returnValue === 'yes' && asked) start(asked.action);
   };
   const isRunning = (action: Action) => tasks.value.some(({ title, state }) => state === 'running' && title === titleOf(action));
+  const [question, ...consequences] = (asked?.text ?? 'Checking what else is affected …').split('\n');
   return (
     <>
       {actions.map((action) => (
@@ -41,7 +42,16 @@ export function ActionButtons({ actions, of = '' }: { actions: readonly Action[]
       ))}
       <dialog ref={dialog} onClose={onClose} aria-label={asked && titleOf(asked.action)}>
         <form method="dialog">
-          <p aria-live="polite">{asked?.text ?? 'Checking what else is affected …'}</p>
+          <div aria-live="polite">
+            <p>{question}</p>
+            {consequences.length > 0 && (
+              <ul>
+                {consequences.map((line) => (
+                  <li key={line}>{line}</li>
+                ))}
+              </ul>
+            )}
+          </div>
           <button type="submit" value="no">
             Cancel
           </button>{' '}

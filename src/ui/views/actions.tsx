@@ -1,11 +1,11 @@
 /** An object's actions. Forbidden ones are hidden. */
-import { deleteQuestion } from '../client/consequences.ts';
+import { deleteQuestion, drainQuestion } from '../client/consequences.ts';
 import { type Kind, nameOf } from '../client/kinds.ts';
 import type { KubeObject } from '../client/live.ts';
 import { type May, usePermissions } from '../client/permissions.ts';
 import { isPaused, previousRevision, restart, revisionOf, rollBack } from '../client/revisions.ts';
 import { begin } from '../client/tasks.ts';
-import { cordon, drain, drainQuestion, remove, rollOut, runNow, scale, suspend } from '../client/writes.ts';
+import { cordon, drain, remove, rollOut, runNow, scale, suspend } from '../client/writes.ts';
 import { type Action, ActionButtons } from '../parts/action-buttons.tsx';
 import { VolumeMove } from './volume-move.tsx';
 

@@ -1,5 +1,5 @@
 /** The objects of one kind, as a table. */
-import { useMemo, useState } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { type Kind, kindNamed, nameOf, pathOf } from '../client/kinds.ts';
 import { type Column, type Row, useTable } from '../client/live.ts';
 import { grown, secondsIn } from '../parts/ages.ts';
@@ -7,7 +7,7 @@ import { isPhone, type ListScope, latestFirst, type ShownColumn, useColumns } fr
 import { type Head, LongTable } from '../parts/long-table.tsx';
 import { compareKeys, naturalKey } from '../parts/row-order.ts';
 import { now } from '../parts/times.tsx';
-import { linkTo } from '../router.ts';
+import { linkTo, parameter, setParameter } from '../router.ts';
 
 export function KindList({ name, namespace }: { name: string; namespace: string | undefined }) {
   const kind = kindNamed(name);
@@ -16,7 +16,7 @@ export function KindList({ name, namespace }: { name: string; namespace: string 
 }
 
 function ObjectList({ kind, namespace }: { kind: Kind; namespace: string | undefined }) {
-  const [filter, setFilter] = useState('');
+  const filter = parameter('filter');
   const { rows, columns, failure, isForbidden, loading } = useTable(pathOf(kind, namespace));
   const shown = useMemo(() => {
     const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
@@ -44,7 +44,7 @@ function ObjectList({ kind, namespace }: { kind: Kind; namespace: string | undef
           aria-label={`Filter ${kind.resource}`}
           placeholder="Filter"
           value={filter}
-          onInput={(event) => setFilter(event.currentTarget.value)}
+          onInput={(event) => setParameter('filter', event.currentTarget.value)}
         />
         <span role="status">
           {loading ? 'Loading …' : shown.length === rows.length ? rows.length : `${shown.length} of ${rows.length}`}
@@ -94,10 +94,11 @@ export function Rows({ scope, columns, rows, total }: RowsProps) {
   const shown = useMemo(() => (isPhone.value ? statusFirst(usual) : usual), [usual, isPhone.value]);
   const heads = headsOf(shown, useWidths(shown, rows, columns));
 
-  const [chosen, setChosen] = useState<{ name: string | undefined; direction: number }>();
+  // The column's name, after a minus sign for descending order.
+  const sort = parameter('sort');
   const named = (wanted: string | undefined) => shown.find(({ name }) => name === wanted);
-  const sortColumn = named(chosen?.name) ?? named(latestFirst) ?? usual[0];
-  const direction = chosen?.direction ?? 1;
+  const sortColumn = named(sort.replace(/^-/, '')) ?? named(latestFirst) ?? usual[0];
+  const direction = sort.startsWith('-') ? -1 : 1;
   const keys = useMemo(() => new WeakMap<Row, number | string>(), [sortColumn]);
   const ordered = useMemo(() => {
     if (!sortColumn) return rows;
@@ -113,7 +114,7 @@ export function Rows({ scope, columns, rows, total }: RowsProps) {
         heads={heads}
         count={ordered.length}
         sorted={direction * (sortColumn ? shown.indexOf(sortColumn) + 1 : 1)}
-        onSort={(column) => setChosen({ name: shown[Math.abs(column) - 1]?.name, direction: Math.sign(column) })}
+        onSort={(column) => setParameter('sort', `${column < 0 ? '-' : ''}${shown[Math.abs(column) - 1]?.name}`)}
         keyAt={(index) => (ordered[index] as Row).object.metadata.uid}
         row={(index) => {
           const row = ordered[index] as Row;

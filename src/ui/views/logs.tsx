@@ -1,6 +1,7 @@
 /** The logs of a pod, or of all pods of a workload, in chronological order. */
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { counted } from '../../machinery/values/words.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
 import { byTime, followLog, type LogLine, type LogSource, wholeLog } from '../client/logs.ts';
 import { useAllPermissions } from '../client/permissions.ts';
@@ -8,6 +9,8 @@ import type { Work } from '../client/tasks.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 import { save } from '../parts/files.ts';
 import { plainText } from '../parts/plain-text.ts';
+import { parameter, setParameter } from '../router.ts';
+import { useJobsSelector } from './pods.tsx';
 
 /** Lines that are kept, of all containers together. Older ones are in the download. */
 const linesMax = 5_000;
@@ -25,9 +28,9 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
   const { isKnown, may } = useAllPermissions(namespace);
   const isForbidden = isKnown && !may('get', { group: '', resource: 'pods' }, { subresource: 'log', name: pod });
 
-  const [chosen, setChosen] = useState('');
-  const [previous, setPrevious] = useState(false);
-  const [filter, setFilter] = useState('');
+  const chosen = parameter('container');
+  const previous = parameter('previous') === 'true';
+  const filter = parameter('search');
   const containers = [...new Set(items.flatMap(containersOf))];
   const sources = items.flatMap((found) =>
     containersOf(found).flatMap((container): LogSource[] =>
@@ -64,10 +67,14 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
           aria-label="Search logs"
           placeholder="Search logs"
           value={filter}
-          onInput={(event) => setFilter(event.currentTarget.value)}
+          onInput={(event) => setParameter('search', event.currentTarget.value)}
         />
         {containers.length > 1 && (
-          <select aria-label="Container" value={chosen} onChange={(event) => setChosen(event.currentTarget.value)}>
+          <select
+            aria-label="Container"
+            value={chosen}
+            onChange={(event) => setParameter('container', event.currentTarget.value)}
+          >
             <option value="">All containers</option>
             {containers.map((name) => (
               <option key={name}>{name}</option>
@@ -75,12 +82,16 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
           </select>
         )}
         <label>
-          <input type="checkbox" checked={previous} onChange={(event) => setPrevious(event.currentTarget.checked)} /> Previous
-          container
+          <input
+            type="checkbox"
+            checked={previous}
+            onChange={(event) => setParameter('previous', event.currentTarget.checked ? 'true' : '')}
+          />{' '}
+          Previous container
         </label>
         <ActionButtons of={pod ?? 'the logs'} actions={[{ name: 'Download', run: download, isOurs: true }]} />
         <span role="status">
-          {shown.length === lines.length ? `${lines.length} lines` : `${shown.length} of ${lines.length} lines`}
+          {shown.length === lines.length ? counted(lines.length, 'line') : `${shown.length} of ${counted(lines.length, 'line')}`}
         </span>
       </p>
       {previous && lines.length === 0 && <p class="note">No logs from a previous container.</p>}
@@ -88,6 +99,12 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
       <Lines lines={shown} textOf={textOf} />
     </>
   );
+}
+
+export function CronJobLogs({ cronJob }: { cronJob: KubeObject }) {
+  const { selector, failure, loading } = useJobsSelector(cronJob);
+  if (selector) return <Logs namespace={cronJob.metadata.namespace ?? ''} selector={selector} />;
+  return failure ? <p role="alert">{failure}</p> : <p class="note">{loading ? 'Loading …' : 'It has no Jobs now.'}</p>;
 }
 
 function containersOf({ spec }: KubeObject): string[] {

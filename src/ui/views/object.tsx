@@ -15,7 +15,7 @@ import { imagesOf } from '../parts/images.ts';
 import { Ago } from '../parts/times.tsx';
 import { UsageCurves } from '../parts/usage.tsx';
 import { Verbatim } from '../parts/verbatim.tsx';
-import { currentRoute, go, linkTo } from '../router.ts';
+import { go, linkTo, parameter } from '../router.ts';
 import { Actions } from './actions.tsx';
 import { Certificates } from './certificates.tsx';
 import { Containers } from './containers.tsx';
@@ -23,7 +23,7 @@ import { Data } from './data.tsx';
 import { RecentEvents } from './events.tsx';
 import { History } from './history.tsx';
 import { Ingress } from './ingress.tsx';
-import { Logs } from './logs.tsx';
+import { CronJobLogs, Logs } from './logs.tsx';
 import { PodVolumes } from './pod-volumes.tsx';
 import { CronJobPods, Pods } from './pods.tsx';
 import { hasRetainedLogs, RetainedLogs } from './retained-logs.tsx';
@@ -74,7 +74,7 @@ export function ObjectPage({ kindName, namespace, name }: { kindName: string; na
       <h1>
         {name}{' '}
         <small>
-          <a href={linkTo([nameOf(kind)], { namespace })}>{kind.kind}</a>
+          <a href={linkTo([nameOf(kind)], namespace ? { namespace } : {})}>{kind.kind}</a>
           {namespace && ` in ${namespace}`}
         </small>
       </h1>
@@ -94,7 +94,7 @@ function Known({ kind, object }: { kind: Kind; object: KubeObject }) {
   const selector = selectorOf(kind, object);
   const hasLog = kind.resource === 'pods' || selector !== undefined;
   const views = ['State', ...(hasLog || hasRetainedLogs(kind) ? ['Log'] : []), 'History', 'YAML'];
-  const view = currentRoute.value.query.get('view') ?? 'State';
+  const view = parameter('view') || 'State';
   const here = [nameOf(kind), ...(metadata.namespace ? [metadata.namespace] : []), metadata.name];
   return (
     <>
@@ -117,6 +117,7 @@ function Known({ kind, object }: { kind: Kind; object: KubeObject }) {
         {view === 'Log' && hasLog && (
           <Logs namespace={metadata.namespace ?? ''} {...(selector ? { selector } : { pod: metadata.name })} />
         )}
+        {view === 'Log' && nameOf(kind) === 'cronjobs.batch' && <CronJobLogs cronJob={object} />}
         {view === 'Log' && hasRetainedLogs(kind) && (
           <RetainedLogs kind={kind} namespace={metadata.namespace ?? ''} name={metadata.name} />
         )}

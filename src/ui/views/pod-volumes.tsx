@@ -1,6 +1,6 @@
 /** The volumes of a pod or a workload, which is their `owner`, with links to their sources. */
 import { Fragment } from 'preact';
-import { claimsOf } from '../client/dependents.ts';
+import { claimsOf } from '../../machinery/volumes/set-claims.ts';
 import { kindNamed, pathOf } from '../client/kinds.ts';
 import { type KubeObject, useTable } from '../client/live.ts';
 import type { PodSpec, Volume } from '../client/pod-spec.ts';

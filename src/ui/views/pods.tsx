@@ -43,7 +43,7 @@ export function Pods({ namespace, selector, withContainers = false }: PodsProps)
 }
 
 /** A CronJob has no selector; its Jobs have. */
-export function CronJobPods({ cronJob: { metadata } }: { cronJob: KubeObject }) {
+export function useJobsSelector({ metadata }: KubeObject) {
   const kind = kindNamed('jobs.batch');
   const { rows, failure, loading } = useTable(kind && pathOf(kind, metadata.namespace));
   const uids = rows
@@ -52,10 +52,15 @@ export function CronJobPods({ cronJob: { metadata } }: { cronJob: KubeObject }) 
     .sort((a, b) => (b.creationTimestamp ?? '').localeCompare(a.creationTimestamp ?? ''))
     .slice(0, jobsMax)
     .map(({ uid }) => uid);
-  if (uids.length > 0) {
-    const selector = `labelSelector=${encodeURIComponent(`batch.kubernetes.io/controller-uid in (${uids.join()})`)}`;
-    return <Pods namespace={metadata.namespace} selector={selector} withContainers />;
-  }
+  return { selector: uids.length > 0 ? `batch.kubernetes.io/controller-uid in (${uids.join()})` : undefined, failure, loading };
+}
+
+export function CronJobPods({ cronJob }: { cronJob: KubeObject }) {
+  const { selector, failure, loading } = useJobsSelector(cronJob);
+  if (selector)
+    return (
+      <Pods namespace={cronJob.metadata.namespace} selector={`labelSelector=${encodeURIComponent(selector)}`} withContainers />
+    );
   return (
     <section aria-label="Pods">
       <h2>Pods</h2>

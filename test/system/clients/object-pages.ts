@@ -277,6 +277,27 @@ export function addObjectPageTests(
     await page.unrouteAll({ behavior: 'wait' });
   });
 
+  test('a backup without a target names the command that sets one, and a deletion names its consequences', async () => {
+    const storage = { storageClassName: 'local', accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '64Mi' } } };
+    const containers = [
+      { name: 'app', image, command: ['sleep', '100000'], volumeMounts: [{ name: 'notes', mountPath: '/notes' }] },
+    ];
+    const volumes = [{ name: 'notes', persistentVolumeClaim: { claimName: 'notes' } }];
+    const items = [
+      object('v1', 'PersistentVolumeClaim', 'notes', { spec: storage }),
+      object('v1', 'Pod', 'notes', { spec: { terminationGracePeriodSeconds: 0, containers, volumes } }),
+    ];
+    await lab.ok(['apply', ...inNamespace, '-f', '-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
+    await lab.prints('Running', ['get', 'pod', 'notes', ...inNamespace, '-o', 'jsonpath={.status.phase}']);
+    await visit(page, 'persistentvolumeclaims', 'notes');
+    await page.getByRole('button', { name: 'Back up now' }).click();
+    await shows(region(page, 'Tasks'), 'kontiki setup backups');
+
+    await visit(page, 'configmaps', 'settings');
+    await page.getByRole('button', { name: 'Delete' }).click();
+    await shows(page.getByRole('dialog'), 'Deployment shop would lack it');
+  });
+
   test("a viewer sees a ConfigMap's values as text, and is never told that it is unused", async () => {
     await page.context().close();
     page = await openAs('view');

@@ -209,7 +209,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await dialog.getByRole('button', { name: 'Restart', exact: true }).click();
     await see('Done: 1 pod is ready.');
     await page.getByRole('button', { name: 'Delete' }).click();
-    await dialog.getByText('Its pods are terminated.').waitFor();
+    await dialog.getByText('its pods would be terminated').waitFor();
     // Escape cancels, whatever the answer to the previous dialog was.
     await page.keyboard.press('Escape');
     await dialog.waitFor({ state: 'hidden' });
