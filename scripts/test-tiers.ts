@@ -81,6 +81,7 @@ export const longOnlyTests = [
   'test/simulator/cluster/tests/state-budget.test.ts',
   'test/system/chaos/registry.test.ts',
   'test/system/clients/operator.test.ts',
+  'test/system/clients/page-failover.test.ts',
   'test/system/cluster/other-systems.test.ts',
   'test/system/compose/behavior.test.ts',
   'test/system/compose/daily-use.test.ts',

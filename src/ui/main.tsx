@@ -1,30 +1,24 @@
-/** Starts the dashboard: signs in with the link's code, runs discovery, and shows the URL's view. */
+/** Starts the dashboard: shows the URL's view to a user who is signed in. */
 import { render } from 'preact';
-import { signedIn } from './client/call.ts';
 import { protectDraft } from './client/draft.ts';
-import { failOverIfLost } from './client/failover.ts';
-import { readKinds } from './client/kinds.ts';
-import { codeInAddress, handedTasks, readSession, signIn } from './client/session.ts';
-import { reportUnfinished } from './client/tasks.ts';
+import { startHeartbeat } from './client/heartbeat.ts';
+import { currentUser, signedOut } from './client/session.ts';
 import { currentRoute, go, interceptLinks } from './router.ts';
 import { Frame } from './views/frame.tsx';
+import { OutageNotice } from './views/outage-notice.tsx';
 import { SignIn } from './views/sign-in.tsx';
 
-const renewalMs = 10 * 60_000;
-const pulseMs = 2_000;
-
 function Page() {
-  if (signedIn.value === undefined) return <p class="note">Connecting …</p>;
-  return signedIn.value ? <Frame /> : <SignIn />;
-}
+  const name = currentUser.value?.user.name;
+  if (name !== undefined) return <Frame key={name} />;
+  if (signedOut.value) return <SignIn />;
 
-async function start(): Promise<void> {
-  // With an already used link, the browser may still be signed in.
-  if (codeInAddress !== undefined) {
-    const reportTasks = () => reportUnfinished(handedTasks);
-    await signIn({ code: codeInAddress }).then(reportTasks, () => undefined);
-  }
-  await readSession();
+  return (
+    <main>
+      <OutageNotice />
+      <p class="note">Connecting …</p>
+    </main>
+  );
 }
 
 protectDraft();
@@ -35,22 +29,11 @@ document.addEventListener('keydown', (event) => {
   event.preventDefault();
   document.querySelector<HTMLInputElement>('#search')?.focus();
 });
-signedIn.subscribe((isIn) => {
-  if (isIn) void readKinds();
-});
-setInterval(() => signedIn.value && void readSession().catch(() => undefined), renewalMs);
-setInterval(() => document.hidden || void failOverIfLost('always'), pulseMs);
+// A sign-in link that differs from the address only in its fragment loads no page.
+addEventListener('hashchange', () => location.hash.startsWith('#code=') && location.reload());
 
+startHeartbeat();
 render(<Page />, document.body);
-start().catch(() => {
-  // No server responds; the browser's own message would be less helpful.
-  render(
-    <p class="note" role="alert">
-      This node is not responding. <a href={location.pathname}>Try again</a>
-    </p>,
-    document.body,
-  );
-});
 
 // `/ui` itself is the first page.
 if (currentRoute.value.path[0] === 'index.html') go('/ui/', { replace: true });

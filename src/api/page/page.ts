@@ -38,6 +38,7 @@ export class Dashboard {
     const name = path.slice('/ui/'.length);
     // The cookie of an expired session must not prevent a new sign-in.
     if (name === 'session' && method === 'POST') return this.#signIn.begin(exchange);
+    if (name === 'session' && method === 'DELETE' && !exchange.query.has('all')) return this.#signIn.end(exchange);
     if (name === 'session' || name === 'codes') return this.#signIn.serve(exchange, await authenticate(exchange.signal));
     if (method !== 'GET' && method !== 'HEAD') throw unknownResource();
     if (name === 'ways') return sendJson(exchange, 200, { hasProvider: this.#provider.isThere });

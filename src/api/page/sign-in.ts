@@ -2,9 +2,9 @@
 
 import type { TLSSocket } from 'node:tls';
 import { tryParse } from '../../lib/collections/json.ts';
-import { type Clock, delay } from '../../lib/time/clock.ts';
+import { type Clock, delay, timeoutSignal } from '../../lib/time/clock.ts';
 import { sessionCodec } from '../../machinery/codecs.ts';
-import { badRequest, failure, unauthorized } from '../../machinery/values/status.ts';
+import { badRequest, failure, serviceUnavailable, unauthorized } from '../../machinery/values/status.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { type Authenticator, tokenOf } from '../access/authentication.ts';
 import { cookie, isFromDashboard, sessionSecret } from '../access/page-request.ts';
@@ -22,6 +22,10 @@ const failureMs = 1_000;
 /** Maximum number of delayed sign-ins. Further ones are rejected. */
 const waitingMax = 100;
 
+/** A node that confirms no read in this time reports that it has no quorum. An election takes less. */
+const quorumTimeoutMs = 3_000;
+
+const noQuorum = 'the cluster has no quorum: try again when a majority of its control-plane nodes is up';
 const codeRefused = 'this link was already used or has expired (after 15 minutes): get a new one with "kontiki ui"';
 
 interface SignInOptions {
@@ -51,14 +55,11 @@ export class SignIn {
 
   /** `user` is the authenticated caller. Rejects with StatusError. */
   async serve(exchange: Exchange, user: User): Promise<void> {
-    const { method, path, signal } = exchange;
+    const { method, path } = exchange;
     if (user === anonymous) throw unauthorized();
     if (method === 'GET' && path === '/ui/session') return this.#sendSession(exchange, user);
-    if (method === 'POST' && path === '/ui/codes') {
-      const code = await this.#sessions.issueCode(user.name, await this.#identity(exchange, user), signal);
-      return sendJson(exchange, 200, { code });
-    }
-    if (method === 'DELETE' && path === '/ui/session') return this.#signOut(exchange, user);
+    if (method === 'POST' && path === '/ui/codes') return this.#sendCode(exchange, user);
+    if (method === 'DELETE' && path === '/ui/session') return this.#endAll(exchange, user);
     throw failure(405, 'MethodNotAllowed', `${path} does not support ${method}`);
   }
 
@@ -69,6 +70,7 @@ export class SignIn {
     const { signal } = exchange;
     const { code, token } = credentials(await readBody(exchange));
     await this.#slowDown(signal);
+    if (!(await this.#hasQuorum(signal))) throw serviceUnavailable(noQuorum);
     try {
       const secret =
         code === undefined
@@ -83,42 +85,68 @@ export class SignIn {
     await sendJson(exchange, 201, {});
   }
 
+  /**
+   * Ends the cookie's sign-in, and the one whose ID is in `?signIn`. The cookie is removed even without a quorum, so the browser
+   * repeats the request with the ID. It needs no user: an expired token must not prevent it. StatusError.
+   */
+  async end(exchange: Exchange): Promise<void> {
+    const { request, query, signal } = exchange;
+    if (!isFromDashboard(request)) throw badRequest('this request has no session; to end all of a user: DELETE /ui/session?all');
+
+    const secret = this.#secretOf(exchange);
+    this.#giveCookie(exchange, '');
+    if (!(await this.#hasQuorum(signal))) throw serviceUnavailable(noQuorum);
+
+    const ids = [query.get('signIn'), secret && this.#sessions.signInOf(secret)?.id].filter((id) => typeof id === 'string');
+    await sendJson(exchange, 200, { ended: await this.#sessions.end(ids, signal) });
+  }
+
+  /** Ends every session of the user, on all devices. */
+  async #endAll(exchange: Exchange, user: User): Promise<void> {
+    const ended = await this.#sessions.endAll(user.name, exchange.signal);
+    this.#giveCookie(exchange, '');
+    await sendJson(exchange, 200, { ended });
+  }
+
+  /** An open dashboard asks every few seconds, so this also works without a quorum. */
   async #sendSession(exchange: Exchange, user: User): Promise<void> {
-    const secret = sessionSecret(exchange.request, this.#sessions.cookieName);
-    if (secret !== undefined) {
-      await this.#sessions.renew(secret, exchange.signal);
+    const secret = this.#secretOf(exchange);
+    const hasQuorum = await this.#hasQuorum(exchange.signal);
+    // If each response set the cookie, a late one could undo a sign-out.
+    if (secret !== undefined && hasQuorum && (await this.#sessions.renew(secret, exchange.signal)))
       this.#giveCookie(exchange, secret);
-    }
 
     const session = {
       user: { name: user.name, groups: user.groups },
       version: versionInfo.gitVersion,
       nodes: originsOfNodes(this.#store.local),
       ownNamespaces: this.#ownNamespaces(user),
+      signIn: secret && this.#sessions.signInOf(secret),
+      hasQuorum,
     };
+    exchange.setHeader('cache-control', 'no-store');
     await sendJson(exchange, 200, sessionCodec.encode(session));
   }
 
-  /** `?all`: every session of the user, on all devices. */
-  async #signOut(exchange: Exchange, user: User): Promise<void> {
-    const secret = sessionSecret(exchange.request, this.#sessions.cookieName);
-    let ended = 1;
-    if (exchange.query.has('all')) ended = await this.#sessions.endAll(user.name, exchange.signal);
-    else if (secret !== undefined) await this.#sessions.end(secret, exchange.signal);
-    else throw badRequest('this request has no session; to end all sessions of a user: DELETE /ui/session?all');
-    this.#giveCookie(exchange, '');
-    await sendJson(exchange, 200, { ended });
+  async #sendCode(exchange: Exchange, user: User): Promise<void> {
+    const secret = this.#secretOf(exchange);
+    const code =
+      secret === undefined
+        ? await this.#sessions.issueCode(user.name, identityOf(exchange, user), exchange.signal)
+        : await this.#sessions.issueSpareCode(secret, exchange.signal);
+    if (code === undefined) throw failure(409, 'Conflict', 'the session has just ended or changed: try again');
+    await sendJson(exchange, 200, { code });
   }
 
-  /** A new session gets the request's token or user. */
-  async #identity({ request, signal }: Exchange, user: User): Promise<Identity> {
-    const secret = sessionSecret(request, this.#sessions.cookieName);
-    const known = secret === undefined ? undefined : await this.#sessions.identityOf(secret, signal);
-    if (known) return known;
-    const token = tokenOf(request);
-    if (token !== undefined) return { token };
-    const certificate = (connectionOf(request) as Partial<TLSSocket>).getPeerCertificate?.();
-    return certificate?.valid_to ? { user, untilMs: Date.parse(certificate.valid_to) } : { user };
+  #hasQuorum(signal: AbortSignal): Promise<boolean> {
+    return this.#store.barrier(timeoutSignal(this.#clock, quorumTimeoutMs, signal)).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  #secretOf({ request }: Exchange): string | undefined {
+    return sessionSecret(request, this.#sessions.cookieName);
   }
 
   #giveCookie(exchange: Exchange, secret: string): void {
@@ -138,6 +166,14 @@ export class SignIn {
       this.#waiting--;
     }
   }
+}
+
+/** The session of a code gets the request's token or user. */
+function identityOf({ request }: Exchange, user: User): Identity {
+  const token = tokenOf(request);
+  if (token !== undefined) return { token };
+  const certificate = (connectionOf(request) as Partial<TLSSocket>).getPeerCertificate?.();
+  return certificate?.valid_to ? { user, untilMs: Date.parse(certificate.valid_to) } : { user };
 }
 
 function credentials(body: Buffer): { code: string; token?: undefined } | { token: string; code?: undefined } {

@@ -1,27 +1,31 @@
 /** API requests to the node that served the dashboard. */
-import { signal } from '@preact/signals';
 import { tryParse } from '../../lib/collections/json.ts';
+
+interface Status {
+  message?: string;
+  reason?: string;
+  details?: { causes?: ServerFailure['causes'] };
+}
 
 /** An error response, with the server's message. */
 export class ServerFailure extends Error {
   readonly code: number;
   /** The fields that were refused. */
   readonly causes: readonly { field?: string; message: string }[];
+  /** The message says no more than the status does. */
+  readonly isBare: boolean;
 
-  constructor(code: number, message: string, causes: ServerFailure['causes'] = []) {
-    super(message);
+  /** `text`: a Status as JSON, or else the message. */
+  constructor(code: number, text: string) {
+    const { message, reason, details } = (tryParse(text) ?? {}) as Status;
+    super(message ?? (text || `the server responded with HTTP ${code}`));
     this.code = code;
-    this.causes = causes;
+    this.causes = details?.causes ?? [];
+    this.isBare = this.message === reason;
   }
 }
 
 export const isUnauthorized = (error: unknown) => error instanceof ServerFailure && error.code === 401;
-
-/** False once the server rejects the session. Undefined: not known yet. */
-export const signedIn = signal<boolean | undefined>(undefined);
-
-/** Why the server has last rejected a session or a sign-in, if it has said more than the status. */
-export const rejection = signal<string | undefined>(undefined);
 
 /** CSRF protection: no cross-origin page can send this header. */
 const ownPage = { 'kontiki-page': '1' };
@@ -45,13 +49,7 @@ export async function ask(path: string, { method = 'GET', body, type, accept, si
   const sent = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
   const answer = await reach(path, { method, headers, body: sent ?? null, signal: signal ?? null });
   if (answer.ok) return answer;
-  const text = await answer.text();
-  if (answer.status === 401) {
-    rejection.value = detailsOf(text);
-    signedIn.value = false;
-  }
-  const { details } = (tryParse(text) ?? {}) as { details?: Partial<Pick<ServerFailure, 'causes'>> };
-  throw new ServerFailure(answer.status, messageOf(text, answer.status), details?.causes);
+  throw new ServerFailure(answer.status, await answer.text());
 }
 
 const pauseMs = 300;
@@ -69,17 +67,4 @@ async function reach(path: string, init: RequestInit): Promise<Response> {
 
 export async function call<T>(path: string, options?: Ask): Promise<T> {
   return (await (await ask(path, options)).json()) as T;
-}
-
-function detailsOf(text: string): string | undefined {
-  const { message, reason } = (tryParse(text) ?? {}) as { message?: string; reason?: string };
-  return message === reason ? undefined : message;
-}
-
-function messageOf(text: string, code: number): string {
-  try {
-    return (JSON.parse(text) as { message?: string }).message ?? text;
-  } catch {
-    return text || `the server responded with HTTP ${code}`;
-  }
 }

@@ -3,6 +3,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { KeyCodec } from '../../lib/text/key-codec.ts';
 import { ask } from './call.ts';
+import { connection } from './connection.ts';
 import { linesOf } from './live.ts';
 import { withQuery } from './pages.ts';
 import type { PollState } from './polling.ts';
@@ -10,10 +11,11 @@ import { keepReconnecting } from './reconnect.ts';
 
 /**
  * The live result at a path below `/kontiki/why`; a view need not poll or watch. The server shares one result among identical
- * queries.
+ * queries. A result holds only for the connection state in which it came.
  */
 export function useLiveQuery<T>(path: string | undefined, codec: KeyCodec<T>): Pick<PollState<T>, 'answer' | 'failure'> {
-  const [state, setState] = useState<{ path?: string; answer?: T; failure?: string }>({});
+  const [state, setState] = useState<{ key?: string; answer?: T; failure?: string }>({});
+  const key = `${connection.value} ${path}`;
   useEffect(() => {
     if (path === undefined) return;
     const end = new AbortController();
@@ -21,10 +23,10 @@ export function useLiveQuery<T>(path: string | undefined, codec: KeyCodec<T>): P
     keepReconnecting(signal, async () => {
       const { body } = await ask(withQuery(path, { watch: 'true' }), { signal });
       for await (const line of linesOf(body as ReadableStream<Uint8Array>))
-        setState({ path, answer: codec.decode<T>(JSON.parse(line)) });
-    }).catch((error: Error) => signal.aborted || setState({ path, failure: error.message }));
+        setState({ key, answer: codec.decode<T>(JSON.parse(line)) });
+    }).catch((error: Error) => signal.aborted || setState({ key, failure: error.message }));
     return () => end.abort();
-  }, [path, codec]);
-  const { answer, failure } = state.path === path ? state : {};
+  }, [key, codec]);
+  const { answer, failure } = state.key === key ? state : {};
   return { ...(answer !== undefined && { answer }), ...(failure !== undefined && { failure }) };
 }

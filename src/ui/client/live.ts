@@ -2,6 +2,7 @@
 import { type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { ask, ServerFailure } from './call.ts';
+import { isLive } from './connection.ts';
 import { pagesOf, withQuery } from './pages.ts';
 import { keepReconnecting } from './reconnect.ts';
 
@@ -39,6 +40,7 @@ export interface Table {
   /** Why the list could not be read. */
   failure?: string | undefined;
   isForbidden?: boolean;
+  /** Also true for a stale list without rows, which must not be shown as empty. */
   loading: boolean;
 }
 
@@ -196,11 +198,15 @@ export async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator
   try {
     for (;;) {
       const { done, value } = await reader.read();
-      if (done) return;
+      if (done) break;
       const lines = (rest + decoder.decode(value, { stream: true })).split('\n');
       rest = lines.pop() ?? '';
       yield* lines.filter((line) => line !== '');
     }
+
+    // A log may end without a line break.
+    rest += decoder.decode();
+    if (rest !== '') yield rest;
   } finally {
     await reader.cancel().catch(() => undefined);
   }
@@ -209,6 +215,20 @@ export async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator
 const open = new Map<string, LiveList>();
 const unread: Table = { columns: [], rows: [], loading: true };
 const nothing: ReadonlySignal<Table> = signal({ columns: [], rows: [], loading: false });
+
+// After an outage, the watches must not wait for their next retry.
+isLive.subscribe((isBack) => {
+  for (const live of open.values()) {
+    if (!isBack || live.users === 0 || live.isRefused) continue;
+    live.close();
+    live.open();
+  }
+});
+
+export function forgetLists(): void {
+  for (const live of open.values()) live.close();
+  open.clear();
+}
 
 /** The list at this path, as the server's table. Undefined: none. */
 export function useTable(path: string | undefined): Table {
@@ -241,6 +261,9 @@ function useList(path: string | undefined, accept: string, most = Number.POSITIV
       setTimeout(() => live.users === 0 && open.get(key) === live && open.delete(key), keptMs);
     };
   }, [path, accept, most]);
+
+  if (path === undefined) return nothing.value;
+  const { rows, failure } = table.value;
   // Before the effect has run, the list is unknown.
-  return path !== undefined && table === nothing ? unread : table.value;
+  return table === nothing || (!isLive.value && rows.length === 0 && !failure) ? unread : table.value;
 }

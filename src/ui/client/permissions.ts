@@ -1,7 +1,8 @@
 /** The user's permissions, so that forbidden actions are hidden. */
 import { useEffect, useState } from 'preact/hooks';
 import { call } from './call.ts';
-import type { Kind } from './kinds.ts';
+import { isLive } from './connection.ts';
+import { type Kind, kindNamed } from './kinds.ts';
 
 interface Rule {
   verbs: string[];
@@ -21,12 +22,14 @@ interface Rights {
   /** False until the server has responded. */
   isKnown: boolean;
   may: May;
+  /** Whether the user may change objects of any kind. */
+  mayChange: boolean;
   /** Whether the user may POST to, or GET, a non-resource path. */
   mayPost(path: string): boolean;
   mayGet(path: string): boolean;
 }
 
-const none: Rights = { isKnown: false, may: () => false, mayPost: () => false, mayGet: () => false };
+const none: Rights = { isKnown: false, may: () => false, mayChange: false, mayPost: () => false, mayGet: () => false };
 const known = new Map<string, { atMs: number; rights: Promise<Rights> }>();
 const keptMs = 60_000;
 /** No namespace has this name, so only cluster-wide permissions are returned. */
@@ -49,8 +52,26 @@ export function useAllPermissions(namespace = noNamespace): Rights {
     return () => {
       over = true;
     };
-  }, [namespace]);
+  }, [namespace, isLive.value]);
   return rights;
+}
+
+/** A restore creates a deleted object, and updates any other. That of a namespace writes the objects in it. */
+export function useMayRestore(
+  of: { kindName: string; namespace: string | undefined; name: string },
+  isDeleted: boolean,
+): boolean {
+  const { kindName, namespace, name } = of;
+  const isNamespace = kindName === 'namespaces' && !isDeleted;
+  const { may, mayChange } = useAllPermissions(isNamespace ? name : namespace);
+  const kind = kindNamed(kindName);
+
+  if (isNamespace || !kind) return mayChange;
+  return isDeleted ? may('create', kind) : may('update', kind, { name });
+}
+
+export function forgetPermissions(): void {
+  known.clear();
 }
 
 function rightsIn(namespace: string): Promise<Rights> {
@@ -81,5 +102,6 @@ async function readRights(namespace: string): Promise<Rights> {
   const covers = (url: string, path: string) => (url.endsWith('*') ? path.startsWith(url.slice(0, -1)) : url === path);
   const mayAt = (verb: string) => (path: string) =>
     status.nonResourceRules.some((rule) => has(rule.verbs, verb) && rule.nonResourceURLs?.some((url) => covers(url, path)));
-  return { isKnown: true, may, mayPost: mayAt('post'), mayGet: mayAt('get') };
+  const mayChange = status.resourceRules.some(({ verbs }) => has(verbs, 'patch') || has(verbs, 'update'));
+  return { isKnown: true, may, mayChange, mayPost: mayAt('post'), mayGet: mayAt('get') };
 }

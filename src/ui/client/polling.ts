@@ -3,6 +3,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { KeyCodec } from '../../lib/text/key-codec.ts';
 import { call, ServerFailure } from './call.ts';
+import { connection } from './connection.ts';
 
 export interface PollState<T> {
   answer?: T;
@@ -19,10 +20,11 @@ interface Posted {
 /** The retry delay when no server responds. */
 const retryMs = 1_000;
 
-/** `everyMs` 0 fetches once. The last response is kept while no server responds. */
+/** `everyMs` 0 fetches once. A polled response describes the present, so it is dropped when the connection state changes. */
 export function usePolled<T>(asked: string | Posted | undefined, everyMs = 0, codec?: KeyCodec<T>): PollState<T> {
   const { path, body } = typeof asked === 'object' ? asked : { path: asked, body: undefined };
-  const [state, setState] = useState<{ path?: string; answer?: T; failure?: string }>({});
+  const [state, setState] = useState<{ key?: string; answer?: T; failure?: string }>({});
+  const key = `${everyMs > 0 && connection.value} ${path}`;
   const [round, setRound] = useState(0);
   useEffect(() => {
     if (path === undefined) return;
@@ -32,10 +34,10 @@ export function usePolled<T>(asked: string | Posted | undefined, everyMs = 0, co
       let nextMs = document.hidden ? everyMs * 5 : everyMs;
       try {
         const answer = await call<T>(path, { signal: end.signal, ...(body && { method: 'POST', body }) });
-        setState({ path, answer: codec ? codec.decode<T>(answer) : answer });
+        setState({ key, answer: codec ? codec.decode<T>(answer) : answer });
       } catch (error) {
         if (end.signal.aborted) return;
-        if (error instanceof ServerFailure && error.code !== 429) setState({ path, failure: error.message });
+        if (error instanceof ServerFailure && error.code !== 429) setState({ key, failure: error.message });
         else nextMs ||= retryMs;
       }
       if (nextMs > 0 && !end.signal.aborted) timer = setTimeout(poll, nextMs);
@@ -45,8 +47,8 @@ export function usePolled<T>(asked: string | Posted | undefined, everyMs = 0, co
       end.abort();
       clearTimeout(timer);
     };
-  }, [path, body, everyMs, codec, round]);
-  const isCurrent = state.path === path;
+  }, [key, body, everyMs, codec, round]);
+  const isCurrent = state.key === key;
   return {
     ...(isCurrent && state.answer !== undefined && { answer: state.answer }),
     ...(isCurrent && state.failure !== undefined && { failure: state.failure }),

@@ -1,7 +1,6 @@
 /** Reconnects watches and other streaming responses. */
 import { Backoff } from '../../lib/time/backoff.ts';
 import { ServerFailure } from './call.ts';
-import { failOverIfLost } from './failover.ts';
 
 /** A stream that lasted this long is restarted without delay. */
 const lastedMs = 5_000;
@@ -15,8 +14,7 @@ export async function keepReconnecting(signal: AbortSignal, round: () => Promise
       await round();
     } catch (error) {
       if (signal.aborted) return;
-      if (!(error instanceof ServerFailure)) void failOverIfLost('afterFailure');
-      else if (isRefusal(error)) throw error;
+      if (error instanceof ServerFailure && isRefusal(error)) throw error;
     }
     if (performance.now() - startedMs >= lastedMs) backoff.reset();
     else await new Promise((resolve) => setTimeout(resolve, backoff.nextMs()));

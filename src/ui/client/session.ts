@@ -1,9 +1,14 @@
-/** The signed-in user, and the session's handover after a node failure. */
-
-import { signal } from '@preact/signals';
+/** The signed-in user. Whatever the page knows belongs to that user, and goes with them. */
+import { batch, signal } from '@preact/signals';
 import { sessionCodec } from '../../machinery/codecs.ts';
-import { call, rejection, ServerFailure, signedIn } from './call.ts';
-import { prepare } from './failover.ts';
+import { go } from '../router.ts';
+import { call, isUnauthorized, ServerFailure } from './call.ts';
+import { draft } from './draft.ts';
+import { forgetSpareCode } from './failover.ts';
+import { kinds } from './kinds.ts';
+import { forgetLists } from './live.ts';
+import { forgetPermissions } from './permissions.ts';
+import { dismiss, tasks } from './tasks.ts';
 
 export interface SessionUser {
   user: { name: string; groups: string[] };
@@ -11,42 +16,97 @@ export interface SessionUser {
   /** The origins of the nodes that serve the API. */
   nodes: string[];
   ownNamespaces: string[];
+  /** Missing if the browser has a client certificate instead of a session. */
+  signIn?: { id: string; handoverKey: string };
 }
 
 export const currentUser = signal<SessionUser | undefined>(undefined);
 
-/** Reads the current user and renews the session. */
-export async function readSession(): Promise<void> {
+/** Why nobody is signed in. Undefined while somebody is, and until the node has answered. */
+export const signedOut = signal<{ reason?: string | undefined; isUnconfirmed?: boolean } | undefined>(undefined);
+
+/**
+ * Holds the ID of a sign-in that the cluster has yet to end. No script can remove the cookie, so this also keeps a reload and the
+ * other tabs from using it.
+ */
+const signOutKey = 'kontiki-sign-out';
+
+/** Long, since a code is spent even if its response is not awaited. */
+const signInTimeoutMs = 30_000;
+
+/** The user who has typed the draft, which outlives a session that expires. */
+let author: string | undefined;
+
+/** `session` is undefined if the node has refused it. */
+export async function readSession(
+  signal: AbortSignal,
+): Promise<{ session?: SessionUser; hasQuorum: boolean; refusal?: string | undefined }> {
   try {
-    currentUser.value = sessionCodec.decode<SessionUser>(await call('/ui/session'));
-    signedIn.value = true;
-    rejection.value = undefined;
-    await prepare(currentUser.value.nodes);
+    const answer = await call('/ui/session', { signal });
+    const { hasQuorum = true, ...session } = sessionCodec.decode<SessionUser & { hasQuorum?: boolean }>(answer);
+    return { session, hasQuorum };
   } catch (error) {
-    if (!(error instanceof ServerFailure)) throw error;
-    signedIn.value = false;
+    if (!isUnauthorized(error)) throw error;
+    return { hasQuorum: true, refusal: detailOf(error) };
   }
 }
 
-/** ServerFailure when it is refused. */
-export async function signIn(by: { code: string } | { token: string }): Promise<void> {
-  await call('/ui/session', { method: 'POST', body: by });
-  await readSession();
+/** Why the server has refused a credential, if it has said more than the status. */
+export const detailOf = (error: unknown): string | undefined =>
+  error instanceof ServerFailure && error.isBare ? undefined : (error as Error).message;
+
+export function enter(session: SessionUser): void {
+  const before = currentUser.value;
+  if (JSON.stringify(session) === JSON.stringify(before)) return;
+
+  batch(() => {
+    // Another tab has replaced the cookie.
+    if (before && before.user.name !== session.user.name) forgetUser();
+    if (before?.signIn?.id !== session.signIn?.id) forgetSpareCode();
+    if (author !== undefined && author !== session.user.name) draft.value = undefined;
+
+    author = session.user.name;
+    currentUser.value = session;
+    signedOut.value = undefined;
+  });
 }
 
-export async function signOut(): Promise<void> {
-  await call('/ui/session', { method: 'DELETE' });
+/** The draft and the address stay, for the user's next sign-in. */
+export function leave(why: NonNullable<typeof signedOut.value>): void {
+  batch(() => {
+    forgetUser();
+    signedOut.value = why;
+  });
+}
+
+function forgetUser(): void {
   currentUser.value = undefined;
-  signedIn.value = false;
+  kinds.value = [];
+  for (const task of tasks.value) dismiss(task);
+  forgetLists();
+  forgetPermissions();
+  forgetSpareCode();
 }
 
-/**
- * The link from `kontiki ui` carries its code in the fragment, which browsers do not send. It is removed at once, so that it
- * stays out of the address bar and history. An OIDC provider's error arrives there, too.
- */
-const handed = new URLSearchParams(location.hash.slice(1));
-if (location.hash) history.replaceState(null, '', location.pathname + location.search);
-export const codeInAddress = handed.get('code') ?? undefined;
-export const refusal = handed.get('refused') ?? undefined;
-/** Tasks that were running on the page of a failed node. */
-export const handedTasks = handed.getAll('unfinished');
+/** Takes effect in this browser at once. `finishSignOut` tells the cluster. */
+export function beginSignOut(): void {
+  localStorage.setItem(signOutKey, currentUser.value?.signIn?.id ?? '');
+  draft.value = undefined;
+  leave({});
+  go('/ui/', { replace: true });
+}
+
+export const isSigningOut = (): boolean => localStorage.getItem(signOutKey) !== null;
+
+export async function finishSignOut(signal: AbortSignal): Promise<void> {
+  const query = new URLSearchParams({ signIn: localStorage.getItem(signOutKey) ?? '' });
+  await call(`/ui/session?${query}`, { method: 'DELETE', signal });
+  localStorage.removeItem(signOutKey);
+}
+
+/** ServerFailure when it is refused. */
+export async function openSession(by: { code: string } | { token: string }): Promise<void> {
+  const signal = AbortSignal.timeout(signInTimeoutMs);
+  if (isSigningOut()) await finishSignOut(signal);
+  await call('/ui/session', { method: 'POST', body: by, signal });
+}

@@ -56,5 +56,9 @@ export const unfinished = (): string[] => tasks.value.filter(({ state }) => stat
 export function reportUnfinished(titles: readonly string[]): void {
   const text =
     'This task was running when the node that served the dashboard became unreachable. Check its progress; you can start it again.';
-  for (const title of titles) add({ title, text, state: 'failed', isOurs: false });
+  for (const title of titles) reportFailure(title, text);
+}
+
+export function reportFailure(title: string, text: string): void {
+  add({ title, text, state: 'failed', isOurs: false });
 }

@@ -1,7 +1,8 @@
 /** Workloads grouped by application, unhealthy ones first, with the routes by which external clients reach them. */
 
+import { isLive } from '../client/connection.ts';
 import { type Kind, kindNamed, nameOf, pathOf } from '../client/kinds.ts';
-import { type KubeObject, useObjects } from '../client/live.ts';
+import { type KubeObject, type Objects, useObjects } from '../client/live.ts';
 import { usePolled } from '../client/polling.ts';
 import { type Health, healthOf, healthOrder, objectKey, type Problem, type ProblemList } from '../parts/health.ts';
 import { imagesOf, shortImage } from '../parts/images.ts';
@@ -61,7 +62,9 @@ export function Applications({ namespace }: { namespace: string | undefined }) {
 
   const groups = Map.groupBy(parts, ({ object: { metadata } }) => `${metadata.namespace}/${applicationOf(metadata)}`);
   const sorted = [...groups]
-    .map(([id, group]) => assessed(id, group, servicesOf(group, services.parts), entryPoints, found.answer))
+    .map(([id, group]) =>
+      assessed(id, group, servicesOf(group, services.parts), entryPoints, isLive.value ? found.answer : undefined),
+    )
     .sort((a, b) => healthOrder.indexOf(a.health) - healthOrder.indexOf(b.health) || a.id.localeCompare(b.id));
   const known = new Set(sorted.flatMap((application) => application.entryPoints).map(objectKey));
   const lost = entryPoints.filter((entryPoint) => !known.has(objectKey(entryPoint)) && entryPoint.problems.length > 0);
@@ -75,7 +78,11 @@ export function Applications({ namespace }: { namespace: string | undefined }) {
         </p>
       ))}
       {unread.length > 0 && <p class="note">Not shown, since you may not list them: {unread.join(', ')}.</p>}
-      {sorted.length === 0 && failures.length === 0 && <p class="note">No applications{namespace && ` in ${namespace}`}.</p>}
+      {sorted.length === 0 && failures.length === 0 && (
+        <p class="note">
+          {lists.some(({ loading }) => loading) ? 'Loading …' : `No applications${namespace ? ` in ${namespace}` : ''}.`}
+        </p>
+      )}
       {found.answer && <UnknownChecks {...found.answer} />}
       {lost.length > 0 && (
         <section class="problem-list" aria-label="Routes without an application">
@@ -197,10 +204,10 @@ function Address({ text }: { text: string }) {
   );
 }
 
-function useParts(name: string, namespace: string | undefined): { parts: Part[]; failure: string | undefined } {
+function useParts(name: string, namespace: string | undefined): { parts: Part[] } & Omit<Objects, 'items'> {
   const kind = kindNamed(name);
-  const { items, failure } = useObjects(kind && pathOf(kind, namespace));
-  return { parts: kind ? items.map((object) => ({ kind, object })) : [], failure };
+  const { items, ...state } = useObjects(kind && pathOf(kind, namespace));
+  return { parts: kind ? items.map((object) => ({ kind, object })) : [], ...state };
 }
 
 const applicationOf = ({ labels: own = {}, name }: KubeObject['metadata']) =>

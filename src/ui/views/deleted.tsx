@@ -2,11 +2,13 @@
 
 import { useState } from 'preact/hooks';
 import type { DeletedObject } from '../../history/client/responses.ts';
+import { isLive } from '../client/connection.ts';
+import { useMayRestore } from '../client/permissions.ts';
 import { usePolled } from '../client/polling.ts';
 import { Ago } from '../parts/times.tsx';
 import { linkTo } from '../router.ts';
 import { VolumeTrash } from './deleted-volumes.tsx';
-import { LatestRestores, Restoration } from './restoration.tsx';
+import { LatestRestores, Restoration, type Restored } from './restoration.tsx';
 
 const dayMs = 86_400_000;
 const periods: readonly [name: string, ms: number][] = [
@@ -39,10 +41,11 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
       </p>
       {failure && <p role="alert">{failure}</p>}
       {!answer && !failure && <p class="note">Loading …</p>}
-      {answer?.items.length === 0 && <p class="note">No deleted objects to restore in this time range.</p>}
+      {answer?.items.length === 0 && isLive.value && <p class="note">No deleted objects to restore in this time range.</p>}
       <ol class="events">
         {answer?.items.map(({ object, kind, namespace: within, name, revision, at, user, program }) => {
           const [kindName = ''] = object.split('/');
+          const of = { kindName, namespace: within, name };
           const key = `${within}/${object}/${revision}`;
           return (
             <li key={key}>
@@ -52,11 +55,8 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
               </a>
               {within && ` in ${within}`}
               {user && ` by ${user}`}
-              {program && ` with ${program}`}{' '}
-              <button type="button" aria-expanded={chosen === key} onClick={() => setChosen(key)}>
-                Restore …
-              </button>
-              {chosen === key && <Restoration of={{ kindName, namespace: within, name }} then={{ revision }} onClose={close} />}
+              {program && ` with ${program}`} <RestoreButton of={of} isOpen={chosen === key} onClick={() => setChosen(key)} />
+              {chosen === key && <Restoration of={of} then={{ revision }} onClose={close} />}
             </li>
           );
         })}
@@ -65,5 +65,15 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
       <VolumeTrash namespace={namespace} />
       <LatestRestores />
     </>
+  );
+}
+
+function RestoreButton({ of, isOpen, onClick }: { of: Restored; isOpen: boolean; onClick(): void }) {
+  if (!useMayRestore(of, true)) return null;
+
+  return (
+    <button type="button" aria-expanded={isOpen} onClick={onClick}>
+      Restore …
+    </button>
   );
 }

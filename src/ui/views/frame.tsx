@@ -2,11 +2,14 @@
 
 import { useEffect, useRef } from 'preact/hooks';
 import { backupsPath } from '../../machinery/volumes/backup-report.ts';
+import { isLive } from '../client/connection.ts';
+import { discardDraft } from '../client/draft.ts';
+import { signOut } from '../client/heartbeat.ts';
 import { kinds } from '../client/kinds.ts';
 import { useTable } from '../client/live.ts';
 import { ownNamespaces, selectedNamespace } from '../client/namespaces.ts';
 import { useAllPermissions } from '../client/permissions.ts';
-import { currentUser, signOut } from '../client/session.ts';
+import { currentUser } from '../client/session.ts';
 import { currentRoute, go, linkTo } from '../router.ts';
 import { Applications } from './applications.tsx';
 import { Apply } from './apply.tsx';
@@ -16,6 +19,7 @@ import { KindList } from './kind-list.tsx';
 import { Kinds } from './kinds.tsx';
 import { Nodes } from './nodes.tsx';
 import { ObjectPage } from './object.tsx';
+import { OutageNotice } from './outage-notice.tsx';
 import { Overview } from './overview.tsx';
 import { Search } from './search.tsx';
 import { Tasks } from './tasks.tsx';
@@ -41,7 +45,12 @@ export function Frame() {
   const { path } = currentRoute.value;
   const namespace = selectedNamespace();
   const { mayGet, mayPost } = useAllPermissions();
-  const isOffered: Record<string, boolean> = { Backups: mayGet(backupsPath), Users: mayPost(`${accessPath}/add`) };
+  const { isKnown, mayChange } = useAllPermissions(namespace ?? 'default');
+  const isOffered: Record<string, boolean> = {
+    Backups: mayGet(backupsPath),
+    'Apply YAML': mayChange,
+    Users: mayPost(`${accessPath}/add`),
+  };
   const shown = navItems.filter(([name]) => isOffered[name] ?? true);
 
   // A phone shows only a part of the navigation.
@@ -76,15 +85,16 @@ export function Frame() {
           </a>
         ))}
       </nav>
-      <main id="main" tabIndex={-1}>
+      <main id="main" tabIndex={-1} class={isLive.value ? undefined : 'stale'}>
+        <OutageNotice />
         <Tasks />
-        <View path={path} namespace={namespace} />
+        <View path={path} namespace={namespace} isReadOnly={isKnown && !mayChange} />
       </main>
     </>
   );
 }
 
-function View({ path, namespace }: { path: string[]; namespace: string | undefined }) {
+function View({ path, namespace, isReadOnly }: { path: string[]; namespace: string | undefined; isReadOnly: boolean }) {
   const [first, ...rest] = path;
   if (first === undefined) return <Overview namespace={namespace} />;
   if (first === 'search') return <Search text={currentRoute.value.query.get('q') ?? ''} />;
@@ -92,6 +102,7 @@ function View({ path, namespace }: { path: string[]; namespace: string | undefin
   if (first === 'applications') return <Applications namespace={namespace} />;
   // A custom resource may be named backups too, but its links have its group.
   if (first === 'backups') return <Backups />;
+  if (first === 'apply' && isReadOnly) return <p role="alert">You may not change anything in {namespace ?? 'default'}.</p>;
   if (first === 'apply') return <Apply namespace={namespace} />;
   if (first === 'kinds') return <Kinds />;
   if (first === 'access') return <Users />;
@@ -157,7 +168,7 @@ function Person() {
       <div>
         <p>{user?.groups.join(', ')}</p>
         <p>Kubernetes API {version}</p>
-        <button type="button" onClick={() => void signOut()}>
+        <button type="button" onClick={() => discardDraft() && void signOut()}>
           Sign out
         </button>
       </div>

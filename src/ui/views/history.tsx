@@ -2,17 +2,19 @@
 
 import { useRef, useState } from 'preact/hooks';
 import type { ObjectHistory } from '../../history/client/responses.ts';
+import { useMayRestore } from '../client/permissions.ts';
 import { usePolled } from '../client/polling.ts';
 import { FieldChanges } from '../parts/field-changes.tsx';
 import { revisionBefore } from '../parts/restore-points.ts';
 import { Ago } from '../parts/times.tsx';
 import { Restoration, type Restored, type RestorePoint } from './restoration.tsx';
 
-/** `version` changes with the object and triggers a refetch. The server omits status-only changes. */
+/** `version` changes with the object and triggers a refetch; a deleted one has none. The server omits status-only changes. */
 export function History({ of, version }: { of: Restored; version: string | undefined }) {
   const { kindName, namespace, name } = of;
   const query = new URLSearchParams({ of: `${kindName}/${name}`, ...(namespace && { namespace }) });
   const { answer, failure } = usePolled<ObjectHistory>(`/kontiki/history?${query}#${version}`);
+  const mayRestore = useMayRestore(of, version === undefined);
   const [chosen, setChosen] = useState<RestorePoint>();
   // The previous result stays until the next one arrives.
   const last = useRef<typeof answer>(undefined);
@@ -26,7 +28,7 @@ export function History({ of, version }: { of: Restored; version: string | undef
   const isChosen = (revision: number | undefined) => chosen && 'revision' in chosen && chosen.revision === revision;
   return (
     <>
-      <MomentForm onChoose={(at) => setChosen({ at })} />
+      {mayRestore && <MomentForm onChoose={(at) => setChosen({ at })} />}
       {chosen && 'at' in chosen && restoration}
       {changes.length === 0 && <p class="note">No changes in the retained history.</p>}
       <ol class="events">
@@ -37,7 +39,7 @@ export function History({ of, version }: { of: Restored; version: string | undef
               {at ? <Ago at={at} /> : 'earlier'} <strong>{type}</strong>
               {user && ` by ${user}`}
               {program && ` with ${program}`}{' '}
-              {before !== undefined && (
+              {mayRestore && before !== undefined && (
                 <button type="button" aria-expanded={Boolean(isChosen(before))} onClick={() => setChosen({ revision: before })}>
                   Revert to before this change
                 </button>

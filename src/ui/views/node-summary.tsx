@@ -1,6 +1,7 @@
 /** Node status and usage, upgrade progress, and the impact of a node failure. */
 import { upgradeResponseCodec, whyCodec } from '../../machinery/codecs.ts';
 import { type UpgradeReport, upgradeLines, upgradePath } from '../../machinery/nodes/upgrade-report.ts';
+import { isLive } from '../client/connection.ts';
 import { useTable } from '../client/live.ts';
 import { useNodes } from '../client/nodes.ts';
 import { useAllPermissions } from '../client/permissions.ts';
@@ -37,11 +38,12 @@ export function Nodes() {
   });
   // A cordoned node also counts as ready.
   const ready = nodes.filter(({ state }) => codesIn(state).includes('Ready')).length;
+  const summary = ready === nodes.length ? `all ${ready} ready` : `${ready} of ${nodes.length} ready`;
   const shown = few ? nodes : nodes.filter(({ state }) => state !== 'Ready').slice(0, shownMax);
   return (
     <section aria-label="Nodes">
       <h2>
-        Nodes <small>{ready === nodes.length ? `all ${ready} ready` : `${ready} of ${nodes.length} ready`}</small>
+        Nodes <small>{isLive.value ? summary : 'readiness unknown'}</small>
       </h2>
       <Upgrade />
       <ul class="node-list">
@@ -80,8 +82,8 @@ function Upgrade() {
 export function FailureImpact() {
   const { answer } = usePolled<{ failures: Failure[] }>('/kontiki/why?of=failures', failuresPollIntervalMs, whyCodec);
   const [worst] = answer?.failures ?? [];
-  // Users who may not read all affected objects see nothing.
-  if (!answer || !worst) return null;
+  // Users who may not read all affected objects see nothing. The server may have cached it before an outage.
+  if (!answer || !worst || !isLive.value) return null;
   const together = [...Map.groupBy(answer.failures, ({ effects }) => effects.join('; '))];
   return (
     <section aria-label="If a node failed now">

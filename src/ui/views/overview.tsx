@@ -1,5 +1,6 @@
 /** The overview: health, problems and their causes, alerts, recent changes, nodes, the checklist, and the impact of a node failure. */
 
+import { isLive } from '../client/connection.ts';
 import { headline } from '../parts/health.ts';
 import { Alerts, useAlerts } from './alerts.tsx';
 import { ProductionChecklist } from './checklist.tsx';
@@ -17,8 +18,8 @@ export function Overview({ namespace }: { namespace: string | undefined }) {
   const listed = new Set(problems.map(({ id }) => id));
   const otherAlerts = alerts.answer?.items.filter(({ id }) => !listed.has(id)) ?? [];
 
-  const unanswered = { text: failure ? 'Health is unknown' : 'Loading …', style: '' };
-  const { text, style } = answer ? headline(answer, otherAlerts.length) : unanswered;
+  const unanswered = { text: failure || !isLive.value ? 'Health is unknown' : 'Loading …', style: '' };
+  const { text, style } = answer && isLive.value ? headline(answer, otherAlerts.length) : unanswered;
 
   return (
     <>

@@ -1,5 +1,6 @@
 /** Users with client certificates: issues and revokes their kubeconfigs and roles. */
 
+import { useState } from 'preact/hooks';
 import {
   type AccessView,
   matchCertificates,
@@ -25,13 +26,14 @@ const dayMs = 86_400_000;
 export function Users() {
   const { answer, failure, again } = usePolled<AccessView[]>(accessPath, everyMs);
   const { mayPost } = useAllPermissions();
-  const good = certificateCodec.decode<AccessView[]>(answer ?? []).filter(({ state }) => state === 'good');
+  const all = certificateCodec.decode<AccessView[]>(answer ?? []);
+  const good = all.filter(({ state }) => state === 'good');
   const names = [...new Set(good.map(({ name }) => name))];
   return (
     <>
       <h1>Users</h1>
       <p class="note">Users with a client certificate in their kubeconfig. OIDC users and ServiceAccounts are not listed here.</p>
-      {mayPost(`${accessPath}/add`) && <AddPerson onDone={again} />}
+      {mayPost(`${accessPath}/add`) && <AddPerson all={all} onDone={again} />}
       {failure && <p role="alert">{failure}</p>}
       {!answer && !failure && <p class="note">Loading …</p>}
       <ul class="events">
@@ -43,10 +45,14 @@ export function Users() {
   );
 }
 
+function rolesOf(user: string, all: readonly AccessView[]): string[] {
+  return [...new Set(all.flatMap(({ name, rights }) => (name === user ? rights.map(roleGrantText) : [])))];
+}
+
 function Person({ name, all, onDone }: { name: string; all: readonly AccessView[]; onDone(): void }) {
   const { mayPost } = useAllPermissions();
   const own = matchCertificates(name, all);
-  const roles = [...new Set(own.flatMap(({ rights }) => rights.map(roleGrantText)))];
+  const roles = rolesOf(name, all);
   const used = Math.max(...own.map(({ usedMs = 0 }) => usedMs));
   const lastDay = new Date(Math.max(...own.map(({ untilMs }) => untilMs))).toLocaleDateString();
   const question = [
@@ -73,7 +79,9 @@ function Person({ name, all, onDone }: { name: string; all: readonly AccessView[
   );
 }
 
-function AddPerson({ onDone }: { onDone(): void }) {
+function AddPerson({ all, onDone }: { all: readonly AccessView[]; onDone(): void }) {
+  const [typed, setTyped] = useState('');
+  const held = rolesOf(typed, all);
   const roles = useObjects('/apis/rbac.authorization.k8s.io/v1/clusterroles').items.map(({ metadata }) => metadata.name);
   const namespaces = useObjects('/api/v1/namespaces').items.map(({ metadata }) => metadata.name);
   const submit = (event: SubmitEvent) => {
@@ -86,7 +94,9 @@ function AddPerson({ onDone }: { onDone(): void }) {
       const { kubeconfig } = await call<{ kubeconfig: string }>(`${accessPath}/add`, { method: 'POST', body });
       save(`${name}.kubeconfig`, new Blob([kubeconfig]));
       onDone();
-      return `Saved as ${name}.kubeconfig. Anyone with this file has the permissions of ${name}, so share it only with that user.`;
+
+      const kept = held.length > 0 ? ` ${name} also keeps ${held.join(', ')}.` : '';
+      return `Saved as ${name}.kubeconfig.${kept} Anyone with this file has the permissions of ${name}, so share it only with that user.`;
     });
   };
   return (
@@ -94,7 +104,14 @@ function AddPerson({ onDone }: { onDone(): void }) {
       <summary>Add user</summary>
       <form class="tools" onSubmit={submit}>
         <label>
-          Name <input name="name" required maxLength={64} autocomplete="off" />
+          Name{' '}
+          <input
+            name="name"
+            required
+            maxLength={64}
+            autocomplete="off"
+            onInput={(event) => setTyped(event.currentTarget.value.trim())}
+          />
         </label>
         <label>
           Role{' '}
@@ -123,6 +140,11 @@ function AddPerson({ onDone }: { onDone(): void }) {
         </label>
         <button type="submit">Add and download kubeconfig</button>
       </form>
+      {held.length > 0 && (
+        <p role="status" class="waiting">
+          {typed} already has {held.join(', ')}. A further role removes none: to lower the permissions, revoke the user first.
+        </p>
+      )}
     </details>
   );
 }

@@ -1,9 +1,10 @@
 /**
  * Dashboard sessions. The browser holds a random secret in a cookie. The store maps its hash to an identity, so every node
  * accepts the session and it can be revoked. A one-time code opens a new session: `kontiki ui` prints one in its link, and an
- * open dashboard holds one to fail over to another node.
+ * open dashboard holds one to fail over to another node. Such codes and their sessions belong to the first session's sign-in,
+ * and end with it.
  */
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { decodeJson } from '../../../lib/text/bytes.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { SettledClock } from '../../../lib/time/settled-clock.ts';
@@ -39,6 +40,16 @@ interface SessionRecord {
   identity: Identity;
   madeMs: number;
   usedMs: number;
+  /** The key of the first session of its sign-in. Missing: it is the first. */
+  root?: string | undefined;
+}
+
+/** What all sessions of one sign-in share. Neither value gives access. */
+export interface SignInKeys {
+  /** Ends the sign-in, also after the browser has dropped its cookie. */
+  id: string;
+  /** Encrypts the unsaved text that the dashboard takes to another node. */
+  handoverKey: string;
 }
 
 export class DashboardSessions {
@@ -65,11 +76,29 @@ export class DashboardSessions {
     return secret;
   }
 
-  /** Issues a one-time code for a new session. */
+  /** Issues a one-time code for a new sign-in. */
   async issueCode(name: string, identity: Identity, signal: AbortSignal): Promise<string> {
     const { secret, operation } = this.#made(codePrefix, name, identity);
     await this.#store.write({ conditions: [], operations: [operation, ...this.#sweep(name)] }, signal);
     return secret;
+  }
+
+  /** Issues a one-time code for a further session of this one's sign-in. Undefined when the session has ended or just changed. */
+  async issueSpareCode(session: string, signal: AbortSignal): Promise<string | undefined> {
+    const found = await this.#find(sessionPrefix, session, signal);
+    if (!found) return undefined;
+
+    const { key, modRevision, record } = found;
+    const { secret, operation } = this.#made(codePrefix, record.name, record.identity, record.root ?? key);
+    const operations = [operation, ...this.#sweep(record.name)];
+    const { ok } = await this.#store.write({ conditions: [{ key, modRevision }], operations }, signal);
+    return ok ? secret : undefined;
+  }
+
+  /** From this node's state, so it needs no quorum. Undefined when the session is unknown. */
+  signInOf(secret: string): SignInKeys | undefined {
+    const stored = this.#store.local.get(keyOf(sessionPrefix, secret));
+    return stored && keysOf(stored.key, decodeJson(stored.value));
   }
 
   /** Opens a code's session and returns its secret. Undefined when the code is unknown, used or expired. */
@@ -77,7 +106,7 @@ export class DashboardSessions {
     const found = await this.#find(codePrefix, code, signal);
     if (!found) return undefined;
     const { record, key, modRevision } = found;
-    const { secret, operation } = this.#made(sessionPrefix, record.name, record.identity);
+    const { secret, operation } = this.#made(sessionPrefix, record.name, record.identity, record.root);
     const { ok } = await this.#store.write(
       { conditions: [{ key, modRevision }], operations: [{ type: 'delete', key }, operation] },
       signal,
@@ -91,15 +120,15 @@ export class DashboardSessions {
     return (await this.#find(sessionPrefix, secret, signal))?.record.identity;
   }
 
-  /** Records that the session is in use. */
-  async renew(secret: string, signal: AbortSignal): Promise<void> {
+  /** Records that the session is in use. False if that was not due. */
+  async renew(secret: string, signal: AbortSignal): Promise<boolean> {
     const found = await this.#find(sessionPrefix, secret, signal);
     const nowMs = this.#clock.wallMs();
-    if (!found || nowMs - found.record.usedMs < renewalMs) return;
+    if (!found || nowMs - found.record.usedMs < renewalMs) return false;
     const { key, modRevision, record } = found;
     // A concurrent renewal or sign-out wins; no retry is needed.
     const operation = put(key, { ...record, usedMs: nowMs });
-    await this.#store.write({ conditions: [{ key, modRevision }], operations: [operation] }, signal);
+    return (await this.#store.write({ conditions: [{ key, modRevision }], operations: [operation] }, signal)).ok;
   }
 
   /** Gives the session new tokens, if it still exists. */
@@ -110,28 +139,35 @@ export class DashboardSessions {
     await this.#store.write({ conditions: [{ key, modRevision }], operations: [put(key, { ...record, identity })] }, signal);
   }
 
-  async end(secret: string, signal: AbortSignal): Promise<void> {
-    await this.#store.write({ conditions: [], operations: [{ type: 'delete', key: keyOf(sessionPrefix, secret) }] }, signal);
+  /** Deletes the sessions and unused codes of these sign-ins. Returns the number of sessions. */
+  end(ids: readonly string[], signal: AbortSignal): Promise<number> {
+    return this.#delete((key, record) => ids.includes(keysOf(key, record).id), signal);
   }
 
   /** Deletes a user's sessions and unused codes. Returns the number of sessions. */
-  async endAll(name: string, signal: AbortSignal): Promise<number> {
-    await this.#store.barrier(signal);
-    const keys = this.#store
-      .list(pagePrefix)
-      .records.filter(({ value }) => decodeJson<SessionRecord>(value).name === name)
-      .map(({ key }) => key);
-    for (let from = 0; from < keys.length; from += sweptMax) {
-      const operations = keys.slice(from, from + sweptMax).map((key): Operation => ({ type: 'delete', key }));
-      await this.#store.write({ conditions: [], operations }, signal);
-    }
-    return keys.filter((key) => key.startsWith(sessionPrefix)).length;
+  endAll(name: string, signal: AbortSignal): Promise<number> {
+    return this.#delete((_, record) => record.name === name, signal);
   }
 
-  #made(prefix: string, name: string, identity: Identity): { secret: string; operation: Operation } {
+  /** Reads again after each write, since a code may have been issued or redeemed meanwhile. */
+  async #delete(matches: (key: string, record: SessionRecord) => boolean, signal: AbortSignal): Promise<number> {
+    await this.#store.barrier(signal);
+
+    let sessions = 0;
+    for (;;) {
+      const found = this.#store.list(pagePrefix).records.filter(({ key, value }) => matches(key, decodeJson(value)));
+      if (found.length === 0) return sessions;
+
+      const operations = found.slice(0, sweptMax).map(({ key }) => ({ type: 'delete' as const, key }));
+      await this.#store.write({ conditions: [], operations }, signal);
+      sessions += operations.filter(({ key }) => key.startsWith(sessionPrefix)).length;
+    }
+  }
+
+  #made(prefix: string, name: string, identity: Identity, root?: string): { secret: string; operation: Operation } {
     const secret = randomBytes(32).toString('base64url');
     const nowMs = this.#clock.wallMs();
-    return { secret, operation: put(keyOf(prefix, secret), { name, identity, madeMs: nowMs, usedMs: nowMs }) };
+    return { secret, operation: put(keyOf(prefix, secret), { name, identity, madeMs: nowMs, usedMs: nowMs, root }) };
   }
 
   /** An unknown secret is looked up again after a read barrier. */
@@ -177,7 +213,11 @@ function hasEnded(key: string, { identity, madeMs, usedMs }: SessionRecord, nowM
 }
 
 /** Hashed, so that reading the store does not allow signing in. */
-const keyOf = (prefix: string, secret: string) => `${prefix}${createHash('sha256').update(secret).digest('hex')}`;
+const keyOf = (prefix: string, secret: string) => `${prefix}${hash('sha256', secret)}`;
+
+function keysOf(key: string, { root = key }: SessionRecord): SignInKeys {
+  return { id: hash('sha256', `id ${root}`), handoverKey: hash('sha256', `handover ${root}`, 'base64') };
+}
 
 function put(key: string, record: SessionRecord): Operation {
   return { type: 'put', key, value: Buffer.from(JSON.stringify(record)) };

@@ -32,4 +32,19 @@ test('a sign-in deletes the sessions that have ended', async () => {
   assert.is(store.list(pagePrefix).records.length, 1);
 });
 
+test("a sign-in ends with its spare codes and their sessions, and the user's other sign-ins stay", async () => {
+  const { sessions, open } = await setUp();
+  const [first, other] = [await open('ann'), await open('ann')];
+  const second = (await sessions.redeem((await sessions.issueSpareCode(first, signal))!, signal))!;
+  const spare = (await sessions.issueSpareCode(second, signal))!;
+  assert.equal(sessions.signInOf(second), sessions.signInOf(first));
+  assert.is.not(sessions.signInOf(other)?.handoverKey, sessions.signInOf(first)?.handoverKey);
+
+  assert.is(await sessions.end([sessions.signInOf(second)!.id], signal), 2);
+  assert.not(await sessions.identityOf(first, signal));
+  assert.not(await sessions.redeem(spare, signal));
+  assert.not(await sessions.issueSpareCode(second, signal));
+  assert.ok(await sessions.identityOf(other, signal));
+});
+
 test.run();
