@@ -29,7 +29,7 @@ export function nodeOfVolume({ spec }: Volume): string | undefined {
   return term?.matchExpressions?.find(({ key }) => key === 'kubernetes.io/hostname')?.values?.[0] ?? csi.volumeAttributes?.node;
 }
 
-export function moveOf(volume: Volume): { to: string; text: string } | undefined {
+export function moveOf(volume: Volume): { to: string; text: string; isCopying: boolean } | undefined {
   const { [moveTarget]: to, [moveStep]: step = 'copying' } = volume.metadata.annotations ?? {};
-  return to && to !== nodeOfVolume(volume) ? { to, text: texts[step] ?? step } : undefined;
+  return to && to !== nodeOfVolume(volume) ? { to, text: texts[step] ?? step, isCopying: step === 'copying' } : undefined;
 }

@@ -22,8 +22,8 @@ const patch = (kind: Kind, object: KubeObject, body: object, part = '') =>
 export const scale = (kind: Kind, object: KubeObject, replicas: number) => patch(kind, object, { spec: { replicas } }, '/scale');
 export const suspend = (kind: Kind, object: KubeObject, isSuspended: boolean) =>
   patch(kind, object, { spec: { suspend: isSuspended } });
-export const cordon = (kind: Kind, object: KubeObject, isCordoned: boolean) =>
-  patch(kind, object, { spec: { unschedulable: isCordoned || null } });
+export const cordon = (kind: Kind, object: KubeObject, unschedulable: boolean) =>
+  patch(kind, object, { spec: { unschedulable: unschedulable || null } });
 
 /** Deletes the object, and reports what blocks it until it is gone. */
 export async function remove(kind: Kind, object: KubeObject, report: Report, signal: AbortSignal): Promise<string> {
@@ -164,7 +164,21 @@ export async function moveVolume(volume: KubeObject, to: string, report: Report,
     if (nodeOfVolume(now) === to) return `The volume is on ${to}.`;
     const move = moveOf(now);
     if (!move) throw new Error(`the volume stays on ${nodeOfVolume(now)}; see the events of the PVC`);
+    if (move.isCopying && (await isCordoned(to, signal))) {
+      await cancelCopy(path, now);
+      throw new Error(`the move was cancelled, since ${to} was cordoned`);
+    }
     report(move.text);
     await pause(signal);
   }
+}
+
+async function isCordoned(node: string, signal: AbortSignal): Promise<boolean> {
+  return (await ifThere(() => call<KubeObject>(`/api/v1/nodes/${node}`, { signal }), signal))?.spec?.unschedulable === true;
+}
+
+/** Fails with a conflict if the move has gone on meanwhile. */
+function cancelCopy(path: string, { metadata: { resourceVersion } }: KubeObject): Promise<unknown> {
+  const metadata = { resourceVersion, annotations: { [moveTarget]: null, [moveStep]: null } };
+  return call(path, { method: 'PATCH', type: merge, body: { metadata } });
 }

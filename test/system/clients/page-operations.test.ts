@@ -162,6 +162,14 @@ test('a move offers only nodes where the pods can run, and checks that again whe
   await until('the move', async () => (await target()) === 'b');
   await button('Cancel move').click();
   await until('the end of the move', async () => (await target()) === undefined);
+
+  await button('Move').click();
+  await confirm('Move');
+  await until('the next move', async () => (await target()) === 'b');
+  await cordon('b', true);
+  await see('cancelled, since b was cordoned');
+  assert.is(await target(), undefined);
+  await cordon('b', false);
 });
 
 test('a move also considers a pod that is Pending', async () => {
