@@ -175,18 +175,18 @@ const pictures: readonly Picture[] = [
 
 /** Only the database is backed up, so the recovery point lacks a PVC. */
 async function backUp(lab: Lab): Promise<void> {
-  const kontiki = async (...args: string[]) => {
+  const kontiki = async (expectedCode: number, ...args: string[]) => {
     const config = `${peerOf(lab.state, '1').dataDir}/../config.yaml`;
     const { code, stderr } = await execute('./kontiki', [...args, '--config', config], { env: lab.asAdministrator });
-    if (code !== 0) throw new Error(stderr);
+    if (code !== expectedCode) throw new Error(stderr);
   };
 
   const backup = { to: `${lab.dir}/backups`, onRootDisk: true };
   mkdirSync(backup.to);
-  await kontiki('backup', 'key', 'create', '--yes', `${lab.dir}/recovery.key`);
+  await kontiki(0, 'backup', 'key', 'create', '--yes', `${lab.dir}/recovery.key`);
   await lab.ok(['-n', namespace, 'annotate', 'pvc', 'data-database-0', 'kontiki.io/backup=true']);
   await lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec: { backup } })]);
-  await kontiki('backup', 'create', '--volumes');
+  await kontiki(1, 'backup', 'create', '--volumes');
 }
 
 /** The pictures are taken on the first node, so another one fails. */
