@@ -10,6 +10,7 @@ import { Authenticator } from './access/authentication.ts';
 import { ExpiryNotices } from './access/certificates/expiry.ts';
 import { CertificateGuard } from './access/certificates/guard.ts';
 import { CertificateRegistry } from './access/certificates/registry.ts';
+import { sessionSecret } from './access/page-request.ts';
 import { rbacAuthorizer } from './access/rbac/authorizer.ts';
 import { PodReferences } from './access/rbac/pod-references.ts';
 import { RoleIndex } from './access/rbac/role-index.ts';
@@ -286,7 +287,11 @@ export function createApi(options: ApiOptions): Api {
           else void handler.handle(exchange, authenticate, fromMember);
         }
       },
-      upgrade: (upgrade, authenticate) => void handleUpgrade(upgrades, upgrade, authenticate),
+      upgrade(upgrade, authenticate) {
+        const secret = sessionSecret(upgrade.request, sessions.cookieName);
+        if (secret !== undefined) sessions.closeWithSession(secret, upgrade.socket);
+        void handleUpgrade(upgrades, upgrade, authenticate);
+      },
     },
     logger,
   });

@@ -3,6 +3,7 @@ import '@xterm/xterm/css/xterm.css';
 import './terminal.css';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
+import { signOutKey } from './client/sign-out-key.ts';
 
 /** Kubernetes' channels: the first byte of each frame. */
 const [stdin, stdout, stderr, failure, resize] = [0, 1, 2, 3, 4];
@@ -62,3 +63,9 @@ terminal.onData((text) => {
 });
 terminal.onResize(sendSize);
 addEventListener('resize', () => fit.fit());
+// The node closes the shell with its session, but hears of a sign-out only while it has a quorum.
+addEventListener('storage', ({ key, newValue }) => {
+  if (key !== signOutKey || newValue === null) return;
+  socket.close();
+  terminal.reset();
+});

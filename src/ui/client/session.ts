@@ -8,6 +8,7 @@ import { forgetSpareCode } from './failover.ts';
 import { kinds } from './kinds.ts';
 import { forgetLists } from './live.ts';
 import { forgetPermissions } from './permissions.ts';
+import { signOutKey } from './sign-out-key.ts';
 import { dismiss, tasks } from './tasks.ts';
 
 export interface SessionUser {
@@ -24,12 +25,6 @@ export const currentUser = signal<SessionUser | undefined>(undefined);
 
 /** Why nobody is signed in. Undefined while somebody is, and until the node has answered. */
 export const signedOut = signal<{ reason?: string | undefined; isUnconfirmed?: boolean } | undefined>(undefined);
-
-/**
- * Holds the ID of a sign-in that the cluster has yet to end. No script can remove the cookie, so this also keeps a reload and the
- * other tabs from using it.
- */
-const signOutKey = 'kontiki-sign-out';
 
 /** Long, since a code is spent even if its response is not awaited. */
 const signInTimeoutMs = 30_000;

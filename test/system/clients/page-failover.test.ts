@@ -63,6 +63,10 @@ test("logs and a shell reach another node's pod, and a last line needs no line b
   await screen.getByText('#').first().waitFor();
   await shell.keyboard.type('echo $((6*7)) $HOSTNAME\n');
   await screen.getByText('42 talks').first().waitFor();
+
+  // As from another device, so only the node can close the shell.
+  await page.evaluate("fetch('/ui/session', { method: 'DELETE', headers: { 'kontiki-page': '1' } })");
+  await screen.getByText('The shell has exited').first().waitFor();
   await page.context().close();
 });
 

@@ -5,6 +5,7 @@
  * and end with it.
  */
 import { hash, randomBytes } from 'node:crypto';
+import type { Duplex } from 'node:stream';
 import { decodeJson } from '../../../lib/text/bytes.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { SettledClock } from '../../../lib/time/settled-clock.ts';
@@ -137,6 +138,18 @@ export class DashboardSessions {
     if (!found) return;
     const { key, modRevision, record } = found;
     await this.#store.write({ conditions: [{ key, modRevision }], operations: [put(key, { ...record, identity })] }, signal);
+  }
+
+  /** A shell is authenticated only once, so it would outlive a sign-out. */
+  closeWithSession(secret: string, socket: Duplex): void {
+    const { local } = this.#store;
+    const key = keyOf(sessionPrefix, secret);
+    const watch = local.watch(key, local.revision, {
+      onEvents: (events) => events.some(({ type }) => type === 'delete') && socket.destroy(),
+      // A snapshot may have ended the session.
+      onEnd: () => socket.destroy(),
+    });
+    socket.once('close', () => watch.cancel());
   }
 
   /** Deletes the sessions and unused codes of these sign-ins. Returns the number of sessions. */

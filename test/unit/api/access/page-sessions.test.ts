@@ -1,3 +1,4 @@
+import { PassThrough } from 'node:stream';
 import * as assert from 'uvu/assert';
 import { DashboardSessions, pagePrefix } from '../../../../src/api/access/tokens/page-sessions.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
@@ -22,6 +23,18 @@ test('a sign-in on a node with a wrong clock ends no other session', async () =>
   }
   clock.offMs = 0;
   assert.equal(await sessions.identityOf(secret, signal), { token: 'ann' });
+});
+
+test('a shell closes with its session, and with no other', async () => {
+  const { sessions, open } = await setUp();
+  const shells = [new PassThrough(), new PassThrough()];
+  sessions.closeWithSession(await open('ann'), shells[0]!);
+  sessions.closeWithSession(await open('bob'), shells[1]!);
+  await sessions.endAll('ann', signal);
+  assert.equal(
+    shells.map(({ destroyed }) => destroyed),
+    [true, false],
+  );
 });
 
 test('a sign-in deletes the sessions that have ended', async () => {
