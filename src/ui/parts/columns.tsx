@@ -137,7 +137,10 @@ function claimColumns(columns: readonly ShownColumn[], items: readonly VolumeRep
       const volume = volumes.get(row.object.metadata.uid);
       return volume ? read(volume) : otherwise(row);
     };
-  const capacityOf = (row: Row) => named('Capacity')[0]?.textOf(row) ?? '';
+  const capacityOf = (row: Row) => {
+    const capacity = named('Capacity')[0]?.textOf(row);
+    return capacity ? `? of ${capacity}` : '';
+  };
   const [empty, first] = [() => '', () => -1];
 
   return [

@@ -1,4 +1,5 @@
 /** An object's actions. Forbidden ones are hidden. */
+import { useState } from 'preact/hooks';
 import { deleteQuestion, drainQuestion } from '../client/consequences.ts';
 import { type Kind, nameOf } from '../client/kinds.ts';
 import type { KubeObject } from '../client/live.ts';
@@ -108,25 +109,28 @@ function rollBackAction(kind: Kind, deployment: KubeObject): Action {
 }
 
 function Scale({ kind, object }: { kind: Kind; object: KubeObject }) {
+  // Once the user types, a change by somebody else no longer replaces the number.
+  const [typed, setTyped] = useState<string>();
+  const value = typed ?? String(object.spec?.replicas ?? 1);
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
-    const to = Number(new FormData(event.target as HTMLFormElement).get('replicas'));
+    const to = Number(value);
     void begin(`Scale ${object.metadata.name}`, async (report, signal) => {
       await scale(kind, object, to);
+      setTyped(undefined);
       return counted.has(nameOf(kind)) ? rollOut(kind, object, report, signal) : `Scaled to ${to}.`;
     });
   };
-  const replicas = Number(object.spec?.replicas ?? 1);
   return (
     <form onSubmit={submit}>
       <input
-        key={replicas}
         name="replicas"
         type="number"
         min="0"
         required
         aria-label={`Replicas of ${kind.kind}`}
-        defaultValue={String(replicas)}
+        value={value}
+        onInput={(event) => setTyped(event.currentTarget.value)}
       />
       <button type="submit">Scale</button>
     </form>

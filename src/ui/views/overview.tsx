@@ -1,6 +1,7 @@
 /** The overview: health, problems and their causes, alerts, recent changes, nodes, the checklist, and the impact of a node failure. */
 
 import { isLive } from '../client/connection.ts';
+import { useTable } from '../client/live.ts';
 import { headline } from '../parts/health.ts';
 import { Alerts, useAlerts } from './alerts.tsx';
 import { ProductionChecklist } from './checklist.tsx';
@@ -17,6 +18,10 @@ export function Overview({ namespace }: { namespace: string | undefined }) {
   const alerts = useAlerts(namespace);
   const listed = new Set(problems.map(({ id }) => id));
   const otherAlerts = alerts.answer?.items.filter(({ id }) => !listed.has(id)) ?? [];
+
+  const namespaces = useTable(namespace && '/api/v1/namespaces').rows.map(({ object }) => object.metadata.name);
+  if (namespace && namespaces.length > 0 && !namespaces.includes(namespace))
+    return <h1 class="sentence">There is no namespace {namespace}</h1>;
 
   const unanswered = { text: failure || !isLive.value ? 'Health is unknown' : 'Loading …', style: '' };
   const { text, style } = answer && isLive.value ? headline(answer, otherAlerts.length) : unanswered;

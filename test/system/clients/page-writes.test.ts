@@ -243,6 +243,21 @@ test('a rollback names its revisions, and is refused after a newer one', async (
   await see('app:12');
 });
 
+test('a typed number of replicas stays when somebody else scales', async () => {
+  const path = await deploy('scaled');
+  await visit('deployments.apps/default/scaled');
+  const field = page.getByLabel('Replicas of Deployment');
+  await field.fill('5');
+  await send('PATCH', path, { metadata: { labels: { seen: 'by-page' } }, spec: { replicas: 6 } });
+  await see('by-page');
+  assert.is(await field.inputValue(), '5');
+});
+
+test('the overview of a namespace that does not exist is not healthy', async () => {
+  await visit('?namespace=shpo');
+  await see('There is no namespace shpo');
+});
+
 test('a paused Deployment is neither restarted nor rolled back, and a resumed one restarts', async () => {
   const path = await deploy('held');
   const { metadata } = await send('PATCH', path, { spec: { paused: true, ...withContainer({ image: 'app:staged' }) } });
