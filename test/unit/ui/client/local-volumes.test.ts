@@ -20,7 +20,7 @@ test('the dashboard reads volumes and moves as the nodes write them', () => {
   assert.is(nodeOfVolume({ metadata: {}, spec: { csi } }), 'm1');
   const volume = { metadata: { annotations: { [moveTarget]: 'm3' } }, spec: { csi, nodeAffinity: onNode('m2') } };
   assert.is(nodeOfVolume(volume), 'm2');
-  assert.equal(moveOf(volume), { to: 'm3', text: 'The data is being copied; its pods keep running.' });
+  assert.equal(moveOf(volume), { to: 'm3', text: 'The data is being copied; its pods keep running.', isCopying: true });
   assert.is(moveOf({ ...volume, metadata: { annotations: { [moveTarget]: 'm2' } } }), undefined);
   assert.is(nodeOfVolume({ metadata: {}, spec: { csi: { driver: 'other' } } }), undefined);
 });
