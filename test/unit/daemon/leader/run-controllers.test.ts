@@ -27,6 +27,7 @@ import type { NodeHealthView } from '../../../../src/machinery/nodes/node-health
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { serviceUnavailable } from '../../../../src/machinery/values/status.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
+import { smallHeap } from '../../../support/small-heap.ts';
 import { test } from '../../../support/uvu.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 import { TestHealth } from '../../api/widgets.ts';
@@ -286,7 +287,7 @@ test('the key on which the thread runs out of memory twice is set aside', async 
   const start: typeof startThread = (_, options) =>
     new Worker(new URL('./spinning-controllers.ts', import.meta.url), {
       ...options,
-      resourceLimits: { maxOldGenerationSizeMb: 128 },
+      resourceLimits: smallHeap(128),
     });
   const tracing = { path: join(dir.path, 'trail'), haveControllersCrashed: false, clock };
   const it = await started({ controllerRunner: tracingCrashes(controllerThreadRunner(clock, start), tracing) });

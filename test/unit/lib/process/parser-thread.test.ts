@@ -3,6 +3,7 @@ import { Worker } from 'node:worker_threads';
 import * as assert from 'uvu/assert';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import { ParserThread } from '../../../../src/lib/process/parser-thread.ts';
+import { smallHeap } from '../../../support/small-heap.ts';
 import { test } from '../../../support/uvu.ts';
 
 const program = `
@@ -13,8 +14,7 @@ const program = `
     parentPort.postMessage(parser === 'echo' ? { value: argument } : { failure: 'a bug' });
   });`;
 
-const newThread = () =>
-  new ParserThread(() => new Worker(program, { eval: true, resourceLimits: { maxOldGenerationSizeMb: 16 } }));
+const newThread = () => new ParserThread(() => new Worker(program, { eval: true, resourceLimits: smallHeap(16) }));
 
 test('the smallest waiting input is next', async () => {
   const thread = newThread();
