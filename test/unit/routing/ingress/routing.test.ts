@@ -252,7 +252,7 @@ test('a certificate is served for the hosts it is meant for; a missing or broken
     const { certificates, problems } = routingOf([ingress], () => secret);
     if (expected) assert.match(problems[0]?.message ?? '', expected);
     else assert.equal([certificates[0]?.name, certificates[0]?.hosts, problems], ['default_cert', ['a.test'], []]);
-    assert.not.match(certificates[0]?.pem ?? '', /\n\n|Bag/);
+    assert.not.match(certificates[0]?.pem ?? '', /\n\n|Bag Attributes/);
   }
   assert.is(certificateIn(table[0]![0]), certificateIn(table[0]![0]), 'a Secret is parsed once');
   const forAll = ['a', 'bb'].map((name) =>
