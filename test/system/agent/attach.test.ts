@@ -1,4 +1,5 @@
 /** Attach through conmon delivers every byte or fails, and never blocks a container for good. */
+import { once } from 'node:events';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -45,6 +46,8 @@ test('a log that is rotated while conmon waits for a reader stays readable, and 
   const rotations = [await rotate(), await rotate()];
 
   const follower = await openStream(lab.options.agentSocket, '/logs/default/rotated/main?follow=true');
+  // The headers can arrive before the file is open, and a later reader begins with the new file.
+  await once(follower, 'readable');
   process.kill(monitor, 'SIGCONT');
   session.resume();
   assert.equal(rotations, [true, false]);
