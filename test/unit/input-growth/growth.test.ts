@@ -23,11 +23,16 @@ async function failuresOf(file: string): Promise<string[]> {
   const abort = (why: unknown) => end(void failures.push(`${check.name}: ${why}`));
 
   thread.on('error', abort);
-  thread.on('exit', () => abort('the thread has ended'));
+  // The last message and the exit can arrive in the same tick.
+  let isDone = false;
+  thread.on('exit', () => isDone || abort('the thread has ended'));
   thread.on('message', (progress: Progress) => {
     if ('started' in progress) check = { name: progress.started, startSeconds: Infinity };
     else if ('failure' in progress) failures.push(progress.failure);
-    else end();
+    else {
+      isDone = true;
+      end();
+    }
   });
   const watchCpu = async () => {
     const seconds = (await thread.cpuUsage()).user / 1e6;
