@@ -121,7 +121,8 @@ const answer = ({ host, path = '/', method = 'GET', headers, tls, h2, connection
   const options = { host: '127.0.0.1', localAddress: from, servername: host, rejectUnauthorized: false, agent };
   const sent = request({ ...options, method, path, headers: { host, ...headers } }).on('error', failed);
   waiting.add(sent.on('close', () => waiting.delete(sent)));
-  sent.on('upgrade', (_, socket) => read(socket, { status: 101 })).on('response', (response) => {
+  // The pod's first bytes can arrive together with its headers.
+  sent.on('upgrade', (_, socket, head) => (socket.unshift(head), read(socket, { status: 101 }))).on('response', (response) => {
     const certified = response.socket.getPeerCertificate?.().subject?.O;
     read(response, { status: response.statusCode, location: response.headers.location, isReused: sent.reusedSocket, certified });
   });
