@@ -91,11 +91,11 @@ jobs:
           trap 'sudo chown -R "$(id -u)" "$setup"' EXIT
           docker run --rm --init --privileged --cgroupns=host --env COMMAND \
             --volume /dev:/dev --volume /lib/modules:/lib/modules:ro \
-            --volume /tmp --volume /var/tmp --volume /var/lib/kontiki --volume /work \
+            --volume /tmp --volume /var/tmp --volume /var/lib/kontiki --volume /build \
             --volume "$GITHUB_WORKSPACE:/checkout:ro" \
-            --volume "$setup/apt:/var/cache/apt/archives" --volume "$setup/node_modules:/work/node_modules" \
+            --volume "$setup/apt:/var/cache/apt/archives" --volume "$setup/node_modules:/build/node_modules" \
             --volume "$setup/mamba/bin/micromamba:/usr/local/bin/micromamba:ro" \
-            --workdir /work node:22-bookworm bash -euc '
+            --workdir /build node:26-bookworm bash -euc '
               chmod 1777 /tmp /var/tmp
               cp -R /checkout/. .
               rm /etc/apt/apt.conf.d/docker-clean
