@@ -25,7 +25,7 @@ jobs:
         run: |
           docker run --rm --volume "$GITHUB_WORKSPACE:/checkout:ro" \
             --volume "$RUNNER_TEMP/mamba/bin/micromamba:/usr/local/bin/micromamba:ro" \
-            --workdir /build node:22-bookworm bash -euc '
+            --workdir /build node:26-bookworm bash -euc '
               cp -R /checkout/. .
               apt-get update -q
               npm ci
