@@ -1,5 +1,5 @@
 /**
- * Who may reuse a stored layer (ADR 78). Anyone can run a registry whose image lists the digest of another's private layer. A
+ * Who may reuse a stored layer (ADR 40). Anyone can run a registry whose image lists the digest of another's private layer. A
  * grant is a credential mark or the name of a repository.
  */
 import { anonymousMark, type ImageMarks } from './image-marks.ts';
