@@ -26,13 +26,14 @@ const isCommon = (option: Option) =>
   option.long === '--dir' || isFormat(option) || [configHelp, ...accessHelp].includes(option.description);
 
 function commandsPage(program: Command): string {
+  const recurring = recurringRows(leavesOf(program));
   const sections = Object.entries(topics).map(([topic, names]) => {
     const commands = names.flatMap((name) => program.commands.filter((command) => command.name() === name));
     const links = commands
       .flatMap(leavesOf)
       .map(pathOf)
       .map((path) => `[${path}](#kontiki-${path.replaceAll(' ', '-')})`);
-    return [`## ${topic}`, links.join(', '), ...commands.flatMap(sectionsOf)].join('\n\n');
+    return [`## ${topic}`, links.join(', '), ...commands.flatMap((command) => sectionsOf(command, recurring))].join('\n\n');
   });
   return `# Commands
 
@@ -45,6 +46,12 @@ All commands except \`kontiki dev\` take \`--config FILE\`, the daemon's configu
 Control characters in the output are escaped, as in \`\\u001b\`; in tables and lists also newlines. JSON and YAML keep their values. Only archives and the output of containers pass unchanged, as with kubectl.
 
 If the reader of a pipe exits early, as \`head\` does, the command finishes its work without further output. If that cuts off a backup, an image or a key on standard output, or a prompt, the command exits with ${closedPipeExitCode}.
+
+## Recurring options
+
+A command takes those that its usage names, with the value shown here.
+
+${optionTable(recurring)}
 
 ## Selecting a cluster
 
@@ -68,39 +75,63 @@ function leavesOf(command: Command): Command[] {
 
 const ownOptions = ({ options }: Command): Option[] => options.filter((option) => !isCommon(option));
 
-const optionRow = (command: Command, option: Option): string =>
-  `| \`${option.flags}\` | ${command.createHelp().optionDescription(option).replaceAll('|', '\\|')} |`;
+function optionRow(command: Command, option: Option): string {
+  // The command's description already says what is in the namespace.
+  const description = command
+    .createHelp()
+    .optionDescription(option)
+    .replace(/^namespace of the \w+;/, 'namespace;');
+  return `| \`${option.flags}\` | ${description.replaceAll('|', '\\|')} |`;
+}
+
+/** The rows that at least four commands have. The page has each once. */
+function recurringRows(commands: Command[]): string[] {
+  const rows = commands.flatMap((command) => {
+    const options = ownOptions(command).filter((option) => !isOfGroup(command, option));
+    return options.map((option) => optionRow(command, option));
+  });
+  return [...Map.groupBy(rows, (row) => row)].filter(([, same]) => same.length >= 4).map(([row]) => row);
+}
+
+/** Whether all commands of this one's top-level group take the option. */
+function isOfGroup(command: Command, { long, description }: Option): boolean {
+  let group = command;
+  while (group.parent?.parent) group = group.parent;
+  const takesIt = (leaf: Command) => ownOptions(leaf).some((one) => one.long === long && one.description === description);
+  return isGroup(group) && leavesOf(group).length > 1 && leavesOf(group).every(takesIt);
+}
 
 const optionTable = (rows: string[]): string => ['| Option | Description |', '|---|---|', ...rows].join('\n');
 
 /** A section for each command at or below this one. The options that all of them take stand once, before these. */
-function sectionsOf(command: Command): string[] {
+function sectionsOf(command: Command, recurring: string[]): string[] {
   const [first = command, ...others] = leavesOf(command);
-  const isShared = ({ long, description }: Option) =>
-    others.length > 0 &&
-    others.every((other) => ownOptions(other).some((one) => one.long === long && one.description === description));
   const shared = ownOptions(first)
-    .filter(isShared)
+    .filter((option) => isOfGroup(first, option))
     .map((option) => optionRow(first, option));
-  const sections = [first, ...others].map((leaf) => commandSection(leaf, shared));
+  const sections = [first, ...others].map((leaf) => commandSection(leaf, shared, recurring));
   if (shared.length === 0) return sections;
 
   const note = 'All commands of this group take these options. One that spells a flag differently lists it again.';
   return [`### kontiki ${pathOf(command)}`, note, optionTable(shared), ...sections];
 }
 
-function commandSection(command: Command, sharedRows: string[]): string {
+function commandSection(command: Command, sharedRows: string[], recurring: string[]): string {
+  const name = `kontiki ${pathOf(command)}`;
+  const options = ownOptions(command).filter((option) => !sharedRows.includes(optionRow(command, option)));
+  const flags = options
+    .filter((option) => recurring.includes(optionRow(command, option)))
+    .map(({ short, long }) => `[${short ?? long}]`);
   const json = command.options.some(isFormat) ? '[-o json]' : '';
-  const usage = ['kontiki', pathOf(command), operandsOf(command), json].filter((part) => part !== '').join(' ');
-  const blocks = [`### kontiki ${pathOf(command)}`, descriptionOf(command), `Usage: \`${usage}\``];
+  const usage = [name, operandsOf(command), ...flags, json].filter((part) => part !== '').join(' ');
+  const blocks = [`### ${name}`, descriptionOf(command)];
+  if (usage !== name) blocks.push(`Usage: \`${usage}\``);
 
-  const rows = ownOptions(command)
-    .map((option) => optionRow(command, option))
-    .filter((row) => !sharedRows.includes(row));
+  const rows = options.map((option) => optionRow(command, option)).filter((row) => !recurring.includes(row));
   if (rows.length > 0) blocks.push(optionTable(rows));
 
-  // The usage already shows the bare command.
-  const examples = examplesOf(command).filter((example) => example !== `kontiki ${pathOf(command)}`);
+  // The heading and the usage already show the bare command, and its JSON form.
+  const examples = examplesOf(command).filter((example) => ![name, `${name} -o json`].includes(example));
   if (examples.length > 0) blocks.push(['```sh', ...examples, '```'].join('\n'));
 
   return blocks.join('\n\n');
