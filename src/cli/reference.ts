@@ -3,7 +3,7 @@ import type { Command, Option } from 'commander';
 import schema from '../../cluster-config/schema.json' with { type: 'json' };
 import { configHelp } from '../config/linux/load.ts';
 import { configurationPage, exampleFile } from '../config/reference.ts';
-import { accessHelp } from './client/api-access.ts';
+import { accessHelp, namespaceDefault } from './client/api-access.ts';
 import { metricsPage } from './metrics-reference.ts';
 import { kontikiProgram } from './program.ts';
 import { closedPipeExitCode } from './terminal/closed-pipe.ts';
@@ -77,10 +77,8 @@ const ownOptions = ({ options }: Command): Option[] => options.filter((option) =
 
 function optionRow(command: Command, option: Option): string {
   // The command's description already says what is in the namespace.
-  const description = command
-    .createHelp()
-    .optionDescription(option)
-    .replace(/^namespace of the \w+;/, 'namespace;');
+  const help = command.createHelp().optionDescription(option);
+  const description = help.endsWith(namespaceDefault) ? `namespace; ${namespaceDefault}` : help;
   return `| \`${option.flags}\` | ${description.replaceAll('|', '\\|')} |`;
 }
 

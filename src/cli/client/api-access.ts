@@ -64,8 +64,10 @@ export function withAccess(command: Command): Command {
   return command;
 }
 
+export const namespaceDefault = "default: the context's namespace";
+
 export const withNamespace = (command: Command, of: string): Command =>
-  command.option('-n, --namespace <namespace>', `namespace of the ${of}; default: the context's namespace`);
+  command.option('-n, --namespace <namespace>', `namespace of the ${of}; ${namespaceDefault}`);
 
 type Method = 'GET' | 'POST' | 'DELETE';
 
