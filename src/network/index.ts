@@ -44,7 +44,7 @@ export { readNetworkStatus } from './cni/network-status.ts';
 export { dnsPods, isDnsService, ownDnsAddresses } from './dns/dns-service.ts';
 export { type Call, callsOfGatewayRoute, callsOfIngress, callsOfIngressRoute } from './ingress/calls.ts';
 export { type ListAll, type ListedReach, listedReach, reachResources } from './ingress/listed-reach.ts';
-export { nodeIpsOf, type Refusal } from './ingress/reach.ts';
+export { nodeIpsOf, portOf, type Refusal } from './ingress/reach.ts';
 export { isolationsOf, type PodWithIp, type PolicyView } from './policies/isolation.ts';
 export { allows, type Packet } from './policies/policy-evaluation.ts';
 export { frontendsOf } from './services/frontends.ts';

@@ -5,7 +5,6 @@ import { unreachable } from '../lib/net/unreachable-addresses.ts';
 import { type Authority, asAuthority, asId, asName, asText, type HeaderName, type Id, type Text } from './checked.ts';
 import type { FindService } from './finders.ts';
 import type { AuthServer, RequestPart, SignIn, Template } from './model.ts';
-import { unavailableText } from './problems.ts';
 
 export interface AuthAddress {
   scheme: 'http' | 'https';
@@ -71,16 +70,27 @@ export function templateIn(text: string, mayBeEmpty = false): Template | undefin
   return found;
 }
 
-/** The resolved settings, and any problem that denies all requests. */
-export function signInOf(spec: ExternalAuthSpec, findService: FindService): { signIn: SignIn; problem?: string } {
+/**
+ * The resolved settings, and any problem that denies all requests. The owners of the route's namespace read the problem, so there is none
+ * that depends on another namespace's Services. Requests are denied all the same, since the server then has no endpoints.
+ */
+export function signInOf(
+  spec: ExternalAuthSpec,
+  routeNamespace: string,
+  findService: FindService,
+): { signIn: SignIn; problem?: string } {
   const { namespace, address, trustsAny, ...signIn } = spec;
-  const { at, problem } = resolveServer(address, namespace, findService);
+  let isOwn = true;
+  const { at, problem } = resolveServer(address, namespace, (of, name) => {
+    isOwn &&= of === routeNamespace;
+    return findService(of, name);
+  });
   const server: AuthServer = {
     at,
     ...(address.name === undefined ? {} : { host: authorityOf(address) }),
     ...(address.scheme === 'https' ? { tls: trustsAny ? 'unchecked' : 'checked' } : {}),
   };
-  return { signIn: { ...signIn, server }, ...(problem ? { problem: `External auth is unavailable: ${problem}` } : {}) };
+  return { signIn: { ...signIn, server }, ...(problem && isOwn ? { problem: `External auth is unavailable: ${problem}` } : {}) };
 }
 
 /** An ExternalName Service may point to another. */
@@ -102,17 +112,13 @@ function resolveServer(
   const found = more.length === 0 ? findService(of, service) : undefined;
   if (!found && short === name && name.includes('.')) return { at: { name, port } };
   const at = { namespace: asName(of), service: asName(service), port };
-  const failed = (problem: string, where: AuthServer['at'] = at) => ({
-    at: where,
-    problem: of === namespace ? problem : unavailableText(of, service, port),
-  });
+  const failed = (problem: string) => ({ at, problem });
   if (!found) return failed(`Service ${of}/${service} does not exist`);
   const { type, externalName = '', ports = [] } = found.spec ?? {};
   if (type === 'ExternalName') {
     const next = addressIn(`${scheme}://${externalName}:${port}`);
     if (!next || hops >= hopsMax) return failed(`the externalName of Service ${of}/${service} is invalid or forms a loop`);
-    const target = resolveServer(next, of, findService, hops + 1);
-    return target.problem ? failed(target.problem, target.at) : target;
+    return resolveServer(next, of, findService, hops + 1);
   }
   return ports.some((one) => one.port === port) ? { at } : failed(`Service ${of}/${service} has no port ${port}`);
 }

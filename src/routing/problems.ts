@@ -44,6 +44,6 @@ export const notServedProblem = ({ message }: RoutingError): RoutingProblem => (
   message: `It is not served: ${message}`,
 });
 
-/** For a Service of another namespace. Which of the two it is would tell what that namespace has. */
+/** It does not tell which of the two it is, since the Service may be another namespace's. */
 export const unavailableText = (namespace: string, service: string, port: number | string): string =>
   `Service ${namespace}/${service} does not exist or has no port ${port}`;

@@ -21,7 +21,7 @@ export interface ListedReach {
 
 /** The kinds that `listedReach` lists. */
 export const reachResources: readonly r.Resource[] = [
-  ...[r.networkPolicies, r.namespaces, r.nodes, r.services, r.endpointSlices, r.pods],
+  ...[r.networkPolicies, r.namespaces, r.nodes, r.services, r.serviceCidrs, r.endpointSlices, r.pods],
   ...middlewares,
 ];
 
@@ -49,6 +49,7 @@ export function listedReach(list: ListAll): ListedReach | undefined {
   const reach = new Reach({
     policies,
     podCidrs,
+    serviceCidrs: list(r.serviceCidrs).flatMap(({ spec }) => spec?.cidrs ?? []),
     topology: { nodeName: '', zone: undefined },
     nodes: () => nodes,
     services: () => services,

@@ -21,6 +21,8 @@ export interface ReachView {
   policies: CallerPolicies;
   /** See `podCidrsOf`. */
   podCidrs: readonly string[];
+  /** Only `namespacesOf` needs them. */
+  serviceCidrs?: readonly string[];
   topology: NodeTopology;
   nodes: () => readonly Node[];
   services: () => readonly Service[];
@@ -88,6 +90,28 @@ export class Reach {
     return isOpen ? [] : [{ ip: '', port, directions: ['egress'] }];
   }
 
+  /** The namespaces whose objects decide the `refusals`. Undefined stands for any. */
+  namespacesOf({ to }: Call, addresses: readonly string[] = []): (string | undefined)[] {
+    if (!('service' in to)) return (isIP(to.name) ? [to.name] : addresses).flatMap((ip) => this.#namespacesAt(ip, to.port));
+
+    const service = this.#view.service(to.namespace, to.service);
+    const written = service && !this.#isSelected(service) ? this.#endpointsOf(service, to.port) : [];
+    return [to.namespace, ...written.flatMap(({ ip, port }) => this.#namespacesAt(ip, port))];
+  }
+
+  #namespacesAt(written: string, port: number): (string | undefined)[] {
+    const ip = unmapped(written);
+    if (this.#nodes().has(ip)) return [undefined];
+
+    const services = this.#services().get(ip) ?? [];
+    if (services.length > 0)
+      return services.map((one) => (this.#isSelected(one) && mayForward(one, port) ? one.metadata.namespace : undefined));
+
+    if (!this.#isInPodNetwork(ip)) return this.#view.serviceCidrs?.some((cidr) => contains(cidr, ip)) ? [undefined] : [];
+    const pods = this.#view.podsAt(ip);
+    return pods.length > 0 ? pods.map(({ metadata }) => metadata.namespace) : [undefined];
+  }
+
   /** One of the policies that limit the caller's egress. */
   egressPolicyOf(caller: string) {
     return this.#view.policies.egressPolicyOf(caller);
@@ -128,11 +152,15 @@ export class Reach {
 
   #ofService(caller: string, { namespace, service: name, port }: ServiceTarget): Refusal[] {
     const service = this.#view.service(namespace, name);
-    const found = service?.spec?.ports?.find((one) => one.name === port || one.port === port);
-    if (!service || !found) return [];
+    if (!service) return [];
 
-    const endpoints = backendsOf(found, this.#slicesOf(service), this.#view.topology).flat();
-    return endpoints.flatMap((one) => this.#ofEndpoint(caller, service, one, found.protocol === 'UDP' ? 'udp' : 'tcp') ?? []);
+    const protocol = portOf(service, port)?.protocol === 'UDP' ? 'udp' : 'tcp';
+    return this.#endpointsOf(service, port).flatMap((one) => this.#ofEndpoint(caller, service, one, protocol) ?? []);
+  }
+
+  #endpointsOf(service: Service, port: ServiceTarget['port']): ServiceBackend[] {
+    const found = portOf(service, port);
+    return found ? backendsOf(found, this.#slicesOf(service), this.#view.topology).flat() : [];
   }
 
   /** The proxy connects to the endpoint itself, so the kernel may forward a hand-written one. */
@@ -248,6 +276,9 @@ export class Reach {
     return this.#nodesByIp;
   }
 }
+
+export const portOf = ({ spec }: Service, port: ServiceTarget['port']) =>
+  spec?.ports?.find((one) => one.name === port || one.port === port);
 
 /** A virtual IP of Compose forwards all ports. */
 const mayForward = (service: Service, port: number) =>

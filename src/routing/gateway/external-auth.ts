@@ -42,7 +42,7 @@ export function signInBy(
   const draft = draftFor(namespace);
   const problem = refusalOf(() => forwardAuth(fieldsIn(fields), draft, namespace));
   if (problem || !draft.signIn) return invalid(`${of} ${problem}`);
-  const asked = signInOf(draft.signIn, (where, service) => view.service(where, service));
+  const asked = signInOf(draft.signIn, namespace, (where, service) => view.service(where, service));
   if (asked.problem) return { reason: 'BackendNotFound', message: asked.problem };
   // The rule's backend may be in another namespace.
   return { ...asked.signIn, server: { ...asked.signIn.server, caller: asName(namespace) } };

@@ -355,10 +355,11 @@ export class Table {
     const ignored = options.ignored.slice(alone.ignored.length);
     if (ignored.length > 0) this.report({ ingress, reason: 'AnnotationIgnored', message: ignoredText(ignored, service) });
     for (const message of options.ignoredFields) this.report({ ingress, reason: 'FieldIgnored', message });
-    for (const problem of errorPageProblems(options.backendOptions, this.#findService)) this.report({ ingress, ...problem });
+    for (const problem of errorPageProblems(options.backendOptions, namespaceOf(ingress), this.#findService))
+      this.report({ ingress, ...problem });
 
     const { login } = options;
-    const asked = options.signIn && signInOf(options.signIn, this.#findService);
+    const asked = options.signIn && signInOf(options.signIn, namespaceOf(ingress), this.#findService);
     if (asked?.problem) this.report({ ingress, reason: 'SignInMissing', message: asked.problem });
     if (options.consumers) this.#addConsumers(ingress, options.consumers, options.backendOptions);
 

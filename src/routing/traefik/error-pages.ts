@@ -47,9 +47,15 @@ export function errorPages(fields: Fields, draft: Draft, namespace: string): str
   return undefined;
 }
 
-/** The Services of error pages that cannot serve them. */
-export function errorPageProblems({ errorPages: pages = [] }: BackendOptions, findService: FindService): RoutingProblem[] {
+/** The Services of error pages that cannot serve them. Those of another namespace than the route's are not revealed. */
+export function errorPageProblems(
+  { errorPages: pages = [] }: BackendOptions,
+  routeNamespace: string,
+  findService: FindService,
+): RoutingProblem[] {
   return pages.flatMap(({ server: { at } }) => {
+    if (at.namespace !== routeNamespace) return [];
+
     const ports = findService(at.namespace, at.service)?.spec?.ports;
     if (ports?.some(({ name, port }) => name === at.port || port === at.port)) return [];
     return {

@@ -216,7 +216,8 @@ class Table implements TraefikRouting {
 
     if (options.refusals.length > 0) this.#report('AccessClosed', `All requests are refused: ${options.refusals.join('; ')}`);
     for (const message of options.ignoredFields) this.#report('FieldIgnored', message);
-    for (const { reason, message } of errorPageProblems(options.backendOptions, this.#findService)) this.#report(reason, message);
+    for (const { reason, message } of errorPageProblems(options.backendOptions, this.#namespace, this.#findService))
+      this.#report(reason, message);
 
     const { login } = options;
     if (login?.secret && !this.userLists.some(({ name }) => name === loginOf(login).users)) {
@@ -227,7 +228,7 @@ class Table implements TraefikRouting {
   }
 
   #sharesOf({ services = [] }: RouteRule, options: RouteOptions): Share[] {
-    const asked = options.signIn && signInOf(options.signIn, this.#findService);
+    const asked = options.signIn && signInOf(options.signIn, this.#namespace, this.#findService);
     if (asked?.problem) this.#report('SignInMissing', asked.problem);
     const backendOptions = {
       ...options.backendOptions,

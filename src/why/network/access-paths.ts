@@ -21,7 +21,7 @@ import { SearchScope } from '../search-scope.ts';
 import type { Sources } from '../sources.ts';
 import { addressFindings } from './addresses.ts';
 import { missingBackends } from './backends.ts';
-import { blockedCallCauses } from './blocked-calls.ts';
+import { checkCalls } from './called-services.ts';
 import { explainIngress } from './ingress.ts';
 import { ingressRouteMistakes } from './ingress-route.ts';
 import { traefikOf } from './referred-objects.ts';
@@ -280,10 +280,14 @@ const refusals = (conditions: readonly GatewayCondition[] = []) =>
 /** Such a route has no explanation of its own, so each text has its fix. */
 export async function gatewayRouteMistakes(route: GatewayRoute, sources: Sources): Promise<string[]> {
   const traefik = (await traefikOf(sources, { own: route.metadata.namespace, namesOptions: false })) ?? noTraefik;
-  const blocked = await blockedCallCauses((findService) => callsOfGatewayRoute(route, findService, traefik), sources);
+  const { namespace } = route.metadata;
+  const services = (await sources.list(r.services, { namespace })) ?? [];
+  const own = (of: string, name: string) =>
+    of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
+  const { causes } = await checkCalls(route, own, (find) => callsOfGatewayRoute(route, find, traefik), sources);
   return [
     ...refusals(route.status?.parents.flatMap(({ conditions }) => conditions)),
-    ...blocked.map(({ why, fix }) => `${why}. ${fixText([adviceText(fix)])}`),
+    ...causes.map(({ why, fix }) => (fix ? `${why}. ${fixText([adviceText(fix)])}` : why)),
   ];
 }
 

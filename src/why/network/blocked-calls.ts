@@ -3,33 +3,48 @@ import { isIP } from 'node:net';
 import { type Advice, commandRemedy } from '../../machinery/diagnosis/advice.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import type { Call, ListedReach, Refusal } from '../../network/index.ts';
-import type { FindService } from '../../routing/finders.ts';
 import type { Cause } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
-import { effects, hostNameOf } from './called-services.ts';
+import { effects, hostNameOf, targetText } from './call-words.ts';
 
 type Blocked = Cause<Advice> & { fix: Advice };
 
 /** Of a route with more, only the first are judged. */
 const callsMax = 100;
 
-/** `callsOf` gets the Services of all namespaces, as the proxy does. */
-export async function blockedCallCauses(callsOf: (findService: FindService) => Call[], sources: Sources): Promise<Blocked[]> {
-  const listed = sources.proxyReach();
-  if (!listed) return [];
-
-  const calls = [...new Map(callsOf(listed.findService).map((call) => [JSON.stringify(call), call])).values()];
+/**
+ * `calls` must name only what the user may see. A verdict would tell what exists at the target, so a call that may lead to a namespace
+ * which the user may not read is not judged.
+ */
+export async function blockedCalls(
+  routeNamespace: string,
+  calls: readonly Call[],
+  sources: Sources,
+): Promise<{ causes: Blocked[]; unjudged: Call[] }> {
   const causes: Blocked[] = [];
-  for (const call of calls.slice(0, callsMax)) {
+  const unjudged: Call[] = [];
+  const listed = sources.proxyReach();
+  if (!listed) return { causes, unjudged };
+
+  const rights = new Map<string | undefined, Promise<boolean>>([[routeNamespace, Promise.resolve(true)]]);
+  const maySee = (namespace?: string) => rights.getOrInsertComputed(namespace, () => sources.mayList(r.services, namespace));
+
+  const distinct = [...new Map(calls.map((call) => [JSON.stringify(call), call])).values()];
+  for (const call of distinct.slice(0, callsMax)) {
     const name = hostNameOf(call);
     const addresses = name ? await sources.resolve(name) : undefined;
     if (name && !addresses) continue;
+
+    if ((await Promise.all(listed.reach.namespacesOf(call, addresses).map(maySee))).includes(false)) {
+      unjudged.push(call);
+      continue;
+    }
 
     const refusals = listed.reach.refusals(call, addresses);
     const refusal = refusals.find(({ directions, isNamedPod }) => directions.length > 0 || isNamedPod);
     if (refusal) causes.push(...(await causesOf(call, refusal, listed, sources)));
   }
-  return causes;
+  return { causes, unjudged };
 }
 
 /** A rule without the server's labels and port would open its whole namespace. */
@@ -42,9 +57,9 @@ const revisionLabels = ['pod-template-hash', 'controller-revision-hash'];
 const namespaceNamed = (name: string) => ({ namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': name } } });
 
 async function causesOf(call: Call, refusal: Refusal, { reach }: ListedReach, sources: Sources): Promise<Blocked[]> {
-  const { purpose, caller, to } = call;
+  const { purpose, caller } = call;
   const { directions, pod, service, ip, port } = refusal;
-  const target = `its ${purpose} ${'service' in to ? `${to.namespace}/${to.service}` : to.name}:${to.port}`;
+  const target = targetText(call);
 
   // The route shows the caller only what it names. Its Service may lead to a pod of any namespace.
   const home = (pod ?? service)?.metadata.namespace ?? caller;

@@ -12,8 +12,7 @@ import { joinDiagnoses } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { routedCausesOf } from './addresses.ts';
 import { missingBackends } from './backends.ts';
-import { blockedCallCauses } from './blocked-calls.ts';
-import { unknownNameCauses, withCalledServices, withUnreadAuthServers } from './called-services.ts';
+import { checkCalls, withCheckedCalls } from './called-services.ts';
 import { problemsWithOrders } from './certificate-orders.ts';
 import { routedCertificateCauses } from './certificates.ts';
 import { traefikOf } from './referred-objects.ts';
@@ -39,7 +38,8 @@ async function inspectRules(route: IngressRoute, sources: Sources) {
   const ownService = (of: string, name: string) =>
     of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
   const callsOf = (findService: FindService) => callsOfIngressRoute(route, findService, traefik);
-  const { find: serviceOf, unreadAuthServers } = await withCalledServices(ownService, callsOf, sources);
+  const calls = await checkCalls(route, ownService, callsOf, sources);
+  const serviceOf = calls.find;
   const secrets = await readSecrets(secretsOfRoutes(view), sources);
   const routing = traefikRouting(view, secrets.find, serviceOf);
   const secretName = route.spec?.tls?.secretName ?? '';
@@ -48,11 +48,8 @@ async function inspectRules(route: IngressRoute, sources: Sources) {
   );
 
   const ownClass = ownClassOfRoute(route, classes ?? []);
-  const unknown = await unknownNameCauses(callsOf(serviceOf), sources);
-  const blocked = await blockedCallCauses(callsOf, sources);
   const known = await problemsWithOrders(route, ownClass, routing.problems, secrets, sources);
-  const found = withCauses(known, [...unknown, ...blocked, ...invalid]);
-  const problems = await withUnreadAuthServers(found, unreadAuthServers, route, sources);
+  const problems = withCauses(withCheckedCalls(known, calls), invalid);
 
   const harmless = routing.problems.filter(({ reason }) => reason === 'FieldIgnored').map(({ message }) => message);
   return {

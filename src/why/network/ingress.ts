@@ -26,8 +26,7 @@ import { type Cause, cause, causedBy, joinDiagnoses } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { addressFindings, offSubnetDoubts, routedCausesOf } from './addresses.ts';
 import { missingBackends, slicesOf } from './backends.ts';
-import { blockedCallCauses } from './blocked-calls.ts';
-import { unknownNameCauses, withCalledServices, withUnreadAuthServers } from './called-services.ts';
+import { checkCalls, withCheckedCalls } from './called-services.ts';
 import { problemsWithOrders } from './certificate-orders.ts';
 import { certificateCauses, chainNotes } from './certificates.ts';
 import { ingressPortsMissing } from './host-ports.ts';
@@ -177,7 +176,8 @@ async function inspectRules(
 
   const referred = { ...(traefik && { traefik }), ...(kong && { kong }) };
   const callsOf = (findService: FindService) => callsOfIngress(ingress, findService, referred);
-  const { find: serviceOf, unreadAuthServers } = await withCalledServices(listedService, callsOf, sources);
+  const calls = await checkCalls(ingress, listedService, callsOf, sources);
+  const serviceOf = calls.find;
   const keys = [ingress, ...neighbours].flatMap((one) => secretsOf(one, referred, serviceOf));
   const secrets = await readSecrets(keys, sources);
   const rivals = neighbours.filter((one) => !readClasses || sharesAddress(one, ingress, readClasses));
@@ -185,12 +185,10 @@ async function inspectRules(
   const known = await problemsWithOrders(ingress, ownClassOf(ingress, classes), found, secrets, sources);
 
   const more = [
-    ...(await unknownNameCauses(callsOf(serviceOf), sources)),
-    ...(await blockedCallCauses(callsOf, sources)),
     ...certificateCauses(ingress, secrets.find, sources.nowMs),
     ...(readClasses ? [] : unclaimed(ingress, sources.nowMs)),
   ];
-  const checked = await withUnreadAuthServers(withCauses(known, more), unreadAuthServers, ingress, sources);
+  const checked = withCauses(withCheckedCalls(known, calls), more);
   const problems = { ...checked, notes: chainNotes(ingress, secrets.find) };
   return { classes, services, problems, routing: () => routingOf([ingress], secrets.find, serviceOf, referred) };
 }

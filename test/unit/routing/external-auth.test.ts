@@ -111,16 +111,8 @@ const serverCases: [string, object, string?][] = [
   ['http://authelia', { namespace: 'default', service: 'authelia', port: 80 }],
   ['http://[fd00::1]:81/x', { name: 'fd00::1', port: 81 }],
   ['http://authelia:81', { namespace: 'default', service: 'authelia', port: 81 }, 'Service default/authelia has no port 81'],
-  [
-    'http://gone.auth.svc',
-    { namespace: 'auth', service: 'gone', port: 80 },
-    'Service auth/gone does not exist or has no port 80',
-  ],
-  [
-    'http://outpost.auth.svc:81',
-    { namespace: 'auth', service: 'outpost', port: 81 },
-    'Service auth/outpost does not exist or has no port 81',
-  ],
+  ['http://gone.auth.svc', { namespace: 'auth', service: 'gone', port: 80 }],
+  ['http://outpost.auth.svc:81', { namespace: 'auth', service: 'outpost', port: 81 }],
   ['http://gone', { namespace: 'default', service: 'gone', port: 80 }, 'Service default/gone does not exist'],
   [
     'http://endless',

@@ -1,37 +1,12 @@
 /** What `why` says about a route that NetworkPolicies close, and to whom. */
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources/resources.ts';
-import { explainer } from '../../../../src/why/index.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
-import { testClient } from '../../api/test-client.ts';
 import * as c from '../../network/ingress/call-cases.ts';
+import { explainedIn } from './explained-route.ts';
 
-const resolved: Record<string, string[]> = {
-  'outside.test': [c.ips.outside],
-  'sso.test': [c.ips.service],
-  'pod.test': [c.ips.web],
-};
-
-/** `only`: the one namespace in which the caller has permissions. */
 async function explained(route: Parameters<typeof c.ingressOf>[1], policies: c.Stored[], only?: string) {
-  const all = [...c.cluster, ...policies, c.ingressOf('app', route)];
-  const client = await testClient();
-  for (const [resource, object] of all) await client.put(resource, object);
-
-  const create = client.create.bind(client);
-  client.create = async (resource, object, options) => {
-    if (resource.resource !== r.selfSubjectAccessReviews.resource) return create(resource, object, options);
-    const { namespace } = (object as { spec?: { resourceAttributes?: { namespace?: string } } }).spec?.resourceAttributes ?? {};
-    return { status: { allowed: !only || namespace === only } } as never;
-  };
-
-  const explain = explainer({
-    ...{ decisions: async () => () => [], probePort: async () => undefined, usage: async () => ({ items: [], missing: [] }) },
-    ...{ listAll: c.listOf(all), resolve: async (name: string) => resolved[name], clock: new ManualClock() },
-  });
-  const query = new URLSearchParams({ of: 'ingress/app', namespace: 'shop' });
-  const answer = await explain({ query, client, signal: new AbortController().signal });
+  const answer = await explainedIn([...c.cluster, ...policies, c.ingressOf('app', route)], 'ingress/app', only);
   return { answer, blocks: (answer.causes ?? []).filter(({ code }) => code === 'policy-blocks') };
 }
 
@@ -60,13 +35,18 @@ test('the policies that it shows open the route', async () => {
 test('a user of one namespace learns nothing of another that the route does not name', async () => {
   for (const route of routes) {
     const { answer, blocks } = await explained(route, [c.closedBank, c.closedShop], 'shop');
-    assert.is(blocks.length, 2);
+    assert.equal([answer.state, blocks], ['perhaps not served', []]);
 
     const text = JSON.stringify(answer);
     assert.not.match(text, 'namespaceSelector', 'a rule without the pods and the port opens too much');
     for (const secret of ['bank', 'ledger', c.ips.ledger, '8080'])
       assert.ok(JSON.stringify(route).includes(secret) || !text.includes(secret), `${secret} in ${text}`);
   }
+});
+
+test('a user of one namespace is shown the egress policy for a host outside the cluster', async () => {
+  const { answer } = await explained({ service: 'nas' }, [c.closedShop], 'shop');
+  assert.match(answer.remedies?.[0]?.command ?? '', `${c.ips.outside}/32`);
 });
 
 test("another namespace's auth server is reported as missing only if it is", async () => {

@@ -53,19 +53,12 @@ test('an outside auth server counts as working only after a response that is no 
   assert.is((await passed.why<Answer>('administrator', 'ingress/app')).label, 'served');
 });
 
-test('an auth server that the user may not read leaves the route in doubt, with its Event', async () => {
-  const message = 'External auth is unavailable: Service bank/typo does not exist';
-  const involvedObject = { kind: 'Ingress', namespace: 'shop', name: 'app' };
-  const event = { metadata: { name: 'e', namespace: 'shop' }, involvedObject, type: 'Warning', reason: 'SignInMissing', message };
-  await using cluster = await problemCluster([
-    ...base,
-    ingress('app', { 'auth-url': 'http://typo.bank.svc/' }),
-    [r.events, event],
-  ]);
+test('an auth server that the user may not read leaves the route in doubt', async () => {
+  await using cluster = await problemCluster([...base, ingress('app', { 'auth-url': 'http://typo.bank.svc/' })]);
 
   const { label, text } = await cluster.why<Answer>('owner', 'ingress/app');
   assert.is(label, 'possibly not served');
-  assert.match(text, message);
+  assert.match(text, 'bank/typo');
 });
 
 test("the proxy's refusals are not reported as answers of the Service", async () => {
