@@ -42,6 +42,8 @@ export function sliceOf(key: string, ip: string, { port = 8080, labels = {}, suf
 export const serviceOf = (key: string, spec: object = {}, annotations?: object) =>
   stored(r.services, key, { annotations, spec: { ports: [{ name: 'http', port: 80, protocol: 'TCP' }], ...spec } });
 
+export const serviceCidrOf = (cidr: string) => stored(r.serviceCidrs, 'kubernetes', { spec: { cidrs: [cidr] } });
+
 export const managed = { labels: { [managedByLabel]: sliceManager } };
 
 /** A pod behind a Service, both named `key`. */

@@ -1,7 +1,7 @@
 /** What a user of one namespace is told about a route does not depend on the objects of a namespace that it calls. */
 import * as assert from 'uvu/assert';
 import type { Ingress } from '../../../../src/machinery/kinds/kind-types.ts';
-import type { KubeObject, Service } from '../../../../src/machinery/kinds/types.ts';
+import type { Service } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { signInBy } from '../../../../src/routing/gateway/external-auth.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
@@ -15,7 +15,7 @@ import { explainedIn, mistakesIn } from './explained-route.ts';
 const ofShop = [
   ...c.cluster.filter(([, { metadata }]) => metadata.namespace !== 'bank'),
   c.serviceOf('shop/alias', { type: 'ExternalName', externalName: 'ledger.bank.svc' }),
-  [r.serviceCidrs, { metadata: { name: 'kubernetes' }, spec: { cidrs: ['10.99.0.8/29'] } } as KubeObject] as c.Stored,
+  c.serviceCidrOf('10.99.0.8/29'),
 ];
 const ledger = c.cluster.filter(([, { metadata }]) => metadata.namespace === 'bank');
 const aliasOf = (externalName: string) => c.serviceOf('bank/ledger', { type: 'ExternalName', externalName });
