@@ -75,6 +75,7 @@ export function writeOptions(exchange: Exchange, kind: string): WriteOptions {
     external: readerOf(exchange) !== 'own',
     isRestore: exchange.isRestore,
     ...(query.get('force') ? { force: isTrue(query.get('force')) } : {}),
+    createOnly: query.get('createOnly') === 'true',
   };
 }
 

@@ -41,6 +41,8 @@ export interface WriteOptions {
   defaultManager?: string;
   /** Only for apply: take over fields of other managers. */
   force?: boolean;
+  /** Only for apply: refuse it if the object exists. Kubernetes has no such option; the dashboard uses it. */
+  createOnly?: boolean;
   /** Texts for Warning headers; the registry adds to it. */
   warnings: string[];
   /** The caller is not part of Kontiki, so it gets kube-apiserver's serialization and strictness. */

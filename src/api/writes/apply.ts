@@ -25,7 +25,15 @@ import {
 import { groupOf } from '../../machinery/resources/kind.ts';
 import { checkObject } from '../../machinery/schemas/schemas.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
-import { badRequest, conflict, failure, notFound, type StatusError, unexpected } from '../../machinery/values/status.ts';
+import {
+  alreadyExists,
+  badRequest,
+  conflict,
+  failure,
+  notFound,
+  type StatusError,
+  unexpected,
+} from '../../machinery/values/status.ts';
 import type { StoreRecord } from '../../store/types.ts';
 import { repairedObjectOf } from '../objects/go-records.ts';
 import { apiVersionOf, groupResource, type ResolvedKind } from '../objects/kind-table.ts';
@@ -60,6 +68,7 @@ export async function applyObject(
   const warningsBefore = options.warnings.length;
   let created = false;
   const done = await writeLoop(context, target, options.dryRun, async (record) => {
+    if (record && options.createOnly) throw alreadyExists(groupResource(resolved.kind), target.name);
     const attempt = { ...options, warnings: options.warnings.slice(0, warningsBefore) };
     created = !record;
     const plan = await (record

@@ -59,7 +59,9 @@ function send(write: Write, options: string): Promise<Response> {
     () => readLive(write),
     ({ text, version }) => {
       if (text !== write.before) throw new Outdated('It has changed since the preview began. Preview it again.');
-      return ask(url, { method, type, accept: yamlAccepted, body: withResourceVersion(write.json, version) });
+      // An object that does not exist has no resourceVersion to guard the write.
+      const guarded = version === undefined ? `${url}&createOnly=true` : url;
+      return ask(guarded, { method, type, accept: yamlAccepted, body: withResourceVersion(write.json, version) });
     },
   );
 }

@@ -318,6 +318,17 @@ test('Apply writes only over what its diff has shown, and applied text needs no 
   await see('app:mine');
 });
 
+test('Apply does not overwrite an object that is created between its read and its write', async () => {
+  await visit('apply');
+  await editor().fill(manifest('raced').replace('app:13', 'app:mine'));
+  await button('Preview changes').click();
+  await button('Apply 1 change').waitFor();
+  await page.route(/fieldValidation/, (route) => deploy('raced').then(() => route.continue()), { times: 1 });
+  await button('Apply 1 change').click();
+  await see('It has changed since the preview');
+  assert.is((await containerAt(`${apps}/deployments/raced`)).image, 'app:13');
+});
+
 test('the editor names the line of a tab, and of a plain password under data', async () => {
   await editSecret('mistaken');
   await replace('  b:', '\tb:');
