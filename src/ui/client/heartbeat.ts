@@ -1,6 +1,6 @@
-/** Asks the node every few seconds for the session and the quorum. Only this changes the session and the connection state. */
+/** Asks the node every few seconds for the session and the quorum. Only this changes the session and the node's state. */
 import { isUnauthorized, ServerFailure } from './call.ts';
-import { confirmedMs, connection } from './connection.ts';
+import { confirmedMs, nodeState } from './connection.ts';
 import { draft } from './draft.ts';
 import { failOverIfLost, prepareFailover } from './failover.ts';
 import { type Handover, takeHandover, unseal } from './handover.ts';
@@ -57,7 +57,7 @@ async function beat(): Promise<void> {
     await check(AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]));
   } catch (error) {
     if (signal.aborted) return;
-    connection.value = error instanceof ServerFailure && error.code === 503 ? 'noQuorum' : 'noNode';
+    nodeState.value = error instanceof ServerFailure && error.code === 503 ? 'noQuorum' : 'noNode';
     if (isSigningOut()) leave({ isUnconfirmed: true });
     else if (!(error instanceof ServerFailure)) await failOverIfLost(currentUser.value?.signIn?.handoverKey);
   }
@@ -76,7 +76,7 @@ async function check(signal: AbortSignal): Promise<void> {
   if (session && handed) await takeOver(handed, session);
   signal.throwIfAborted();
 
-  connection.value = hasQuorum ? 'live' : 'noQuorum';
+  nodeState.value = hasQuorum ? 'live' : 'noQuorum';
   if (hasQuorum) confirmedMs.value = Date.now();
 
   if (session) {

@@ -2,7 +2,7 @@
 import { type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { ask, ServerFailure } from './call.ts';
-import { isLive } from './connection.ts';
+import { isLive, nodeState } from './connection.ts';
 import { pagesOf, withQuery } from './pages.ts';
 import { keepReconnecting } from './reconnect.ts';
 
@@ -106,7 +106,7 @@ class LiveList {
     if (this.#end) return;
     const end = new AbortController();
     this.#end = end;
-    keepReconnecting(end.signal, () => this.#watch(end.signal)).catch((error: Error) => {
+    keepReconnecting(end.signal, (resumed) => this.#watch(end.signal, resumed)).catch((error: Error) => {
       this.isRefused = true;
       const isForbidden = error instanceof ServerFailure && error.code === 403;
       this.table.value = { columns: [], rows: [], loading: false, failure: error.message, isForbidden };
@@ -118,10 +118,11 @@ class LiveList {
     this.#end = undefined;
   }
 
-  async #watch(signal: AbortSignal): Promise<void> {
+  async #watch(signal: AbortSignal, resumed: () => void): Promise<void> {
     this.#from ??= await this.#list(signal);
     const query = { watch: 'true', allowWatchBookmarks: 'true', resourceVersion: this.#from };
     const { body } = await ask(withQuery(this.#path, query), { accept: this.#accept, signal });
+    resumed();
     for await (const line of linesOf(body as ReadableStream<Uint8Array>)) {
       if (signal.aborted) return;
       const { type, object } = JSON.parse(line) as { type: string; object: Sent & KubeObject };
@@ -217,9 +218,9 @@ const unread: Table = { columns: [], rows: [], loading: true };
 const nothing: ReadonlySignal<Table> = signal({ columns: [], rows: [], loading: false });
 
 // After an outage, the watches must not wait for their next retry.
-isLive.subscribe((isBack) => {
+nodeState.subscribe((state) => {
   for (const live of open.values()) {
-    if (!isBack || live.users === 0 || live.isRefused) continue;
+    if (state !== 'live' || live.users === 0 || live.isRefused) continue;
     live.close();
     live.open();
   }

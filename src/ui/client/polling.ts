@@ -3,7 +3,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { KeyCodec } from '../../lib/text/key-codec.ts';
 import { call, ServerFailure } from './call.ts';
-import { connection } from './connection.ts';
+import { nodeState } from './connection.ts';
 
 export interface PollState<T> {
   answer?: T;
@@ -20,25 +20,30 @@ interface Posted {
 /** The retry delay when no server responds. */
 const retryMs = 1_000;
 
-/** `everyMs` 0 fetches once. A polled response describes the present, so it is dropped when the connection state changes. */
+/** `everyMs` 0 fetches once. A polled response describes the present, so it is dropped when the node's state changes, or two polls fail. */
 export function usePolled<T>(asked: string | Posted | undefined, everyMs = 0, codec?: KeyCodec<T>): PollState<T> {
   const { path, body } = typeof asked === 'object' ? asked : { path: asked, body: undefined };
   const [state, setState] = useState<{ key?: string; answer?: T; failure?: string }>({});
-  const key = `${everyMs > 0 && connection.value} ${path}`;
+  const key = `${everyMs > 0 && nodeState.value} ${path}`;
   const [round, setRound] = useState(0);
   useEffect(() => {
     if (path === undefined) return;
     const end = new AbortController();
     let timer: number | undefined;
+    let failures = 0;
     const poll = async () => {
       let nextMs = document.hidden ? everyMs * 5 : everyMs;
       try {
         const answer = await call<T>(path, { signal: end.signal, ...(body && { method: 'POST', body }) });
         setState({ key, answer: codec ? codec.decode<T>(answer) : answer });
+        failures = 0;
       } catch (error) {
         if (end.signal.aborted) return;
         if (error instanceof ServerFailure && error.code !== 429) setState({ key, failure: error.message });
-        else nextMs ||= retryMs;
+        else {
+          if (everyMs > 0 && ++failures === 2) setState({ key });
+          nextMs ||= retryMs;
+        }
       }
       if (nextMs > 0 && !end.signal.aborted) timer = setTimeout(poll, nextMs);
     };

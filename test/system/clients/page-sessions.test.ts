@@ -341,6 +341,22 @@ test('without its node no view is empty, and all recover with it', async () => {
   assert.is(await notice().count(), 0);
 });
 
+test('a watch that keeps failing on a healthy node makes its view stale, until it resumes', async () => {
+  const watchOfNodes = /\/api\/v1\/nodes\?.*watch=true/;
+  await openHealthyOverview();
+  await page.route(watchOfNodes, (route) => route.fulfill({ status: 500, body: 'the cache is broken' }));
+  await page.reload();
+
+  await until('a notice', () => nextHeartbeat().then(() => notice().getByText('the cache is broken').isVisible()));
+  await notice().locator('time').waitFor();
+  await page.getByRole('heading', { name: 'Health is unknown' }).waitFor();
+  assert.is(await page.getByText('all 1 ready').count(), 0);
+
+  await page.unroute(watchOfNodes);
+  await until('a healthy page', () => nextHeartbeat().then(() => page.getByText('all 1 ready').isVisible()));
+  assert.is(await notice().count(), 0);
+});
+
 test('a lost quorum comes first, also after a reload, and no volume is healthy', async () => {
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
   const claims = '/api/v1/namespaces/shop/persistentvolumeclaims';
