@@ -1,5 +1,5 @@
 /**
- * Says when nothing may be pruned (ADR 111). A foreign backup has the cluster's ID, but the cluster has not made it. Whoever finds
+ * Says when nothing may be pruned (ADR 94). A foreign backup has the cluster's ID, but the cluster has not made it. Whoever finds
  * one writes `clusters/ID/TIME-ID.conflict`, which also holds the other writer, and tells a restore that `latest` is ambiguous.
  */
 import { basename } from 'node:path';

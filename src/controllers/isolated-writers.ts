@@ -1,6 +1,6 @@
 /**
  * Finds replicated volumes that cannot fail over, because all their replicas are cut off with the writer. Their pods may be serving on
- * the replica lease, and ending the term or evicting them would only restart them later. Safety does not depend on this (ADR 57).
+ * the replica lease, and ending the term or evicting them would only restart them later. Safety does not depend on this (ADR 37).
  */
 import type { Informer } from '../machinery/client/informer.ts';
 import type { PersistentVolume } from '../machinery/kinds/kind-types.ts';

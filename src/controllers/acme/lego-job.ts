@@ -1,4 +1,4 @@
-/** The Job in which lego solves DNS-01 for one order, and its outcome (ADR 100). Pure. */
+/** The Job in which lego solves DNS-01 for one order, and its outcome (ADR 104). Pure. */
 import type { Job } from '../../machinery/kinds/kind-types.ts';
 import type { Container, KubeObject, Pod, Secret } from '../../machinery/kinds/types.ts';
 import { bindingAnnotation, providerAnnotation } from '../../routing/ingress/acme.ts';

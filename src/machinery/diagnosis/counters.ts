@@ -1,4 +1,4 @@
-/** What a node has counted lately for its pods and in its Ingress proxy. See docs/adr/0089-evidence-of-health.md. */
+/** What a node has counted lately for its pods and in its Ingress proxy. See docs/adr/0072-diagnosis.md. */
 
 /** Returns `PodCounters[]`, only of the pods that have hit a limit, lost readiness, or stray data. */
 export const podCountersPath = '/pod-counters';

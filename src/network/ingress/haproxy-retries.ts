@@ -1,5 +1,5 @@
 /**
- * Generates what happens when a pod closes its connection without a response (ADR 122). If that connection was reused, haproxy would
+ * Generates what happens when a pod closes its connection without a response (ADR 17). If that connection was reused, haproxy would
  * close the client's too, which asks the client to send the request again. `tcp-response` rules run before it decides that. Pure.
  */
 import { timeoutMsMax } from './haproxy-settings.ts';

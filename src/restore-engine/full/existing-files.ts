@@ -1,6 +1,6 @@
 /**
  * Files that nodes still have of a volume with a backup. Nothing proves which is newer: a disk may come from an old image, and its
- * times from any clock. So the owner chooses. See docs/adr/0110-restore-choices.md.
+ * times from any clock. So the owner chooses. See docs/adr/0120-restored-pvcs.md.
  */
 
 import { randomUUID } from 'node:crypto';

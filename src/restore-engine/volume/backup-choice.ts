@@ -1,6 +1,6 @@
 /**
  * What `latest` means for a PVC. It refuses where a choice is needed: a PVC's name may have had several volumes, and a pod's
- * volumes belong to one moment. See docs/adr/0110-restore-choices.md.
+ * volumes belong to one moment. See docs/adr/0120-restored-pvcs.md.
  */
 
 import { basename } from 'node:path';

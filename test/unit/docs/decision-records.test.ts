@@ -1,30 +1,29 @@
-/** A reader of an old decision record must learn that a later one has changed it. */
+/** Each mechanism has one current decision record, so a reader never needs a second one to learn what still holds. */
 import { globSync, readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { test } from '../../support/uvu.ts';
-import { relativeLinks } from './markdown.ts';
+import { markdownFiles } from './markdown.ts';
 
-const linesOf = (name: string) => readFileSync(`docs/adr/${name}`, 'utf8').split('\n');
+const records = globSync('0*.md', { cwd: 'docs/adr' });
 
-/** For each record, the records that its status links to. The status is the line under the title. */
-const related = new Map(globSync('0*.md', { cwd: 'docs/adr' }).map((name) => [name, relativeLinks(linesOf(name)[2] ?? '')]));
-
-const amendments = [...related].flatMap(([name, others]) =>
-  others.map((other) => (other < name ? { amended: other, by: name } : { amended: name, by: other })),
-);
-
-test('the status of an amended record names its amendments', () => {
-  assert.ok(amendments.length > 0);
+test('no record amends another: a changed decision is rewritten in its record', () => {
+  const statusOf = (name: string) => readFileSync(`docs/adr/${name}`, 'utf8').split('\n')[2];
+  assert.ok(records.length > 0);
   assert.equal(
-    amendments.filter(({ amended, by }) => !related.get(amended)?.includes(by)),
+    records.filter((name) => statusOf(name) !== '**Status:** accepted.'),
     [],
   );
 });
 
-test('so does its row in the index', () => {
-  const rows = new Map(linesOf('README.md').map((line) => [relativeLinks(line)[0], relativeLinks(line)]));
+test('pages and comments cite only records that exist', () => {
+  const numbers = new Set(records.map((name) => Number.parseInt(name, 10)));
+  const files = [...markdownFiles(), ...globSync('{src,scripts,test,bench}/**/*.{ts,tsx,pl,lua,sh}')];
+  const citations = files.flatMap((file) =>
+    [...readFileSync(file, 'utf8').matchAll(/\bADR (\d+)/g)].map(([, number]) => ({ file, number: Number(number) })),
+  );
+  assert.ok(citations.some(({ file }) => file.endsWith('.ts')));
   assert.equal(
-    amendments.filter(({ amended, by }) => !rows.get(amended)?.includes(by)),
+    citations.filter(({ number }) => !numbers.has(number)),
     [],
   );
 });

@@ -36,10 +36,4 @@ test('the indexes list every page', () => {
   );
 });
 
-test('every decision record has a status', () => {
-  const records = markdownFiles().filter((file) => /^docs\/adr\/\d/.test(file));
-  assert.ok(records.length > 0);
-  for (const record of records) assert.match(read(record), /^\*\*Status:\*\* (accepted|amended|superseded)/m, record);
-});
-
 test.run();

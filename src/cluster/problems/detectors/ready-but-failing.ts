@@ -1,4 +1,4 @@
-/** Applications that fail although their pods are Ready, by the counters of the nodes. See docs/adr/0089-evidence-of-health.md. */
+/** Applications that fail although their pods are Ready, by the counters of the nodes. See docs/adr/0072-diagnosis.md. */
 import { explainedObject, type Problem } from '../../../machinery/diagnosis/problems.ts';
 import type { KubeObject, Pod } from '../../../machinery/kinds/types.ts';
 import { isReady } from '../../../machinery/objects/conditions.ts';

@@ -1,6 +1,6 @@
 /**
  * The lease that replicas grant their writer. A replica takes over only after its last grant has expired, so the volume's pods may run
- * without the node's lease while all in-sync replicas renew this one (ADR 57).
+ * without the node's lease while all in-sync replicas renew this one (ADR 37).
  */
 import { assert } from '../../../lib/assert.ts';
 import { type Clock, delay, type Timer } from '../../../lib/time/clock.ts';

@@ -1,6 +1,6 @@
 /**
  * Schedules the resyncs that this node sends, piece by piece: the volumes most at risk first, and among them the one that is nearest to
- * its end. Those to one node share a window, which keeps its link and disk busy without a long backlog. See ADR 79.
+ * its end. Those to one node share a window, which keeps its link and disk busy without a long backlog. See ADR 37.
  * A resync makes its replica unusable until it ends. So one for a complete replica begins only at its turn, and then keeps it.
  */
 import type { Clock, Timer } from '../../../lib/time/clock.ts';
