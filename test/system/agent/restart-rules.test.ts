@@ -11,14 +11,20 @@ import { test } from '../../support/uvu.ts';
 import { AgentLab, image, until } from './support/agent-lab.ts';
 
 let lab: AgentLab;
+let hosts: string;
+/** Each test's pods have a directory of their own. */
 let host: string;
 test.before(async () => {
   lab = await AgentLab.open();
-  host = mkdtempSync(join(tmpdir(), 'kontiki-restarts-'));
+  hosts = mkdtempSync(join(tmpdir(), 'kontiki-restarts-'));
+});
+test.before.each(() => {
+  host = mkdtempSync(join(hosts, 'test-'));
+  writeFileSync(join(host, 'starts'), '');
 });
 test.after(async () => {
   await lab.close();
-  rmSync(host, { recursive: true });
+  rmSync(hosts, { recursive: true });
 });
 
 const shell = (name: string, script: string, more: Partial<Container> = {}): Container => ({
@@ -71,12 +77,16 @@ const together = () => ({
 const rerun = (count: number) => (status: PodStatus) =>
   Object.values(restarts(status)).every((restartCount) => restartCount === count) && restartingAll(status) === 'False';
 
-test('an end can restart all containers, from the first init container on, in the same sandbox', async () => {
-  rmSync(join(host, 'starts'));
+async function runTogether(name: string) {
   execFileSync('mkfifo', [join(host, 'now')]);
-  await lab.createPod('all', together());
-  const before = await lab.podUntil('all', 'runs', ({ phase }) => phase === 'Running');
+  await lab.createPod(name, together());
+  const pod = await lab.podUntil(name, 'runs', ({ phase }) => phase === 'Running');
   await until('all have started', () => startsOf().length === 4);
+  return pod;
+}
+
+test('an end can restart all containers, from the first init container on, in the same sandbox', async () => {
+  const before = await runTogether('all');
   await writeFile(join(host, 'now'), '');
   const { status } = await lab.podUntil('all', 'runs again', rerun(1));
   await until('all have started again', () => startsOf().length === 8);
@@ -89,13 +99,16 @@ test('an end can restart all containers, from the first init container on, in th
 });
 
 test('an agent that dies while it restarts all containers leaves that to the next one', async () => {
-  const { metadata } = await lab.podUntil('all', 'runs', ({ phase }) => phase === 'Running');
+  const { metadata } = await runTogether('resumed');
+  await lab.podUntil('resumed', 'has a container that is done', ({ containerStatuses = [] }) =>
+    containerStatuses.some(({ name, state }) => name === 'done' && state?.terminated !== undefined),
+  );
   await lab.stopAgent();
   const file = podPaths(lab.dataDir, metadata.uid!).state;
   writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), restartsAll: 'done' }));
   await lab.startAgent();
-  await lab.podUntil('all', 'runs again', rerun(2));
-  await until('each has started once more', () => startsOf().length === 12);
+  await lab.podUntil('resumed', 'runs again', rerun(1));
+  await until('each has started once more', () => startsOf().length === 8);
 });
 
 test.run();

@@ -89,11 +89,16 @@ test('its program tells each denial, and takes no shortage for one', () => {
   assert.is(exitCodeWith('--inject=openat:error=EACCES', '--trace-path=/proc/1/environ'), denials.inspect.exitCode);
 });
 
-test('in an unprivileged container, the refusal names the user namespace', () => {
-  const problems = problemsUnder('unshare', '--user', '--map-root-user', '--net', '--mount');
+test('a refusal names the user namespace in an unprivileged container, and only there', () => {
+  // Some kernels allow all that pods need there, so the runtime is made to fail.
+  symlinkSync('/usr/bin/false', join(dir, 'crun'));
+  const path = `PATH=${dir}:${process.env.PATH}`;
 
-  // Some kernels allow all that pods need.
-  if (problems !== '') assert.match(problems, userNamespaceFix);
+  assert.match(problemsUnder('env', path, 'unshare', '--user', '--map-root-user', '--net', '--mount'), userNamespaceFix);
+
+  const onHost = problemsUnder('env', path);
+  assert.match(onHost, 'crun');
+  assert.not.match(onHost, userNamespaceFix);
 });
 
 test.run();

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
 import type { LogBatch } from '../../../src/consensus/index.ts';
 import { Persister } from '../../../src/consensus/persister.ts';
@@ -6,15 +7,13 @@ import { test } from '../../support/uvu.ts';
 const batch = (term: number): LogBatch => ({ hardState: { term, vote: undefined, commit: 0 } });
 
 test('writes never overlap, even when one is requested after a turn with nothing to write', async () => {
-  let [underWay, most] = [0, 0];
-  const written: (number | undefined)[] = [];
+  const started: (number | undefined)[] = [];
+  const disk = Promise.withResolvers<void>();
   const storage = {
     load: async () => undefined,
-    async write({ hardState }: LogBatch) {
-      most = Math.max(most, ++underWay);
-      await new Promise((resolve) => setImmediate(resolve));
-      underWay--;
-      written.push(hardState?.term);
+    write({ hardState }: LogBatch) {
+      started.push(hardState?.term);
+      return disk.promise;
     },
   };
   let turns = 0;
@@ -28,10 +27,15 @@ test('writes never overlap, even when one is requested after a turn with nothing
     },
   );
   persister.enqueue(undefined, () => undefined);
-  await new Promise((resolve) => queueMicrotask(() => queueMicrotask(() => queueMicrotask(() => resolve(undefined)))));
-  await persister.write(batch(2));
-  assert.is(most, 1);
-  assert.equal(written, [1, 2]);
+  // Each turn of the event loop lets the persister do all that it can while the disk holds the first write.
+  await setImmediate();
+  const second = persister.write(batch(2));
+  await setImmediate();
+  assert.equal(started, [1]);
+
+  disk.resolve();
+  await second;
+  assert.equal(started, [1, 2]);
 });
 
 test.run();

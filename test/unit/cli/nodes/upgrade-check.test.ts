@@ -71,7 +71,7 @@ test('a start uploads nothing if the copies would give a node DiskPressure', asy
   });
 });
 
-test('it gives up on an API server that accepts connections and never answers', () =>
+test('it gives up after 15 s on an API server that accepts connections and never answers', () =>
   withMockApi({}, async ({ cluster, write }) => {
     await using hung = createServer((socket) => socket.resume());
     await once(hung.listen(0, '127.0.0.1'), 'listening');
@@ -84,10 +84,12 @@ test('it gives up on an API server that accepts connections and never answers', 
       code = errorCode(error);
     });
     const [socket] = await once(hung, 'connection');
-    await clock.advance(30_000);
-    const seen = code;
+    await clock.advance(14_999);
+    const before = code;
+    await clock.advance(1);
+    const atDeadline = code;
     socket.destroy();
-    assert.ok(seen);
+    assert.equal([before, atDeadline], [undefined, 'CommandFailed']);
   }));
 
 test.run();
