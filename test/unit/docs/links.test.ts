@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { test } from '../../support/uvu.ts';
@@ -34,6 +34,15 @@ test('the indexes list every page', () => {
     pages.filter((page) => !listed.includes(page)),
     [],
   );
+});
+
+test('test/README.md names every directory of the system tests and the long tests', () => {
+  const [, system = '', long = ''] = read('test/README.md').split(/^## /m);
+  const missing = (parent: string, section: string) =>
+    readdirSync(parent, { withFileTypes: true })
+      .filter((entry) => entry.isDirectory() && !section.split(/[^\w-]+/).includes(entry.name))
+      .map(({ name }) => join(parent, name));
+  assert.equal([...missing('test/system', system), ...missing('test/long', long)], []);
 });
 
 test.run();
