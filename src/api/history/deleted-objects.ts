@@ -1,6 +1,6 @@
 /** Lists recently deleted objects, so that users can restore one without knowing its name. */
 
-import type { DeletedObject, DeletedObjects } from '../../history/client/responses.ts';
+import type { DeletedObject, DeletedObjects, Deleter } from '../../history/client/responses.ts';
 import { skipReason } from '../../history/restore/skipped-objects.ts';
 import type { HistorySource } from '../../history/source.ts';
 import { errorCode, ignoring } from '../../lib/errors.ts';
@@ -10,6 +10,7 @@ import { encryptedBy } from '../../store/index.ts';
 import type { Origin, StoreReader } from '../../store/types.ts';
 import type { KindTable, ResolvedKind } from '../objects/kind-table.ts';
 import { namespaceKey, objectOf, parseValue } from '../objects/stored-objects.ts';
+import { deleterOf, isOutside } from './deleters.ts';
 import type { NamedObject } from './object-history.ts';
 import { restoreRecords, rolledBackRestore } from './restore-records.ts';
 
@@ -19,6 +20,11 @@ const searchMsMax = 20_000;
 interface Deletion extends Origin, NamedObject {
   /** The last revision before the deletion began. */
   revision: number;
+  key: string;
+  /** The write that removed it. */
+  removal: Origin & { revision: number };
+  /** Its last version is encrypted, so this search cannot tell when its deletion began. */
+  isEncrypted?: boolean;
 }
 
 /**
@@ -54,6 +60,7 @@ export async function deletedObjects(
       if (deletion && value) {
         // Without its key the value is unreadable, and most encrypted objects are users' Secrets.
         const former = encryptedBy(value) === undefined ? parseValue(value, revision) : undefined;
+        deletion.isEncrypted = !former;
         // Attribute the deletion to the user who set deletionTimestamp, not to the one who completed it.
         if (former?.metadata.deletionTimestamp) Object.assign(deletion, { revision: revision - 1, user, program });
         else close(key, deletion, former);
@@ -63,7 +70,8 @@ export async function deletedObjects(
       const asked = value || found.length > limit || present.get(key) ? undefined : namedBy(key, resourceOf);
       if (!asked || (namespace !== undefined && asked.namespace !== namespace)) continue;
       if (asked.namespace !== undefined && !present.get(namespaceKey(asked.namespace))) continue;
-      if (mayRead(asked, revision)) open.set(key, { ...asked, revision: revision - 1, atMs, user, program });
+      const removal = { revision, atMs, user, program };
+      if (mayRead(asked, revision)) open.set(key, { ...asked, ...removal, revision: revision - 1, key, removal });
     }
   }
   // The remaining objects last changed before the scanned range. The history may not reach back that far.
@@ -71,7 +79,15 @@ export async function deletedObjects(
     open.size > 0 && oldest !== undefined ? await source.stateAt(oldest - 1).catch(ignoring('Compacted')) : undefined;
   for (const [key, deletion] of open) close(key, deletion, before && readable(before, key));
   found.sort((a, b) => b.atMs - a.atMs);
-  return { items: found.slice(0, limit).map(shown), more: isLate || found.length > limit };
+
+  const items: DeletedObject[] = [];
+  for (const deletion of found.slice(0, limit)) {
+    const { key, removal, user, program, isEncrypted } = deletion;
+    const isSettled = isOutside(user) && !isEncrypted;
+    if (!isSettled && clock.monotonicMs() > untilMs + searchMsMax) break;
+    items.push(shown(deletion, isSettled ? { user, program } : await deleterOf({ source, table, store: present }, key, removal)));
+  }
+  return { items, more: isLate || found.length > items.length };
 }
 
 /** Undefined when the object is missing or its encryption key is gone. */
@@ -101,7 +117,7 @@ function namedBy(key: string, resourceOf: ReadonlyMap<string, ResolvedKind>): Na
   return { resolved, namespace, name, title: `${kind.plural}${kind.group ? `.${kind.group}` : ''}/${name}` };
 }
 
-function shown({ title, resolved, namespace, name, revision, atMs, user, program }: Deletion): DeletedObject {
+function shown({ title, resolved, namespace, name, revision, atMs }: Deletion, deleter: Deleter): DeletedObject {
   const at = new Date(atMs).toISOString();
-  return { object: title, kind: resolved.kind.kind, ...(namespace && { namespace }), name, revision, at, user, program };
+  return { object: title, kind: resolved.kind.kind, ...(namespace && { namespace }), name, revision, at, ...deleter };
 }

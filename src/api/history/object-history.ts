@@ -1,13 +1,14 @@
 /** The change history of one object, including a deleted one. */
 
 import type { FieldChange, MissingPart, ObjectChange, ObjectHistory } from '../../history/client/responses.ts';
-import type { HistorySource, ObjectVersion } from '../../history/source.ts';
+import type { ObjectVersion } from '../../history/source.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { badRequest, failure } from '../../machinery/values/status.ts';
 import type { KindTable, ResolvedKind } from '../objects/kind-table.ts';
 import { keyOf, parseValue } from '../objects/stored-objects.ts';
 import { type Authorizer, authorizingNamespace, requireAccess } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
+import { type DeletionSources, deleterOf } from './deleters.ts';
 import { fieldChanges, hideSecrets } from './field-changes.ts';
 
 const changesMax = 500;
@@ -46,12 +47,14 @@ export function authorizeRead(authorizer: Authorizer, user: User, { resolved: { 
 
 /** Omits everything before `firstRevision`. */
 export async function objectHistory(
-  source: HistorySource,
+  sources: DeletionSources,
   asked: NamedObject,
   query: URLSearchParams,
   firstRevision: number,
 ): Promise<ObjectHistory> {
+  const { source } = sources;
   const { resolved, namespace, name, title } = asked;
+  const key = keyOf(resolved.kind, namespace, name);
   const sinceMs = Math.max(0, Number(query.get('since') ?? 0));
   const limit = Math.min(changesMax, Number(query.get('limit') || changesDefault));
   if (!Number.isFinite(sinceMs) || !(limit >= 1)) throw badRequest('since and limit must be numbers');
@@ -61,12 +64,12 @@ export async function objectHistory(
   let later: ObjectVersion | undefined;
   let more = false;
   let isKnown = false;
-  for await (const version of source.versionsOf(keyOf(resolved.kind, namespace, name), sinceMs)) {
+  for await (const version of source.versionsOf(key, sinceMs)) {
     if (version.revision < firstRevision) break;
     if (!version.missing) isKnown = true;
     else if (version.missing.toMs >= sinceMs) missing.push(shown(version.missing));
     const change = later && changeOf(later, version, withStatus);
-    if (change) changes.push(change);
+    if (change) changes.push(change.type === 'deleted' ? { ...change, ...(await deleterOf(sources, key, change)) } : change);
     later = version;
     more = changes.length >= limit;
     if (more || version.atMs < sinceMs) break;

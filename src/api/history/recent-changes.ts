@@ -12,8 +12,8 @@ import { encryptedBy } from '../../store/index.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { parseValue, prefixOf } from '../objects/stored-objects.ts';
-import { type Authorizer, nodeUserPrefix } from '../requests/authorization.ts';
-import { systemUser, type User } from '../requests/user.ts';
+import type { Authorizer } from '../requests/authorization.ts';
+import type { User } from '../requests/user.ts';
 import {
   type Action,
   type ActionSummary,
@@ -22,6 +22,7 @@ import {
   mergeRepeated,
   summarizeActions,
 } from './change-summaries.ts';
+import { deleterOf, isOutside } from './deleters.ts';
 import { firstReadableRevision } from './former-namespaces.ts';
 
 /** Older actions are dropped, those of the busiest actors first. */
@@ -97,12 +98,23 @@ export class RecentChanges {
     });
     const actions: Action[] = [];
     for (const [index, change] of changes.entries()) {
-      const action = this.#actionOf(change);
+      const action = this.#actionOf(await this.#withDeleter(change));
       if (action) actions.push(action);
       if (index % parseBatchSize === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     this.#actions = fairShare(mergeRepeated([...actions, ...this.#actions]), actionsMax);
     this.#revision = revision;
+  }
+
+  /** An encrypted value does not show whether its deletion had begun earlier. */
+  async #withDeleter(change: KeyChange): Promise<KeyChange> {
+    if (change.value || !change.before || !encryptedBy(change.before)) return change;
+    const { user, program } = await deleterOf(
+      { source: this.#source, table: this.#table, store: this.#store },
+      change.key,
+      change,
+    );
+    return { ...change, user, program };
   }
 
   #actionOf({ key, revision, atMs, user, program, value, before }: KeyChange): Action | undefined {
@@ -120,10 +132,6 @@ export class RecentChanges {
     return { atMs, revision, user, program, object, uid, ...words };
   }
 }
-
-/** The authors of one transaction are comma-separated. */
-const isOutside = (user: string) =>
-  user.split(', ').some((one) => one !== '' && one !== systemUser.name && !one.startsWith(nodeUserPrefix));
 
 function sealedWords(value: Uint8Array | undefined, before: Uint8Array | undefined): ActionSummary {
   return { did: value ? (before ? 'changed' : 'created') : 'deleted' };

@@ -33,7 +33,7 @@ export function historyRoutes(context: HistoryContext): OwnPaths {
     '/kontiki/history': async (user, query, signal) => {
       const asked = objectIn(query, user, context);
       await store.barrier(signal);
-      return objectHistory(source, asked, query, readableFrom(user, asked));
+      return objectHistory(context, asked, query, readableFrom(user, asked));
     },
     '/kontiki/history/before-deletion': async (user, query, signal) => {
       const asked = objectIn(query, user, context);

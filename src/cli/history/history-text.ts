@@ -1,4 +1,5 @@
 /** Formats object changes. Pure. */
+import { authorText } from '../../history/client/author-text.ts';
 import type { FieldChange, ObjectChange, ObjectHistory } from '../../history/client/responses.ts';
 import { linesText } from '../../lib/text/printable.ts';
 
@@ -19,10 +20,9 @@ export function historyText({ object, changes, more, missing = [] }: ObjectHisto
   return `${lines.join('')}${gaps.join('')}${more ? 'For older changes, raise --limit or pass an earlier --since\n' : ''}`;
 }
 
-function headOf({ at, revision, user, program, type, isUnreadable }: ObjectChange): string {
-  const who = [user, program && `with ${program}`].filter(Boolean).join(' ');
+function headOf({ at, revision, type, isUnreadable, ...author }: ObjectChange): string {
   const unreadable = isUnreadable ? ' (encrypted with a deleted key)' : '';
-  return `${at ? timeText(at) : 'earlier'}  revision ${revision}  ${type}${who && ` by ${who}`}${unreadable}`;
+  return `${at ? timeText(at) : 'earlier'}  revision ${revision}  ${type}${authorText(author)}${unreadable}`;
 }
 
 export function fieldLines(fields: readonly FieldChange[], indent = '  '): string {

@@ -9,12 +9,21 @@ export interface FieldChange {
   after?: unknown;
 }
 
-export interface ObjectChange {
+/** Who asked for a deletion. `user` is empty if the history lacks that request. */
+export interface Deleter {
+  user: string;
+  program: string;
+  /** The owner, namespace or CRD that the user deleted, for example `namespaces/shop`. */
+  alongWith?: string;
+  /** Another user who ended the deletion, by force or by removing the last finalizer. */
+  completedBy?: string;
+}
+
+/** Only a deletion has `alongWith` and `completedBy`. */
+export interface ObjectChange extends Deleter {
   revision: number;
   /** Unset when the change is older than the history. */
   at?: string;
-  user: string;
-  program: string;
   type: 'created' | 'changed' | 'deleted';
   fields: FieldChange[];
   /** The values were encrypted with a key that is gone. */
@@ -40,7 +49,7 @@ export interface ObjectHistory {
   missing?: MissingPart[];
 }
 
-export interface DeletedObject {
+export interface DeletedObject extends Deleter {
   /** The object, for example `deployments.apps/web`. */
   object: string;
   kind: string;
@@ -49,8 +58,6 @@ export interface DeletedObject {
   /** The last revision before its deletion began, for `kontiki restore --at`. */
   revision: number;
   at: string;
-  user: string;
-  program: string;
 }
 
 export interface DeletedObjects {

@@ -1,6 +1,7 @@
 /** Recently deleted objects, with a restore action. */
 
 import { useState } from 'preact/hooks';
+import { authorText } from '../../history/client/author-text.ts';
 import type { DeletedObject } from '../../history/client/responses.ts';
 import { isLive } from '../client/connection.ts';
 import { useMayRestore } from '../client/permissions.ts';
@@ -43,7 +44,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
       {!answer && !failure && <p class="note">Loading …</p>}
       {answer?.items.length === 0 && isLive.value && <p class="note">No deleted objects to restore in this time range.</p>}
       <ol class="events">
-        {answer?.items.map(({ object, kind, namespace: within, name, revision, at, user, program }) => {
+        {answer?.items.map(({ object, kind, namespace: within, name, revision, at, ...author }) => {
           const [kindName = ''] = object.split('/');
           const of = { kindName, namespace: within, name };
           const key = `${within}/${object}/${revision}`;
@@ -54,8 +55,7 @@ export function DeletedObjects({ namespace }: { namespace: string | undefined })
                 <strong>{name}</strong>
               </a>
               {within && ` in ${within}`}
-              {user && ` by ${user}`}
-              {program && ` with ${program}`} <RestoreButton of={of} isOpen={chosen === key} onClick={() => setChosen(key)} />
+              {authorText(author)} <RestoreButton of={of} isOpen={chosen === key} onClick={() => setChosen(key)} />
               {chosen === key && <Restoration of={of} then={{ revision }} onClose={close} />}
             </li>
           );

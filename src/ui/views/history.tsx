@@ -1,6 +1,7 @@
 /** An object's history: time, user, client and changed fields. Each change can be rolled back. */
 
 import { useRef, useState } from 'preact/hooks';
+import { authorText } from '../../history/client/author-text.ts';
 import type { ObjectHistory } from '../../history/client/responses.ts';
 import { useMayRestore } from '../client/permissions.ts';
 import { usePolled } from '../client/polling.ts';
@@ -32,13 +33,12 @@ export function History({ of, version }: { of: Restored; version: string | undef
       {chosen && 'at' in chosen && restoration}
       {changes.length === 0 && <p class="note">No changes in the retained history.</p>}
       <ol class="events">
-        {changes.map(({ at, revision, user, program, type, fields }, index) => {
+        {changes.map(({ at, revision, type, fields, ...author }, index) => {
           const before = revisionBefore(changes, index);
           return (
             <li key={revision}>
               {at ? <Ago at={at} /> : 'earlier'} <strong>{type}</strong>
-              {user && ` by ${user}`}
-              {program && ` with ${program}`}{' '}
+              {authorText(author)}{' '}
               {mayRestore && before !== undefined && (
                 <button type="button" aria-expanded={Boolean(isChosen(before))} onClick={() => setChosen({ revision: before })}>
                   Revert to before this change

@@ -2,6 +2,7 @@
 
 import * as assert from 'uvu/assert';
 import { type NamedObject, objectHistory } from '../../../../src/api/history/object-history.ts';
+import { KindTable } from '../../../../src/api/objects/kind-table.ts';
 import { historyText } from '../../../../src/cli/history/history-text.ts';
 import type { HistorySource, ObjectVersion } from '../../../../src/history/source.ts';
 import { test } from '../../../support/uvu.ts';
@@ -23,7 +24,7 @@ function reportWith(truncatedUntilMs: number | undefined, versions: ObjectVersio
       yield* versions;
     },
   } as unknown as HistorySource;
-  return objectHistory(source, named, new URLSearchParams(), 0);
+  return objectHistory({ source, table: new KindTable([]), store: new Map() }, named, new URLSearchParams(), 0);
 }
 
 test('changes around a gap are reported without guessing, and the gap is named', async () => {
@@ -50,6 +51,12 @@ test('an object is not called unchanged if a full disk has erased the history', 
   assert.match(historyText(await reportWith(undefined, [first])), 'has not changed');
   assert.match(historyText(await reportWith(20_000, [first])), /no recorded change.*\nChanges before 19.* are missing/);
   assert.is((await reportWith(20_000, [made(30, { x: '1' })])).missing, undefined, 'it was created later');
+});
+
+test('nobody is named for a deletion whose request is in a gap', async () => {
+  const removal = { ...made(30), user: 'system:apiserver' };
+  const [deletion] = (await reportFor(removal, gap, made(10, { x: '1' }))).changes;
+  assert.equal([deletion?.type, deletion?.user], ['deleted', '']);
 });
 
 test.run();

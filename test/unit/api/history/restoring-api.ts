@@ -28,7 +28,7 @@ export async function restoringApi() {
   const client = it.api.client();
 
   async function ask<T>(path: string, method = 'GET', headers = {}): Promise<T> {
-    const answer = await it.request(`/kontiki/history/${path}`, { method, headers });
+    const answer = await it.request(`/kontiki/history${path.startsWith('?') ? '' : '/'}${path}`, { method, headers });
     assert.is(answer.code, 200, answer.text);
     return answer.json<T>();
   }
