@@ -30,6 +30,7 @@ import { containerCheckPart, exitWatchPart, kernelDefaultsPart, nodePart } from 
 import { nodeStatusPart } from './composition/node-status.ts';
 import { cpuManagerPart, evictionPart, type PodParts, podNamespacesPart, podsPart } from './composition/pods.ts';
 import { servingPart } from './composition/serving.ts';
+import { standbyPart } from './composition/standby.ts';
 import { volumeUsersPart } from './composition/volumes.ts';
 
 /** What the callbacks of earlier parts may read from `later`. */
@@ -63,6 +64,7 @@ export const agentParts = new Role<AgentContext, Later>()
   .add(csiPart)
   .add(layoutPart)
   .add(diskReclaimPart)
+  .add(standbyPart)
   .add(devicesPart)
   .add(leasePart)
 

@@ -14,6 +14,7 @@ import type { ValidatingAdmissionPolicy } from '../machinery/kinds/kind-types.ts
 import type { KubeObject } from '../machinery/kinds/types.ts';
 import type { NodeHealth } from '../machinery/nodes/node-health.ts';
 import type { MovedTag } from '../machinery/pods/image-digests.ts';
+import type { StandbyImage, StandbyReport } from '../machinery/pods/standby-images.ts';
 import type { TaggedImage } from '../machinery/pods/tag-digests.ts';
 import type { DeletableResources } from '../machinery/resources/extension-resources.ts';
 import * as r from '../machinery/resources/resources.ts';
@@ -100,6 +101,8 @@ export interface ControllerOptions {
   readonly movedTags?: (pod: { node: string; namespace: string; name: string }) => Promise<readonly MovedTag[]>;
   /** Resolves an image tag at its registry, unless already known, and stores the result. False if it cannot be resolved. */
   readonly keepTag?: (image: TaggedImage) => Promise<boolean>;
+  /** Gives a node its standby images. Rejects with StatusError if its agent is unreachable. */
+  readonly keepImages?: (list: { node: string; images: readonly StandbyImage[] }) => Promise<StandbyReport>;
   /** How long a live node's agent may be silent before the Node counts as lost. Default 10 s. */
   readonly agentSilenceMs?: number;
   /** How long a new leader waits for a node's first heartbeat before it counts as lost. Default 15 s. */

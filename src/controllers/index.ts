@@ -58,6 +58,7 @@ import { serviceCidrController } from './service-addresses/service-cidrs.ts';
 import { serviceLoadBalancerController } from './service-load-balancer/index.ts';
 import { serviceAccountController } from './serviceaccount/index.ts';
 import { serviceAccountTokenController } from './serviceaccount-token/index.ts';
+import { standbyImagesController } from './standby-images/index.ts';
 import { startAfterController } from './start-after/index.ts';
 import { statefulSetController } from './statefulset/index.ts';
 import {
@@ -100,6 +101,7 @@ const all = [
   defaultIngressClassController,
   defaultStorageClassController,
   tagDigestsController,
+  standbyImagesController,
   startAfterController,
   composeRollbackController,
   composeGateController,

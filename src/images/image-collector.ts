@@ -1,6 +1,6 @@
 /**
  * Removes unused images every five minutes when bytes or inodes run low or the images get too old, and whenever others need their space.
- * garbage.ts chooses them. An imported image that a workload names always stays, and a pulled one that a CronJob names goes last.
+ * garbage.ts chooses them. An imported image that a workload names always stays. Standby images go last, after those of CronJobs.
  * Failures become events of the Node, with the kubelet's messages.
  */
 
@@ -26,6 +26,8 @@ export interface ImageCollectorOptions {
   /** The file system with the images. */
   disk: () => Promise<DiskUsage>;
   isNamed: IsImageNamed;
+  /** Whether the node keeps this image for a pod that may move here. Default: it keeps none. */
+  isStandby?: (id: string) => boolean;
   /** Records a Node event. */
   warn: (reason: string, message: string) => void;
   onRemoved: () => void;
@@ -117,13 +119,25 @@ export class ImageCollector {
 
     let freedBytes = (await images.removeLeftovers?.()) ?? 0;
     const wantedBytes = lackingBytes + (bytes <= freedBytes + this.cacheBytes() - lackingBytes ? bytes : 0);
-    for await (const use of this.#scheduledLast(freedBytes < wantedBytes ? this.#cache() : [])) {
+    for await (const use of this.#neededLast(freedBytes < wantedBytes ? this.#cache() : [])) {
       freedBytes += (await this.#remove(use, forSpace))?.freedBytes ?? 0;
       if (freedBytes >= wantedBytes) break;
     }
 
-    const removed = await this.#removeForInodes(() => this.#scheduledLast(this.#cache()));
+    const removed = await this.#removeForInodes(() => this.#neededLast(this.#cache()));
     return freedBytes > 0 || removed > 0;
+  }
+
+  /** Frees `bytes` for a standby image, or nothing if they cannot be freed. Other standby images stay, or they would displace each other. */
+  async makeRoom(bytes: number): Promise<void> {
+    const others = this.#cache().filter((use) => !this.#isStandby(use));
+    if (others.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) < bytes) return;
+
+    let freedBytes = 0;
+    for await (const use of this.#neededLast(others)) {
+      freedBytes += (await this.#remove(use, forSpace))?.freedBytes ?? 0;
+      if (freedBytes >= bytes) break;
+    }
   }
 
   /** For disk pressure, which may also be a lack of inodes. Only an import keeps its minimum age: its workload may follow. */
@@ -140,8 +154,12 @@ export class ImageCollector {
     return this.#removable().filter((use) => !use.isImported);
   }
 
-  /** A CronJob's image is often the least recently used, but its next run is certain, and the registry may be down by then. */
-  async *#scheduledLast(uses: readonly ImageUse[], signal?: AbortSignal): AsyncGenerator<ImageUse> {
+  #isStandby({ id }: ImageUse): boolean {
+    return this.#options.isStandby?.(id) ?? false;
+  }
+
+  /** The images of CronJobs and standby images are often the least recently used, but the registry may be down when they are needed. */
+  async *#neededLast(uses: readonly ImageUse[], signal?: AbortSignal): AsyncGenerator<ImageUse> {
     const { isNamed, clock, logger } = this.#options;
     let isApiUnreachable = false;
     const keepOrder = (error: unknown) => {
@@ -154,11 +172,12 @@ export class ImageCollector {
       !isApiUnreachable && isNamed(namesOf(use), timeoutSignal(clock, orderTimeoutMs, signal), 'batch/cronjobs').catch(keepOrder);
 
     const last: ImageUse[] = [];
-    for (const use of uses) {
+    for (const use of uses.filter((use) => !this.#isStandby(use))) {
       if (await isScheduled(use)) last.push(use);
       else yield use;
     }
     yield* last;
+    yield* uses.filter((use) => this.#isStandby(use));
   }
 
   /** Leaves out the imported images that a workload names, or of which that is unknown. */
@@ -183,7 +202,8 @@ export class ImageCollector {
   async #removeOutlived(signal: AbortSignal): Promise<void> {
     const { policy, clock } = this.#options;
     const nowMs = clock.wallMs();
-    for await (const use of this.#unnamed(outlived(this.#removable(), policy, nowMs, this.#sinceMs), signal)) {
+    const candidates = this.#removable().filter((use) => !this.#isStandby(use));
+    for await (const use of this.#unnamed(outlived(candidates, policy, nowMs, this.#sinceMs), signal)) {
       await this.#remove(use, { type: 'retention', setting: 'agent.imageMaximumGCAgeSeconds' });
     }
   }
@@ -192,7 +212,7 @@ export class ImageCollector {
     const { images, logger, policy, warn } = this.#options;
     logger.info({ percent, wantedBytes, ...policy }, 'disk usage is above the high threshold: removing images');
     let freedBytes = (await images.removeLeftovers?.()) ?? 0;
-    for await (const use of this.#unnamed(this.#scheduledLast(this.#removable(), signal), signal)) {
+    for await (const use of this.#unnamed(this.#neededLast(this.#removable(), signal), signal)) {
       if (freedBytes >= wantedBytes) return;
       freedBytes += (await this.#remove(use, forSpace))?.freedBytes ?? 0;
     }
@@ -209,7 +229,7 @@ export class ImageCollector {
     if (this.#lackingInodes(await disk()) === 0) return;
 
     await images.removeLeftovers?.();
-    await this.#removeForInodes(() => this.#unnamed(this.#scheduledLast(this.#removable(), signal), signal));
+    await this.#removeForInodes(() => this.#unnamed(this.#neededLast(this.#removable(), signal), signal));
     const lackingInodes = this.#lackingInodes(await disk());
     if (lackingInodes === 0) return;
 

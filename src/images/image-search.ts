@@ -5,6 +5,7 @@
  */
 
 import { errorMessage } from '../lib/errors.ts';
+import { type Clock, timeoutSignal } from '../lib/time/clock.ts';
 import { ImageError, isImageError } from './errors.ts';
 import { anonymousMark, holdersOf, secretsMarkOf } from './image-marks.ts';
 import type { ImageRecord } from './image-records.ts';
@@ -24,15 +25,15 @@ import type { Endpoints } from './registry/endpoints.ts';
 import { type ImagePeerClient, peerTimeoutMs } from './sharing/image-peer-client.ts';
 import type { ImagePeer } from './sharing/messages.ts';
 import { type Offer, trustedOffers } from './sharing/offer.ts';
-import type { PullCredentials } from './types.ts';
+import type { PullCredentials, PullOptions } from './types.ts';
 
-export interface SearchedImage {
+export interface SearchedImage extends Pick<PullOptions, 'registryTimeoutMs'> {
   reference: Reference;
   registry: Endpoints;
   /** The credentials for its registry and mirrors. */
   credentials: readonly (PullCredentials | undefined)[];
   /** repository@sha256:… that the tag points to, according to the pod. If the registry cannot supply it, no older image will do. */
-  pointsTo: string | undefined;
+  pointsTo?: string | undefined;
 }
 
 export interface FoundImage {
@@ -59,6 +60,7 @@ export interface ImageSearchOptions {
   isImported: (id: string) => boolean;
   /** Unset: images are not shared. */
   peerClient?: ImagePeerClient;
+  clock: Clock;
 }
 
 /** Timeout for other nodes when they are the only source. */
@@ -84,7 +86,7 @@ export class ImageSearch {
     const claimed = wanted.pointsTo?.startsWith(`${repositoryName(reference)}@`) ? wanted.pointsTo : undefined;
     let confirmed: string | undefined;
     try {
-      const digest = own || offers.length > 0 ? await registry.digest(tagOrDigestOf(reference), signal) : undefined;
+      const digest = own || offers.length > 0 ? await this.#digest(wanted, own, signal) : undefined;
       if (digest !== undefined) {
         confirmed = `${repositoryName(reference)}@${digest}`;
         if (own && present(confirmed)?.id === own.id) return { present: own, marks };
@@ -107,6 +109,19 @@ export class ImageSearch {
       const isUnconfirmed = pointsTo !== confirmed;
       const isUnchecked = isUnavailable(error) && confirmed === undefined;
       return { ...found, ...(isUnconfirmed && { isUnconfirmed }), ...(isUnchecked && { away: errorMessage(error) }) };
+    }
+  }
+
+  async #digest(wanted: SearchedImage, own: ImageRecord | undefined, signal: AbortSignal): Promise<string | undefined> {
+    const { peerClient, isOpenTo, clock } = this.#options;
+    const { reference, registry, credentials, registryTimeoutMs } = wanted;
+    const canStandIn = peerClient && own && isOpenTo(own.id, holdersOf(credentials));
+    const limited = canStandIn && registryTimeoutMs !== undefined ? timeoutSignal(clock, registryTimeoutMs, signal) : signal;
+    try {
+      return await registry.digest(tagOrDigestOf(reference), limited);
+    } catch (error) {
+      if (signal.aborted || !limited.aborted) throw error;
+      throw new ImageError('ImagePull', `${reference.domain} is slow to respond`, { isAway: true }, error);
     }
   }
 

@@ -6,6 +6,7 @@ export { type ReadStandIn, standInReader } from './cluster-queries.ts';
 export type { ImageCollector } from './image-collector.ts';
 export { type ImageSpace, imagesAreApart } from './image-space.ts';
 export { imageCollectorPart, imageSharingPart, type NodeImages, openImages, type SharedImages } from './parts.ts';
+export { StandbySpace } from './standby-space.ts';
 
 // Images, their names and errors.
 

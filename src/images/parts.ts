@@ -42,6 +42,7 @@ export interface NodeImages {
 interface ImagesContext extends Lifetime, NodeImages {
   options: { dataDir: string; apiSocket: string; imageGarbage?: GarbagePolicy; sharedImages?: SharedImages };
   eviction?: DiskPolicy['eviction'];
+  standby: { keeps(id: string): boolean };
   statusUpdater: { refresh(): void };
   /** Records an Event on the Node. */
   warn(reason: string, message: string): void;
@@ -78,6 +79,7 @@ export function imageCollectorPart(context: ImagesContext): { imageCollector: Im
     eviction: context.eviction,
     disk: disk ?? (() => diskUsage(join(options.dataDir, 'images'))),
     isNamed: context.isImageNamed ?? namedImageReader(options.apiSocket),
+    isStandby: (id) => context.standby.keeps(id),
     warn,
     onRemoved: () => statusUpdater.refresh(),
     clock,

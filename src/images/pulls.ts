@@ -63,6 +63,7 @@ export class Pulls {
       addedAtMs: (id) => marks.times(id).addedAtMs,
       isImported: (id) => openTo(id, { records, marks }) === 'imported',
       peerClient,
+      clock: options.clock,
     });
   }
 
@@ -120,7 +121,7 @@ export class Pulls {
     return endpoints.map((one) => one.credentials);
   }
 
-  async #pull(reference: Reference, keyring: Keyring, { pointsTo }: PullOptions, signal: AbortSignal): Promise<PulledImage> {
+  async #pull(reference: Reference, keyring: Keyring, options: PullOptions, signal: AbortSignal): Promise<PulledImage> {
     const { clock, logger, records, marks, admission, loopback, newPuller } = this.#options;
     const startMs = clock.monotonicMs();
     const name = formatReference(reference);
@@ -128,7 +129,7 @@ export class Pulls {
     const credentials = this.#credentialsFor(reference, keyring);
     this.#resolving.set(registry, name);
     const found = await this.#search
-      .find({ reference, registry, credentials, pointsTo }, signal)
+      .find({ reference, registry, credentials, ...options }, signal)
       .finally(() => this.#resolving.delete(registry));
     const outage = (id: string) =>
       found.away !== undefined && {

@@ -51,6 +51,8 @@ export interface PulledImage extends Image {
 export interface PullOptions {
   /** repository@sha256:… that the pod requires. While the registry is unavailable, no other image will do. It moves no tag. */
   pointsTo?: string;
+  /** If a stored image could stand in, the registry counts as unavailable unless it resolves the tag within this time. */
+  registryTimeoutMs?: number;
 }
 
 export interface PullCredentials {

@@ -12,6 +12,8 @@ import { execute, type Lab } from './lab.ts';
 export interface LabRegistry {
   /** Pushes a single-image archive as `name:tag`, optionally with an account's name and password. */
   push(archive: string, name: string, credentials?: string): Promise<void>;
+  /** From now on it accepts connections, but stays silent. */
+  freeze(): void;
   stop(): Promise<void>;
 }
 
@@ -57,6 +59,7 @@ export async function startRegistry(lab: Lab, { netnsFile, host, dir, accounts }
       const { code, stderr } = await execute('nsenter', copy);
       if (code !== 0) throw new Error(`${name} not pushed: ${stderr}`);
     },
+    freeze: () => void registry.kill('SIGSTOP'),
     stop: async () => {
       registry.kill('SIGKILL');
       await ended;

@@ -31,6 +31,7 @@ import type { DiskReclaimParts } from './disk.ts';
 import type { LeaseParts } from './fencing.ts';
 import type { LayoutParts } from './layout.ts';
 import type { NodeContext } from './node.ts';
+import type { StandbyParts } from './standby.ts';
 
 /** What pods need from the operating system. */
 export const linuxPods = { withSystemParts: withLinuxParts, nodeFacts, awaitEndpointSync };
@@ -45,6 +46,7 @@ interface Needs
     DeviceParts,
     LayoutParts,
     LeaseParts,
+    StandbyParts,
     DiskReclaimParts {
   exits: ExitWatch;
   dns: ClusterDns;

@@ -15,8 +15,9 @@ import type { DiskParts } from './disk.ts';
 import type { LayoutParts } from './layout.ts';
 import type { NodeContext } from './node.ts';
 import type { PodParts } from './pods.ts';
+import type { StandbyParts } from './standby.ts';
 
-export interface ServingContext extends NodeContext, LocalVolumeParts, CsiParts, LayoutParts, PodParts, DiskParts {
+export interface ServingContext extends NodeContext, LocalVolumeParts, CsiParts, LayoutParts, PodParts, DiskParts, StandbyParts {
   dns: ClusterDns;
   ingress: IngressServer;
   endpointsSynced(revision: number, signal: AbortSignal): Promise<void>;
@@ -57,6 +58,7 @@ export function servingPart(context: ServingContext): { kubeletPort: KubeletPort
     executor,
     images,
     imageSpace: context.imageSpace,
+    standby: context.standby,
     imageBlobs: new BlobStore({ dataDir, keepFree, keepInodes: context.inodesFloor, logger }),
     cri: context.cri,
     drivers,

@@ -13,7 +13,7 @@ import { type ContainerRun, containerId, leaseLostExit, type RecordOf, type RunO
 import { hasUserNamespace } from '../pod-facts/user-namespaces.ts';
 import { fieldPathOf, type LaunchParts, launchContainer, noteEnd, noteStart, releaseRun } from './containers/container-launch.ts';
 import { ContainerWaiting } from './containers/container-waiting.ts';
-import { ImagePuller, pullPolicyOf } from './containers/image-puller.ts';
+import { ImagePuller, pullPolicyOf, type Standby } from './containers/image-puller.ts';
 import { StartWaits } from './containers/start-waits.ts';
 import type { PodSetup } from './pod-setup.ts';
 import { runPostStart } from './probes/hooks.ts';
@@ -24,6 +24,7 @@ import { ContainerStopper, type StopParts } from './stop.ts';
 type OwnRun = RunOf<'pods/container-runs.ts'>;
 
 export interface RunParts extends LaunchParts, StopParts, ProbeParts, ObserveParts {
+  standby?: Standby;
   exits: { on(id: string, listener: () => void): void; off(id: string): void };
   /** Kills the exec processes that an earlier agent left in this bundle. */
   endOrphans(bundle: string): Promise<void>;
@@ -75,11 +76,11 @@ export class ContainerRuns {
     this.#parts = options.parts;
     const { parts } = options;
     const { paths, waker, address, publish } = options.context;
-    const { images, events, clock } = parts;
+    const { images, standby, events, clock } = parts;
     this.waits = new StartWaits(options.context, parts);
     this.#observer = new RunObserver(parts, paths);
     const readStandIn = standInReader(parts.options.apiSocket);
-    this.#puller = new ImagePuller({ images, readStandIn, events, clock, secret: options.objects.secret });
+    this.#puller = new ImagePuller({ images, standby, readStandIn, events, clock, secret: options.objects.secret });
     this.probes = new PodProbes({
       parts,
       paths,

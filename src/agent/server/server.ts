@@ -26,6 +26,7 @@ import { connectPod } from '../cri/cni-plugin.ts';
 import type { RetainedLogs } from '../layout/retained-logs.ts';
 import type { PodManager } from '../pods/pod-manager.ts';
 import type { PodRuntime, Sandboxes } from '../runtime/types.ts';
+import type { StandbyImages } from '../standby/standby-images.ts';
 import type { UsageStats } from '../stats/usage-stats.ts';
 import type { UsageHistory } from '../usage-history/usage-history.ts';
 import { bodyOf } from './body.ts';
@@ -50,6 +51,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
   socketPath: string;
   dataDir: string;
   manager: PodManager;
+  standby: Pick<StandbyImages, 'keep'>;
   runtime: PodRuntime;
   sessions: Sessions;
   network: PodNetwork;
@@ -84,6 +86,8 @@ const pack = promisify(gzip);
 const compressBytesMin = 64 * 1024;
 /** A server that listens on `localhost` may have only one of them. */
 const loopbacks = ['127.0.0.1', '::1'];
+/** Hundreds of images with their pull secrets. A longer list is refused. */
+const standbyBytesMax = 16 * 2 ** 20;
 
 export class StreamsServer {
   readonly #options: StreamsServerOptions;
@@ -161,6 +165,8 @@ export class StreamsServer {
       sendJson(response, 200, await movedTags(this.#options, { namespace, pod }, signal));
     } else if (route === 'POST tag-digest') {
       sendJson(response, 200, await tagDigest(this.#options, request, signal));
+    } else if (route === 'POST standby-images') {
+      sendJson(response, 200, await this.#options.standby.keep(JSON.parse(String(await bodyOf(request, standbyBytesMax)))));
     } else if (route === 'POST connection-test') {
       const test = tryParse((await bodyOf(request, testBytesMax)).toString()) as ConnectionTest;
       sendJson(response, 200, await this.#options.testConnection(test, signal));

@@ -1,9 +1,12 @@
 /** Serves imported images to agents. */
 import { Readable } from 'node:stream';
-import type { Pod } from '../../machinery/kinds/types.ts';
-import { mirrorAnnotation } from '../../machinery/pods/mirror-pods.ts';
+import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
+import type { Node, Pod } from '../../machinery/kinds/types.ts';
+import { isMirrorPod } from '../../machinery/pods/mirror-pods.ts';
 import { failure } from '../../machinery/values/status.ts';
-import { storedList } from '../objects/lookups.ts';
+import { isStandbyFor } from '../../machinery/volumes/standby-nodes.ts';
+import type { StoreReader } from '../../store/types.ts';
+import { storedList, storedObject } from '../objects/lookups.ts';
 import { blobsUsedBy, findVersion } from './catalog.ts';
 import { readCatalog } from './catalog-store.ts';
 import type { NamespaceContext } from './context.ts';
@@ -20,10 +23,7 @@ export async function imageContent(context: NamespaceContext, nodeName: string, 
   const version = findVersion(catalog, repository, tagOrDigest);
   if (version) return Readable.from(Buffer.from(indexOf(version.images)));
 
-  // A node can create mirror pods in any namespace.
-  const runsHere = ({ spec, metadata }: Pod) =>
-    spec?.nodeName === nodeName && metadata.annotations?.[mirrorAnnotation] === undefined;
-  if (!storedList<Pod>(store, 'core/pods', namespace).some(runsHere))
+  if (!needsImagesOf(store, nodeName, namespace))
     throw failure(403, 'Forbidden', `node ${nodeName} runs no pod of namespace ${namespace}`);
 
   const versions = catalog.versions.filter((one) => one.repository === repository);
@@ -34,4 +34,18 @@ export async function imageContent(context: NamespaceContext, nodeName: string, 
   const manifest = versions.flatMap(({ images }) => images.map(manifestOf)).find((text) => digestOf(text) === tagOrDigest);
   if (manifest) return Readable.from(Buffer.from(manifest));
   throw failure(404, 'NotFound', `it was not imported, or was removed: see kontiki image list -n ${namespace}`);
+}
+
+/** Whether the node runs a pod of the namespace, or is the standby of one. */
+function needsImagesOf(store: StoreReader, nodeName: string, namespace: string): boolean {
+  const pods = storedList<Pod>(store, 'core/pods', namespace);
+  // A node can create mirror pods in any namespace.
+  if (pods.some((pod) => pod.spec?.nodeName === nodeName && !isMirrorPod(pod))) return true;
+
+  const volumes = storedList<PersistentVolume>(store, 'core/persistentvolumes').filter(
+    ({ spec }) => spec?.claimRef?.namespace === namespace,
+  );
+  return pods.some((pod) =>
+    isStandbyFor(nodeName, pod, storedObject<Node>(store, 'core/nodes', pod.spec?.nodeName ?? ''), volumes),
+  );
 }

@@ -96,6 +96,7 @@ export function startControllerManager(
     callDriver: (call) => ask('callDriver', call),
     driverVolumesOn: (nodeName) => ask('driverVolumesOn', nodeName),
     movedTags: (pod) => ask('movedTags', pod),
+    keepImages: (list) => ask('keepImages', list),
     keepTag: (image) => ask('keepTag', image),
     certificates: {
       reservedNames: given.reservedNames,

@@ -65,6 +65,7 @@ export interface LeaderCalls {
   callDriver: NonNullable<ControllerOptions['callDriver']>;
   driverVolumesOn: NonNullable<ControllerOptions['driverVolumesOn']>;
   movedTags: NonNullable<ControllerOptions['movedTags']>;
+  keepImages: NonNullable<ControllerOptions['keepImages']>;
   keepTag: NonNullable<ControllerOptions['keepTag']>;
   readRequest: CertificateSigner['read'];
   /** A notice: lines for the journal of decisions. */

@@ -1,4 +1,4 @@
-/** Forwards the controllers' calls to CSI drivers and registries through agents. */
+/** Forwards the controllers' calls to agents, and through them to CSI drivers and registries. */
 import type { Api } from '../../api/types.ts';
 import type { RelayedResponse } from '../../protocols/csi/relayed-calls.ts';
 import type { LeaderCalls } from './controller-protocol.ts';
@@ -9,7 +9,9 @@ const listTimeoutMs = 10_000;
 /** A registry may be slow, or asked several times, each time after its mirrors. */
 const registryTimeoutMs = 120_000;
 
-export function driverCalls(api: Pick<Api, 'askAgent'>): Pick<LeaderCalls, 'callDriver' | 'driverVolumesOn' | 'movedTags'> {
+export function driverCalls(
+  api: Pick<Api, 'askAgent'>,
+): Pick<LeaderCalls, 'callDriver' | 'driverVolumesOn' | 'movedTags' | 'keepImages'> {
   return {
     async callDriver({ node, driver, name, request, timeoutMs }) {
       const path = `/csi/${encodeURIComponent(driver)}/${name}?timeoutMs=${timeoutMs}`;
@@ -18,6 +20,11 @@ export function driverCalls(api: Pick<Api, 'askAgent'>): Pick<LeaderCalls, 'call
     async driverVolumesOn(nodeName) {
       const answer = await api.askAgent({ nodeName, path: '/csi', timeoutMs: listTimeoutMs });
       return (answer as { volumes: Awaited<ReturnType<LeaderCalls['driverVolumesOn']>> }).volumes;
+    },
+    async keepImages({ node, images }) {
+      const body = Buffer.from(JSON.stringify(images));
+      const report = await api.askAgent({ nodeName: node, path: '/standby-images', body, timeoutMs: listTimeoutMs });
+      return report as Awaited<ReturnType<LeaderCalls['keepImages']>>;
     },
     async movedTags({ node, namespace, name }) {
       const answer = await api.askAgent({

@@ -22,6 +22,7 @@ import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/si
 import { belongsToNode, controllerOf, isReplaced, type Outcome, type UnschedulablePod } from '../../scheduler/trial.ts';
 import type { NodeFailure } from '../explanation.ts';
 import { hostPathText, secondsUntilReleased, secondWriterText } from '../pods/outside-storage.ts';
+import { missingImages } from './missing-images.ts';
 import { stoppedWithoutQuorum } from './quorum-loss.ts';
 
 export interface Voter {
@@ -162,6 +163,8 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   const others = staying?.filter((pod) => !writers.includes(pod)) ?? [];
   const down = leaving.filter((pod) => readyNodes.get(workloadOf(pod))?.size === 1 && !writers.includes(pod));
   const evicted = isDown ? [] : [...outcome.moved, ...homeless].map(({ pod }) => pod).concat(gone);
+  // Other pods have ready peers that serve meanwhile.
+  const waitsForStart = (pod: Pod) => down.includes(pod) || claimNamesOf(pod).length > 0;
   const back = isDown ? 'the node recovers' : 'the node is uncordoned';
   const effects = [
     ...majority,
@@ -203,6 +206,7 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
       : []),
     ...describePods(delayed, 'would be down until volume replicas are rebuilt on a node that can run the pods'),
     ...describePods(down, 'would be down until rescheduled: no ready pod on another node'),
+    ...describePulls(majority.length > 0 ? [] : outcome.moved.filter(({ pod }) => waitsForStart(pod)), known),
     ...describePods(evicted.filter(hasEmptyDir), 'would lose the data in emptyDir volumes'),
   ];
   const stuckCount =
@@ -221,6 +225,27 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
 }
 
 export const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
+
+/** The images that a pod would have to pull on the node that it moves to. */
+export function pullsOf({ pod, node }: Outcome['moved'][number], { rehearsal }: ClusterSnapshot) {
+  const target = rehearsal.nodes.find(({ metadata }) => metadata.name === node);
+  return target ? missingImages(pod, target) : [];
+}
+
+function describePulls(moved: Outcome['moved'], known: ClusterSnapshot): string[] {
+  const pulling = moved.map((move) => ({ ...move, missing: pullsOf(move, known) })).filter(({ missing }) => missing.length > 0);
+  const groups = Map.groupBy(pulling, ({ node, missing }) => {
+    const failure = missing.find((image) => image.failure)?.failure;
+    return failure ? `${node}, which could not keep a standby image: ${failure}` : node;
+  });
+  return [...groups].flatMap(([target, moves]) => {
+    const images = new Set(moves.flatMap(({ missing }) => missing.map(({ reference }) => reference)));
+    return describePods(
+      moves.map(({ pod }) => pod),
+      `would have to pull ${listed([...images], 'and', namedMax)} on ${target}`,
+    );
+  });
+}
 
 const hasEmptyDir = ({ spec }: Pod) => spec?.volumes?.some(({ emptyDir }) => emptyDir);
 

@@ -24,6 +24,8 @@ export interface PodOutcome {
   to?: string;
   /** The earliest start of its replacement. */
   afterSeconds?: number;
+  /** For a node's failure or drain: the images that its new node lacks. */
+  pulls?: string[];
   why?: string;
 }
 
@@ -68,6 +70,7 @@ type PodGroup = 'staying' | 'held' | 'writers';
 export function podOutcomesOf(
   { moved, homeless, gone, kept, staying = [], held = [], writers = [] }: Outcome & Partial<Record<PodGroup, readonly Pod[]>>,
   delayOf: (pod: Pod) => number,
+  pullsOf: (move: Outcome['moved'][number]) => string[] = () => [],
 ): PodOutcome[] {
   const whyStaying = (pod: Pod) => {
     if (writers.includes(pod)) return 'its node must confirm the unmount of a hostPath or of storage outside it';
@@ -91,7 +94,16 @@ export function podOutcomesOf(
       why: whyStaying(pod),
     })),
     ...gone.map((pod) => ({ ...identityOf(pod), fate: 'ends' as const, why: 'no controller recreates it' })),
-    ...moved.map(({ pod, node }) => ({ ...identityOf(pod), fate: 'moves' as const, to: node, afterSeconds: delayOf(pod) })),
+    ...moved.map(({ pod, node }) => {
+      const pulls = pullsOf({ pod, node });
+      return {
+        ...identityOf(pod),
+        fate: 'moves' as const,
+        to: node,
+        afterSeconds: delayOf(pod),
+        ...(pulls.length > 0 && { pulls }),
+      };
+    }),
   ];
 }
 

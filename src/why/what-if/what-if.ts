@@ -31,6 +31,7 @@ import {
   heldByReplicas,
   lostMajority,
   type NodesOptions,
+  pullsOf,
   readCluster,
   stoppedOnSurvivors,
 } from './node-effects.ts';
@@ -96,7 +97,7 @@ async function nodeChange(
 
   const losesQuorum = fails && lostMajority(name, known.voting).length > 0;
   const shown = { staying: unconfirmed, ...outcome, held, writers, moved: losesQuorum ? [] : outcome.moved };
-  const pods = podOutcomesOf(shown, delayOf);
+  const pods = podOutcomesOf(shown, delayOf, (move) => pullsOf(move, known).map(({ reference }) => reference));
   if (losesQuorum) {
     const unscheduled = outcome.moved.map(({ pod }) => pod).filter(({ spec }) => spec?.nodeName === name);
     pods.push(...waitingOutcomes(unscheduled, 'nothing is scheduled without a quorum'));

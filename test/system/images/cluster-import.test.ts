@@ -3,18 +3,22 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import * as assert from 'uvu/assert';
 import type { Api } from '../../../src/cli/client/api-access.ts';
 import { importToCluster, resolveImported } from '../../../src/cli/images/cluster-import.ts';
 import { askImages, statusOf } from '../../../src/cli/images/images-api.ts';
 import { LoopbackRegistry, parseReference } from '../../../src/images/index.ts';
+import { succeeds } from '../../../src/lib/async/promises.ts';
+import { socketGet } from '../../../src/machinery/client/socket-get.ts';
 import {
   chunkBytesMax,
   type ImageVersion,
   imageQuotaAnnotation,
   importPaths,
 } from '../../../src/machinery/pods/imported-images.ts';
+import { prefetchPatch } from '../../../src/machinery/pods/standby-images.ts';
 import { namespaces, nodes, replicaSets } from '../../../src/machinery/resources/resources.ts';
 import { test } from '../../support/uvu.ts';
 import { type BuiltImage, dockerArchive, entry, image, layer, ociFiles, pack, sha256 } from './image-fixtures.ts';
@@ -178,6 +182,21 @@ test('a node gets layers only for its pods, and relays them only with its passwo
   await cluster.addPod('shop', reference);
   assert.is((await get('wrong')).status, 401);
   assert.ok(base.equals(await (await get()).bytes()));
+});
+
+test('a standby gets the layers of a pod on another node, but cannot ask for them itself', async () => {
+  const { reference } = await send(version('1'));
+  const socket = join(cluster.dir, 'api.sock');
+  await cluster.listenForAgent(socket);
+  const query = new URLSearchParams({ namespace: 'shop', repository: 'web', type: 'blobs', version: described(base).digest });
+  const never = new AbortController().signal;
+  const mayRead = () => succeeds(socketGet(socket, `${importPaths.content}?${query}`, 'the API', never).then(buffer));
+  const request = prefetchPatch([{ pod: await cluster.addPod('shop', reference, 'b'), node: 'a' }]);
+
+  await cluster.client.patch(nodes, 'a', 'merge', request);
+  assert.not(await mayRead());
+  await cluster.client.patch(nodes, 'b', 'merge', request);
+  assert.ok(await mayRead());
 });
 
 test('the quota counts unfinished imports until they expire', async () => {

@@ -97,12 +97,8 @@ export async function importingCluster() {
     /** Serves the API to the agent of node `a`. */
     listenForAgent: (socket: string) =>
       world.api.listenSocket(socket, { name: 'system:node:a', groups: ['system:nodes', 'system:authenticated'] }),
-    addPod: (namespace: string, image: string) =>
-      client.create(
-        pods,
-        { metadata: { name: 'app' }, spec: { nodeName: 'a', containers: [{ name: 'app', image }] } },
-        { namespace },
-      ),
+    addPod: (namespace: string, image: string, nodeName = 'a') =>
+      client.create(pods, { metadata: { name: 'app' }, spec: { nodeName, containers: [{ name: 'app', image }] } }, { namespace }),
     /** One pass of the leader. */
     reconcile(namespace: string, laterMs = 0) {
       const clock = { ...systemClock, wallMs: () => systemClock.wallMs() + laterMs };

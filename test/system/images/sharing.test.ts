@@ -175,6 +175,22 @@ test('a private image is available only to those who could pull it, also while t
   assert.not.ok(two.store.isOpenTo(pulled, nameOf(), new Map([[registry.host, [bob]]])));
 });
 
+test('with a timeout, a silent registry delays only those who may not use the stored image', async () => {
+  registry.add('1', built);
+  await pull(two, ':1', ann);
+  const hurry = (credentials: PullCredentials) =>
+    two.store.pull(nameOf(), new Map([[registry.host, [credentials]]]), never, { registryTimeoutMs: 0 });
+  const held: (() => void)[] = [];
+  registry.before = (_request, response) => held.push(() => response.writeHead(403).end()) > 0;
+
+  const refused = fails(hurry(bob));
+  const pulled = await hurry(ann);
+  assert.equal([pulled.id, pulled.origin?.away !== undefined], [built.id, true]);
+  answersOnly(403);
+  for (const release of held) release();
+  assert.match(await refused, 'access denied');
+});
+
 test("listing a private image's layer gives no access to it, on its node or another; having the content does", async () => {
   const pullOther = (node: TestNode, tag: string) => node.store.pull(`${registry.host}/other/app:${tag}`, new Map(), never);
   const derived = image(newer.layers, { Cmd: ['cat'] });

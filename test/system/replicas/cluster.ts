@@ -19,8 +19,8 @@ export class Cluster {
   readonly lab = new Lab();
   readonly #archive = join(this.lab.dir, 'image.tar');
 
-  async up(): Promise<void> {
-    await this.lab.up(nodes.length);
+  async up(config?: Parameters<Lab['up']>[1]): Promise<void> {
+    await this.lab.up(nodes.length, config);
     writeImageArchive(this.#archive, busyboxImage(image));
     await this.#importImage();
   }

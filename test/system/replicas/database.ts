@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { type ListedVolume, leftBehind } from '../../../src/cli/volumes/left-volumes.ts';
 import type { PersistentVolume } from '../../../src/machinery/kinds/kind-types.ts';
+import type { PodSpec } from '../../../src/machinery/kinds/types.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { type ReplicaRecord, replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { replicasDir, volumesDir } from '../../../src/storage/local/stored-volumes.ts';
@@ -45,11 +46,13 @@ export class Database {
     this.pod = `${name}-0`;
   }
 
-  async create(storage = '64Mi'): Promise<void> {
+  async create(storage = '64Mi', edit?: (spec: PodSpec) => void): Promise<void> {
     const { lab } = this.#cluster;
     mkdirSync(this.#notes, { recursive: true });
     writeFileSync(join(this.#notes, 'acknowledged'), '');
-    await lab.ask((client) => client.create(r.statefulSets, this.#statefulSet(storage), { namespace }));
+    const statefulSet = this.#statefulSet(storage);
+    edit?.(statefulSet.spec.template.spec);
+    await lab.ask((client) => client.create(r.statefulSets, statefulSet, { namespace }));
     assert.is(await this.writes(), this.#nodes[0]);
     const claim = await lab.ask((client) => client.get(r.persistentVolumeClaims, this.claim, { namespace }));
     this.#volume = claim.spec?.volumeName ?? '';

@@ -2,14 +2,18 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { closeSync, existsSync, openSync, rmSync, statSync, writeSync } from 'node:fs';
 import * as assert from 'uvu/assert';
+import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { trySignal } from '../../../src/cli/lab/peers.ts';
 import { pathsOf } from '../../../src/config/config.ts';
-import { pods } from '../../../src/machinery/resources/resources.ts';
+import { standbyState } from '../../../src/machinery/pods/standby-images.ts';
+import { nodes as nodeObjects, pods } from '../../../src/machinery/resources/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
 import { mirrorPort } from '../../../src/machinery/volumes/replica-status.ts';
 import { assertBulkWrites, bulkWriterScript, stopBulkWriter } from '../../support/bulk-writer.ts';
+import { imageOrigins, sharedHost } from '../../support/image-origins.ts';
 import { forbidIoUring } from '../../support/io-uring.ts';
 import { Node as Host } from '../../support/lab-node.ts';
+import { exampleAccount } from '../../support/registry.ts';
 import { test } from '../../support/uvu.ts';
 import { Cluster, type Node, nodes } from './cluster.ts';
 import { Database } from './database.ts';
@@ -22,7 +26,7 @@ const trimmed = new Database(cluster, 'trimmed', 'peer-1', 'peer-3');
 const hung = new Database(cluster, 'hung', 'peer-3', 'peer-2');
 
 test.before(async () => {
-  await cluster.up();
+  await cluster.up({ agent: { insecureRegistries: [sharedHost] } });
 
   // Only the thread pool's I/O can be made to hang here. The other nodes keep io_uring.
   await cluster.powerOff('peer-3');
@@ -172,6 +176,54 @@ test('a writer whose mirror process does not answer fails over', async () => {
   }
   await hung.assertIntact();
   await hung.assertEqualReplicas();
+});
+
+test('a pod fails over to its standby images while the registry is silent, and no other pod may use them', async () => {
+  const { start, push, reportsOrigin } = imageOrigins(lab);
+  const { name, password, line } = exampleAccount;
+  const [image, archive] = [`${sharedHost}/team/database:latest`, `${lab.dir}/init.tar`];
+  const kept = new Database(cluster, 'kept', 'peer-1', 'peer-2');
+  const read = () => lab.ask((client) => client.get(pods, kept.pod, { namespace: 'default' }));
+  const registry = await start(sharedHost, 'registry', line);
+  try {
+    await push(registry, 'team/database:latest', `${name}:${password}`);
+    writeImageArchive(archive, busyboxImage('init:1', { files: { name: { text: 'init' } } }));
+    await cluster.kontiki('image', 'import', archive, '-n', 'default');
+    const account = [`--docker-server=${sharedHost}`, `--docker-username=${name}`, `--docker-password=${password}`];
+    await lab.ok(['create', 'secret', 'docker-registry', 'team', ...account]);
+    await kept.create(undefined, (spec) => {
+      spec.imagePullSecrets = [{ name: 'team' }];
+      spec.initContainers = [{ name: 'init', image: 'kontiki.internal/default/init:1', command: ['true'] }];
+      Object.assign(spec.containers[0]!, { image, imagePullPolicy: 'Always' });
+    });
+    await lab.eventually('the standby images', async () => {
+      const state = standbyState(await read(), await lab.ask((client) => client.get(nodeObjects, 'peer-2')));
+      assert.equal(state, { state: 'ready' });
+      return true;
+    });
+
+    await lab.ok([
+      'run',
+      'stranger',
+      `--image=${image}`,
+      '--image-pull-policy=Never',
+      '--overrides={"spec":{"nodeName":"peer-2"}}',
+    ]);
+    await lab.prints('ErrImageNeverPull', [
+      'get',
+      'pod',
+      'stranger',
+      '-o',
+      'jsonpath={.status.containerStatuses[0].state.waiting.reason}',
+    ]);
+
+    registry.freeze();
+    await cluster.powerOff('peer-1');
+    await kept.writes(3, 'peer-2');
+    await reportsOrigin(kept.pod, /already on this node.* is slow to respond/);
+  } finally {
+    await registry.stop();
+  }
 });
 
 test.run();

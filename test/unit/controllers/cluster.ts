@@ -75,7 +75,7 @@ export interface ClusterOptions {
   /** Default: every Node is a cluster member. */
   isMember?: (nodeName: string) => boolean;
   /** How CSI drivers and registries are reached. Default: there are none. */
-  drivers?: Pick<ControllerOptions, 'callDriver' | 'driverVolumesOn' | 'keepTag' | 'movedTags'>;
+  drivers?: Pick<ControllerOptions, 'callDriver' | 'driverVolumesOn' | 'keepImages' | 'keepTag' | 'movedTags'>;
 }
 
 export class Cluster {

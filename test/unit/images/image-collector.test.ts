@@ -67,6 +67,7 @@ function node(change: Partial<GarbagePolicy> = {}) {
       return { capacityBytes: state.capacityBytes, availableBytes: state.capacityBytes - usedBytes, inodes };
     },
     isNamed: ([id], _signal, only) => state.isNamed(id!, only),
+    isStandby: (id) => id.startsWith('standby'),
     warn: (reason, message) => state.seen.push(`${reason}: ${message}`),
     onRemoved: () => state.seen.push('removed'),
     clock,
@@ -214,6 +215,43 @@ test("a CronJob's image goes last, although it is the least recently used", asyn
     left.push(here.ids());
   }
   assert.equal(left, ['weekly newer', 'weekly', '']);
+});
+
+test("a standby image goes after a CronJob's, but it goes", async () => {
+  const here = node();
+  for (const [index, id] of ['standby', 'weekly', 'other'].entries()) here.add(id, 10_000, { usedAtMs: index + 1 });
+  here.isNamed = async (id) => id === 'weekly';
+  await here.clock.advance(3 * minuteMs);
+
+  const left = [];
+  for (here.otherBytes = 57_000; here.otherBytes <= 77_000; here.otherBytes += 10_000) {
+    await here.round();
+    left.push(here.ids());
+  }
+  assert.equal(left, ['standby weekly', 'standby', '']);
+});
+
+test('a standby image has no maximum age, but gives way to disk pressure', async () => {
+  const here = node({ maximumAgeMs: minuteMs });
+  for (const id of ['standby', 'other']) here.add(id, 1_000);
+  await here.clock.advance(3 * minuteMs);
+  await here.round();
+  assert.is(here.ids(), 'standby');
+  await here.collector.removeUnused(never);
+  assert.is(here.ids(), '');
+});
+
+test('a standby image displaces only ordinary unused images, and none in vain', async () => {
+  const here = node();
+  for (const id of ['standby', 'first', 'second']) here.add(id, 1_000);
+  here.add('imported', 1_000, { isImported: true });
+  here.collector.start();
+  await here.clock.advance(3 * minuteMs);
+  await here.collector.makeRoom(2_001);
+  assert.is(here.ids(), 'standby first second imported');
+  await here.collector.makeRoom(1_000);
+  assert.is(here.ids(), 'standby second imported');
+  await here.collector.stop();
 });
 
 test('disk pressure leaves an image that was just imported', async () => {

@@ -29,8 +29,16 @@ import { ContainerWaiting } from './container-waiting.ts';
 import { pullFailure } from './pull-failure.ts';
 import { pullCredentials } from './pull-secrets.ts';
 
+/** The images that the node keeps for pods that may move to it. */
+export interface Standby {
+  isKeptFor(namespace: string | undefined, reference: string): boolean;
+  /** Their fetches give way to this pull. */
+  yieldTo<T>(reference: string, pulling: Promise<T>): Promise<T>;
+}
+
 export interface ImagePullerOptions {
   images: ImageStore;
+  standby?: Standby | undefined;
   readStandIn: ReadStandIn;
   /** A Secret from the pod's namespace. */
   secret: (name: string) => Secret | undefined;
@@ -65,10 +73,14 @@ export const isAboutImage = (reason: string): boolean => Object.values(reasons).
 const retryNeverMs = 60_000;
 /** The interval of events about a long pull. */
 const progressMs = 10_000;
+/** How long a pod that has moved to its standby image waits for the registry to check a tag. */
+const standbyTimeoutMs = 2_000;
 
 export class ImagePuller {
   readonly #options: ImagePullerOptions;
   readonly #failures = new Map<string, Failure>();
+  /** The pod's further containers do not wait for these again. */
+  readonly #unavailableRegistries = new Set<string>();
 
   constructor(options: ImagePullerOptions) {
     this.#options = options;
@@ -77,11 +89,11 @@ export class ImagePuller {
   /** Rejects with ContainerWaiting when the image is not available now. */
   async ensure(pod: Pod, wanted: WantedImage, signal: AbortSignal): Promise<Image> {
     const { reference, fieldPath } = wanted;
-    const { images, events, clock } = this.#options;
+    const { images, standby, events, clock } = this.#options;
     const secretNames = secretNamesOf(pod);
     const keyring = keyringOf(secretNames.map(this.#options.secret), reference);
     const policy = pullPolicyOf(reference, wanted.policy);
-    const refusal = foreignImageError(pod, reference);
+    const refusal = foreignImageError(pod.metadata.namespace, reference);
     const found = policy === 'Always' || refusal ? undefined : await this.#find(reference, pod, fieldPath);
     // The pod was created because the tag has moved, so the previous digest does not satisfy it.
     const trackedDigest = policy === 'Never' ? undefined : requiredDigests(pod)[reference];
@@ -107,15 +119,16 @@ export class ImagePuller {
     const startMs = clock.monotonicMs();
     events.record(pod, 'Normal', 'Pulling', `Pulling image "${reference}"`, fieldPath);
     try {
-      const pull = (pointsTo: string | undefined) => {
-        const pulling = runtimeOperation('pull_image', () =>
-          images.pull(reference, keyring, signal, pointsTo ? { pointsTo } : {}),
-        );
-        return this.#withProgress(pod, reference, fieldPath, pulling);
-      };
-      let image = await pull(trackedDigest);
-      const required = policy === 'Always' ? await this.#checkStandIn(pod, wanted, image, signal) : undefined;
-      if (required && !image.digests.includes(required)) image = await pull(required);
+      const image = await this.#withStandbyTimeout(pod, wanted, async (timeout) => {
+        const pull = (pointsTo: string | undefined) => {
+          const options = { ...timeout, ...(pointsTo && { pointsTo }) };
+          const pulling = runtimeOperation('pull_image', () => images.pull(reference, keyring, signal, options));
+          return this.#withProgress(pod, reference, fieldPath, standby?.yieldTo(reference, pulling) ?? pulling);
+        };
+        const pulled = await pull(trackedDigest);
+        const required = policy === 'Always' ? await this.#checkStandIn(pod, wanted, pulled, signal) : undefined;
+        return required && !pulled.digests.includes(required) ? pull(required) : pulled;
+      });
 
       const took = goDuration(clock.monotonicMs() - startMs);
       const pulled = `Successfully pulled image "${reference}" in ${took} (${took} including waiting). Image size: ${image.sizeBytes} bytes.`;
@@ -130,6 +143,29 @@ export class ImagePuller {
       // This only refines the advice, so the pull's error is the one to report.
       const isCopyPrivate = await this.#isCopyPrivate(reference, keyring).catch(() => false);
       throw this.#failed(pod, reference, error, fieldPath, isCopyPrivate ? { isCopyPrivate } : {});
+    }
+  }
+
+  /**
+   * A failover does not wait long for the registry. If no stored image may stand in, as in a rollout, the pod waits after all.
+   * So does a pod without a revision, which may have been created to get a newer image.
+   */
+  async #withStandbyTimeout(
+    pod: Pod,
+    { reference, firstRunOf }: WantedImage,
+    pull: (timeout: { registryTimeoutMs?: number }) => Promise<PulledImage>,
+  ): Promise<PulledImage> {
+    const isKept = this.#options.standby?.isKeptFor(pod.metadata.namespace, reference);
+    if (!isKept || firstRunOf === undefined || !revisionOwnerOf(pod)) return pull({});
+
+    const { domain } = parseReference(reference);
+    try {
+      const image = await pull({ registryTimeoutMs: this.#unavailableRegistries.has(domain) ? 0 : standbyTimeoutMs });
+      if (image.origin?.away) this.#unavailableRegistries.add(domain);
+      return image;
+    } catch (error) {
+      if (!isImageError(error, 'ImagePull') || !error.fields.isAway) throw error;
+      return pull({});
     }
   }
 
@@ -159,7 +195,7 @@ export class ImagePuller {
 
   /** The tag's current digest, resolved with the pod's pull credentials. See ImageStore. */
   tagDigest(pod: Pod, reference: string, signal: AbortSignal): Promise<string> {
-    const refusal = foreignImageError(pod, reference);
+    const refusal = foreignImageError(pod.metadata.namespace, reference);
     if (refusal) return Promise.reject(refusal);
 
     const keyring = keyringOf(secretNamesOf(pod).map(this.#options.secret), reference);
@@ -252,11 +288,11 @@ export class ImagePuller {
 }
 
 /** An image that was imported into a namespace is private to it. */
-function foreignImageError({ metadata }: Pod, reference: string): ImageError | undefined {
+export function foreignImageError(namespace: string | undefined, reference: string): ImageError | undefined {
   const owner = namespaceOfImage(reference);
-  if (owner === undefined || owner === metadata.namespace) return undefined;
+  if (owner === undefined || owner === namespace) return undefined;
 
-  const fix = `import it with kontiki image import -n ${metadata.namespace}`;
+  const fix = `import it with kontiki image import -n ${namespace}`;
   return new ImageError('ImagePull', `only pods in namespace ${owner} may run this image: ${fix}`, { reference });
 }
 

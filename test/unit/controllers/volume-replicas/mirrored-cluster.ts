@@ -11,7 +11,7 @@ import {
   replicaRecordOf,
   replicaRecordText,
 } from '../../../../src/machinery/volumes/replica-record.ts';
-import { Cluster } from '../cluster.ts';
+import { Cluster, type ClusterOptions } from '../cluster.ts';
 
 export const namespace = 'default';
 
@@ -82,8 +82,12 @@ export class Mirrored extends Cluster {
   }
 }
 
-export async function withNodes(names: string[], run: (cluster: Mirrored) => Promise<void>): Promise<void> {
-  const cluster = await new Mirrored().start();
+export async function withNodes(
+  names: string[],
+  run: (cluster: Mirrored) => Promise<void>,
+  options?: ClusterOptions,
+): Promise<void> {
+  const cluster = await new Mirrored(options).start();
   try {
     await cluster.begin(names);
     await run(cluster);

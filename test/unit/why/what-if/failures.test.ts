@@ -21,7 +21,8 @@ async function analyze(nodes: readonly string[], objects: readonly Given[], dead
   for (const name of nodes) {
     const node = nodeNamed(name);
     const status = dead.includes(name) ? 'Unknown' : 'True';
-    await client.put(r.nodes, { ...node, status: { ...node.status, conditions: [{ type: 'Ready', status }] } });
+    const images = [{ names: ['docker.io/library/c:1'] }];
+    await client.put(r.nodes, { ...node, status: { ...node.status, images, conditions: [{ type: 'Ready', status }] } });
   }
   for (const [resource, object] of objects) await client.put(resource, object);
   const voters = async (): Promise<Voter[]> => nodes.slice(0, 3).map((name) => ({ name, lives: !dead.includes(name) }));
@@ -151,6 +152,15 @@ test('a pod with a replicated volume continues with the other replica', async ()
   assert.equal(a?.effects, ['shop/db would be down until rescheduled: no ready pod on another node']);
   const [alone] = await analyzeWithReplicas(['a']);
   assert.match(alone?.effects.join() ?? '', /shop\/db would be down until the node recovers.*1 volume would be unavailable/);
+});
+
+test('a pod without a ready peer says which images it would have to pull', async () => {
+  const initContainers = [{ name: 'migrate', image: 'migrate:1' }];
+  const pods = [pod('api', 'a', { initContainers }), pod('web', 'a', { initContainers }), pod('web', 'b', { initContainers })];
+  const [a] = await analyze(['a', 'b', 'c'], [...pods, pod('rest', 'c', { cpu: '4' })]).then((all) =>
+    all.filter(({ node }) => node === 'a'),
+  );
+  assert.equal(a?.effects.slice(1), ['shop/api would have to pull migrate:1 on b']);
 });
 
 test('a high-priority pod preempts others, which then have no node', async () => {

@@ -60,7 +60,12 @@ test('a node fails: which pods wait and why, and where and when the others start
   assert.match(crowded ?? '', /^ {2}shop\/big could not be scheduled on another node: 2 nodes checked: all lack cpu/);
   assert.match(gone ?? '', /^ {2}shop\/alone would not be recreated: no controller$/);
   assert.match(down ?? '', /^ {2}shop\/db would be down until rescheduled/);
-  assert.is(rest[0], 'Pods would start:');
+  assert.match(rest[0] ?? '', /^ {2}shop\/db would have to pull c:1 on [bc]$/);
+  assert.equal(
+    pods.flatMap(({ pulls }) => pulls ?? []),
+    ['c:1', 'c:1'],
+  );
+  assert.is(rest[1], 'Pods would start:');
   assert.match(text, /\n {2}on [bc], after 7 s: shop\/db\n/, 'a StatefulSet waits until its node has certainly stopped the pod');
   assert.match(text, /\n {2}on [bc], after 5 s: shop\/web\n/);
   assert.ok(fixes.length > 0 && text.includes(`  - ${fixes[0]}`));

@@ -104,6 +104,37 @@ test("a stored image stands in for a workload's new container only as the API se
   for (const [title, change] of Object.entries(exempt)) assert.is(await outcome({ isRefused: true }, change), 'a@old', title);
 });
 
+test('only a pod that takes over from its revision cuts the wait for the registry short, and once for all its containers', async () => {
+  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'db', controller: true }];
+  /** The registry timeout of each pull, for two containers. */
+  const timeouts = async ({ standIn = {}, isKept = true, metadata = {}, wanted = {} }) => {
+    const seen: (number | undefined)[] = [];
+    const pull = async (...[, , , { registryTimeoutMs } = {}]: Parameters<ImageStore['pull']>) => {
+      seen.push(registryTimeoutMs);
+      return { digests: [], ...(registryTimeoutMs !== undefined && { origin: { nodes: [], away: 'it is slow' } }) };
+    };
+    const puller = new ImagePuller({
+      ...{
+        images: { pull } as unknown as ImageStore,
+        secret: () => undefined,
+        events: { record() {} },
+        clock: new ManualClock(),
+      },
+      readStandIn: async () => standIn,
+      standby: { isKeptFor: () => isKept, yieldTo: (_reference, pulling) => pulling },
+    });
+    const pod = { metadata: { name: 'p', ownerReferences, ...metadata }, spec: { containers: [] } } as unknown as Pod;
+    for (const name of ['init', 'main'])
+      await puller.ensure(pod, { reference: name, policy: 'Always', firstRunOf: name, ...wanted }, new AbortController().signal);
+    return seen;
+  };
+
+  assert.equal(await timeouts({}), [2_000, 0]);
+  assert.equal(await timeouts({ standIn: { isRefused: true } }), [2_000, undefined, 2_000, undefined], 'a rollout');
+  for (const other of [{ isKept: false }, { metadata: { ownerReferences: [] } }, { wanted: { firstRunOf: undefined } }])
+    assert.equal(await timeouts(other), [undefined, undefined]);
+});
+
 test('only those who could pull an image may run it', async () => {
   const reported: string[] = [];
   const present = { id: 'i', sizeBytes: 5 } as Image;

@@ -1,0 +1,31 @@
+/** Whether a pod would have to pull on another node. */
+import * as assert from 'uvu/assert';
+import type { Node, Pod } from '../../../../src/machinery/kinds/types.ts';
+import { type ImageState, imagesOf, standbyAnnotation } from '../../../../src/machinery/pods/standby-images.ts';
+import { missingImages } from '../../../../src/why/what-if/missing-images.ts';
+import { test } from '../../../support/uvu.ts';
+
+const [tag, digest] = ['docker.io/library/db:latest', `docker.io/library/db@sha256:${'1'.repeat(64)}`];
+const pod = {
+  metadata: { name: 'db', namespace: 'shop' },
+  spec: { containers: [{ name: 'db', image: 'db', imagePullPolicy: 'Always' }] },
+  status: { containerStatuses: [{ name: 'db', imageID: digest }] },
+} as Pod;
+
+function missingOn(names: string[], state?: ImageState) {
+  const annotations = { [standbyAnnotation]: JSON.stringify({ [imagesOf(pod)[0]!.key]: state }) };
+  return missingImages(pod, { metadata: { name: 'b', annotations }, status: { images: [{ names }] } } as unknown as Node);
+}
+
+test('a listed image counts if it is the one that the pod runs', () => {
+  assert.equal(missingOn([digest, tag]), []);
+  assert.equal(missingOn([tag]), [{ reference: 'db' }]);
+});
+
+test('the report on standby images overrides the list', () => {
+  assert.equal(missingOn([], { state: 'ready' }), []);
+  assert.equal(missingOn([digest, tag], { state: 'pending' }), [{ reference: 'db' }]);
+  assert.equal(missingOn([digest, tag], { state: 'failed', message: 'denied' }), [{ reference: 'db', failure: 'denied' }]);
+});
+
+test.run();
