@@ -146,7 +146,7 @@ Internal annotations on workloads:
   fits-on: [Pod, the nodes where it would fit if its volumes had replicas there]
   image-digests: [Pod, "the digest that each image must have, as JSON"]
   prefetch-images: [Node, "the UIDs of its pods whose images other nodes should fetch, as JSON"]
-  standby-images: [Node, "the state of its [standby images](behavior/images.md#standby-images), as JSON"]
+  standby-images: [Node, "the state of its [standby images](../reference/behavior/images.md#standby-images), as JSON"]
   inspect-image: [Pod, "the agent pulls the image, and reports on it in the container's status"]
   inspect-image-report: [Pod, "requests the full report, not only the image's `VOLUME`s"]
 

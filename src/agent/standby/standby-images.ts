@@ -87,10 +87,12 @@ export class StandbyImages implements Standby {
     const report: StandbyReport = {};
     for (const wanted of list) {
       const { key, namespace, reference } = wanted;
-      const entry = this.#entries.getOrInsert(key, { namespace, reference, wanted, ids: [] });
+      const entry = this.#entries.get(key) ?? { namespace, reference, wanted, ids: [] };
       entry.wanted = wanted;
       entry.droppedAtMs = undefined;
       report[key] = await this.#stateOf(entry, wanted);
+      // Only now, or a running loop would fetch an image that is stored.
+      this.#entries.set(key, entry);
     }
     this.#task.now();
     return report;

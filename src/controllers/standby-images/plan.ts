@@ -3,7 +3,7 @@ import type { Node, Pod, Secret } from '../../machinery/kinds/types.ts';
 import { type ImageState, imagesOf, type PodImage, type StandbyReport } from '../../machinery/pods/standby-images.ts';
 
 /** For one node. Further images are left out. With their messages, these must fit into an annotation. */
-export const standbyImagesMax = 500;
+const standbyImagesMax = 500;
 /** Longer messages are cut. */
 const messageLengthMax = 250;
 
