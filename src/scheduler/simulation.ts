@@ -22,6 +22,11 @@ export interface SimulationOptions extends WatchOptions {
   readonly defaultSpread: readonly DefaultSpread[];
 }
 
+interface Misfit {
+  pod: Pod;
+  reasons: readonly string[];
+}
+
 interface World {
   nodes: readonly Node[];
   /** Scheduled pods, by node name. */
@@ -136,37 +141,49 @@ export class SchedulingSimulation {
     }
   }
 
-  /**
-   * The first pod of a PVC that would not fit on the node, if the volume moved there. The pods' other volumes on the nodes' disks
-   * are left out, since those move one after the other.
-   */
-  misfitOn(node: string, namespace: string, claim: string): { pod: Pod; reasons: readonly string[] } | undefined {
-    const { cache, volumes } = this.#world;
+  /** The first pod of a PVC that would not fit on the node, if the volume moved there. */
+  misfitOn(node: string, namespace: string, claim: string): Misfit | undefined {
     const pods = this.usersOf(namespace, claim).filter(isReplaced);
-    const isMovable = (name: string) => {
+    const misfit = this.relocate(pods, node);
+    if (!misfit) this.#putBack(pods);
+    return misfit;
+  }
+
+  /**
+   * Moves the pods to the node for all later simulations, or returns the first that does not fit and moves none. Their volumes on
+   * the nodes' disks are left out, since those move with them.
+   */
+  relocate(pods: readonly Pod[], node: string): Misfit | undefined {
+    const { cache, volumes } = this.#world;
+    const isMovable = (namespace: string, name: string) => {
       const volume = volumes.volume(volumes.claim(namespace, name)?.spec?.volumeName ?? '');
       return volume !== undefined && localVolumeOf(volume) !== undefined;
     };
 
     for (const { metadata } of pods) cache.removePod(metadata.uid ?? '');
-    try {
-      for (const pod of pods) {
-        const { spec, ...successor } = successorOf(pod);
-        const fixed = spec?.volumes?.filter(
-          ({ persistentVolumeClaim: claim, ephemeral }) => !ephemeral && !(claim && isMovable(claim.claimName)),
-        );
-        const needs = needsOf({ ...successor, spec: { ...spec!, volumes: fixed ?? [] } });
-        const checks = prepareChecks(needs, cache.snapshot());
-        const failure = 'reasons' in checks ? checks : checks.test(cache.snapshot().byName.get(node)!);
-        if (failure) return { pod, reasons: failure.reasons };
-        cache.assume(needs, node);
+    for (const pod of pods) {
+      const { spec, ...successor } = successorOf(pod);
+      const fixed = spec?.volumes?.filter(
+        ({ persistentVolumeClaim: claim, ephemeral }) =>
+          !ephemeral && !(claim && isMovable(pod.metadata.namespace ?? '', claim.claimName)),
+      );
+      const needs = needsOf({ ...successor, spec: { ...spec!, volumes: fixed ?? [] } });
+      const checks = prepareChecks(needs, cache.snapshot());
+      const failure = 'reasons' in checks ? checks : checks.test(cache.snapshot().byName.get(node)!);
+      if (failure) {
+        this.#putBack(pods);
+        return { pod, reasons: failure.reasons };
       }
-      return undefined;
-    } finally {
-      for (const pod of pods) {
-        if (pod.spec?.nodeName) cache.setPod(pod);
-        else cache.removePod(pod.metadata.uid ?? '');
-      }
+      cache.assume(needs, node);
+    }
+    return undefined;
+  }
+
+  #putBack(pods: readonly Pod[]): void {
+    const { cache } = this.#world;
+    for (const pod of pods) {
+      if (pod.spec?.nodeName) cache.setPod(pod);
+      else cache.removePod(pod.metadata.uid ?? '');
     }
   }
 

@@ -51,6 +51,13 @@ interface ChangeOptions extends AccessOptions {
   abandonLocalVolumes?: boolean;
 }
 
+interface RemoveOptions extends ChangeOptions {
+  evacuate?: boolean;
+  yes?: boolean;
+  stolen?: boolean;
+  since?: string;
+}
+
 interface TokenOptions extends ShowOptions {
   ttl: string;
   nodes?: string;
@@ -105,15 +112,14 @@ export function addMemberCommands(program: Command): void {
   withAccess(
     member.command('remove <name>').description('remove a node from the cluster. Its pods are rescheduled on other nodes'),
   )
+    .option('--evacuate', 'first move its replicas and local volumes to other nodes, and drain it')
+    .option('--yes', 'with --evacuate: do not ask about data and pods that cannot move')
     .option('--force', force)
     .option('--abandon-replicas', 'the node is permanently lost: remove it even if it has the last in-sync replica of a volume')
     .option('--abandon-local-volumes', 'remove a running node even if it has local volumes, which the cluster then loses')
     .option('--stolen', 'the node or its disk is compromised: also rotate all keys that it had')
     .option('--since <time>', 'with --stolen: when it was lost, such as 3h or "yesterday 14:00"; default: its last heartbeat')
-    .action((name: string, options: ChangeOptions & { stolen?: boolean; since?: string }) => {
-      if (options.since !== undefined && !options.stolen) throw usageError('--since requires --stolen');
-      return options.stolen ? removeStolen(name, options) : change('remove', name, options);
-    });
+    .action(remove);
   const roleCommand = (verb: 'promote' | 'demote' | 'auto', description: string) =>
     withAccess(member.command(`${verb} <name>`).description(description)).action((name, options) => change(verb, name, options));
   roleCommand('promote', 'promote a node to the control plane');
@@ -241,6 +247,16 @@ async function membersIfRunning(options: AccessOptions): Promise<MemberView[]> {
     if (isStarting(error) || (error instanceof CliError && error.code === 'DaemonNotRunning')) return [];
     throw error;
   }
+}
+
+async function remove(name: string, { evacuate, yes, ...options }: RemoveOptions): Promise<void> {
+  if (options.since !== undefined && !options.stolen) throw usageError('--since requires --stolen');
+  if (yes && !evacuate) throw usageError('--yes requires --evacuate');
+  if (!evacuate) return options.stolen ? removeStolen(name, options) : change('remove', name, options);
+
+  if (options.stolen || options.abandonReplicas || options.abandonLocalVolumes)
+    throw usageError('--evacuate cannot be combined with --stolen, --abandon-replicas or --abandon-local-volumes');
+  await (await import('./retire/command.ts')).retire(name, { ...options, yes, timeoutMs: changeTimeoutMs });
 }
 
 async function change(

@@ -1,13 +1,12 @@
 /** Finds the nodes that an upgrade would give DiskPressure. */
-import { text } from 'node:stream/consumers';
 import type { NodeConfig } from '../../config/config.ts';
 import { defaultThresholds, evictionSettings } from '../../config/eviction-settings.ts';
 import { forEachConcurrently } from '../../lib/async/promises.ts';
-import type { FreeSpace } from '../../lib/files/low-disk.ts';
 import { version, versionIn } from '../../lib/version.ts';
 import { missingText, pressureBytes } from '../../machinery/nodes/upgrade-space.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import type { Api } from '../client/api-access.ts';
+import { diskOf } from '../client/node-disk.ts';
 import type { BinarySize } from './binary-size.ts';
 
 export interface SpaceShortage {
@@ -19,7 +18,6 @@ export interface SpaceShortage {
 }
 
 const concurrencyMax = 16;
-const answerMsMax = 10_000;
 
 export const stopsUpgrade = ({ step }: SpaceShortage): boolean => step === 'copy';
 
@@ -36,6 +34,7 @@ export async function spaceShortages(api: Api, size: BinarySize, here: NodeConfi
     const release = versionIn(status?.nodeInfo?.kubeletVersion);
     if (release === undefined || release === version) return;
     const disk = await diskOf(api, name);
+    // A node that is down must not stop the check. The binary checks that node's disk at its turn.
     if (!disk) return;
 
     const isHere = name === here?.nodeName;
@@ -51,19 +50,4 @@ export async function spaceShortages(api: Api, size: BinarySize, here: NodeConfi
   });
 
   return shortages.sort((a, b) => (a.node < b.node ? -1 : 1));
-}
-
-async function diskOf(api: Api, node: string): Promise<FreeSpace | undefined> {
-  try {
-    const answer = await api.stream(
-      'GET',
-      `/api/v1/nodes/${node}/proxy/stats/summary`,
-      undefined,
-      AbortSignal.timeout(answerMsMax),
-    );
-    return (JSON.parse(await text(answer)) as { node?: { fs?: FreeSpace } }).node?.fs;
-  } catch {
-    // A node that is down must not stop the check. The binary checks that node's disk at its turn.
-    return undefined;
-  }
 }

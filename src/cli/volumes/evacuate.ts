@@ -5,6 +5,7 @@ import { poll } from '../../lib/async/poll.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
+import type { Node } from '../../machinery/kinds/types.ts';
 import { nodes, persistentVolumes } from '../../machinery/resources/resources.ts';
 import { unless } from '../../machinery/values/status.ts';
 import { counted, listed } from '../../machinery/values/words.ts';
@@ -51,27 +52,45 @@ export interface EvacuateOptions {
 /** CliError when replicas stay on the node. */
 export async function evacuate(node: string, options: EvacuateOptions): Promise<void> {
   const { client, say } = options;
-  const { spec } = await found(client.get(nodes, node), `node ${node} not found: kubectl get nodes lists them`);
-  if (!spec?.unschedulable) await client.patch(nodes, node, 'merge', { spec: { unschedulable: true } });
-  say(`${node} is cordoned; kubectl uncordon ${node} cancels the evacuation`);
-  const left = await waitForReplicas(node, options);
+  await cordon(node, options);
+  const left = await waitForReplicas(node, options, blockedMs);
   const { items } = await client.list(persistentVolumes);
   const local = items.filter((volume) => !replicaRecordOf(volume) && localVolumeOf(volume)?.node === node);
   for (const volume of local) say(`${claimKeyOf(volume)} is not replicated and stays on ${node}: use kontiki volume move`);
-  if (left.length === 0) return say(`${node} has no replicas`);
-  const reasons = left.map((volume) => `\n  ${claimKeyOf(volume)}: ${blockOf(volume) ?? `timed out ${stateOf(volume)}`}`);
-  const fields = { volumes: left.map(({ metadata }) => metadata.name) };
-  throw new CliError('CommandFailed', `${counted(left.length, 'replica')} could not leave ${node}:${reasons.join('')}`, fields);
+  if (left.length > 0) throw replicasLeft(node, left);
+  say(`${node} has no replicas`);
 }
 
-/** Returns the volumes that still have a replica on the node when all of them are blocked, or nothing has changed for too long. */
-async function waitForReplicas(node: string, { client, clock, timeoutMs, say }: EvacuateOptions): Promise<PersistentVolume[]> {
+export async function cordon(node: string, { client, say }: Pick<EvacuateOptions, 'client' | 'say'>): Promise<void> {
+  const { spec } = await found(client.get(nodes, node), `node ${node} not found: kubectl get nodes lists them`);
+  if (!spec?.unschedulable) await client.patch(nodes, node, 'merge', { spec: { unschedulable: true } });
+  say(`${node} is cordoned; kubectl uncordon ${node} cancels the evacuation`);
+}
+
+/** CliError if the user has cancelled the evacuation. */
+export async function cordonedNode(client: Client, name: string): Promise<Node> {
+  const node = await client.get(nodes, name);
+  if (!node.spec?.unschedulable) throw commandFailed(`${name} was uncordoned, which cancelled the evacuation`);
+  return node;
+}
+
+export function replicasLeft(node: string, left: readonly PersistentVolume[]): CliError {
+  const reasons = left.map((volume) => `\n  ${claimKeyOf(volume)}: ${blockOf(volume) ?? `timed out ${stateOf(volume)}`}`);
+  const fields = { volumes: left.map(({ metadata }) => metadata.name) };
+  return new CliError('CommandFailed', `${counted(left.length, 'replica')} could not leave ${node}:${reasons.join('')}`, fields);
+}
+
+/** Returns the volumes that still have a replica on the node when all were blocked for `blockedMsMax`, or nothing has changed for too long. */
+export async function waitForReplicas(
+  node: string,
+  { client, clock, timeoutMs, say }: EvacuateOptions,
+  blockedMsMax = timeoutMs,
+): Promise<PersistentVolume[]> {
   const reported = new Set<string>();
   let last = { state: '', sinceMs: clock.monotonicMs() };
 
   return poll({ clock, intervalMs: pollMs }, async () => {
-    if (!(await client.get(nodes, node)).spec?.unschedulable)
-      throw commandFailed(`${node} was uncordoned, which cancelled the evacuation`);
+    await cordonedNode(client, node);
     const { items } = await client.list(persistentVolumes);
     const left = items.filter((volume) => hasReplicaOn(node, volume));
     if (left.length === 0) return left;
@@ -87,12 +106,12 @@ async function waitForReplicas(node: string, { client, clock, timeoutMs, say }: 
 
     const state = JSON.stringify(left.map((volume) => [volume.metadata.name, stateOf(volume), progressOf(volume)]));
     if (state !== last.state) last = { state, sinceMs: clock.monotonicMs() };
-    const limitMs = left.every(blockOf) ? Math.min(blockedMs, timeoutMs) : timeoutMs;
+    const limitMs = left.every(blockOf) ? Math.min(blockedMsMax, timeoutMs) : timeoutMs;
     return clock.monotonicMs() - last.sinceMs >= limitMs && left;
   });
 }
 
-function hasReplicaOn(node: string, volume: PersistentVolume): boolean {
+export function hasReplicaOn(node: string, volume: PersistentVolume): boolean {
   const record = replicaRecordOf(volume);
   return record !== undefined && replicaNodesOf(record).includes(node) && !volume.metadata.deletionTimestamp;
 }

@@ -34,15 +34,11 @@ export const restorePending = 'RestorePending';
 const answerMs = 5_000;
 
 /** Volumes on the nodes' disks that the cluster does not know. Unreachable nodes are listed on standard error. */
-export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume[]> {
-  const { items } = await client.list(nodes);
+export async function leftVolumes(api: Api): Promise<ListedVolume[]> {
+  const { items } = await api.client.list(nodes);
   const ready = items.filter(isReady);
   const ask = async (node: string) => {
-    // Otherwise the command would not exit until the node responds.
-    const stop = new AbortController();
-    const asked = stream('GET', `/api/v1/nodes/${node}/proxy/volumes`, undefined, stop.signal).then((answer) => json(answer));
-    const late = delay(answerMs, undefined, { ref: false }).then(() => Promise.reject(new Error('the node is unreachable')));
-    const found = (await Promise.race([asked, late]).finally(() => stop.abort())) as StoredVolume[];
+    const found = await storedVolumesOn(api, node);
     return found.map(({ handle, claim = null, bytes, pendingFor }) => {
       return {
         claim: pendingFor ?? claim,
@@ -61,4 +57,12 @@ export async function leftVolumes({ client, stream }: Api): Promise<ListedVolume
     }),
   );
   return (await Promise.all(found)).flat();
+}
+
+export async function storedVolumesOn({ stream }: Pick<Api, 'stream'>, node: string): Promise<StoredVolume[]> {
+  // Otherwise the command would not exit until the node responds.
+  const stop = new AbortController();
+  const asked = stream('GET', `/api/v1/nodes/${node}/proxy/volumes`, undefined, stop.signal).then((answer) => json(answer));
+  const late = delay(answerMs, undefined, { ref: false }).then(() => Promise.reject(new Error('the node is unreachable')));
+  return (await Promise.race([asked, late]).finally(() => stop.abort())) as StoredVolume[];
 }

@@ -2,7 +2,8 @@
 import { errorMessage } from '../../lib/errors.ts';
 import { silentLogger } from '../../lib/logging/logger.ts';
 import { systemRandom } from '../../lib/random.ts';
-import { systemClock } from '../../lib/time/clock.ts';
+import { type Clock, systemClock } from '../../lib/time/clock.ts';
+import type { Client } from '../../machinery/client/client.ts';
 import { selfSubjectAccessReviews } from '../../machinery/resources/resources.ts';
 import type { Api } from '../client/api-access.ts';
 
@@ -23,12 +24,15 @@ async function check({ client, namespace }: Access, claim: string, to: string): 
   const review = await client.create(selfSubjectAccessReviews, { metadata: {}, spec: { resourceAttributes } }, {});
   if (!review.status?.allowed) return unchecked(to, 'you may not read all objects');
 
-  const { SchedulingSimulation } = await import('../../scheduler/simulation.ts');
-  const options = { client, clock: systemClock, random: systemRandom, logger: silentLogger, defaultSpread: [] };
-  const simulation = await SchedulingSimulation.open(options, AbortSignal.timeout(timeoutMs));
-  const misfit = simulation.misfitOn(to, namespace, claim);
+  const misfit = (await openSimulation(client)).misfitOn(to, namespace, claim);
   if (!misfit) return undefined;
 
   const cause = `pod ${misfit.pod.metadata.name} does not fit on ${to} yet: ${misfit.reasons.join('; ')}`;
   return `warning: ${cause}. It will stay Pending unless you change that; to cancel, move the volume to its current node`;
+}
+
+export async function openSimulation(client: Client, clock: Clock = systemClock) {
+  const { SchedulingSimulation } = await import('../../scheduler/simulation.ts');
+  const options = { client, clock, random: systemRandom, logger: silentLogger, defaultSpread: [] };
+  return SchedulingSimulation.open(options, AbortSignal.timeout(timeoutMs));
 }

@@ -29,7 +29,16 @@ import { addEvacuateCommand } from './evacuate.ts';
 import { type ListedVolume, leftBehind, leftVolumes, restorePending } from './left-volumes.ts';
 import { misfitWarning } from './move-check.ts';
 import { addReplicaCommands } from './replica-commands.ts';
-import { found, isInNamespace, type VolumeOptions as Options, pollIntervalMs, volumeOf, waitText } from './volume-access.ts';
+import {
+  found,
+  isInNamespace,
+  moveFailure,
+  moveStepTexts,
+  type VolumeOptions as Options,
+  pollIntervalMs,
+  volumeOf,
+  waitText,
+} from './volume-access.ts';
 import { replicasCell } from './volume-replicas-text.ts';
 import { importFile, restore } from './volume-restore.ts';
 import { downloadVolume } from './volume-transfer.ts';
@@ -199,12 +208,6 @@ async function refuseLost(api: Api, volume: PersistentVolume, claim: string): Pr
 
 /** Prints each step until the migration completes or is abandoned. */
 async function awaitMigration(api: Api, name: string, { claim, to }: { claim: string; to: string }) {
-  const texts = {
-    copying: 'copying',
-    copied: 'stopping its pods',
-    resting: 'copying the last changes',
-    verified: 'switching to the copy',
-  };
   let lastReported = '';
 
   await poll({ clock: systemClock, intervalMs: pollIntervalMs }, async () => {
@@ -213,13 +216,10 @@ async function awaitMigration(api: Api, name: string, { claim, to }: { claim: st
     if (localVolumeOf(volume)?.node === to && !replicasMove) return true;
 
     const step = replicasMove ? (replicasMove.isSwitching ? 'copied' : 'copying') : moveOf(volume)?.step;
-    if (!step) {
-      const why = `the Event VolumeMoveFailed has the reason: kubectl describe pvc ${claim} -n ${api.namespace}`;
-      throw commandFailed(`the volume of ${claim} stays on ${localVolumeOf(volume)?.node}: ${why}`);
-    }
+    if (!step) throw moveFailure(volume);
     await refuseLost(api, volume, claim);
 
-    const text = (step === 'copied' && (await waitText(api, claim))) || `${texts[step]} …`;
+    const text = (step === 'copied' && (await waitText(api, claim))) || `${moveStepTexts[step]} …`;
     if (text !== lastReported) say(text);
     lastReported = text;
     return false;

@@ -25,7 +25,7 @@ export interface PurgeTarget extends Pick<ListedVolume, 'claim' | 'volume' | 'no
   handle: string;
 }
 
-async function readTrash(api: Api): Promise<DeletedVolumes> {
+export async function readTrash(api: Pick<Api, 'ask'>): Promise<DeletedVolumes> {
   return deletedVolumesCodec.decode<DeletedVolumes>(await api.ask('GET', deletedVolumesPath));
 }
 

@@ -16,7 +16,7 @@ import { ifFound } from '../../machinery/values/status.ts';
 import { counted } from '../../machinery/values/words.ts';
 import { isWitness, type MemberRecord, memberKey, memberRecords, type Wanted } from '../../records/cluster-records.ts';
 import { memberNamed, membersIn } from '../../records/recorded-members.ts';
-import type { AcceptedLosses, MemberView } from '../../rpc/messages/membership.ts';
+import type { AcceptedLosses, MemberView, RemovalCheck } from '../../rpc/messages/membership.ts';
 import { decodeAnswer, encodeQuestion } from '../../rpc/questions.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { votersMax } from './control-plane-size.ts';
@@ -87,6 +87,18 @@ export class MemberAdministration {
         ...pathsOf(record),
       };
     });
+  }
+
+  /** Throws what `remove` would throw for the member's vote. Changes nothing. */
+  async checkRemoval(name: string, force: boolean, signal: AbortSignal): Promise<RemovalCheck> {
+    const { store, client, ownId } = this.#options;
+    await this.#confirm(signal);
+    const member = memberNamed(store, name);
+    if (!member && !(await ifFound(client.get(nodes, name, { signal })))) throw this.#noSuchMember(name);
+
+    const hasBegun = !member || member.wanted === 'gone';
+    if (!hasBegun) this.#refuse('removing', name, impactWithout(await this.#view(), member.id), force);
+    return { hasBegun, isSelf: member?.id === ownId };
   }
 
   /**

@@ -61,6 +61,8 @@ export function membershipCallsPart(node: PartContext & Needs) {
   const handlers = {
     ...clusterRoutes({ store, applied, asks, ca, settings: () => shared.news(), client: api.client, host, clock }),
     'GET /members': async () => withQuorumLoss(await administration.list(), await node.quorum.check()),
+    'POST /members/check-removal': ({ name, force }, signal) =>
+      administration.checkRemoval(required(name, 'name'), force === true, signal),
     'POST /members/remove': async ({ name, force, stolen, sinceMs, abandonReplicas, abandonLocalVolumes }, signal) => {
       if (stolen === true) return removeStolen(required(name, 'name'), sinceMs, signal);
       const options = { abandonReplicas: abandonReplicas === true, abandonLocalVolumes: abandonLocalVolumes === true };

@@ -7,7 +7,7 @@ import type { Pod } from '../../machinery/kinds/types.ts';
 import { evictPod } from '../../machinery/pods/evictions.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { isReason } from '../../machinery/values/status.ts';
-import { podsNaming } from '../../machinery/volumes/by-claim.ts';
+import { podsNaming, usingClaimOf } from '../../machinery/volumes/by-claim.ts';
 import type { ControllerContext } from '../context.ts';
 import { unreadyMs } from '../node-lifecycle/plan.ts';
 import { controllerOf } from '../ownership.ts';
@@ -26,9 +26,11 @@ export class VolumeUsers {
   }
 
   /** Scheduled pods that need the volume on their node. */
-  of({ spec }: PersistentVolume): Pod[] {
-    const { namespace, name = '' } = spec?.claimRef ?? {};
-    return podsNaming(this.#context.pods, `${namespace}/${name}`).filter((pod) => pod.spec?.nodeName && !isFinished(pod));
+  of(volume: PersistentVolume): Pod[] {
+    const claim = usingClaimOf(volume);
+    if (!claim) return [];
+    const pods = podsNaming(this.#context.pods, `${claim.namespace}/${claim.name}`);
+    return pods.filter((pod) => pod.spec?.nodeName && !isFinished(pod));
   }
 
   /** Why the volume and its pods cannot move to this node; undefined if they can. */

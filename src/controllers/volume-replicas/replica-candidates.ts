@@ -6,11 +6,9 @@
 import { backoffMs } from '../../lib/time/backoff.ts';
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume, StorageClass } from '../../machinery/kinds/kind-types.ts';
-import type { Node, Pod } from '../../machinery/kinds/types.ts';
+import type { Pod } from '../../machinery/kinds/types.ts';
 import { isConditionTrue } from '../../machinery/objects/conditions.ts';
 import { isAllowedOn, storageClassOf } from '../../machinery/objects/storage-classes.ts';
-import { matchesRequired } from '../../machinery/pods/node-affinity.ts';
-import { toleratesAll } from '../../machinery/pods/tolerations.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { quantityValue } from '../../machinery/values/quantity.ts';
 import { podsNaming, volumesNaming } from '../../machinery/volumes/by-claim.ts';
@@ -19,9 +17,9 @@ import { localVolumeOf, usedSize } from '../../machinery/volumes/local.ts';
 import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
 import { type ReplicaRecord, replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import { fittingNodesOf } from '../../machinery/volumes/replica-requests.ts';
+import { blockingTaintsOf, suits, takes } from '../../machinery/volumes/suitable-nodes.ts';
 import type { ControllerContext } from '../context.ts';
 import { zoneLabel } from '../endpointslice/zone-hints.ts';
-import { readiness } from '../node-lifecycle/plan.ts';
 import { versionOf } from '../own-writes.ts';
 import { controllerOf } from '../ownership.ts';
 import { isFinished } from '../pod-state.ts';
@@ -207,23 +205,4 @@ export function sizesOf({ metadata, spec }: PersistentVolume): { size: number; u
     size: quantityValue(spec?.capacity?.storage ?? '0'),
     used: quantityValue(metadata.annotations?.[usedSize] ?? '0'),
   };
-}
-
-/** Ready and schedulable for the volume's pods; otherwise a replica there would be useless to them. */
-function takes(node: Node, users: readonly Pod[]): boolean {
-  if (readiness(node) !== 'True' || node.spec?.unschedulable) return false;
-  const taints = blockingTaintsOf(node);
-  return users.length === 0 ? taints.length === 0 : users.every((pod) => suits(node, taints, pod));
-}
-
-const blockingTaintsOf = ({ spec }: Node) => (spec?.taints ?? []).filter(({ effect }) => effect !== 'PreferNoSchedule');
-
-function suits(node: Node, taints: ReturnType<typeof blockingTaintsOf>, { spec }: Pod): boolean {
-  const { nodeSelector = {}, affinity, tolerations } = spec ?? {};
-  const required = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-  return (
-    taints.every((taint) => toleratesAll(tolerations, taint)) &&
-    Object.entries(nodeSelector).every(([label, value]) => node.metadata.labels?.[label] === value) &&
-    (!required || matchesRequired(required.nodeSelectorTerms, node))
-  );
 }

@@ -4,7 +4,7 @@ import type { Informer } from '../client/informer.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../kinds/kind-types.ts';
 import type { Pod } from '../kinds/types.ts';
 import { claimKeysOf } from './pod-claims.ts';
-import { aliasesOf, dataSourceOf } from './snapshots.ts';
+import { aliasesOf, dataSourceOf, isSnapshot } from './snapshots.ts';
 
 const claimIndex = 'claim';
 const free = '';
@@ -25,6 +25,12 @@ export function volumesFor(volumes: Informer<PersistentVolume>, claims: readonly
     return [name, dataSourceOf(claim)?.name ?? name].map((each) => `${namespace}/${each}`);
   });
   return [...new Set([...keys, free].flatMap((key) => volumesNaming(volumes, key)))];
+}
+
+/** The PVC through which pods use the volume. A snapshot and a released volume have none, though another PVC may have that name. */
+export function usingClaimOf(volume: PersistentVolume): { namespace: string; name: string } | undefined {
+  const { namespace = '', name } = volume.spec?.claimRef ?? {};
+  return name && !isSnapshot(volume) && volume.status?.phase !== 'Released' ? { namespace, name } : undefined;
 }
 
 /** The pods that reference the PVC with this key, including unscheduled and terminated ones. */

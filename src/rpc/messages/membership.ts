@@ -28,6 +28,13 @@ export interface RemovalRequest extends AcceptedLosses {
   sinceMs?: number;
 }
 
+export interface RemovalCheck {
+  /** An earlier removal was accepted, and then interrupted. */
+  hasBegun: boolean;
+  /** The node that has responded is the one to be removed, which only another can do. */
+  isSelf: boolean;
+}
+
 /** What another node needs to join. */
 export interface JoinOffer {
   address: string;

@@ -4,7 +4,9 @@ import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { persistentVolumes, pods } from '../../../src/machinery/resources/resources.ts';
+import { localVolumeOf } from '../../../src/machinery/volumes/local.ts';
 import { replicaNodesOf, replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
+import { isSnapshot } from '../../../src/machinery/volumes/snapshots.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { test } from '../../support/uvu.ts';
 
@@ -141,6 +143,39 @@ test('member remove --abandon-replicas removes the node with the last replica', 
   assert.match(await refusal('peer-3', 'member', 'remove', node, '--force'), 'has the last in-sync replica');
   const { code, stderr } = await kontikiOn('peer-3', 'member', 'remove', node, '--force', '--abandon-replicas');
   assert.is(code, 0, stderr);
+});
+
+test('member remove --evacuate, with a kubeconfig of that node, takes a local volume and its snapshot along', async () => {
+  const [node = ''] = (await lab.ok(['get', 'nodes', '-o', 'jsonpath={.items[*].metadata.name}'], { peer: 3 })).split(' ');
+  const last = (args: string[], input?: object) => lab.ok(args, { peer: 3, ...(input && { input: JSON.stringify(input) }) });
+  const { spec } = structuredClone(database);
+  spec.volumeClaimTemplates[0]!.spec.storageClassName = 'local';
+  await last(['delete', 'statefulset/db', '--wait=false']);
+  await last(['cordon', 'peer-3']);
+  await last(['apply', '-f', '-'], { ...database, metadata: { name: 'files' }, spec });
+  await lab.prints(new RegExp(`^${node}\n$`), ['exec', 'files-0', '--', 'cat', '/data/starts'], { peer: 3 });
+  const snapshot = { apiVersion: 'snapshot.storage.k8s.io/v1', kind: 'VolumeSnapshot', metadata: { name: 'before' } };
+  await last(['apply', '-f', '-'], { ...snapshot, spec: { source: { persistentVolumeClaimName: 'data-files-0' } } });
+  await last(['wait', 'volumesnapshot/before', '--for=jsonpath={.status.readyToUse}=true', '--timeout=120s']);
+
+  const address = await last(['get', 'node', node, '-o', 'jsonpath={.status.addresses[0].address}']);
+  const kubeconfig = join(lab.dir, 'of-node');
+  await kontikiOn(node, 'kubeconfig', '--server', `https://${address}:6443`, '--file', kubeconfig);
+  const retire = ['member', 'remove', node, '--evacuate'];
+  assert.match(await refusal(node, ...retire), 'cannot remove itself');
+  assert.match(await refusal('peer-3', ...retire), 'peer-3 is cordoned');
+  await last(['uncordon', 'peer-3']);
+  const { code, stdout, stderr } = await kontikiOn('peer-3', ...retire, '--kubeconfig', kubeconfig);
+  assert.is(code, 0, stdout + stderr);
+  await lab.eventually('the pod has its file', async () => {
+    assert.is(await last(['exec', 'files-0', '--', 'cat', '/data/starts']), `${node}\npeer-3\n`);
+    return true;
+  });
+  const { items } = await lab.ask((client) => client.list(persistentVolumes), 3);
+  assert.equal(
+    items.filter(isSnapshot).map((volume) => localVolumeOf(volume)?.node),
+    ['peer-3'],
+  );
 });
 
 test.run();

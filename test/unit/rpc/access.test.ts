@@ -66,6 +66,7 @@ POST /kubeconfig                yes  refuse  yes  yes  -    -
 POST /manifests/prune           yes  refuse  yes  yes  -    -
 POST /members/add               yes  refuse  yes  yes  -    -
 POST /members/auto              yes  refuse  yes  yes  -    -
+POST /members/check-removal     yes  refuse  yes  yes  -    -
 POST /members/demote            yes  refuse  yes  yes  -    -
 POST /members/promote           yes  refuse  yes  yes  -    -
 POST /members/remove            yes  refuse  yes  yes  -    -

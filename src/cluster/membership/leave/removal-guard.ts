@@ -24,14 +24,14 @@ export async function guardRemoval(client: Client, name: string, accepted: Accep
 
   const last = accepted.abandonReplicas ? [] : lastReplicasOn(name, volumes.items, nodes.items);
   if (last.length > 0) {
-    const move = `If it is still running, move its replicas first: kontiki volume evacuate ${name}`;
+    const move = `If it is still running, move its replicas first: kontiki member remove ${name} --evacuate`;
     const abandon = 'If it is permanently lost, or was reset and will rejoin with its disk, add --abandon-replicas';
     throw refusal(`${lastReplicaText(name, last)}. ${move}. ${abandon}`, last);
   }
 
   const local = accepted.abandonLocalVolumes ? [] : movableVolumesOn(name, volumes.items, nodes.items);
   if (local.length > 0) {
-    const fix = 'Move each with kontiki volume move, or accept the loss with --abandon-local-volumes';
+    const fix = 'Move them first with --evacuate, or accept the loss with --abandon-local-volumes';
     throw refusal(`${name} has the only copy of ${listed(local.map(claimKeyOf), 'and', namedMax)}. ${fix}`, local);
   }
 }

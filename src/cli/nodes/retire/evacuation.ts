@@ -1,0 +1,103 @@
+/** Empties a node by a plan. Each step is recorded in the cluster's objects, so a new plan continues where this one has stopped. */
+import { poll } from '../../../lib/async/poll.ts';
+import { retry } from '../../../lib/async/retry.ts';
+import type { Client } from '../../../machinery/client/client.ts';
+import { keyOf } from '../../../machinery/client/informer-cache.ts';
+import { isUnreachable } from '../../../machinery/objects/conditions.ts';
+import { type Placement, prefetchPatch, standbyState } from '../../../machinery/pods/standby-images.ts';
+import { nodes, persistentVolumes, pods } from '../../../machinery/resources/resources.ts';
+import { isReason } from '../../../machinery/values/status.ts';
+import { usingClaimOf } from '../../../machinery/volumes/by-claim.ts';
+import { claimKeyOf } from '../../../machinery/volumes/last-replica.ts';
+import { moveOf, moveTarget, noMove } from '../../../machinery/volumes/moving.ts';
+import { drainOnce } from '../../../machinery/workloads/drain.ts';
+import { commandFailed } from '../../terminal/errors.ts';
+import { cordon, cordonedNode, type EvacuateOptions, replicasLeft, waitForReplicas } from '../../volumes/evacuate.ts';
+import { moveFailure, moveStepTexts, waitText } from '../../volumes/volume-access.ts';
+import type { RetirementPlan } from './plan.ts';
+import { soleNodeOf, type VolumeMove } from './volume-plan.ts';
+
+const pollMs = 500;
+/** After that many the command fails, and the user repeats it. */
+const retries = { attemptsMax: 30, delayMs: 1_000, isRetryable: (error: unknown) => isReason(error, 'ServiceUnavailable') };
+
+/** CliError if something stays. `timeoutMs` limits the waits for images and replicas; a copy and a drain take as long as they take. */
+export async function emptyNode(node: string, plan: RetirementPlan, { say, ...rest }: EvacuateOptions): Promise<void> {
+  const reported = new Set<string>();
+  const sayOnce = (line: string) => {
+    if (!reported.has(line)) say(line);
+    reported.add(line);
+  };
+  const options = { ...rest, say: sayOnce };
+  // Each step can be repeated, and a change of leader or a restart of the API server must not end the command.
+  const repeated = <T>(step: () => Promise<T>) => retry({ clock: rest.clock, ...retries }, step);
+
+  await repeated(() => cordon(node, options));
+  await repeated(() => prefetchImages(node, plan.placements, options));
+  // A replica cannot leave while its pod also needs a `local` volume here.
+  for (const move of plan.moves) await repeated(() => startMove(rest.client, move));
+  await repeated(() => awaitMoves(node, plan.moves, options));
+  const left = await repeated(() => waitForReplicas(node, options));
+  if (left.length > 0) throw replicasLeft(node, left);
+  await repeated(() => drain(node, options));
+}
+
+/** Only shortens the pods' downtime, so a failure is reported and the evacuation goes on. The request ends with the Node. */
+async function prefetchImages(node: string, placements: readonly Placement[], options: EvacuateOptions): Promise<void> {
+  const { client, clock, timeoutMs, say } = options;
+  await client.patch(nodes, node, 'merge', prefetchPatch(placements));
+
+  await poll({ clock, intervalMs: pollMs, timeoutMs }, async () => {
+    if (isUnreachable(await cordonedNode(client, node))) return true;
+
+    const targets = (await client.list(nodes)).items;
+    const running = (await client.list(pods, { fieldSelector: `spec.nodeName=${node}` })).items;
+    let isPending = false;
+    for (const { pod, node: name } of placements) {
+      const now = running.find(({ metadata }) => metadata.uid === pod.metadata.uid && !metadata.deletionTimestamp);
+      const target = targets.find(({ metadata }) => metadata.name === name);
+      const images = now && target && standbyState(now, target);
+      if (images?.state === 'failed') say(`warning: ${name} did not get the images of pod ${keyOf(pod)}: ${images.message}`);
+      if (images?.state === 'pending') say(`${name} is getting the images of its new pods`);
+      isPending ||= images?.state === 'pending';
+    }
+    return !isPending;
+  });
+}
+
+/** A move that has begun keeps its step. */
+async function startMove(client: Client, { volume, to }: VolumeMove): Promise<void> {
+  const { name, uid } = volume.metadata;
+  if (moveOf(volume)?.to === to) return;
+  await client.patch(persistentVolumes, name, 'merge', { metadata: { uid, annotations: { ...noMove, [moveTarget]: to } } });
+}
+
+async function awaitMoves(node: string, moves: readonly VolumeMove[], { client, clock, say }: EvacuateOptions): Promise<void> {
+  const planned = new Set(moves.map(({ volume }) => volume.metadata.uid));
+  await poll({ clock, intervalMs: pollMs }, async () => {
+    const isDown = isUnreachable(await cordonedNode(client, node));
+    const { items } = await client.list(persistentVolumes);
+    const left = items.filter((volume) => planned.has(volume.metadata.uid) && soleNodeOf(volume) === node);
+    if (left.length > 0 && isDown) throw commandFailed(`${node} went down before all its volumes had moved`);
+
+    for (const volume of left) {
+      const move = moveOf(volume);
+      if (!move) throw moveFailure(volume);
+      const claim = move.step === 'copied' && usingClaimOf(volume);
+      const wait = claim && (await waitText({ client, namespace: claim.namespace }, claim.name));
+      say(`${claimKeyOf(volume)} → ${move.to}: ${wait || moveStepTexts[move.step]}`);
+    }
+    return left.length === 0;
+  });
+}
+
+async function drain(node: string, { client, clock, say }: EvacuateOptions): Promise<void> {
+  await poll({ clock, intervalMs: pollMs }, async () => {
+    // It cannot confirm that a pod has stopped. The removal deletes those pods.
+    if (isUnreachable(await cordonedNode(client, node))) return true;
+
+    const remaining = await drainOnce(client, node);
+    for (const { pod, refusal } of remaining) say(refusal ? `pod ${pod} waits: ${refusal}` : `pod ${pod} is terminating`);
+    return remaining.length === 0;
+  });
+}
