@@ -21,6 +21,7 @@ import { fieldPathOf } from '../containers/container-launch.ts';
 import type { HookParts } from './hooks.ts';
 import { type NetworkChecks, portNumber, portProblem } from './network-checks.ts';
 import { probeCommand } from './probe-command.ts';
+import { ProbeSchedule } from './probe-schedule.ts';
 
 export interface ProbeParts extends HookParts, NetworkChecks {
   executor: Executor;
@@ -208,7 +209,12 @@ export class PodProbes {
   ): AsyncGenerator<boolean, never> {
     const { clock } = this.#options.parts;
     const sinceStartMs = Math.max(0, clock.wallMs() - run.startedAtMs);
-    await delay(clock, Math.max(0, (probe.initialDelaySeconds ?? 0) * 1_000 - sinceStartMs), signal);
+    const untilFirstMs = (probe.initialDelaySeconds ?? 0) * 1_000 - sinceStartMs;
+    const firstMs = clock.monotonicMs() + untilFirstMs;
+    await delay(clock, Math.max(0, untilFirstMs), signal);
+
+    const awaitsReadiness = kind === 'Readiness' && !this.ready(container.name);
+    using schedule = new ProbeSchedule(firstMs, (probe.periodSeconds ?? 10) * 1_000, { awaitsReadiness });
     for (;;) {
       const beganMs = clock.monotonicMs();
       const result = await this.#try(container, probe, run, signal);
@@ -216,9 +222,9 @@ export class PodProbes {
       // A container that ends during a probe has not failed it.
       signal.throwIfAborted();
       countProbe(this.#options.paths, container.name, kind, result);
-      this.#report(kind, pod, container, result);
+      if (result.ok || !schedule.isExtra) this.#report(kind, pod, container, result);
       if (!result.unknown) yield result.ok;
-      await delay(clock, Math.max(0, beganMs + (probe.periodSeconds ?? 10) * 1_000 - clock.monotonicMs()), signal);
+      await delay(clock, schedule.waitMs(beganMs, clock.monotonicMs(), result.ok), signal);
     }
   }
 
