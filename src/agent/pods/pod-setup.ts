@@ -10,6 +10,7 @@ import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Node, Pod, PodSpec, Service } from '../../machinery/kinds/types.ts';
 import { observeDuration } from '../../machinery/metrics/agent-metrics.ts';
+import { isConditionTrue } from '../../machinery/objects/conditions.ts';
 import type { PodEvents } from '../../machinery/pods/pod-events.ts';
 import { qosClassOf } from '../../machinery/pods/qos.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../machinery/resources/resources.ts';
@@ -75,7 +76,7 @@ export interface SetupParts extends HandlerParts, ReleaseParts, FenceParts {
   /** Volumes that outlive pods. */
   localDisk: LocalDisk;
   /** If unset, no volume is replicated. */
-  mirrors?: Pick<Mirrors, 'isNeededBy' | 'leasedFilesOf' | 'fail'>;
+  mirrors?: Pick<Mirrors, 'isNeededBy' | 'leasedFilesOf' | 'fail' | 'handOver'>;
   driverVolumes: DriverVolumes;
   objects: Objects;
   claims: Pick<ClaimedDevices, 'prepare' | 'release' | 'healthOf'>;
@@ -339,6 +340,8 @@ export class PodSetup {
     const { paths, record, pod } = this.#context;
     this.#certificates.release();
     await parts.tearDownPod(pod(), paths, record);
+    // Otherwise the volumes stay here for a moment, so that a pod that is only restarted keeps its node.
+    if (isLeaving(pod(), parts.node())) await parts.mirrors?.handOver(pod());
     this.#ready = false;
     this.#cgroupParent = undefined;
   }
@@ -386,4 +389,10 @@ export class PodSetup {
     await save();
     publish();
   }
+}
+
+/** Whether the pod was evicted, or its node is being drained or shut down. */
+function isLeaving(pod: Pod, { spec }: Node): boolean {
+  const isShuttingDown = spec?.taints?.some(({ key }) => key === 'node.kubernetes.io/not-ready') === true;
+  return isConditionTrue(pod, 'DisruptionTarget') || spec?.unschedulable === true || isShuttingDown;
 }

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { assert } from '../../../lib/assert.ts';
 import { KeyedMutex } from '../../../lib/async/keyed-mutex.ts';
 import { poll } from '../../../lib/async/poll.ts';
+import { waitAtMost } from '../../../lib/async/promises.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { type Clock, delay, delayUnlessAborted } from '../../../lib/time/clock.ts';
 import type { Informer } from '../../../machinery/client/informer.ts';
@@ -55,6 +56,8 @@ const [secondReplicaMs, placementMs] = [10_000, 1_000];
 const pollMs = 50;
 /** The interval of full reconciliation and of resync progress reports. */
 const resyncMs = 5_000;
+/** After the timeout, the pod ends without waiting for its volumes. */
+const handOver = { intervalMs: 20, timeoutMs: 1_000 };
 const [openRetryMs, openTriesMax] = [50, 100];
 
 export class Mirrors {
@@ -226,6 +229,26 @@ export class Mirrors {
       this.#fenced.add(file);
       await process.call('fail', file);
     }
+  }
+
+  /**
+   * Ends the terms of a stopped pod's volumes now, so that its replacement can start on another replica's node. A volume that stays
+   * open, or that is resyncing a replica, ends its term later, when it is idle. Never rejects.
+   */
+  async handOver(pod: Pod): Promise<void> {
+    const { process, clock, logger, signal } = this.#options;
+    const ends = this.#usedBy(pod).map(async (volume) => {
+      const file = fileOf(volume);
+      try {
+        const served = await this.#replicas.served(file);
+        if (!served || served.copies.current.length < 2 || Object.keys(served.progress).length > 0) return;
+        // The kernel closes the file a moment after the unmount.
+        await poll({ clock, ...handOver, signal }, () => this.#serial.run(file, () => process.call('rest', file)));
+      } catch (error) {
+        logger.warn({ volume: volume.metadata.name, error }, 'failed to hand over a replicated volume');
+      }
+    });
+    await waitAtMost(clock, handOver.timeoutMs, Promise.all(ends));
   }
 
   /** The endpoint at which this term's writer reaches the local replica. The API has verified that the caller is the writer. */

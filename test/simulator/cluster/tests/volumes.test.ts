@@ -4,8 +4,11 @@ import { mkdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node
 import { dirname } from 'node:path';
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../../src/lib/random.ts';
+import type { Client } from '../../../../src/machinery/client/client.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kinds/kind-types.ts';
-import { events, persistentVolumes } from '../../../../src/machinery/resources/resources.ts';
+import type { Pod } from '../../../../src/machinery/kinds/types.ts';
+import { evictPod } from '../../../../src/machinery/pods/evictions.ts';
+import { events, nodes, persistentVolumes, pods } from '../../../../src/machinery/resources/resources.ts';
 import { isMissing } from '../../../../src/machinery/volumes/lost.ts';
 import { moveOf } from '../../../../src/machinery/volumes/moving.ts';
 import { changedReplicaRecord, replicaRecordOf, replicaRecordPatch } from '../../../../src/machinery/volumes/replica-record.ts';
@@ -18,7 +21,7 @@ import type { SimNode } from '../nodes/node.ts';
 import { volumes } from '../volumes/index.ts';
 import { VolumeMounts } from '../volumes/mounts.ts';
 import { failingDisks, replicationProcessOf, tightDisks } from '../volumes/replication-process.ts';
-import { claimOf, VolumeUsers } from '../volumes/users.ts';
+import { claimOf, namespace, VolumeUsers } from '../volumes/users.ts';
 import { blockBytes, blocks, dataFilesOn } from '../volumes/volume-files.ts';
 import { eventually, isolate, withCluster } from './story.ts';
 
@@ -300,5 +303,39 @@ test('writes go on when a paused agent wakes up after its daemon was replaced', 
     await users.move(seededRandom(1), volume(), node.name);
     await cluster.sleep(15_000);
   }));
+
+/** How a pod is made to leave its node. `gone` resolves when the API no longer has it. */
+const departures: Record<string, (api: Client, pod: Pod, node: SimNode, gone: Promise<void>) => Promise<void>> = {
+  async 'a drain'(api, pod, { name }, gone) {
+    await api.patch(nodes, name, 'merge', { spec: { unschedulable: true } });
+    await evictPod(api, pod);
+    await gone;
+  },
+  async 'a drain without evictions'(api, { metadata }, { name }, gone) {
+    await api.patch(nodes, name, 'merge', { spec: { unschedulable: true } });
+    await api.delete(pods, metadata.name, { namespace: metadata.namespace });
+    await gone;
+  },
+  'a shutdown': (_api, _pod, node) => node.shutDownHost(),
+};
+
+for (const [departure, leave] of Object.entries(departures)) {
+  test(`after ${departure}, the volume is free for the other replica's node, even if its host is switched off at once`, () =>
+    withCluster(3, async (cluster) => {
+      const { record, writer, follower, converge } = await startMirrored(cluster);
+      const api = cluster.client(follower);
+      const pod = cluster.state.list(pods, namespace)[0]!;
+      const gone = eventually(cluster, () => !cluster.state.list(pods).some(({ metadata }) => metadata.uid === pod.metadata.uid));
+
+      await leave(api, pod, writer, gone);
+      assert.is.not(record().writer, writer.name);
+      writer.host.powerOff();
+      await eventually(cluster, () => runningContainers(cluster.world).some(({ host }) => host === follower.host));
+
+      writer.boot();
+      await api.patch(nodes, writer.name, 'merge', { spec: { unschedulable: false } });
+      await converge();
+    }));
+}
 
 test.run();
