@@ -2,6 +2,7 @@
 
 import { withoutNestedMounts } from '../../host/linux/file-systems/mounts.ts';
 import { abortable } from '../../lib/async/deferred.ts';
+import type { Pod } from '../../machinery/kinds/types.ts';
 import { composeServicesOf } from '../../machinery/network/compose-services.ts';
 import type { ClusterDns, PortOwners, ServiceParts } from '../../network/index.ts';
 import type { CsiParts, LocalVolumeParts } from '../../storage/index.ts';
@@ -19,7 +20,7 @@ import { UserRanges } from '../pods/admission/linux/user-ranges.ts';
 import { ComposeRoots } from '../pods/containers/compose-roots.ts';
 import type { ExitWatch } from '../pods/containers/linux/exit-watch.ts';
 import { nodeFacts } from '../pods/containers/linux/host-facts.ts';
-import { drainEndpoints } from '../pods/endpoint-drain.ts';
+import { drainEndpoints, withdrawEndpoints } from '../pods/endpoint-drain.ts';
 import { GracefulShutdown } from '../pods/graceful-shutdown.ts';
 import { withLinuxParts } from '../pods/linux/index.ts';
 import { PodManager } from '../pods/pod-manager.ts';
@@ -66,6 +67,7 @@ export async function podsPart(context: Needs, system = linuxPods) {
       leaseSocket && system.awaitEndpointSync(leaseSocket, revision, signal),
     ]);
   }
+  const endpointsOf = ({ metadata }: Pod) => ({ slices: () => slices.list(metadata.namespace), awaitEndpointSync, clock });
 
   const diskMeter = new DiskMeter({ executor, logger, isolate: withoutNestedMounts });
   const meter = new PodMeter({ cgroups, images, disk: diskMeter });
@@ -106,8 +108,8 @@ export async function podsPart(context: Needs, system = linuxPods) {
       composeRoots,
       userRanges: new UserRanges({ seed: dataDir }),
       userNamespaces: new UserNamespaceCheck(executor, dataDir),
-      departed: (pod, signal) =>
-        drainEndpoints(pod, { slices: () => slices.list(pod.metadata.namespace), awaitEndpointSync, clock }, signal),
+      departed: (pod, signal) => drainEndpoints(pod, endpointsOf(pod), signal),
+      withdrawn: (pod, report, signal) => withdrawEndpoints(pod, report, endpointsOf(pod), signal),
       scalars: () => scalarsOf(node(), hostInfo, devices.amounts()),
       pressure: () => pressure.conditions,
       meter,

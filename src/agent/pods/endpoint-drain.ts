@@ -12,6 +12,8 @@ import type { EndpointSlice, Pod } from '../../machinery/kinds/types.ts';
  * after 2.5 s.
  */
 export const timeoutMs = 3_000;
+/** The limit for a pod that has stopped, whose replacement may be waiting. */
+export const withdrawalMs = 1_000;
 /** Time for connections that are not accepted yet, and for requests in flight. */
 const settleMs = 200;
 const pollIntervalMs = 20;
@@ -25,25 +27,46 @@ export interface EndpointDrainParts {
 }
 
 /** Resolves when Services have stopped routing new connections to the pod; at once if none did. */
-export async function drainEndpoints(
-  pod: Pod,
-  { slices, awaitEndpointSync, clock }: EndpointDrainParts,
-  signal: AbortSignal,
-): Promise<void> {
-  if (!slices().some((slice) => routesTo(pod, slice, isServing))) return;
+export async function drainEndpoints(pod: Pod, parts: EndpointDrainParts, signal: AbortSignal): Promise<void> {
+  if (!parts.slices().some((slice) => routesTo(pod, slice, isServing))) return;
   // Leave half of a short grace period to the application.
   const graceMs = Number(pod.metadata.deletionGracePeriodSeconds ?? 30) * 1_000;
-  const inTime = timeoutSignal(clock, Math.min(timeoutMs, graceMs / 2), signal);
+  await awaitNoSlice(parts, (slice) => routesTo(pod, slice, isOffered), Math.min(timeoutMs, graceMs / 2), signal);
+  await delay(parts.clock, Math.min(settleMs, graceMs / 2), signal);
+}
+
+/**
+ * Call this between the end of a pod's containers and that of its network. A Service without ready pods uses terminating ones until
+ * they `report` their end. The pod's network refuses connections at once; without it, they would hang for seconds.
+ */
+export async function withdrawEndpoints(
+  pod: Pod,
+  report: () => void,
+  parts: EndpointDrainParts,
+  signal: AbortSignal,
+): Promise<void> {
+  const isLastResort = (slice: EndpointSlice) => routesTo(pod, slice, isServing) && !slice.endpoints?.some(isReady);
+  if (!parts.slices().some(isLastResort)) return;
+  report();
+  await awaitNoSlice(parts, isLastResort, withdrawalMs, signal);
+}
+
+/** Resolves when no node routes by a slice that `matches`, or after `ms`. */
+async function awaitNoSlice(
+  { slices, awaitEndpointSync, clock }: EndpointDrainParts,
+  matches: (slice: EndpointSlice) => boolean,
+  ms: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const inTime = timeoutSignal(clock, ms, signal);
   try {
-    const isDrained = () => !slices().some((slice) => routesTo(pod, slice, isOffered));
-    await poll({ clock, intervalMs: pollIntervalMs, signal: inTime }, isDrained);
+    await poll({ clock, intervalMs: pollIntervalMs, signal: inTime }, () => !slices().some(matches));
     const revision = Math.max(0, ...slices().map(({ metadata }) => Number(metadata.resourceVersion ?? 0)));
     await awaitEndpointSync(revision, inTime);
   } catch {
     // Timed out, or the daemon that tracks the other nodes has just exited. The pod terminates anyway.
     signal.throwIfAborted();
   }
-  await delay(clock, Math.min(settleMs, graceMs / 2), signal);
 }
 
 type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
@@ -51,6 +74,7 @@ type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 const routesTo = ({ metadata: { uid } }: Pod, { endpoints }: EndpointSlice, test: (endpoint: Endpoint) => boolean) =>
   endpoints?.some((endpoint) => endpoint.targetRef?.uid === uid && test(endpoint)) ?? false;
 
-const isOffered = ({ conditions }: Endpoint) => conditions?.ready !== false && conditions?.terminating !== true;
+const isReady = ({ conditions }: Endpoint) => conditions?.ready !== false;
+const isOffered = (endpoint: Endpoint) => isReady(endpoint) && endpoint.conditions?.terminating !== true;
 /** A terminating endpoint counts too: this node may see it before it sees the pod's deletion, and before other nodes do. */
 const isServing = ({ conditions }: Endpoint) => (conditions?.serving ?? conditions?.ready) !== false;

@@ -58,6 +58,8 @@ export type PodWorkerParts = SetupParts &
     nodeKnown(signal: AbortSignal): Promise<void>;
     /** Resolves when Services route no new connections to the pod. */
     departed(pod: Pod, signal: AbortSignal): Promise<void>;
+    /** See withdrawEndpoints. */
+    withdrawn(pod: Pod, report: () => void, signal: AbortSignal): Promise<void>;
     writeRecord: WriteRecord;
     /** Deletes what is left of a deleted pod: its logs, and its emptyDirs if it had no usable record. */
     removePodDirectory(paths: PodPaths, options: { isOrphan: boolean }): Promise<void>;
@@ -516,6 +518,7 @@ export class PodWorker implements PodContext, EvictablePod {
     this.#deletion.killAtMs(this.#pod, this.#state.deletion);
     if (this.#state.stage !== 'ended') {
       await this.#runs.stopAll({ before: this.#parts.departed(this.#pod, signal) });
+      await this.#parts.withdrawn(this.#pod, this.publish, signal);
       await this.#releaseResources();
     }
 

@@ -1,7 +1,7 @@
 /** How long a deleted pod keeps running for the clients of its Services. */
 
 import * as assert from 'uvu/assert';
-import { drainEndpoints, timeoutMs } from '../../../../src/agent/pods/endpoint-drain.ts';
+import { drainEndpoints, timeoutMs, withdrawalMs, withdrawEndpoints } from '../../../../src/agent/pods/endpoint-drain.ts';
 import { delay } from '../../../../src/lib/time/clock.ts';
 import type { EndpointSlice, Pod } from '../../../../src/machinery/kinds/types.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
@@ -55,6 +55,31 @@ test('a pod is stopped once no Service routes new connections to it', async () =
   }
   const short = { metadata: { ...pod.metadata, deletionGracePeriodSeconds: 2 } } as Pod;
   assert.ok((await waited([leaving], 0, [leaving], 60_000, short)) <= 1_200, "a short grace period is mostly the program's");
+});
+
+test('a stopped pod keeps its network while a Service has no other pod and still routes to it', async () => {
+  const leaving: EndpointSlice = slice({ ready: false, serving: true, terminating: true });
+  const ended = slice({ ready: false, serving: false, terminating: true });
+  /** Simulated milliseconds until its network may go, if its slice is `after` from its report on. */
+  async function kept(before: EndpointSlice, after: EndpointSlice) {
+    const clock = new ManualClock();
+    let [current, isOver] = [before, false];
+    const parts = { slices: () => [current], awaitEndpointSync: () => delay(clock, 50), clock };
+    const report = () => {
+      current = after;
+    };
+    const withdrawn = withdrawEndpoints(pod, report, parts, new AbortController().signal).then(() => {
+      isOver = true;
+      return clock.monotonicMs();
+    });
+    await clock.until(() => isOver, 'the pod is withdrawn');
+    return withdrawn;
+  }
+
+  assert.is(await kept(leaving, ended), 50);
+  assert.is(await kept(leaving, leaving), withdrawalMs);
+  assert.is(await kept(ended, ended), 0);
+  assert.is(await kept({ ...leaving, endpoints: [...leaving.endpoints!, { addresses: ['10.0.0.2'] }] }, ended), 0);
 });
 
 test.run();

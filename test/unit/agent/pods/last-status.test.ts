@@ -47,6 +47,7 @@ async function node() {
     gate: { over: false, held: true },
     switchedOff: () => false,
     departed: nothing,
+    withdrawn: nothing,
     layout: { adopt: nothing, removeNetwork: nothing, removeVolumes: nothing, retireLogs: nothing },
     network,
     composeRoots: { release: nothing },
