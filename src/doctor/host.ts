@@ -26,7 +26,7 @@ const programs: Record<string, Program> = {
   tar: { package: 'tar' },
   unshare: { package: 'util-linux' },
   zstd: { package: 'zstd', without: 'zstd-compressed images cannot be pulled' },
-  conntrack: { package: 'conntrack', without: 'continuous UDP flows do not switch to a replacement pod' },
+  conntrack: { package: 'conntrack', without: 'UDP flows and hung TCP connections do not switch to a replacement pod' },
   'mkfs.ext4': { package: 'e2fsprogs', without: 'volumes of StorageClass "local" cannot be provisioned' },
 };
 

@@ -1,6 +1,7 @@
 /** What decides the pod network's rules: Services, host ports and NetworkPolicies. */
 
 import { bypassProxy } from '../../lib/http/bypass.ts';
+import { serviceKeyOf } from '../../machinery/network/slice-labels.ts';
 import { checkService, checkSlice } from '../../machinery/network-checks/services.ts';
 import { endpointSlices, services as serviceResource } from '../../machinery/resources/resources.ts';
 import { CheckedInformer } from '../checked-informer.ts';
@@ -8,9 +9,10 @@ import { dnsPods, dnsService, isDnsService } from '../dns/dns-service.ts';
 import { PolicyEnforcer } from '../policies/policy-enforcer.ts';
 import { HostPorts } from '../ports/host-ports.ts';
 import { QuorumContact } from '../quorum-contact.ts';
+import { deadEndpoints } from '../services/dead-endpoints.ts';
 import { changesHolders } from '../services/held-frontends.ts';
 import { gatewayTarget, kernelAnswers, nodeIpTarget } from '../services/kernel-answers.ts';
-import { ServiceProxy, serviceRanges } from '../services/service-proxy.ts';
+import { ServiceProxy, serviceRanges, sliceIndex } from '../services/service-proxy.ts';
 import { UnreachableNodes } from '../services/unreachable-nodes.ts';
 import type { NetworkContext } from './context.ts';
 
@@ -46,6 +48,17 @@ export function servicesPart(context: NetworkContext) {
   statusUpdater.onLabels(() => proxy.labelsChanged());
   statusUpdater.onPorts(() => proxy.holdersChanged());
   statusUpdater.nodes.onChange((change) => changesHolders(change) && proxy.holdersChanged());
+
+  slices.onChange(({ previous, object, type }) => {
+    const before = type === 'deleted' ? object : previous;
+    if (!before) return;
+    const current = () => slices.byIndex(sliceIndex, serviceKeyOf(before));
+    for (const podIp of deadEndpoints(before, current, (name) => statusUpdater.nodes.get(undefined, name))) {
+      network
+        .resetConnections(podIp)
+        .catch((error) => logger.warn({ podIp, error }, 'failed to reset connections to a dead pod'));
+    }
+  });
 
   const policies = new PolicyEnforcer({
     client,

@@ -28,6 +28,7 @@ import { PathHistory } from './mesh/path-history.ts';
 import { wireguardBytes } from './mesh/wireguard.ts';
 import { tunnelBytes, tunnelNames } from './routes/tunnel.ts';
 import { uplinkOf } from './routes/uplink.ts';
+import { resetConnections } from './services/connection-reset.ts';
 import type {
   ClientFilter,
   DnsListener,
@@ -79,6 +80,7 @@ interface Settings {
 }
 
 class NodePodNetwork implements PodNetwork {
+  readonly #executor: Executor;
   readonly #logger: Logger;
   readonly #underlayMtu: number;
   readonly #ip: IpTool;
@@ -111,6 +113,7 @@ class NodePodNetwork implements PodNetwork {
 
   constructor(options: PodNetworkOptions) {
     const { dataDir, executor, logger, underlayMtu = 0, podRoutes = 'tunnel', externalIp, pluginRanges } = options;
+    this.#executor = executor;
     this.#logger = logger;
     this.#underlayMtu = underlayMtu;
     this.#ip = new IpTool(executor);
@@ -221,6 +224,14 @@ class NodePodNetwork implements PodNetwork {
       this.#pods.delete(podUid);
       await this.#ip.deleteLinks([deviceOf(podUid)]);
       for (const { allocator } of this.#families) await allocator.release(podUid);
+    });
+  }
+
+  async resetConnections(podIp: string): Promise<void> {
+    await this.#serializer.run('reset', () => {
+      const allocator = this.#all.get(familyOf(podIp))!.allocator;
+      const files = new Map([...this.#pods].map(([podUid, { file }]) => [allocator.find(podUid), file]));
+      return resetConnections({ executor: this.#executor, logger: this.#logger }, podIp, (ip) => files.get(ip));
     });
   }
 

@@ -182,6 +182,8 @@ export interface PodNetwork {
   attach(podUid: string, netnsFile: string, connected?: ConnectedPod): Promise<PodNetworkSetup>;
   /** Removes the veth pair and frees the address. Idempotent. */
   detach(podUid: string): Promise<void>;
+  /** Ends the TCP connections of this node, its pods and its outside clients to a pod that is gone. */
+  resetConnections(podIp: string): Promise<void>;
   /** Takes the complete list of host ports after every change. */
   setHostPorts(forwards: readonly HostPortForward[]): Promise<void>;
   /** Takes the complete list of services after every change. `ranges` are the service address ranges. */

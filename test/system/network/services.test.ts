@@ -9,7 +9,7 @@ import { AddressPool } from '../../../src/machinery/network/address-pool.ts';
 import { AddressAnnouncer } from '../../../src/network/pod/announcing/address-announcer.ts';
 import type { ServiceBackend, ServiceFrontend } from '../../../src/network/pod/types.ts';
 import { test } from '../../support/uvu.ts';
-import { EchoPeers } from './programs.ts';
+import { EchoPeers, Program } from './programs.ts';
 import { until } from './site-nodes.ts';
 import { type TestNode, TestNodes } from './test-hosts.ts';
 
@@ -278,6 +278,54 @@ test('a connection attempt to a dead pod moves to its replacement', async () => 
     assert.is(names(await answers), 'b');
   } finally {
     two!.run('nft', 'delete table ip dead');
+  }
+});
+
+/** Holds one connection for each address, and says how it is. */
+const holder = `
+const net = require('node:net');
+net.createServer((socket) => socket.on('error', () => {}).pipe(socket)).listen(82);
+const held = {};
+const answer = ([step, host, port]) => new Promise((resolve) => {
+  if (step === 'listen') return resolve('');
+  const socket = held[host + port] ??= net.connect({ host, port }).on('error', () => {});
+  if (socket.destroyed) return resolve('reset');
+  socket.once('data', () => resolve('open')).once('close', () => resolve('reset'));
+  if (step === 'send') socket.write('x');
+});`;
+
+test('connections to a dead pod are reset, also those that only wait, and no others', async () => {
+  const [client, alive, dead] = [pods[0]!, pods[1]!, pods[2]!];
+  const programs = [client, one!, outside!, alive, dead].map(({ netnsFile }) => new Program(netnsFile, holder));
+  const [inPod, onHost, fromOutside] = programs as [Program, Program, Program];
+  const drop = `chain in { type filter hook prerouting priority 0; ip daddr ${dead.ip} drop; }`;
+  try {
+    for (const program of programs) await program.ask(['listen']);
+    const route = (name: string) =>
+      setServices([
+        { ...tcp, port: 8004, backends: backends(name, 82) },
+        { protocol: 'tcp', port: 30082, public: true, backends: backends(name, 82) },
+      ]);
+    await route('b');
+    assert.is(await inPod.ask(['send', one!.nodeIp, 30082]), 'open');
+    await route('c');
+    const local = [
+      [inPod, clusterIp, 8004],
+      [inPod, dead.ip, 82],
+      [onHost, clusterIp, 8004],
+    ] as const;
+    for (const [program, ...target] of local) assert.is(await program.ask(['send', ...target]), 'open');
+    assert.is(await fromOutside.ask(['send', one!.nodeIp, 30082]), 'open');
+
+    two!.run('nft', `table ip dead { ${drop}; }`);
+    await route('');
+    await one!.network.resetConnections(dead.ip);
+    for (const [program, ...target] of local) assert.is(await program.ask(['wait', ...target]), 'reset');
+    assert.is(await fromOutside.ask(['send', one!.nodeIp, 30082]), 'reset');
+    assert.is(await inPod.ask(['send', one!.nodeIp, 30082]), 'open');
+  } finally {
+    two!.run('nft', 'add table ip dead; delete table ip dead');
+    await Promise.all(programs.map((program) => program.end()));
   }
 });
 

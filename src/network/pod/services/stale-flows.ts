@@ -48,8 +48,8 @@ const listing = `command -v conntrack >/dev/null || exit 127
 conntrack -L -f "$1" -p udp |
 sed -nE 's/^[^=]*src=[^ ]+ dst=([^ ]+) sport=[^ ]+ dport=([^ ]+) .*src=([^ ]+) dst=[^ ]+ sport=([^ ]+) .*/\\1 \\2 \\3 \\4/p' | sort -u`;
 
-/** conntrack prints this with the number of flows, unless it failed. */
-const counted = 'flow entries have been';
+/** conntrack prints the number of flows, unless it failed. */
+export const hasCounted = (stderr: string) => stderr.includes('flow entries have been');
 
 export async function deleteStaleFlows(
   { executor, logger }: { executor: Executor; logger: Logger },
@@ -65,13 +65,13 @@ export async function deleteStaleFlows(
     if (udpRoutes.length > 0) logger.warn({}, message);
     return;
   }
-  if (!stderr.includes(counted))
+  if (!hasCounted(stderr))
     logger.warn({ stderr }, 'failed to list conntrack entries: long-lived UDP flows may not reach new pods');
   for (const flow of staleFlows(parseFlows(stdout), udpRoutes, node)) {
     const flowFilter = ['-d', flow.address, '--dport', flow.port, '-r', flow.answeredBy, '--reply-port-src', flow.answeringPort];
     // The exit code is also 1 when the flows have ended by themselves.
     const { stderr } = await executor.run('conntrack', ['-D', '-f', kind, '-p', 'udp', ...flowFilter.map(String)]);
-    if (!stderr.includes(counted)) logger.warn({ flow, stderr }, 'failed to delete stale UDP conntrack entries');
+    if (!hasCounted(stderr)) logger.warn({ flow, stderr }, 'failed to delete stale UDP conntrack entries');
   }
 }
 

@@ -37,6 +37,7 @@ export function fakeNetwork(agent: SimProcess, dataDir: string): NodeNetwork {
     async setServices(frontends) {
       node.services = frontends;
     },
+    resetConnections: async (podIp) => agent.logger.info({ code: 'ConnectionsReset', podIp }, 'reset connections'),
     setPeers: nothing,
     setPolicies: nothing,
     setDnsAddresses: nothing,

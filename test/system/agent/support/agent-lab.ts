@@ -270,6 +270,7 @@ export class AgentLab {
         this.#attached.delete(podUid);
       },
       setServices: async () => {},
+      resetConnections: async () => {},
       families: ['IPv4'],
       setDnsAddresses: async () => {},
       setDnsListeners: async () => {},
