@@ -9,6 +9,7 @@ import { standbyState } from '../../../src/machinery/pods/standby-images.ts';
 import { nodes as nodeObjects, pods } from '../../../src/machinery/resources/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
 import { mirrorPort } from '../../../src/machinery/volumes/replica-status.ts';
+import type { WhatIfAnswer } from '../../../src/why/what-if/what-if-answer.ts';
 import { assertBulkWrites, bulkWriterScript, stopBulkWriter } from '../../support/bulk-writer.ts';
 import { imageOrigins, sharedHost } from '../../support/image-origins.ts';
 import { forbidIoUring } from '../../support/io-uring.ts';
@@ -216,6 +217,10 @@ test('a pod fails over to its standby images while the registry is silent, and n
       '-o',
       'jsonpath={.status.containerStatuses[0].state.waiting.reason}',
     ]);
+
+    const whatIf = JSON.parse(await cluster.kontiki('what-if', 'peer-1', 'fails', '-o', 'json')) as Pick<WhatIfAnswer, 'pods'>;
+    const { to, pulls } = whatIf.pods.find(({ pod }) => pod === `default/${kept.pod}`) ?? {};
+    assert.equal([to, pulls], ['peer-2', undefined]);
 
     registry.freeze();
     await cluster.powerOff('peer-1');

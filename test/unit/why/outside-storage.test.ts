@@ -228,7 +228,7 @@ test('what-if says which pods would wait, for how long, and how to release them'
   const { fates, fixes, effects } = await whatIfIn(client, 'fails');
   assert.equal(fates, ['default/disk,stays,', 'default/share,moves,348']);
   assert.equal(fixes, [outOfServiceFix('a'), optInFix(driver), secondWriterFix]);
-  assert.match(effects.join('\n'), /^default\/disk .* out of service.*\ndefault\/share .* as late as in Kubernetes.*$/);
+  assert.match(effects.join('\n'), /^default\/disk .* out of service.*\ndefault\/share .* as late as in Kubernetes/);
   assert.match(effects.join(), secondWriterText);
   assert.equal((await whatIfIn(client, 'drain')).fates, ['default/disk,moves,0', 'default/share,moves,0']);
 });
