@@ -10,6 +10,7 @@ import { Authenticator } from './access/authentication.ts';
 import { ExpiryNotices } from './access/certificates/expiry.ts';
 import { CertificateGuard } from './access/certificates/guard.ts';
 import { CertificateRegistry } from './access/certificates/registry.ts';
+import { TokenGuard } from './access/issued/guard.ts';
 import { sessionSecret } from './access/page-request.ts';
 import { rbacAuthorizer } from './access/rbac/authorizer.ts';
 import { PodReferences } from './access/rbac/pod-references.ts';
@@ -103,7 +104,7 @@ export function createApi(options: ApiOptions): Api {
   const keys = new SigningKeys(store);
   const tokens = new ServiceAccountTokens({ keys, store, clock, random, isMember: options.isMember });
   const certificates = new CertificateRegistry({ store, clock, lostSinceMs: options.lostSinceMs });
-  const access = { authorizer, roles, isRevoked: (user: User) => certificates.refuses(user) };
+  const access = { authorizer, roles, isRevoked: (user: User) => certificates.refuses(user) || tokens.issued.refuses(user) };
   /** Ends watches and streams. */
   const closing = new AbortController();
   /** Stops the dependencies of requests. */
@@ -270,11 +271,13 @@ export function createApi(options: ApiOptions): Api {
     }),
   });
   const guard = new CertificateGuard({ registry: certificates, logger });
+  const tokenGuard = new TokenGuard(store.local);
   const upgrades = { handler, registry, resources, agents, upstreams, aggregator, logger, closing: closing.signal };
   const listeners = new Listeners({
     service: {
       userOf: (request, socket, signal) => authenticator.userOf(request, socket, signal),
       admit: (user, connection, lifetime, signal) => guard.admit(user, connection, lifetime, signal),
+      admitToken: (user, request) => tokenGuard.admit(user, request),
       inTurn: (begin, fromMember) => handler.inTurn(begin, fromMember),
       request(request, response, authenticate, fromMember) {
         if (fromMember && request.url === revisionPath) response.writeHead(204, { [revisionHeader]: store.revision }).end();
@@ -282,6 +285,9 @@ export function createApi(options: ApiOptions): Api {
           void pointInTime.handle(request, response, authenticate);
         else {
           const exchange = new Exchange(request, response);
+          const secret = request.headers.cookie && sessionSecret(request, sessions.cookieName);
+          if (secret && (exchange.query.has('watch') || exchange.query.has('follow')))
+            sessions.closeWithSession(secret, response);
           if (page.takes(exchange) && !isDisabled(store.local, 'dashboard'))
             void handler.handlePage(exchange, () => page.serve(exchange, authenticate));
           else void handler.handle(exchange, authenticate, fromMember);
@@ -297,6 +303,8 @@ export function createApi(options: ApiOptions): Api {
   });
   return {
     certificates,
+    issuedTokens: tokens.issued,
+    endSessions: (name, signal) => sessions.endAll(name, signal),
     sizes,
     diskPressure,
     client,
@@ -345,6 +353,7 @@ export function createApi(options: ApiOptions): Api {
       roles.close();
       sizes.close();
       certificates.close();
+      tokenGuard.close();
       defined.close();
       references.close();
       hooks.close();

@@ -24,6 +24,7 @@ import type { AddressProblem } from '../machinery/settings/address-problem.ts';
 import type { OpenIdSettings } from '../machinery/settings/open-id.ts';
 import type { ClusterStore, StoreReader } from '../store/types.ts';
 import type { CertificateRegistry, CompromisedSince } from './access/certificates/registry.ts';
+import type { IssuedTokens } from './access/issued/issued-tokens.ts';
 import type { ExpressionWarning } from './admission-policy/type-checking.ts';
 import type { ExtensionRequest, FrontProxyFiles } from './aggregation/extension-servers.ts';
 import type { AuditOptions } from './audit/audit.ts';
@@ -108,6 +109,10 @@ export interface WhatIfSandbox {
 export interface Api {
   /** Client certificates of users and programs. */
   readonly certificates: CertificateRegistry;
+  /** The tokens that users have made. */
+  readonly issuedTokens: IssuedTokens;
+  /** Ends a user's dashboard sessions, and returns their number. */
+  endSessions(name: string, signal: AbortSignal): Promise<number>;
   readonly sizes: NamespaceSizes;
   readonly diskPressure?: ApiOptions['diskPressure'];
   /** Acts as `user`, by default the system user (group system:masters). The history also records `program`. */

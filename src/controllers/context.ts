@@ -37,8 +37,11 @@ export interface CertificateSigner {
   readonly reservedNames: readonly string[];
   /** Parses a request; undefined when it is malformed or not signed with its own key. */
   read(pem: string): Promise<RequestedCertificate | undefined>;
-  /** Returns a PEM. `usages` as in CertificateSigningRequest. */
-  sign(pem: string, options: { usages: readonly string[]; expirationSeconds?: number }): Promise<string>;
+  /** Returns a PEM. `usages` as in CertificateSigningRequest; `request` tells who has asked for it. */
+  sign(
+    pem: string,
+    options: { usages: readonly string[]; expirationSeconds?: number; request?: { uid: string; username: string } },
+  ): Promise<string>;
 }
 
 type MaybeLater<T> = T | Promise<T>;

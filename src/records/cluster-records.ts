@@ -99,6 +99,8 @@ export interface TokenRecord {
   nodesLeft?: number;
   /** A node that joins with it stays a worker until an administrator changes that. */
   forWorkers?: true;
+  /** See src/api/access/issued/makers.ts. Missing if root on a node or an earlier release made it. */
+  madeBy?: string[] | undefined;
 }
 
 /** Written once, at bootstrap. Key: settingsKey. */

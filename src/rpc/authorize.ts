@@ -3,7 +3,7 @@
 import { NodeError } from '../lib/node-error.ts';
 import { holdsState, isWitness } from '../records/cluster-records.ts';
 import { decodeCallRequest, encodeCallResponse } from './codecs.ts';
-import { type Call, type CallingNode, type CallName, calls, type Handlers } from './table.ts';
+import { type Call, type CallingNode, type CallName, calls, type FindMakers, type Handlers } from './table.ts';
 
 export type Caller = 'root' | 'admin' | CallingNode;
 
@@ -15,7 +15,7 @@ export function roleOf(node: CallingNode): 'peer' | 'worker' | 'witness' {
 export interface AuthorizedCall {
   bytesMax: number;
   /** Takes and returns the wire format. Rejects with NodeError 'MemberRefused' if the caller may not make this particular request. */
-  handle(request: unknown, signal: AbortSignal): Promise<unknown>;
+  handle(request: unknown, signal: AbortSignal, makers?: FindMakers): Promise<unknown>;
 }
 
 /** Undefined if there is no such call or handler, or if the caller may never make it. */
@@ -29,10 +29,10 @@ export function authorize(handlers: Partial<Handlers>, name: string, caller: Cal
   if (!handler || !rule) return undefined;
   return {
     bytesMax: call.bytesMax,
-    async handle(request, signal) {
+    async handle(request, signal, makers) {
       const given = typeof request === 'object' && request !== null ? decodeCallRequest(name as CallName, request) : {};
       const allowed = rule === true ? given : node && rule(given, node);
-      if (allowed) return encodeCallResponse(name as CallName, await handler(allowed, signal, node));
+      if (allowed) return encodeCallResponse(name as CallName, await handler(allowed, signal, node, makers));
       const onlyItself = `${node?.nodeName} is a worker node and may only make requests about itself`;
       throw new NodeError('MemberRefused', role === 'witness' ? 'a witness may not pass on this request' : onlyItself);
     },

@@ -6,7 +6,7 @@
 import type { BackupSettings } from '../backup/targets/index.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { HistoryFile } from '../history/files.ts';
-import type { AccessView, Revocation } from '../machinery/access/user-access.ts';
+import type { AccessView, IssuedList, Revocation } from '../machinery/access/user-access.ts';
 import type { Checklist } from '../machinery/diagnosis/checklist.ts';
 import type { ProblemList } from '../machinery/diagnosis/problems.ts';
 import type { UsageAnswer } from '../machinery/metrics/usage.ts';
@@ -146,9 +146,10 @@ export const calls = {
   'GET /authority': call<undefined, { ca: string }>(localRoot),
   'POST /kubeconfig': call<Partial<Pick<AccessRequest, 'server' | 'isCallersUrl'>> | undefined, AdminKubeconfig>(admins),
   'GET /access': call<undefined, AccessView[]>(admins),
+  'GET /access/issued': call<undefined, IssuedList>(admins),
   'POST /access/add': call<Partial<AccessRequest>, { kubeconfig: string }>(admins),
   'POST /access/renew': call<Partial<AccessRequest>, { kubeconfig: string }>(admins),
-  'POST /access/revoke': call<{ who: string }, Revocation>(admins),
+  'POST /access/revoke': call<{ who: string; issued?: boolean }, Revocation>(admins),
   'GET /rotation': call<undefined, { step: RotationStep | null }>(admins),
   'POST /rotation': call<undefined, { isReplaced: boolean }>(admins),
   'POST /service-account-keys': call<undefined, { rotated: true }>(admins),
@@ -253,12 +254,19 @@ export type ResponseOf<Name extends CallName> = NonNullable<(typeof calls)[Name]
 export type StreamCall = { [Name in CallName]: ResponseOf<Name> extends ByteStream ? Name : never }[CallName];
 export type JsonCall = Exclude<CallName, StreamCall>;
 
-/** A missing request arrives as `{}`. `signal` aborts when the caller disconnects. `caller` is set if it is another node. */
+/** Who is accountable for a credential that a call issues: see src/api/access/issued/makers.ts. */
+export type FindMakers = () => Promise<string[]>;
+
+/**
+ * A missing request arrives as `{}`. `signal` aborts when the caller disconnects. `caller` is set if it is another node, `makers`
+ * if it is a user of the API.
+ */
 export type Handlers<Names extends CallName = CallName> = {
   [Name in Names]: (
     request: [RequestOf<Name>] extends [undefined] ? unknown : NonNullable<RequestOf<Name>>,
     signal: AbortSignal,
     caller?: CallingNode,
+    makers?: FindMakers,
   ) => Promise<ResponseOf<Name>>;
 };
 

@@ -15,8 +15,8 @@ import {
   authenticatedGroup,
   bearerToken,
   certifiedUser,
-  fingerprintOf,
   hasExpired,
+  isRevocable,
   nodesGroup,
   type TlsFiles,
 } from '../../machinery/access/credentials.ts';
@@ -24,7 +24,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import { agentPath, isAllowedAgentRequest } from '../../machinery/nodes/kubelet-paths.ts';
 import { StatusError, unauthorized } from '../../machinery/values/status.ts';
 import { isKubeletPath, type Permission, permissionFor } from './permissions.ts';
-import { certificateKeptMs, type ReviewedUser, Reviews } from './reviews.ts';
+import { type ReviewedUser, Reviews, revocableKeptMs } from './reviews.ts';
 
 export interface KubeletPortOptions {
   nodeName: string;
@@ -136,7 +136,7 @@ export class KubeletPort {
       if (!isKubeletPath(url.pathname)) return void respondAndClose(response, 404, 'Not Found');
       if (!isAllowedAgentRequest(method, url.pathname)) return void respondAndClose(response, 405, 'Method Not Allowed');
       request.url = `${agentPath(url.pathname)}${url.search}`;
-      if (fingerprintOf(user) !== undefined) this.#endWhenRefused(user, right, response);
+      if (isRevocable(user)) this.#endWhenRefused(user, right, response);
       this.#options.answer(request, response);
     } catch (error) {
       if (error instanceof StatusError && error.code === 401) return void respondAndClose(response, 401, 'Unauthorized');
@@ -145,13 +145,13 @@ export class KubeletPort {
     }
   }
 
-  /** A response may be long-lived, such as a followed log, and the client's certificate may be revoked meanwhile. */
+  /** A response may be long-lived, such as a followed log, and the client's certificate or token may be revoked meanwhile. */
   #endWhenRefused(user: ReviewedUser, right: Permission, response: ServerResponse): void {
     const { clock, logger } = this.#options;
     const recheck = new RepeatingTask({
       health: undefined,
       clock,
-      intervalMs: certificateKeptMs,
+      intervalMs: revocableKeptMs,
       run: async () => void ((await this.#reviews.mayUse(user, right)) || response.destroy()),
       onError: (error) => logger.debug({ error }, 'failed to re-authorize an open request on the kubelet port'),
     });

@@ -1,7 +1,7 @@
 /** Authenticates tokens and authorizes requests through the API, and caches the results. */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../lib/time/clock.ts';
-import { fingerprintOf } from '../../machinery/access/credentials.ts';
+import { isRevocable } from '../../machinery/access/credentials.ts';
 import type { Client } from '../../machinery/client/client.ts';
 import type { TokenReview } from '../../machinery/kinds/types.ts';
 import { subjectAccessReviews, tokenReviews } from '../../machinery/resources/resources.ts';
@@ -13,8 +13,8 @@ export type ReviewedUser = NonNullable<NonNullable<TokenReview['status']>['user'
 const keptMs = 120_000;
 /** Short, so that a newly granted permission takes effect soon. */
 const refusalKeptMs = 10_000;
-/** Short, so that a revoked client certificate loses all permissions at once. */
-export const certificateKeptMs = 300;
+/** Short, so that a revoked certificate or token loses all permissions at once. */
+export const revocableKeptMs = 300;
 /** Cache size. The oldest entries are evicted. */
 const keptMax = 1_000;
 
@@ -57,7 +57,7 @@ export class Reviews {
       return status?.allowed || undefined;
     };
     const question = ['right', username, uid, groups, extra, verb, subresource];
-    return this.#remembered(question, ask, fingerprintOf({ extra }) === undefined ? undefined : certificateKeptMs);
+    return this.#remembered(question, ask, isRevocable({ extra }) ? revocableKeptMs : undefined);
   }
 
   /** Concurrent identical reviews share one result; undefined is a denial. */

@@ -93,12 +93,12 @@ export function impersonated(
       ...wanted.groups.map((group) => () => forbiddenGroupError(caller, constraint, group)),
       ...refusals(constraint, authentication, anyNode),
     ]);
-    if (!missing) return { user: actingAs(wanted, true), constraint };
+    if (!missing) return { user: { ...actingAs(wanted, true), impersonatedBy: caller }, constraint };
     constrainedRefusal ??= missing;
   }
   const refusal = first(refusals('impersonate', ''));
   if (refusal) throw constrainedRefusal ?? refusal;
-  return { user: actingAs(wanted) };
+  return { user: { ...actingAs(wanted), impersonatedBy: caller } };
 }
 
 function first(checks: (() => StatusError | undefined)[]): StatusError | undefined {

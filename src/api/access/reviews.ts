@@ -49,20 +49,20 @@ type Answer = (context: ReviewContext, target: Target, question: Question) => ob
 const answers: Record<string, Answer> = {
   SelfSubjectReview: (_, { user }) => ({ userInfo: userInfo(user) }),
   TokenReview: reviewToken,
-  SelfSubjectAccessReview: (context, { user }, { spec }) => {
+  SelfSubjectAccessReview: (context, { user, signal }, { spec }) => {
     const asked = (spec ?? {}) as AccessSpec;
     refuse('SelfSubjectAccessReview', attributeErrors(asked));
-    return answerAccess(context, user, asked);
+    return answerAccess(context, user, asked, signal);
   },
-  SubjectAccessReview: (context, _, { spec }) => {
+  SubjectAccessReview: (context, { signal }, { spec }) => {
     const asked = (spec ?? {}) as AccessSpec;
     refuse('SubjectAccessReview', [...attributeErrors(asked), ...subjectErrors(asked)]);
-    return answerAccess(context, userOf(asked), asked);
+    return answerAccess(context, userOf(asked), asked, signal);
   },
-  LocalSubjectAccessReview: (context, { namespace }, { spec }) => {
+  LocalSubjectAccessReview: (context, { namespace, signal }, { spec }) => {
     const asked = (spec ?? {}) as AccessSpec;
     refuse('LocalSubjectAccessReview', [...attributeErrors(asked), ...subjectErrors(asked), ...localErrors(asked, namespace)]);
-    return answerAccess(context, userOf(asked), asked);
+    return answerAccess(context, userOf(asked), asked, signal);
   },
   SelfSubjectRulesReview: (context, { user }, { spec }) => {
     const { namespace = '' } = (spec ?? {}) as { namespace?: string };
@@ -128,7 +128,11 @@ function requirementsOf({ requirements = [] }: FieldSelectorQuestion = {}): Fiel
   );
 }
 
-function answerAccess({ access }: ReviewContext, user: User, asked: AccessSpec): object {
+async function answerAccess(context: ReviewContext, user: User, asked: AccessSpec, signal?: AbortSignal): Promise<object> {
+  const { access, store, tokens } = context;
+  // Another node may have recorded the token a moment ago.
+  if (tokens.issued.refuses(user)) await store.barrier(signal);
+  if (tokens.issued.refuses(user)) return { allowed: false, denied: true, reason: 'the token of this user was revoked' };
   if (access.isRevoked?.(user)) return { allowed: false, denied: true, reason: 'the certificate of this user was revoked' };
   const { resourceAttributes: of, nonResourceAttributes: path } = asked;
   const decision: Decision = of

@@ -12,7 +12,7 @@ import { isAbout, refusal } from './lookups.ts';
 import type { AdmissionContext, AdmissionPlugin, AdmissionRequest } from './types.ts';
 
 const group = 'certificates.k8s.io';
-const clientSigner = 'kubernetes.io/kube-apiserver-client';
+export const clientSigner = 'kubernetes.io/kube-apiserver-client';
 
 /** StatusError 403. */
 export const certificateApproval: AdmissionPlugin = {

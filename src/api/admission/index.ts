@@ -16,6 +16,7 @@ import { deviceAdminAccess, deviceClaimStatus } from './device-claims.ts';
 import { deviceOwners } from './device-owners.ts';
 import { dialectWarnings } from './dialect-warnings.ts';
 import { hostOwners } from './host-owners.ts';
+import { issuedObjects } from './issued-objects.ts';
 import { limitRanger } from './limit-ranger.ts';
 import { namespaceLimits } from './namespace-limits.ts';
 import { nodeRestriction } from './node-restriction.ts';
@@ -76,6 +77,7 @@ const builtIn: readonly AdmissionPlugin[] = [
   dialectWarnings,
   sharedClaims,
   replacedAddOns,
+  issuedObjects,
 ];
 
 /** `configured` are the webhook and policy plugins. Quotas come last, since they must see the object as it will be stored. */

@@ -17,6 +17,7 @@ import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
 import { failure } from '../../machinery/values/status.ts';
 import type { Connection } from '../access/certificates/guard.ts';
+import type { OpenRequest } from '../access/issued/guard.ts';
 import { connectionOf, wholeConnectionOf } from '../requests/exchange.ts';
 import type { User } from '../requests/user.ts';
 import { authenticated } from '../requests/user.ts';
@@ -60,6 +61,8 @@ export interface Service {
    * closed. Default: admits everyone.
    */
   admit?(user: User, connection: Connection, lifetime: Connection | ServerResponse, signal: AbortSignal): Promise<User>;
+  /** Like `admit`, for tokens: one connection may carry many. Throws StatusError 401. */
+  admitToken?(user: User, request: OpenRequest): void;
   /** Starts at once if the time slice allows, otherwise after earlier requests of the same origin. Default: always at once. */
   inTurn?(begin: () => void, fromMember: boolean): void;
   /** `fromMember`: it came through the members' socket, where headers may name the user. */
@@ -147,8 +150,9 @@ export class Listeners {
     }) as Http2WithHttp1;
     this.#keepSessions(server);
     server.on('tlsClientError', (error) => this.#logger.debug({ error }, 'a TLS handshake failed'));
-    this.#serve(server, (request) => async (signal) => {
+    this.#serve(server, (request, answer) => async (signal) => {
       const user = await this.#service.userOf(request, connectionOf(request), signal);
+      this.#service.admitToken?.(user, streamOf(answer));
       const connection = wholeConnectionOf(request);
       return this.#service.admit?.(user, connection, connection, signal) ?? user;
     });
@@ -241,6 +245,7 @@ export class Listeners {
     const { user, namesUsers } = this.#members.get(wholeConnectionOf(request))!;
     if (!namesUsers) return user;
     const named = memberUser(request) ?? (await this.#service.userOf(request, connectionOf(request), signal));
+    this.#service.admitToken?.(named, streamOf(answer));
     // Other requests on this connection may belong to other users.
     return this.#service.admit?.(named, wholeConnectionOf(request), answer, signal) ?? named;
   }
@@ -352,6 +357,9 @@ export class Listeners {
     this.#servers.add(server as Server);
   }
 }
+
+/** An HTTP/2 response does not tell whether it is closed. */
+const streamOf = (answer: ServerResponse | Duplex): OpenRequest => (answer as { stream?: Duplex }).stream ?? answer;
 
 /** The parser reports the error again for each further piece of the request. */
 function refuseHeaders(socket: Duplex, clock: Clock): void {

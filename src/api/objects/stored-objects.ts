@@ -235,3 +235,5 @@ export function toStorage(resolved: ResolvedKind, object: KubeObject): KubeObjec
   const storage = { kind: resolved.kind, version: resolved.kind.versions[0] };
   return { ...converted, apiVersion: apiVersionOf(storage) };
 }
+
+export const bootstrapSecretKey = (tokenId: string) => `/registry/core/secrets/kube-system/bootstrap-token-${tokenId}`;

@@ -8,12 +8,17 @@ export interface User {
   extra?: Record<string, string[]>;
   /** Set when the user was authenticated by a client certificate. */
   certificate?: CertificateFacts;
+  /** The authenticated caller, if this user is impersonated. */
+  impersonatedBy?: User;
   /** The user that admission policies and webhooks see instead: see clients/controller-identities.ts. */
   inAdmission?: User;
 }
 
 export const systemUser: User = { name: 'system:apiserver', groups: ['system:masters', authenticatedGroup] };
 export const anonymous: User = { name: 'system:anonymous', groups: ['system:unauthenticated'] };
+
+/** Followed by the ID of a bootstrap token. */
+export const bootstrapUserPrefix = 'system:bootstrap:';
 
 export const tokenProtocolPrefix = 'base64url.bearer.authorization.k8s.io.';
 

@@ -55,7 +55,7 @@ export async function requestToken(context: TokenContext, target: NamedTarget, b
   const bound = boundObjectRef ? await boundObjects(context, target, boundObjectRef) : [];
   admitNodeToken(target.user, target.name, boundObjectRef, bound[0]?.object);
   const params = { namespace: target.namespace ?? '', account, audiences, expirationSeconds, bound };
-  const { token, expiresMs } = context.tokens.issue(params);
+  const { token, expiresMs } = await context.tokens.issue(params, { user: target.user, signal: target.signal, dryRun });
   const object: TokenRequest = {
     apiVersion: `${group}/v1`,
     kind: 'TokenRequest',
@@ -70,7 +70,7 @@ export async function requestToken(context: TokenContext, target: NamedTarget, b
       expirationSeconds,
       ...(boundObjectRef ? { boundObjectRef } : {}),
     },
-    status: { token: dryRun ? '' : token, expirationTimestamp: timestamp(expiresMs) },
+    status: { token, expirationTimestamp: timestamp(expiresMs) },
   };
   return { code: 201, object };
 }

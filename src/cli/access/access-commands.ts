@@ -4,6 +4,8 @@ import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
 import { errorCode } from '../../lib/errors.ts';
+import { linesText } from '../../lib/text/printable.ts';
+import { type IssuedList, isMadeBy, matchCertificates } from '../../machinery/access/user-access.ts';
 import { certificateCodec } from '../../machinery/codecs.ts';
 import type { AccessRequest } from '../../rpc/messages/pki.ts';
 import { type Caller, withCaller } from '../client/api-access.ts';
@@ -16,6 +18,7 @@ import { spanOf } from '../terminal/moment.ts';
 import { collected, print, serverOption, wantsJson, withOutput } from '../terminal/output.ts';
 import { stdout } from '../terminal/streams.ts';
 import { accessTable, revocationText } from './access-text.ts';
+import { issuedText } from './issued-text.ts';
 
 interface NewOptions extends Caller {
   for?: string;
@@ -33,6 +36,9 @@ interface AddOptions extends NewOptions {
 const addHelp = `
 Anyone who has the file has its permissions. To list roles: kubectl get clusterroles; kubectl get roles -n shop`;
 
+const lockOutWarning =
+  'WARNING: the users of these certificates lose access. To replace one first, run as root on a control-plane node: kontiki access renew NAME\n';
+
 export function addAccessCommands(program: Command): void {
   const access = program.command('access').description('issue, list and revoke user kubeconfigs');
   withNew(access.command('add <name>').description('grant a user an RBAC role and print a kubeconfig for them'))
@@ -46,18 +52,18 @@ export function addAccessCommands(program: Command): void {
     access.command('renew <name>').description('issue a new kubeconfig for a user. The current one stays valid until it expires'),
   ).action((name: string, options: NewOptions) => deliver('POST /access/renew', { name }, options));
   withOutput(
-    withCaller(access.command('list').description('list client certificates with their roles, expiry and last use')),
-  ).action(async ({ output, ...caller }: Caller & { output?: string }) => {
-    const isJson = wantsJson({ output });
-    const users = await listed(caller);
-    if (isJson) print(certificateCodec.encode(users));
-    else stdout.write(accessTable(users, Date.now()));
-  });
+    withCaller(
+      access.command('list').description('list client certificates with their roles, and the tokens that users have made'),
+    ),
+  )
+    .option('--issued', 'list only the tokens and certificates that users have made')
+    .action(list);
   withCaller(
     access
       .command('revoke <name-or-id>')
       .description('revoke all certificates of a user, or one by its ID. Takes effect immediately on all nodes'),
   )
+    .option('--issued', 'also revoke the tokens and certificates that the user has made')
     .option('--yes', 'do not ask')
     .action(revoke);
 }
@@ -127,11 +133,49 @@ function save(file: string, kubeconfig: string, name: string): void {
   }
 }
 
-async function revoke(who: string, { yes, ...caller }: Caller & { yes?: boolean }): Promise<void> {
-  stdout.write(revocationText(who, await listed(caller), Date.now()));
+async function list({ output, issued, ...caller }: Caller & { output?: string; issued?: boolean }): Promise<void> {
+  if (wantsJson({ output })) return print(issued ? await listedIssued(caller) : certificateCodec.encode(await listed(caller)));
+
+  if (!issued) stdout.write(`${accessTable(await listed(caller), Date.now())}\n`);
+  await printIssued(caller, issued, (all) => issuedText('Valid credentials that users have made', all, Date.now()));
+}
+
+async function revoke(who: string, { yes, issued, ...caller }: Caller & { yes?: boolean; issued?: boolean }): Promise<void> {
+  const users = await listed(caller);
+  const [{ name = who } = {}] = matchCertificates(who, users);
+  stdout.write(`${revocationText(who, users, Date.now())}\n`);
+  await printIssued(caller, issued, (all) => {
+    const items = all.items.filter((one) => isMadeBy(one, name));
+    const fate = issued ? 'will be revoked, and their Secrets deleted' : 'stay valid without --issued';
+    const text = issuedText(
+      `Credentials that ${name} has made${items.length > 0 ? ` ${fate}` : ''}`,
+      { ...all, items },
+      Date.now(),
+    );
+    return issued && items.some(({ type }) => type === 'certificate') ? text + lockOutWarning : text;
+  });
   if (!(await confirmed(yes, 'Continue?'))) return stdout.write('Nothing was changed.\n');
-  const { certificates, bindings } = await callCluster(caller, 'POST /access/revoke', { who });
-  stdout.write(`certificates revoked: ${certificates}; role bindings removed: ${bindings}\n`);
+
+  const done = await callCluster(caller, 'POST /access/revoke', { who, ...(issued && { issued }) });
+  const { revoked = 0, left = 0 } = done.issued ?? {};
+  const more = issued ? `; issued credentials revoked: ${revoked}` : '';
+  stdout.write(`certificates revoked: ${done.certificates}; role bindings removed: ${done.bindings}${more}\n`);
+  if (left === 0) return;
+  const rest = `still valid: ${left} that ${name} has made; to revoke them: kontiki access revoke ${name} --issued`;
+  if (issued) throw commandFailed(rest);
+  stdout.write(linesText([rest]));
+}
+
+/** A node of the previous release has no such list. That fails only a command that asks for it. */
+async function printIssued(caller: Caller, isRequired: boolean | undefined, textOf: (all: IssuedList) => string): Promise<void> {
+  try {
+    stdout.write(textOf(await listedIssued(caller)));
+  } catch (error) {
+    const why = `cannot list the tokens that users have made, which needs Kontiki 2.0.0 on the node: ${failureText(error)}`;
+    if (isRequired) throw commandFailed(why, error);
+    stdout.write(linesText([`WARNING: ${why}`]));
+  }
 }
 
 const listed = (caller: Caller) => callCluster(caller, 'GET /access');
+const listedIssued = (caller: Caller) => callCluster(caller, 'GET /access/issued');

@@ -36,7 +36,7 @@ export function revocationText(who: string, users: readonly AccessView[], nowMs:
   const meant = matchCertificates(who, users).filter((one) => good.includes(one));
   if (meant.length === 0) {
     const names = [...new Set(good.map(({ name }) => name))].join(', ');
-    return `No certificate of ${who} is known. This revokes only certificates that an earlier release issued and that have not been used since.\nKnown users: ${names}\n`;
+    return `No certificate of ${who} is known. This ends their dashboard sessions, and certificates that an earlier release issued and that have not been used since. An OIDC user must also be disabled at the provider.\nKnown users: ${names}\n`;
   }
   const lines = [`These certificates will be revoked on all nodes:\n${accessTable(meant, nowMs)}`];
   if (meant.some(({ purpose }) => purpose === 'machine')) {

@@ -42,7 +42,7 @@ export const examples: Record<string, readonly string[]> = {
   ],
   'access renew': ['kontiki access renew ann -o ann.kubeconfig'],
   'access list': ['kontiki access list'],
-  'access revoke': ['kontiki access revoke ann'],
+  'access revoke': ['kontiki access revoke ann', 'kontiki access revoke ann --issued'],
   'key rotate': ['kontiki key rotate', 'kontiki key rotate --secrets', 'kontiki key rotate --ca'],
   'compose convert': ['kontiki compose convert -f compose.yaml > manifests.yaml'],
   'compose up': ['kontiki compose up --build', 'kontiki compose -f production.yaml up web -n shop'],

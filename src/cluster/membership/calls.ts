@@ -37,8 +37,9 @@ export async function joinOffer(
   config: NodeConfig,
   joinService: JoinService,
   { nodes = 1, forWorkers }: TokenRequest = {},
+  madeBy?: string[],
 ): Promise<JoinOffer> {
-  const token = await joinService.issueToken(tokenTtlMs, nodes, forWorkers);
+  const token = await joinService.issueToken(tokenTtlMs, nodes, forWorkers, madeBy);
   return { address: hostPort(config.nodeExternalIp ?? config.nodeIp, config.peer.port), token };
 }
 
@@ -75,16 +76,16 @@ export function membershipCallsPart(node: PartContext & Needs) {
     'POST /members/demote': async ({ name, force }, signal) => ({
       message: await administration.demote(required(name, 'name'), force === true, signal),
     }),
-    'POST /members/add': async (request) => {
+    'POST /members/add': async (request, _signal, _node, makers) => {
       const targets = [request.dial ?? []].flat().map(parseDialTarget);
-      const offer = await joinOffer(config, joinService, request);
+      const offer = await joinOffer(config, joinService, request, await makers?.());
       inviter.invite(targets, offer.token);
       return offer;
     },
     'GET /tokens': async () => listTokens(store, clock.wallMs()),
     'POST /tokens/revoke': ({ id }, signal) => revokeToken(store, required(id, 'id'), signal),
-    'POST /tokens': async ({ ttlMs = tokenTtlMs, nodes, forWorkers }) => ({
-      token: await joinService.issueToken(ttlMs, nodes, forWorkers),
+    'POST /tokens': async ({ ttlMs = tokenTtlMs, nodes, forWorkers }, _signal, _node, makers) => ({
+      token: await joinService.issueToken(ttlMs, nodes, forWorkers, await makers?.()),
     }),
   } satisfies Partial<Handlers>;
   return { handlers };

@@ -47,10 +47,15 @@ export function pkiCallsPart(node: PartContext & Needs) {
       hasExternal,
     ),
     'GET /authority': async () => ({ ca: shownCas(ca) }),
-    'POST /kubeconfig': async ({ server, isCallersUrl }, signal) => {
+    'POST /kubeconfig': async ({ server, isCallersUrl }, signal, _node, makers) => {
       const vip = servedVip();
       const named = isCallersUrl && hasExternal() ? undefined : server;
-      const kubeconfig = await issuer.administrator(named ?? serverUrl(node, vip, shared.external), 'kubeconfig', signal);
+      const kubeconfig = await issuer.administrator(
+        named ?? serverUrl(node, vip, shared.external),
+        'kubeconfig',
+        signal,
+        await makers?.(),
+      );
       if (named !== undefined || hasExternal()) return { kubeconfig };
 
       const isOneOfMany = shared.sharedAddress === undefined && store.list(memberPrefix).records.length > 1;
@@ -83,7 +88,7 @@ export function accessHandlers(
   people: () => UserAdministration,
   server: () => string,
   hasExternal: () => boolean = () => false,
-): Handlers<'GET /access' | `POST /access/${'add' | 'renew' | 'revoke'}`> {
+): Handlers<'GET /access' | 'GET /access/issued' | `POST /access/${'add' | 'renew' | 'revoke'}`> {
   const requested = (given: Partial<AccessRequest>): AccessRequest => {
     const groups = given.groups ?? [];
     if (!Array.isArray(groups)) throw refusal('groups must be a list');
@@ -98,9 +103,14 @@ export function accessHandlers(
   };
   return {
     'GET /access': () => people().list(),
-    'POST /access/add': async (body, signal) => ({ kubeconfig: await people().add(requested(body), signal) }),
-    'POST /access/renew': async (body, signal) => ({ kubeconfig: await people().renew(requested(body), signal) }),
-    'POST /access/revoke': (body, signal) => people().revoke(textIn(body, 'who') ?? '', signal),
+    'GET /access/issued': async () => people().issued.list(),
+    'POST /access/add': async (body, signal, _node, makers) => ({
+      kubeconfig: await people().add(requested(body), signal, await makers?.()),
+    }),
+    'POST /access/renew': async (body, signal, _node, makers) => ({
+      kubeconfig: await people().renew(requested(body), signal, await makers?.()),
+    }),
+    'POST /access/revoke': (body, signal) => people().revoke(textIn(body, 'who') ?? '', signal, body.issued === true),
   };
 }
 

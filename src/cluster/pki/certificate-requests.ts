@@ -15,7 +15,7 @@ const alternativeNamesId = '2.5.29.17';
 export function certificateSigner(
   ca: CaRecord,
   host: PkiHost,
-  record: (cert: string, ca: string) => Promise<void>,
+  record: (cert: string, ca: string, request?: { uid: string; username: string }) => Promise<void>,
 ): CertificateSigner {
   return {
     reservedNames: [frontProxyName],
@@ -42,7 +42,7 @@ export function certificateSigner(
       };
     },
 
-    async sign(pem, { usages, expirationSeconds = secondsMax }) {
+    async sign(pem, { usages, expirationSeconds = secondsMax, request: origin }) {
       const x509 = await certificateLibrary();
       const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
       const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
@@ -63,7 +63,7 @@ export function certificateSigner(
         extensions: [...own, ...(names ? [names] : [])].map(({ rawData }) => new Uint8Array(rawData)),
       };
       const certificate = signCertificate(signedBy, asked, host);
-      if (usages.includes('client auth')) await record(certificate, signedBy.cert);
+      if (usages.includes('client auth')) await record(certificate, signedBy.cert, origin);
       return certificate;
     },
   };

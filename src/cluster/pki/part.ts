@@ -1,4 +1,5 @@
 /** The parts that issue certificates and rotate the cluster's keys. */
+import { issuedKey, madeByIn, recordIdFrom } from '../../api/access/issued/records.ts';
 import type { Api } from '../../api/types.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
 import type { TlsFiles } from '../../machinery/access/credentials.ts';
@@ -35,13 +36,21 @@ interface Needs {
 
 type Node<Names extends keyof Needs> = PartContext & Pick<Needs, Names>;
 
-export function issuerPart({ config, api, opened: { ca }, host, clock }: Node<'api' | 'opened'>) {
+export function issuerPart({ config, api, opened: { ca, encryption }, host, clock }: Node<'api' | 'opened'>) {
+  const { store } = encryption;
   const node = config.nodeName;
   const issuer = new KubeconfigIssuer({ ca, registry: api.certificates, nodeName: node, host });
-  const certificates = certificateSigner(ca, host, (cert, signer) =>
-    api.certificates.add(cert, { purpose: 'request', nodeName: node, caCert: signer }, timeoutSignal(clock, recordTimeoutMs)),
-  );
-  return { issuer, certificates, people: new UserAdministration({ api, issuer, clock }) };
+  const certificates = certificateSigner(ca, host, (cert, caCert, request) => {
+    const stored = request && store.get(issuedKey(recordIdFrom(request.uid)));
+    // A request has no record if a node or an earlier release has created it.
+    const madeBy = stored ? madeByIn(stored) : request && [request.username];
+    return api.certificates.add(
+      cert,
+      { purpose: 'request', nodeName: node, caCert, madeBy },
+      timeoutSignal(clock, recordTimeoutMs),
+    );
+  });
+  return { issuer, certificates, people: new UserAdministration({ api, store, issuer, clock }) };
 }
 
 export function keyRotationPart(node: Node<'api' | 'opened' | 'state' | 'membership' | 'health' | 'agent' | 'renewal'>) {

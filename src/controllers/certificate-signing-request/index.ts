@@ -51,8 +51,9 @@ export function certificateSigningRequestController(context: ControllerContext):
     }
     const refusal = asked ? refusalOf(spec, asked, certificates.reservedNames) : 'the certificate request cannot be parsed';
     if (refusal !== undefined) return update(request, 'status', [failed(refusal)], {}, signal);
-    const { usages = [], expirationSeconds } = spec;
-    const certificate = await certificates.sign(pem, { usages, ...(expirationSeconds != null && { expirationSeconds }) });
+    const { usages = [], expirationSeconds, username = '' } = spec;
+    const wanted = { usages, request: { uid: request.metadata.uid ?? '', username } };
+    const certificate = await certificates.sign(pem, { ...wanted, ...(expirationSeconds != null && { expirationSeconds }) });
     await update(request, 'status', [], { certificate: Buffer.from(certificate).toString('base64') }, signal);
   }
 

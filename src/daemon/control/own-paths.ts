@@ -1,7 +1,9 @@
 /** The API's paths below /kontiki. RBAC decides who may use each: see docs/reference/behavior/dashboard.md. */
 
+import { makersOf } from '../../api/access/issued/makers.ts';
 import { whatIfPath } from '../../api/requests/authorization.ts';
 import type { OwnPath, OwnPaths } from '../../api/requests/types.ts';
+import type { User } from '../../api/requests/user.ts';
 import { type BackupRoutes, backupKeyRoute, type SnapshotSource } from '../../cluster/backup/index.ts';
 import { joinOffer } from '../../cluster/membership/index.ts';
 import type { JoinService } from '../../cluster/membership/join/join.ts';
@@ -21,7 +23,7 @@ import { backupKeyPath } from '../../machinery/volumes/backups.ts';
 import { imageNodes } from '../../records/image-nodes.ts';
 import { keptTag } from '../../records/tag-record.ts';
 import { authorize } from '../../rpc/authorize.ts';
-import type { ControlPlaneHandlers } from '../../rpc/table.ts';
+import type { ControlPlaneHandlers, FindMakers } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { answerStandIn } from './stand-in.ts';
 
@@ -59,14 +61,24 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
     if (!started) throw serviceUnavailable('this node is starting');
     return started;
   };
+  const makers =
+    (user: User, signal: AbortSignal): FindMakers =>
+    async () => {
+      // Another node may have issued the user's own credential a moment ago.
+      await store.barrier(signal);
+      return makersOf(store, user).madeBy;
+    };
   const own = new Map<string, OwnPath>([
     ['/kontiki/snapshot', { post: snapshot }],
     [backupKeyPath, backupKeyRoute(store, clock)],
     [backupsPath, { get: (...asked) => backups().schedule.get(...asked), post: (...asked) => backups().schedule.post(...asked) }],
     [recoveryPointsPath, { get: (...asked) => backups().points.get(...asked) }],
-    ['/kontiki/join-token', { post: () => joinOffer(config, joinService) }],
+    [
+      '/kontiki/join-token',
+      { post: async (_body, signal, { user }) => joinOffer(config, joinService, {}, await makers(user, signal)()) },
+    ],
     // This is for commands on workers and elsewhere: see src/cli/client/cluster-call.ts.
-    ['/kontiki/control', { post: (body, signal) => administered(routes(), body, signal) }],
+    ['/kontiki/control', { post: (body, signal, { user }) => administered(routes(), body, signal, makers(user, signal)) }],
     [whatIfPath, whatIf],
     ['/kontiki/access', { get: async () => certificateCodec.encode(await people().list()) }],
     [upgradePath, { get: async () => upgradeResponseCodec.encode({ upgrade: upgradeReport(store) ?? null }) }],
@@ -81,7 +93,10 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
   const access = accessHandlers(people, server);
   for (const path of ['/access/add', '/access/renew', '/access/revoke']) {
     const route = authorize(access, `POST ${path}`, 'admin');
-    if (route) own.set(`/kontiki${path}`, { post: (body, signal) => explained(route.handle(body, signal) as Promise<object>) });
+    if (route)
+      own.set(`/kontiki${path}`, {
+        post: (body, signal, { user }) => explained(route.handle(body, signal, makers(user, signal)) as Promise<object>),
+      });
   }
   return own;
 }
@@ -90,12 +105,13 @@ async function administered(
   routes: ControlPlaneHandlers,
   asked: unknown,
   signal: AbortSignal,
+  makers: FindMakers,
 ): Promise<object | AsyncIterable<Uint8Array>> {
   const { call, body } = (asked ?? {}) as { call?: unknown; body?: unknown };
   const route = authorize(routes, String(call), 'admin');
   if (!route) throw badRequest(`unknown call ${String(call)}`);
   try {
-    return ((await route.handle(body, signal)) ?? {}) as object;
+    return ((await route.handle(body, signal, makers)) ?? {}) as object;
   } catch (error) {
     throw error instanceof NodeError ? badRequest(errorMessage(error)) : error;
   }

@@ -42,6 +42,7 @@ export interface CertifiedUser {
 
 const credentialKey = 'authentication.kubernetes.io/credential-id';
 const certificateMark = 'X509SHA256=';
+const tokenMark = 'JTI=';
 
 /**
  * The client certificate's common name is the user, and each organization a group. Undefined without a certificate. StatusError
@@ -87,6 +88,19 @@ export function fingerprintOf({ extra }: { extra?: Record<string, string[]> | un
   const id = extra?.[credentialKey]?.[0];
   return id?.startsWith(certificateMark) ? id.slice(certificateMark.length) : undefined;
 }
+
+/** The ID of the record that a token needs to be valid: the start of a `jti` that is a UUID of version 8. */
+export const tokenRecordIn = (jti: string): string | undefined => (jti[14] === '8' ? jti.slice(0, 23) : undefined);
+
+/** The record of the token that authenticated the user; undefined for other credentials, and for the tokens of pods. */
+export function tokenRecordOf({ extra }: { extra?: Record<string, string[]> | undefined }): string | undefined {
+  const id = extra?.[credentialKey]?.[0];
+  return id?.startsWith(tokenMark) ? tokenRecordIn(id.slice(tokenMark.length)) : undefined;
+}
+
+/** Whether `kontiki access revoke` can end the user's credential, so that no cache may keep it for long. */
+export const isRevocable = (user: { extra?: Record<string, string[]> | undefined }): boolean =>
+  fingerprintOf(user) !== undefined || tokenRecordOf(user) !== undefined;
 
 /** The hex SHA-256 of a CA's public key, which is stable across renewals of its certificate. `cert`: PEM or DER. */
 export function caId(cert: string | Buffer): string {

@@ -1,5 +1,7 @@
 /** The daemon's report on user access, read by the CLI and the dashboard. Pure; also runs in browsers. */
 
+import { accountableUser } from './user-slots.ts';
+
 /**
  * What a certificate was issued for: a user (`kontiki access add`, the dashboard), an administrator (`kontiki kubeconfig`), the
  * admin kubeconfig on a node's disk, or a CertificateSigningRequest. 'seen': unknown, since a release before 0.2.0 issued it.
@@ -35,7 +37,36 @@ export interface Revocation {
   certificates: number;
   /** How many bindings were removed. */
   bindings: number;
+  /** How many of the credentials that the user had made were revoked, and how many are still valid. Missing for none. */
+  issued?: { revoked: number; left: number };
 }
+
+/** A valid credential that a user has made. */
+export interface IssuedView {
+  /** 'tokens' stands for any number, of a user who has too many to record each. */
+  type: 'token' | 'tokens' | 'token-secret' | 'bootstrap-token' | 'certificate-request' | 'certificate' | 'join-token';
+  /** Service accounts as NAMESPACE/NAME, a certificate's user, the name of a CSR, or the ID of a join token. */
+  subjects: string[];
+  mayHaveOthers?: true;
+  /** The Secret that holds it, as NAMESPACE/NAME. */
+  secret?: string;
+  /** Each of these users made the credential of the next. `system:serviceaccount:NAMESPACE:` is any account there. */
+  madeBy: string[];
+  madeMs: number;
+  /** Missing: it does not expire. */
+  untilMs?: number;
+}
+
+export interface IssuedList {
+  /** Oldest first. */
+  items: IssuedView[];
+  /** Nodes whose release records nothing, and accepts revoked tokens. */
+  olderNodes: string[];
+}
+
+/** Directly, or with a credential that the user had made. */
+export const isMadeBy = ({ madeBy = [] }: { madeBy?: readonly string[] | undefined }, name: string): boolean =>
+  madeBy.includes(name) || madeBy.includes(accountableUser(name));
 
 /** The shortest id prefix that may identify a certificate. */
 const idLengthMin = 8;

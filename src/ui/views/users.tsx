@@ -64,9 +64,12 @@ function Person({ name, all, onDone }: { name: string; all: readonly AccessView[
   ];
   const revoke = async () => {
     const body = { who: name };
-    await call<Revocation>(`${accessPath}/revoke`, { method: 'POST', body });
+    const { issued } = await call<Revocation>(`${accessPath}/revoke`, { method: 'POST', body });
     onDone();
-    return `Revoked all certificates of ${name}.`;
+    const left =
+      issued &&
+      ` Tokens or certificates that ${name} has made are still valid (${issued.left}): see kontiki access revoke ${name} --issued.`;
+    return `Revoked all certificates of ${name}.${left ?? ''}`;
   };
   return (
     <li>

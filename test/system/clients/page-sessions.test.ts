@@ -11,6 +11,7 @@ import { linuxHost } from '../../../src/host/linux/index.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import { volumesPath } from '../../../src/machinery/volumes/volume-report.ts';
 import { createCa } from '../../../src/records/pki.ts';
+import type { ClusterStore } from '../../../src/store/types.ts';
 import { offlineFlags, requireAccessible } from '../../support/browser.ts';
 import { until } from '../../support/until.ts';
 import { suite } from '../../support/uvu.ts';
@@ -116,11 +117,11 @@ test.after(() => browser.close());
 
 test.before.each(async () => {
   const store = await MemoryCluster.open();
-  const own = ownPathsOf({ people: () => users } as OwnPathsContext);
+  const own = ownPathsOf({ store: store as ClusterStore, people: () => users } as OwnPathsContext);
   const explain = async () => ({ troubles: [], more: 0, why: [], fixes: [], decisions: [] });
   api = await listeningApi({ store, history: await recordedHistory(store), explain, own });
   const issuer = new KubeconfigIssuer({ ca, registry: api.api.certificates, nodeName: 'one', host: linuxHost() });
-  const users: UserAdministration = new UserAdministration({ api: api.api, issuer, clock: systemClock });
+  const users: UserAdministration = new UserAdministration({ api: api.api, store: api.store, issuer, clock: systemClock });
   await send('POST', '/api/v1/namespaces', { metadata: { name: 'shop' } });
 
   node = await forwarder(api.port);

@@ -77,6 +77,14 @@ export function addAccessTests(test: AddTest, lab: Lab): void {
       };
       assert.is(await kubelet(), '200');
       assert.match(await access('list'), /^guest +good .* cluster-admin$/m);
+      const token = (await lab.ok([`--kubeconfig=${file}`, 'create', 'token', 'robot', '--duration=87600h'])).trim();
+      const others = (await lab.ok(['create', 'token', 'robot'])).trim();
+      const joining = await execute('./kontiki', ['token', 'create', '--kubeconfig', file]);
+      assert.is(joining.code, 0, joining.stderr);
+      const watching = runAs(token, ['get', 'pods', '--watch'], 3);
+      const accepted = (one: string) =>
+        Promise.all([1, 2, 3].map(async (peer) => (await runAs(one, ['get', 'pods'], peer)).code === 0));
+      assert.match(await access('list'), /^guest +ServiceAccount token +default\/robot +1 /m);
 
       assert.match(await access('revoke', 'guest', '--yes'), 'certificates revoked: 1; role bindings removed: 1');
       await Promise.all(ended);
@@ -84,6 +92,12 @@ export function addAccessTests(test: AddTest, lab: Lab): void {
       assert.is.not((await shell).code, 0);
       assert.is(await kubelet(), '403');
       assert.match((await lab.kubectl([`--kubeconfig=${file}`, 'get', 'pods'])).stderr, 'the certificate of guest was revoked');
+
+      assert.equal(await accepted(token), [true, true, true]);
+      assert.match(await access('revoke', 'guest', '--issued', '--yes'), 'issued credentials revoked: 2');
+      assert.not.match(await access('list', '--issued'), /^guest /m);
+      await watching;
+      assert.equal([...(await accepted(token)), ...(await accepted(others))], [false, false, false, true, true, true]);
     } finally {
       for (const client of clients) client.close();
     }

@@ -24,6 +24,7 @@ import { storeOfOne } from '../cluster/state/single-node-store.ts';
  */
 const matrix = `
 GET /access                     yes  refuse  yes  yes  -    -
+GET /access/issued              yes  refuse  yes  yes  -    -
 GET /problems                   yes  relay   yes  yes  yes  yes
 GET /alerts                     yes  relay   yes  yes  yes  yes
 GET /authority                  yes  local   -    yes  -    -

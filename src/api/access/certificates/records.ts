@@ -25,6 +25,8 @@ export interface CertificateRecord {
   /** When it was used from so many addresses within an hour that it must have been copied. */
   copiedMs?: number;
   revokedMs?: number;
+  /** See ../issued/makers.ts. Missing if root on a node or an earlier release issued it. */
+  madeBy?: string[];
   /** The owner's default namespace, for the next kubeconfig. */
   namespace?: string;
 }

@@ -8,7 +8,7 @@ import { decodeJson } from '../../../lib/text/bytes.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { SettledClock } from '../../../lib/time/settled-clock.ts';
 import { authenticatedGroup, caId, fingerprintOf, userIn } from '../../../machinery/access/credentials.ts';
-import type { Purpose } from '../../../machinery/access/user-access.ts';
+import { isMadeBy, type Purpose } from '../../../machinery/access/user-access.ts';
 import { certificateCodec } from '../../../machinery/codecs.ts';
 import type { ClusterStore, Operation, StoreRecord, Watch } from '../../../store/types.ts';
 import { followPrefix } from '../../objects/follow-prefix.ts';
@@ -41,6 +41,7 @@ export interface Issue {
   /** The signing CA's certificate, as PEM. */
   caCert: string;
   namespace?: string | undefined;
+  madeBy?: string[] | undefined;
 }
 
 interface Stored<T> {
@@ -133,7 +134,7 @@ export class CertificateRegistry {
   }
 
   /** Records a new certificate (PEM). Do not hand it out before this resolves. Node certificates need no record. */
-  async add(cert: string, { purpose, nodeName, caCert, namespace }: Issue, signal?: AbortSignal): Promise<void> {
+  async add(cert: string, { purpose, nodeName, caCert, namespace, madeBy = [] }: Issue, signal?: AbortSignal): Promise<void> {
     const user = userIn(new X509Certificate(cert).toLegacyObject());
     const id = user && fingerprintOf(user);
     if (!user || id === undefined) throw new TypeError('a certificate without a user has no record');
@@ -148,6 +149,7 @@ export class CertificateRegistry {
       knownMs: this.#clock.wallMs(),
       untilMs: user.certificate.untilMs,
       ...(namespace !== undefined && { namespace }),
+      ...(madeBy.length > 0 && { madeBy }),
     };
     await this.#store.write({ conditions: [], operations: [put(certificateKey(id), record), ...this.#sweep()] }, signal);
   }
@@ -210,6 +212,10 @@ export class CertificateRegistry {
   /** Revokes all certificates that a node issued, since its disk may hold copies. Returns their number. */
   revokeIssuedOn(node: string, signal?: AbortSignal): Promise<number> {
     return this.#revokeWhere((one) => one.node === node, signal);
+  }
+
+  revokeMadeBy(name: string, signal?: AbortSignal): Promise<number> {
+    return this.#revokeWhere((one) => isMadeBy(one, name), signal);
   }
 
   async #revokeWhere(isMeant: (one: KnownCertificate) => boolean, signal?: AbortSignal): Promise<number> {

@@ -6,12 +6,12 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { Secret } from '../../../machinery/kinds/types.ts';
 import type { ClusterStore } from '../../../store/types.ts';
-import { objectOf } from '../../objects/stored-objects.ts';
-import type { User } from '../../requests/user.ts';
+import { bootstrapSecretKey, objectOf } from '../../objects/stored-objects.ts';
+import { bootstrapUserPrefix, type User } from '../../requests/user.ts';
 
 const tokenPattern = /^([a-z0-9]{6})\.([a-z0-9]{16})$/;
 const groupPattern = /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/;
-const secretType = 'bootstrap.kubernetes.io/token';
+export const bootstrapSecretType = 'bootstrap.kubernetes.io/token';
 const commonGroup = 'system:bootstrappers';
 
 export interface BootstrapTokensContext {
@@ -27,7 +27,7 @@ export async function bootstrapTokenUser(
 ): Promise<User | undefined> {
   const [, id, secret] = tokenPattern.exec(token) ?? [];
   if (id === undefined || secret === undefined) return undefined;
-  const key = `/registry/core/secrets/kube-system/bootstrap-token-${id}`;
+  const key = bootstrapSecretKey(id);
   if (!store.get(key)) await store.barrier(signal);
   const record = store.get(key);
   return record && userOf(objectOf(record) as Secret, { id, secret }, clock.wallMs());
@@ -36,7 +36,7 @@ export async function bootstrapTokenUser(
 /** The user that the token's Secret defines. Pure. */
 export function userOf(found: Secret, { id, secret }: { id: string; secret: string }, nowMs: number): User | undefined {
   const text = (name: string) => Buffer.from(found.data?.[name] ?? '', 'base64').toString('utf8');
-  if (found.type !== secretType || found.metadata.deletionTimestamp) return undefined;
+  if (found.type !== bootstrapSecretType || found.metadata.deletionTimestamp) return undefined;
   if (!sameText(text('token-secret'), secret) || text('token-id') !== id) return undefined;
   const expiration = text('expiration');
   // As in Kubernetes, an unparsable time counts as expired.
@@ -45,7 +45,7 @@ export function userOf(found: Secret, { id, secret }: { id: string; secret: stri
   const extra = text('auth-extra-groups').split(',');
   const groups = extra.map((group) => group.trim()).filter((group) => group !== '');
   if (!groups.every((group) => groupPattern.test(group))) return undefined;
-  return { name: `system:bootstrap:${id}`, groups: [...new Set([commonGroup, ...groups, 'system:authenticated'])] };
+  return { name: `${bootstrapUserPrefix}${id}`, groups: [...new Set([commonGroup, ...groups, 'system:authenticated'])] };
 }
 
 /** Constant-time comparison. */

@@ -5,7 +5,6 @@
  * and end with it.
  */
 import { hash, randomBytes } from 'node:crypto';
-import type { Duplex } from 'node:stream';
 import { decodeJson } from '../../../lib/text/bytes.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { SettledClock } from '../../../lib/time/settled-clock.ts';
@@ -15,6 +14,7 @@ import { countedSize } from '../../../store/counted-size.ts';
 import type { ClusterStore, Operation } from '../../../store/types.ts';
 import { objectOf } from '../../objects/stored-objects.ts';
 import type { User } from '../../requests/user.ts';
+import type { OpenRequest } from '../issued/guard.ts';
 import { cookiePrefix, idleMsMax } from '../page-request.ts';
 
 export const pagePrefix = '/kontiki/page/';
@@ -140,8 +140,8 @@ export class DashboardSessions {
     await this.#store.write({ conditions: [{ key, modRevision }], operations: [put(key, { ...record, identity })] }, signal);
   }
 
-  /** A shell is authenticated only once, so it would outlive a sign-out. */
-  closeWithSession(secret: string, socket: Duplex): void {
+  /** A shell or a watch is authenticated only once, so it would outlive a sign-out. */
+  closeWithSession(secret: string, socket: Omit<OpenRequest, 'destroyed'>): void {
     const { local } = this.#store;
     const key = keyOf(sessionPrefix, secret);
     const watch = local.watch(key, local.revision, {

@@ -1,16 +1,18 @@
 /**
  * Service account tokens, usually bound to a pod. A token needs a valid signature, audience and expiry, and its account and bound
- * object must exist. Removing a node invalidates its pods' tokens at once.
+ * object must exist, and so must the record of one that a user has made. Removing a node invalidates its pods' tokens at once.
  */
 
 import { ByteCache } from '../../../lib/collections/byte-cache.ts';
 import type { Random } from '../../../lib/random.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
+import { tokenRecordIn } from '../../../machinery/access/credentials.ts';
 import type { KubeObject } from '../../../machinery/kinds/types.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 import { newUid } from '../../objects/object-metadata.ts';
 import { objectOf } from '../../objects/stored-objects.ts';
 import type { User } from '../../requests/user.ts';
+import { IssuedTokens } from '../issued/issued-tokens.ts';
 import { serviceAccountUserName } from '../rbac/role-index.ts';
 import { type Claims, signToken, verifyToken } from './jwt.ts';
 import type { SigningKeys } from './signing-keys.ts';
@@ -53,6 +55,12 @@ interface Named {
 
 type PrivateClaims = Partial<Record<BoundKind | 'serviceaccount', Named>> & { namespace?: string };
 
+interface TokenCaller {
+  user: User;
+  signal?: AbortSignal | undefined;
+  dryRun?: boolean;
+}
+
 export interface Verified {
   user: User;
   /** The requested audiences for which the token is valid. */
@@ -61,6 +69,7 @@ export interface Verified {
 
 export class ServiceAccountTokens {
   readonly keys: SigningKeys;
+  readonly issued: IssuedTokens;
   readonly #store: ClusterStore;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -77,13 +86,17 @@ export class ServiceAccountTokens {
   }) {
     this.#isMember = options.isMember ?? (() => true);
     this.keys = options.keys;
+    this.issued = new IssuedTokens(options);
     this.#store = options.store;
     this.#clock = options.clock;
     this.#random = options.random;
   }
 
-  /** `expiresMs` is when the caller should request the next token. StatusError 503 while no key exists. */
-  issue(params: TokenParams): { token: string; expiresMs: number } {
+  /**
+   * `expiresMs` is when the caller should request the next token. A dry run gets an empty token. StatusError 503 while no key
+   * exists, and those of `IssuedTokens.add`.
+   */
+  async issue(params: TokenParams, { user, signal, dryRun }: TokenCaller): Promise<{ token: string; expiresMs: number }> {
     const nowSeconds = Math.floor(this.#clock.wallMs() / 1000);
     const expires = nowSeconds + params.expirationSeconds;
     const lenient =
@@ -91,6 +104,22 @@ export class ServiceAccountTokens {
       params.expirationSeconds === podTokenSeconds &&
       params.audiences.every((audience) => apiAudiences.includes(audience));
     const reference = ({ metadata }: KubeObject): Named => ({ name: metadata.name, uid: metadata.uid ?? '' });
+    const exp = lenient ? nowSeconds + lenientSeconds : expires;
+    const key = this.keys.newest;
+    if (dryRun) return { token: '', expiresMs: expires * 1000 };
+
+    const recorded = (plural: string, object: KubeObject) => ({
+      resource: `core/${plural}`,
+      namespace: object.metadata.namespace,
+      ...reference(object),
+    });
+    const [first] = params.bound;
+    const needs = {
+      account: recorded('serviceaccounts', params.account),
+      bound: first && recorded(boundPlurals[first.kind], first.object),
+    };
+    const recordId = await this.issued.add(user, { ...needs, untilMs: exp * 1000, keyId: key.id }, signal);
+    const uuid = newUid(this.#random);
     const token = signToken(
       {
         iss: issuer,
@@ -98,8 +127,8 @@ export class ServiceAccountTokens {
         aud: params.audiences.length > 0 ? params.audiences : [ownAudience],
         iat: nowSeconds,
         nbf: nowSeconds,
-        exp: lenient ? nowSeconds + lenientSeconds : expires,
-        jti: newUid(this.#random),
+        exp,
+        jti: recordId ? recordId + uuid.slice(recordId.length) : uuid,
         [claimName]: {
           namespace: params.namespace,
           serviceaccount: reference(params.account),
@@ -107,13 +136,13 @@ export class ServiceAccountTokens {
           ...(lenient && { warnafter: expires }),
         },
       },
-      this.keys.newest,
+      key,
     );
     return { token, expiresMs: expires * 1000 };
   }
 
   /**
-   * The token's user, if it is valid for one of the audiences. An unknown account or bound object is looked up again after a read
+   * The token's user, if it is valid for one of the audiences. An unknown account, bound object or record is looked up again after a read
    * barrier.
    */
   async verify(token: string, audiences: readonly string[], signal?: AbortSignal): Promise<Verified | undefined> {
@@ -151,13 +180,15 @@ export class ServiceAccountTokens {
     return iss === issuer && typeof exp === 'number' && typeof nbf === 'number' && nbf <= nowSeconds && nowSeconds < exp;
   }
 
-  /** Undefined when the account or the bound object is gone. */
+  /** Undefined when the account, the bound object or the record is gone. */
   #userOf(claims: Claims): User | undefined {
     const own = claims[claimName] as PrivateClaims | undefined;
     const { serviceaccount: account, namespace } = own ?? {};
     if (!own || !namespace || !account || claims.sub !== serviceAccountUserName(namespace, account.name)) return undefined;
     if (!this.#isAlive('serviceaccounts', namespace, account)) return undefined;
     if (own.pod && own.node && this.#isRemoved(own.node.name)) return undefined;
+    const recordId = tokenRecordIn(String(claims.jti));
+    if (recordId !== undefined && !this.issued.has(recordId)) return undefined;
     const extra: Record<string, string[]> = {};
     if (typeof claims.jti === 'string') extra[`${extraPrefix}credential-id`] = [`JTI=${claims.jti}`];
     for (const kind of boundKinds) {

@@ -131,12 +131,12 @@ export class JoinService {
   }
 
   /** Creates a token that is valid for `ttlMs` and admits `nodes` nodes; unlimited by default. */
-  async issueToken(ttlMs: number, nodes?: number, forWorkers = false): Promise<string> {
+  async issueToken(ttlMs: number, nodes?: number, forWorkers = false, madeBy?: string[]): Promise<string> {
     const store = await this.#opening;
     await store.barrier();
     const token = createToken(hashOfCa(caOf(store)), this.#host.random);
     const expiresMs = this.#host.clock.wallMs() + ttlMs;
-    const limits = { expiresMs, ttlMs, nodesLeft: nodes, ...(forWorkers && { forWorkers }) };
+    const limits = { expiresMs, ttlMs, nodesLeft: nodes, ...(forWorkers && { forWorkers }), madeBy };
     await tokenRecords.at(token.id).write(store, { id: token.id, secretHash: hashOf(token.secret), ...limits }, undefined, 0);
     return formatToken(token);
   }

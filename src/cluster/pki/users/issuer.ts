@@ -19,17 +19,17 @@ export class KubeconfigIssuer {
     this.#host = options.host;
   }
 
-  async issue(request: KubeconfigRequest, purpose: Purpose, signal?: AbortSignal): Promise<string> {
+  async issue(request: KubeconfigRequest, purpose: Purpose, signal?: AbortSignal, madeBy?: string[]): Promise<string> {
     const ca = { ...this.ca };
     const { cert, kubeconfig } = await newKubeconfig(ca, request, this.#host);
-    const issue = { purpose, nodeName: this.#node, caCert: ca.cert, namespace: request.namespace };
+    const issue = { purpose, nodeName: this.#node, caCert: ca.cert, namespace: request.namespace, madeBy };
     await this.#registry.add(cert, issue, signal);
     return kubeconfig;
   }
 
   /** `purpose`: 'machine' for the file on this node's disk. */
-  administrator(server: string, purpose: 'kubeconfig' | 'machine', signal?: AbortSignal): Promise<string> {
-    return this.issue({ ...administrator, server }, purpose, signal);
+  administrator(server: string, purpose: 'kubeconfig' | 'machine', signal?: AbortSignal, madeBy?: string[]): Promise<string> {
+    return this.issue({ ...administrator, server }, purpose, signal, madeBy);
   }
 
   /** Whether the certificate in a kubeconfig was revoked. False if it cannot be parsed. */

@@ -9,6 +9,8 @@ import type { Clock } from '../../../lib/time/clock.ts';
 import { type AccessView, matchCertificates, type Revocation } from '../../../machinery/access/user-access.ts';
 import { administrator } from '../../../records/pki.ts';
 import type { AccessRequest } from '../../../rpc/messages/pki.ts';
+import type { ClusterStore } from '../../../store/types.ts';
+import { IssuedCredentials, type IssuingApi } from './issued.ts';
 import type { KubeconfigIssuer } from './issuer.ts';
 import { RoleGrants, refusal, rightsOf } from './roles.ts';
 
@@ -21,12 +23,21 @@ const nameForm = /^[a-z0-9][\w.@+-]{0,63}$/i;
 const shownMs = 30 * day;
 
 export class UserAdministration {
+  readonly issued: IssuedCredentials;
+  readonly #sessions: Pick<Api, 'endSessions'>;
   readonly #certificates: CertificateRegistry;
   readonly #roles: RoleGrants;
   readonly #issuer: KubeconfigIssuer;
   readonly #clock: Clock;
 
-  constructor(options: { api: Pick<Api, 'client' | 'certificates'>; issuer: KubeconfigIssuer; clock: Clock }) {
+  constructor(options: {
+    api: IssuingApi & Pick<Api, 'endSessions'>;
+    store: ClusterStore;
+    issuer: KubeconfigIssuer;
+    clock: Clock;
+  }) {
+    this.issued = new IssuedCredentials(options);
+    this.#sessions = options.api;
     this.#certificates = options.api.certificates;
     this.#roles = new RoleGrants(options.api);
     this.#issuer = options.issuer;
@@ -45,7 +56,7 @@ export class UserAdministration {
   }
 
   /** Returns the user's kubeconfig. NodeError 'AccessRefused'. */
-  async add(request: AccessRequest, signal: AbortSignal): Promise<string> {
+  async add(request: AccessRequest, signal: AbortSignal, madeBy?: string[]): Promise<string> {
     const { name, role, namespace, groups = [], forMs = lifeMsMax, server } = request;
     checkName('name', name);
     for (const group of groups) checkName('group', group);
@@ -55,11 +66,11 @@ export class UserAdministration {
     const url = urlOf(server);
     if (role !== undefined) await this.#roles.give(name, role, namespace, signal);
     const wanted = { name, groups: [...groups], days: forMs / day, server: url, namespace };
-    return this.#issuer.issue(wanted, 'access', signal);
+    return this.#issuer.issue(wanted, 'access', signal, madeBy);
   }
 
   /** Issues another kubeconfig with the same user and groups. The old one stays valid until it expires. NodeError 'AccessRefused'. */
-  async renew({ name, forMs = lifeMsMax, server }: AccessRequest, signal: AbortSignal): Promise<string> {
+  async renew({ name, forMs = lifeMsMax, server }: AccessRequest, signal: AbortSignal, madeBy?: string[]): Promise<string> {
     checkLife(forMs);
     const url = urlOf(server);
     await this.#certificates.catchUp(signal);
@@ -67,20 +78,22 @@ export class UserAdministration {
     const last = former.sort((a, b) => b.untilMs - a.untilMs)[0];
     if (!last) throw refusal(`${name} has no certificate; issue one with: kontiki access add ${name}`);
     const { groups, namespace } = last;
-    return this.#issuer.issue({ name, groups, days: forMs / day, server: url, namespace }, 'access', signal);
+    return this.#issuer.issue({ name, groups, days: forMs / day, server: url, namespace }, 'access', signal, madeBy);
   }
 
   /**
-   * Revokes all of a user's certificates and the roles from `add`. Given a prefix of a certificate ID, revokes only that one, and
-   * the roles if it was the last. NodeError 'AccessRefused'.
+   * Revokes all of a user's certificates and dashboard sessions and the roles from `add`, and with `withIssued` the credentials
+   * that the user has made. Given a prefix of a certificate ID, revokes only that one, and the roles if it was the last. NodeError
+   * 'AccessRefused'.
    */
-  async revoke(who: string, signal: AbortSignal): Promise<Revocation> {
+  async revoke(who: string, signal: AbortSignal, withIssued = false): Promise<Revocation> {
     const certificates = this.#certificates;
     // Another node may have issued it a moment ago.
     await certificates.catchUp(signal);
     const [one, ...others] = matchCertificates(who, certificates.list());
     if (one && one.name !== who) {
       if (others.length > 0) throw refusal(`several certificate IDs start with ${who}: give a longer prefix`);
+      if (withIssued) throw refusal(`what a user has made is revoked by name: kontiki access revoke ${one.name} --issued`);
       const count = await certificates.revoke([one.id], signal);
       const hasOthers = certificates.live().some(({ name }) => name === one.name);
       return { certificates: count, bindings: hasOthers ? 0 : await this.#roles.takeBack(one.name, signal) };
@@ -89,7 +102,13 @@ export class UserAdministration {
       throw refusal(`${who || '""'} is not a user; to remove a node: kontiki member remove`);
     }
     const count = await certificates.revokeName(who, signal);
-    return { certificates: count, bindings: await this.#roles.takeBack(who, signal) };
+    await this.#sessions.endSessions(who, signal);
+    const bindings = await this.#roles.takeBack(who, signal);
+
+    const made = this.issued.countMadeBy(who);
+    if (withIssued) await this.issued.revokeMadeBy(who);
+    const left = this.issued.countMadeBy(who);
+    return { certificates: count, bindings, ...(made + left > 0 && { issued: { revoked: Math.max(0, made - left), left } }) };
   }
 }
 

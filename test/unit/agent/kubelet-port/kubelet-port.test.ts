@@ -33,7 +33,10 @@ const client = {
     if ('token' in spec) {
       asked.push('token');
       const username = Object.keys(rights).find((name) => spec.token === `token-of-${name}`);
-      return { status: username ? { authenticated: true, user: { username, groups: ['system:authenticated'] } } : { user: {} } };
+      // Only the leaver's token has a record.
+      const jti = `JTI=00000000-0000-${username === 'leaver' ? 8 : 4}000-8000-000000000000`;
+      const user = { username, groups: ['system:authenticated'], extra: { 'authentication.kubernetes.io/credential-id': [jti] } };
+      return { status: username ? { authenticated: true, user } : { user: {} } };
     }
     const { verb, resource, subresource = '', name } = spec.resourceAttributes!;
     asked.push(`${spec.user} ${verb} ${subresource}`);
@@ -135,26 +138,29 @@ test('the expiry of a certificate is checked for each request, not only in the h
   }
 });
 
-test('a revoked certificate is rejected at once, and its log stream ends', async () => {
-  const clock = new ManualClock(Date.now());
-  const { kubelet, port } = await open({ clock, answer: (_, response) => void response.writeHead(200).write('a line') });
-  kubelet.renewTls(tls);
-  try {
-    const guest = await issue('guest', [], 'client');
-    rights.guest = ['proxy'];
-    const trust = { ca: ca.cert, ...guest, agent: false };
-    const request = https.get({ host: '127.0.0.1', port, path: '/containerLogs/a/b/c?follow=1', ...trust });
-    const [response] = await once(request, 'response');
-    await once(response, 'data');
-    const broken = once(response, 'error');
-    delete rights.guest;
-    await clock.advance(1_000);
-    assert.match(String((await broken)[0]), 'aborted');
-    assert.is((await ask(port, '/pods', { certificate: guest }))[0], 403);
-  } finally {
-    await kubelet.close();
-  }
-});
+for (const kind of ['certificate', 'token'])
+  test(`a revoked ${kind} is rejected at once, and its log stream ends`, async () => {
+    const clock = new ManualClock(Date.now());
+    const { kubelet, port } = await open({ clock, answer: (_, response) => void response.writeHead(200).write('a line') });
+    kubelet.renewTls(tls);
+    try {
+      const caller: Caller =
+        kind === 'token' ? { token: 'token-of-leaver' } : { certificate: await issue('leaver', [], 'client') };
+      rights.leaver = ['proxy'];
+      const headers = caller.token ? { authorization: `Bearer ${caller.token}` } : {};
+      const trust = { ca: ca.cert, ...caller.certificate, headers, agent: false };
+      const request = https.get({ host: '127.0.0.1', port, path: '/containerLogs/a/b/c?follow=1', ...trust });
+      const [response] = await once(request, 'response');
+      await once(response, 'data');
+      const broken = once(response, 'error');
+      rights.leaver = [];
+      await clock.advance(1_000);
+      assert.match(String((await broken)[0]), 'aborted');
+      assert.is((await ask(port, '/pods', caller))[0], 403);
+    } finally {
+      await kubelet.close();
+    }
+  });
 
 const configOf = (kubeletPort: number) =>
   ({ nodeName: 'one', nodeIp: '127.0.0.1', api: { address: '0.0.0.0' }, agent: { kubeletPort } }) as NodeConfig;

@@ -9,7 +9,9 @@ import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { systemClock } from '../../../../../src/lib/time/clock.ts';
 import { readYaml } from '../../../../../src/machinery/bodies/yaml-text.ts';
 import { createCa, issueCertificate } from '../../../../../src/records/pki.ts';
+import type { ClusterStore } from '../../../../../src/store/types.ts';
 import { test } from '../../../../support/uvu.ts';
+import { bootstrappedCluster } from '../../../api/bootstrapped-cluster.ts';
 import { listeningApi } from '../../../api/listening.ts';
 
 interface Kubeconfig {
@@ -23,10 +25,16 @@ const ca = await createCa(linuxHost(), 'ca');
 const config = { nodeIp: '127.0.0.1', api: { port: 6443 } } as NodeConfig;
 
 async function setUp() {
-  const context = { config, people: () => userAdmin, server: () => 'https://127.0.0.1:6443' } as OwnPathsContext;
-  const it = await listeningApi({ own: ownPathsOf(context) });
+  const store = await bootstrappedCluster(Date.now());
+  const context = {
+    config,
+    store: store as ClusterStore,
+    people: () => userAdmin,
+    server: () => 'https://127.0.0.1:6443',
+  } as OwnPathsContext;
+  const it = await listeningApi({ store, own: ownPathsOf(context) });
   const issuer = new KubeconfigIssuer({ ca, registry: it.api.certificates, nodeName: 'one', host: linuxHost() });
-  const userAdmin = new UserAdministration({ api: it.api, issuer, clock: systemClock });
+  const userAdmin = new UserAdministration({ api: it.api, store, issuer, clock: systemClock });
   const server = { commonName: 'one', organizations: [], usage: 'server' as const, names: ['127.0.0.1'], days: 1 };
   const tls = { ca: ca.cert, ...(await issueCertificate(ca, server, linuxHost())) };
   const port = await it.api.listen({ host: '127.0.0.1', port: 0, tls });
