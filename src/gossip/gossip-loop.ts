@@ -459,6 +459,7 @@ export class GossipLoop {
         own: {
           ...own,
           nodeName: options.nodeName,
+          incarnation: options.incarnation,
           agentReady: this.#agent.isReady,
           badLinks: this.#links.bad(),
           paths: this.#paths.indirect(),

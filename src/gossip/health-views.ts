@@ -6,7 +6,7 @@ import type { FailureDetector } from './failure-detector.ts';
 import type { Heartbeat, Member } from './types.ts';
 
 export interface HealthSources {
-  own: Required<Pick<NodeHealthView, 'nodeName' | 'agentReady' | 'leaseMs' | 'diskLow' | 'syncMs'>> &
+  own: Required<Pick<NodeHealthView, 'nodeName' | 'incarnation' | 'agentReady' | 'leaseMs' | 'diskLow' | 'syncMs'>> &
     Pick<Heartbeat, 'badLinks' | 'paths' | 'clone'>;
   self: string;
   members: readonly Member[];
@@ -42,12 +42,13 @@ export function healthViews({ own, self, members, detector, fencedAtMs, nowMs, w
     const atMs = fencedAtMs(peer);
     return atMs === undefined ? undefined : { fencedAtMs: Math.round(wallMs + atMs - nowMs), fenced: nowMs >= atMs };
   };
-  const { nodeName, agentReady, leaseMs, diskLow, syncMs, badLinks } = own;
+  const { nodeName, incarnation, agentReady, leaseMs, diskLow, syncMs, badLinks } = own;
   return [
     {
       nodeName,
       verdict: 'alive',
       agentReady,
+      incarnation,
       lastHeartbeatMs: Math.round(wallMs),
       leaseMs,
       diskLow,
