@@ -406,6 +406,11 @@ fencing:
   # keep running and do not fail over automatically, as in Kubernetes.
   #enabled: true
 
+# Automatic reboots. Cluster setting.
+reboots:
+  # When nodes that need a reboot take their turns. Without it, none does.
+  #window: Sun 03:00-05:00 Europe/Berlin  # example
+
 # What the API server refuses, in addition to the checks of Kubernetes. Cluster setting.
 admission:
   # What Compose services may get beyond their pod spec. New pods that need a permission which is not listed are refused, also

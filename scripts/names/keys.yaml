@@ -171,6 +171,7 @@ Internal annotations on volumes:
   copy-of: [PV, the PV that it is cloned from]
   copy-of-uid: [PV, the UID of the PV that it is cloned from]
   copy-progress: [PV, "each replica's resync progress from 0 to 1, as JSON"]
+  cordoned-for-reboot: [Node, a rolling reboot has cordoned it]
   evacuate-from: [PV, the nodes that its replicas must leave]
   evacuation-blocked: [PV, why its evacuation cannot continue]
   fills-up: [PV or Node, an interval that ends when the volume or disk is predicted to be full]

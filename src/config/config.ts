@@ -114,6 +114,7 @@ export interface NodeConfig {
   volumes: { trashRetention: string };
   state: { budgetMiB: number };
   fencing: { enabled: boolean };
+  reboots: { window?: string };
   admission: { composePermissions: string[]; denyServiceExternalIPs: boolean; sharedHosts: 'warn' | 'refuse' };
   builtIns: { disable: string[] };
   audit: {

@@ -11,6 +11,7 @@ import type { GitopsPlatform } from '../cluster/gitops/index.ts';
 import type { HistoryPlatform } from '../cluster/history/index.ts';
 import type { checkStart } from '../cluster/membership/linux/start-checks.ts';
 import type { Crashes } from '../cluster/problems/index.ts';
+import type { RebootPlatform } from '../cluster/reboot/index.ts';
 import type { UpgradePlatform } from '../cluster/upgrade/index.ts';
 import type { VipPlatform } from '../cluster/vip/index.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -32,6 +33,7 @@ export interface Platform
     BackupPlatform,
     GitopsPlatform,
     HistoryPlatform,
+    RebootPlatform,
     UpgradePlatform,
     VipPlatform {
   host: Host;

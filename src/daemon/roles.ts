@@ -32,6 +32,7 @@ import {
   workerLoopReportPart,
 } from '../cluster/problems/index.ts';
 import { quorumPart } from '../cluster/quorum/index.ts';
+import { rebootPart, workerRebootPart } from '../cluster/reboot/index.ts';
 import { settingsPart, workerSettingsPart } from '../cluster/settings/index.ts';
 import type { StateReplica } from '../cluster/state/state-replica.ts';
 import { startUpgradePart, upgradePart, workerUpgradePart } from '../cluster/upgrade/index.ts';
@@ -123,6 +124,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(keyRotationPart)
   .add(gitopsPart)
   .add(upgradePart)
+  .add(rebootPart)
   .add(formerNodesPart)
   .add(leadershipPart)
   .add(agentPart)
@@ -156,6 +158,7 @@ export const worker = new Role<
   .add(workerBackupPart)
   .add(remotePart)
   .add(workerUpgradePart)
+  .add(workerRebootPart)
   .add(feedPart)
   .add(workerLoopReportPart)
   .add(workerRpcPart)

@@ -44,6 +44,8 @@ export type NodeErrorCode =
   | 'AccessRefused'
   /** A new Kontiki version cannot be distributed to the nodes, or does not run on one. */
   | 'UpgradeRefused'
+  /** Reboots cannot be started or changed, or this node may not reboot its host. */
+  | 'RebootRefused'
   /** A confirmation of `kontiki manifests prune` was not carried out. */
   | 'PruneRefused'
   | 'Stopped';

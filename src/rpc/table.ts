@@ -38,6 +38,7 @@ import type {
   WorkerFacts,
 } from './messages/membership.ts';
 import type { AccessRequest, AdminKubeconfig, RotationStep, SignedCertificate, StolenNodeReport } from './messages/pki.ts';
+import type { HostOrder, HostReport, PlannedReboot, RebootChange, RebootReport } from './messages/reboot.ts';
 import type { SettingsReport } from './messages/settings.ts';
 import type { DaemonStatus, UnusableAddress, VipStatus } from './messages/status.ts';
 import type { StartedUpgrade, UpgradeSpec, UploadChunk } from './messages/upgrade.ts';
@@ -166,6 +167,18 @@ export const calls = {
   'POST /upgrade/change': call<{ undo?: boolean; force?: boolean; paused?: boolean }, Upgrade>(admins),
   'POST /upgrade/file': call<{ sha256: string; from: number }, ByteStream>(allNodes),
   'GET /defaults': call<undefined, { pending: string[] }>(admins),
+
+  // Reboots
+  'GET /reboot': call<undefined, { reboot: RebootReport | null }>(admins),
+  'POST /reboot/plan': call<{ names: string[] | 'all' }, { plan: PlannedReboot[] }>(admins),
+  'POST /reboot': call<{ names: string[] | 'all' }, { reboot: RebootReport }>(admins),
+  'POST /reboot/change': call<{ change: RebootChange }, { reboot: RebootReport }>(admins),
+  'POST /cluster/host': call<HostReport, HostOrder>({
+    ...nodesOnly,
+    peer: aboutItself,
+    worker: aboutItself,
+    witness: aboutItself,
+  }),
 
   // Backup
   'POST /backup/resume': call<undefined, { wasPaused: boolean; accepted?: BackupStatus['holds'] }>(admins),

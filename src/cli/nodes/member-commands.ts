@@ -25,6 +25,7 @@ import { removeStolen } from './key-rotation.ts';
 import { type NodeOptions, nodeArguments, nodeKeysOf, withNodeOptions } from './node-options.ts';
 import { pathCells, pathColumns, pathProblems } from './paths-text.ts';
 import { warnOfPodNetwork } from './pod-network-warning.ts';
+import { addRebootCommand } from './reboot-command.ts';
 import { roleText } from './status-text.ts';
 
 /** The daemon times out earlier and reports why. */
@@ -67,7 +68,7 @@ interface TokenOptions extends ShowOptions {
 const workerHelp = "join as worker nodes, which never vote or store the cluster's state and keys unless promoted";
 
 export function addMemberCommands(program: Command): void {
-  const member = program.command('member').description('list, add, remove, promote and demote nodes');
+  const member = program.command('member').description('list, add, remove, reboot, promote and demote nodes');
   withOutput(withAccess(member.command('list').description('list the nodes with their roles and health'))).action(listMembers);
   withOutput(withAccess(program.command('version').description('show the version of this binary and of each node'))).action(
     showVersions,
@@ -128,6 +129,8 @@ export function addMemberCommands(program: Command): void {
     force,
   );
   roleCommand('auto', "let the leader choose a node's role again. Undoes promote or demote");
+
+  addRebootCommand(member);
 
   const token = program.command('token').description('create, list and revoke join tokens');
   withOutput(withAccess(token.command('create').description('create a join token and print it')))

@@ -13,6 +13,7 @@ export const examples: Record<string, readonly string[]> = {
   'member list': ['kontiki member list'],
   'member add': ['kontiki member add root@10.0.0.2 root@10.0.0.3', 'kontiki member add --worker --nodes 5'],
   'member remove': ['kontiki member remove node-3 --evacuate', 'kontiki member remove node-3 --stolen --since 3h'],
+  'member reboot': ['kontiki member reboot --all', 'kontiki member reboot --status'],
   'member promote': ['kontiki member promote node-4'],
   'member demote': ['kontiki member demote node-2'],
   'member auto': ['kontiki member auto node-2'],

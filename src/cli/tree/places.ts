@@ -35,7 +35,7 @@ export const places: Record<string, Place | Varying> = {
   ...all('anywhere', 'image', 'list import remove prune'),
   ...all('anywhere', 'key', 'rotate'),
   ...all('anywhere', 'manifests', 'prune'),
-  ...all('anywhere', 'member', 'list add remove promote demote auto'),
+  ...all('anywhere', 'member', 'list add remove reboot promote demote auto'),
   ...all('anywhere', 'migrate', 'check-ingresses export import'),
   ...all('anywhere', 'setup', 'addresses backups alerts heartbeat dismiss'),
   ...all('anywhere', 'token', 'create list revoke'),

@@ -17,6 +17,7 @@ import { loopDetector } from './detectors/loops.ts';
 import { nodeDetector, quorumDetector } from './detectors/nodes.ts';
 import { podNetworkDetector } from './detectors/pod-network.ts';
 import { podLimitDetector, requestDetector } from './detectors/ready-but-failing.ts';
+import { rebootDetector } from './detectors/reboots.ts';
 import { routeDetector, serviceDetector } from './detectors/routes.ts';
 import { skippedInputDetector } from './detectors/skipped-inputs.ts';
 import { diskLatencyDetector, networkDetector } from './detectors/slow-network.ts';
@@ -64,6 +65,7 @@ export const detectors: readonly Detector[] = [
   historyDetector,
   controllerDetector,
   upgradeDetector,
+  rebootDetector,
   defaultsDetector,
   settingsDetector,
 ];

@@ -9,6 +9,7 @@ import { membersIn } from '../../records/recorded-members.ts';
 import type { StartedUpgrade } from '../../rpc/messages/upgrade.ts';
 import type { Handlers, RequestOf } from '../../rpc/table.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { turnHolder } from '../turns.ts';
 import type { Binaries, StoredBinary } from './linux/binary-store.ts';
 import { refuseTooOld } from './oldest-version.ts';
 import { isUpgradable, runsNew } from './plan.ts';
@@ -45,9 +46,8 @@ export function upgradeHandlers(options: UpgradeHandlerOptions): UpgradeHandlers
     'POST /upgrade/file': async ({ sha256, from }, signal) => files.read(sha256, from, signal),
     'POST /upgrade': async (request, signal) => {
       await store.barrier(signal);
-      const { value: present, unchanged } = upgradeRecord.read(store);
-      if (present && present.endedMs === undefined)
-        throw refusal(`an upgrade to ${present.version} is in progress; to cancel it: kontiki upgrade rollback`);
+      const { busy, unchanged } = turnHolder(store);
+      if (busy) throw refusal(busy);
       const kept: StoredBinary[] = [];
       for (const name of request.files) kept.push(await files.finish(name));
       const record: UpgradeRecord = {
@@ -64,8 +64,8 @@ export function upgradeHandlers(options: UpgradeHandlerOptions): UpgradeHandlers
 
       if (request.force && isOlderThanThis(record.version)) record.force = true;
 
-      const { ok } = await store.write({ conditions: [unchanged], operations: [upgradeRecord.put(record)] }, signal);
-      if (!ok) throw refusal('another upgrade has just been started');
+      const { ok } = await store.write({ conditions: unchanged, operations: [upgradeRecord.put(record)] }, signal);
+      if (!ok) throw refusal('another upgrade or reboots have just been started');
       await files.keepOnly(kept.map(({ sha256 }) => sha256));
       return ordered;
     },
@@ -73,12 +73,15 @@ export function upgradeHandlers(options: UpgradeHandlerOptions): UpgradeHandlers
       if (change.undo && !change.force) await checkRollback(signal);
       for (;;) {
         await store.barrier(signal);
-        const { value: present, unchanged } = upgradeRecord.read(store);
+        const present = upgradeRecord.get(store);
         if (!present) throw refusal('no upgrade has been started yet');
+        // The rollback of a finished upgrade takes turns again.
+        const { busy, unchanged } = turnHolder(store);
+        if (busy && change.undo && present.endedMs !== undefined) throw refusal(busy);
         // A node tries each ID only once.
         const isRetry = change.undo && stuckNode(present, membersIn(store));
         const operations = [upgradeRecord.put(changed(isRetry ? { ...present, id: newId(), to: 'new' } : present, change))];
-        if ((await store.write({ conditions: [unchanged], operations }, signal)).ok)
+        if ((await store.write({ conditions: unchanged, operations }, signal)).ok)
           return { upgrade: upgradeReport(store) ?? null };
       }
     },

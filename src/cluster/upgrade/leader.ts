@@ -5,12 +5,11 @@ import { releasedLogFields } from '../../lib/logging/codecs.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { NodeHealth } from '../../machinery/nodes/node-health.ts';
-import { isReady } from '../../machinery/objects/conditions.ts';
 import { nodes, pods } from '../../machinery/resources/resources.ts';
-import { holdsState, isWitness } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { Reconciler } from '../part.ts';
+import { turnNodes } from '../turns.ts';
 import { unchangedFor } from '../unchanged-for.ts';
 import { applyStep, degradedPods, nextStep, readyPods, type UpgradeNode } from './plan.ts';
 import { upgradeRecord } from './record.ts';
@@ -78,20 +77,7 @@ export class UpgradeReconciler extends Reconciler {
 
 const nameOf = (nodes: readonly UpgradeNode[], peer: string) => nodes.find(({ id }) => id === peer)?.name;
 
-export async function upgradeNodes(options: Pick<UpgradeReconcilerOptions, 'store' | 'api' | 'health'> & { ownId?: string }) {
-  const { store, api, health, ownId } = options;
+async function upgradeNodes({ store, api, health, ownId }: UpgradeReconcilerOptions): Promise<UpgradeNode[]> {
   const { items } = await api.client().list(nodes, { resourceVersion: '0' });
-  const ready = new Set(items.filter(isReady).map(({ metadata }) => metadata.name));
-  return membersIn(store)
-    .filter(({ wanted }) => wanted !== 'gone')
-    .map((member): UpgradeNode => {
-      const { id, nodeName: name, program } = member;
-      const view = health.get(name);
-      // A witness has no agent and no Node. Its vote may be needed while another node upgrades.
-      const witness = isWitness(member);
-      const isReady = witness || (ready.has(name) && (!view || view.agentReady === true));
-      const isAlive = view ? view.verdict === 'alive' : id === ownId;
-      const inControlPlane = witness || holdsState(member);
-      return { id, name, leads: id === ownId, inControlPlane, isReady: isAlive && isReady, program };
-    });
+  return turnNodes({ members: membersIn(store), nodes: items, health, leaderId: ownId }, ({ program }) => ({ program }));
 }

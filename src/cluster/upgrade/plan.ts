@@ -4,17 +4,10 @@ import type { Pod } from '../../machinery/kinds/types.ts';
 import type { UpgradeProblem } from '../../machinery/nodes/upgrade-report.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
+import { awaitedNodes, inOrder, type TurnNode } from '../turns.ts';
 import type { UpgradeRecord } from './record.ts';
 
-/** A node as the leader sees it now. */
-export interface UpgradeNode {
-  id: string;
-  name: string;
-  leads: boolean;
-  /** It holds the state, or only votes. */
-  inControlPlane: boolean;
-  /** It sends heartbeats, its agent responds, and its Node is Ready. */
-  isReady: boolean;
+export interface UpgradeNode extends TurnNode {
   /** Undefined if it has never started. */
   program: ProgramFacts | undefined;
 }
@@ -35,14 +28,6 @@ export function runsNew({ files }: Pick<UpgradeRecord, 'files'>, program: Progra
 export function isUpgradable({ files }: Pick<UpgradeRecord, 'files'>, program: ProgramFacts | undefined): boolean {
   return program?.owner === 'kontiki' && files[program.architecture] !== undefined;
 }
-
-/**
- * Control-plane nodes go first, since they must understand workers' requests. The leader is the last of them, so leadership moves
- * once, to an upgraded node.
- */
-const rank = ({ leads, inControlPlane }: UpgradeNode) => (leads ? 1 : inControlPlane ? 0 : 2);
-export const inOrder = <Entry extends UpgradeNode>(nodes: readonly Entry[]): Entry[] =>
-  nodes.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 
 /** `worse`: the current node's pods that have degraded. `waitedMs`: how long it has been in this phase. */
 export function nextStep(
@@ -68,9 +53,8 @@ export function nextStep(
       : record.changed.includes(id) && runsNew(record, program) && program?.failed?.order !== record.id,
   );
   if (open.length === 0) return { do: 'end' };
-  // While a control-plane node is down, the cluster might not survive the restart of another.
-  if (record.paused || nodes.some(({ inControlPlane, isReady }) => inControlPlane && !isReady)) return { do: 'wait' };
-  const [next] = inOrder(open.filter(({ isReady }) => isReady));
+  if (record.paused) return { do: 'wait' };
+  const next = inOrder(open).find((node) => awaitedNodes(node, nodes).length === 0);
   return next ? { do: 'begin', peer: next.id } : { do: 'wait' };
 }
 

@@ -10,6 +10,8 @@ import { endContainers } from '../../cluster/membership/linux/reset.ts';
 import { checkStart } from '../../cluster/membership/linux/start-checks.ts';
 import { readGivenToken } from '../../cluster/membership/linux/token-file.ts';
 import { openState } from '../../cluster/membership/replace/replacement.ts';
+import { LinuxHost } from '../../cluster/reboot/linux/own-host.ts';
+import { ownSystem } from '../../cluster/reboot/linux/system.ts';
 import { BinaryStore } from '../../cluster/upgrade/linux/binary-store.ts';
 import { spaceProblemOf } from '../../cluster/upgrade/linux/node-space.ts';
 import { InstalledBinary } from '../../cluster/upgrade/linux/own-program.ts';
@@ -66,6 +68,7 @@ export function linuxPlatform(loadPeer = loadPeerThread): Platform {
     openProgram: () => new InstalledBinary(),
     openBinaries: (directory, spaceProblem) => new BinaryStore(directory, host.clock, spaceProblem),
     spaceProblemOf,
+    openOwnHost: () => new LinuxHost(ownSystem(), host.clock),
     createVipAssigner: (logger) => new VipAssigner({ clock: host.alignedClock, logger }),
     limitHeapGrowth: heapGrowthTuner(usableMemory(host.files, totalmem())),
     releaseMemory: memoryReleaser(),

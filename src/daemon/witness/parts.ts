@@ -7,6 +7,7 @@ import { askConfirmed } from '../../cluster/membership/replace/confirmed-index.t
 import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
 import { Reconciler } from '../../cluster/part.ts';
 import { QuorumMonitor } from '../../cluster/quorum/node.ts';
+import { nodeReboot, type OwnHost } from '../../cluster/reboot/node.ts';
 import { pollingChannel } from '../../cluster/upgrade/channels.ts';
 import type { Program } from '../../cluster/upgrade/linux/own-program.ts';
 import { NodeUpgrade } from '../../cluster/upgrade/node.ts';
@@ -37,6 +38,7 @@ import type { WitnessOptions } from './witness-options.ts';
 /** The log is in memory, too. */
 const limits = { logEntriesMax: 4_000, logBytesMax: 4 << 20, logFullBytes: 32 << 20 };
 const membersIntervalMs = 10_000;
+const rebootPollMs = 10_000;
 const askTimeoutMs = 3_000;
 /** For a forwarded request. The caller waits for 10 s. */
 const forwardTimeoutMs = 8_000;
@@ -58,6 +60,7 @@ export interface WitnessContext extends Scope {
   logEntriesMax?: number | undefined;
   snapshotFiles: SnapshotFiles;
   program: Program;
+  ownHost: OwnHost;
   releaseMemory(): Promise<void>;
   /** Stops all parts and exits the process. */
   exit(cause: 'removed' | 'replaced' | 'failed'): Promise<void>;
@@ -281,6 +284,19 @@ export function upgradePart({ identity: { id }, program, remote, host: { aligned
   const channel = pollingChannel(remote, clock);
   const restart = () => void exit('replaced');
   run(new NodeUpgrade({ id, program, channel, restart, clock, logger: logger.child({ part: 'upgrade' }) }));
+}
+
+export function rebootPart({ identity, ownHost, remote, host, logger, run }: Node): void {
+  run(
+    nodeReboot({
+      identity,
+      ownHost,
+      exchange: (report, signal) => remote().call('POST /cluster/host', report, signal),
+      pollMs: rebootPollMs,
+      clock: host.alignedClock,
+      logger: logger.child({ part: 'reboot' }),
+    }),
+  );
 }
 
 /** Much of Node.js that startup has paged in is not needed again. */

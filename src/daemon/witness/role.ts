@@ -9,6 +9,7 @@ import {
   peerPart,
   questionsPart,
   quorumPart,
+  rebootPart,
   removalPart,
   upgradePart,
   type WitnessContext,
@@ -25,4 +26,5 @@ export const witness = new Role<WitnessContext, WitnessLater>()
   .add(quorumPart)
   .add(controlPart)
   .add(upgradePart)
+  .add(rebootPart)
   .add(memoryPart);

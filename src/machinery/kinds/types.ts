@@ -118,6 +118,7 @@ export interface ClusterSettings extends KubeObject {
     readonly loadBalancer?: object;
     readonly manifests?: object;
     readonly openId?: object;
+    readonly reboots?: object;
     readonly scheduler?: object;
     readonly state?: object;
     readonly volumes?: object;

@@ -7,6 +7,7 @@ import schema from '../../../cluster-config/schema.json' with { type: 'json' };
 import type { ClusterSettings } from '../kinds/types.ts';
 import { AddressPool, isPoolRange } from '../network/address-pool.ts';
 import { type HeartbeatConfig, heartbeatProblems, type ReceiverConfig, receiverProblems } from './alert-receivers.ts';
+import { parseWindow } from './reboot-window.ts';
 import { type RepositoryConfig, repositoryProblems } from './repositories.ts';
 import { checkSchema, type JsonSchema, type Problem } from './schema-check.ts';
 
@@ -24,6 +25,7 @@ export const clusterSections: readonly ClusterSection[] = [
   'loadBalancer',
   'manifests',
   'openId',
+  'reboots',
   'scheduler',
   'state',
   'volumes',
@@ -58,6 +60,7 @@ export interface RuledSettings {
   loadBalancer: { addresses: readonly string[] };
   manifests: { repositories: readonly RepositoryConfig[] };
   openId: { issuerUrl?: string; clientId?: string };
+  reboots: { window?: string };
   scheduler: { defaultSpread: readonly { topologyKey?: string }[] };
 }
 
@@ -68,7 +71,16 @@ export function checkSettings(spec: unknown): { value: unknown; problems: Proble
 }
 
 /** Cross-key rules, and those that a schema cannot express. */
-export function ruleProblems({ alerts, api, backup, loadBalancer, manifests, openId, scheduler }: RuledSettings): Problem[] {
+export function ruleProblems({
+  alerts,
+  api,
+  backup,
+  loadBalancer,
+  manifests,
+  openId,
+  reboots,
+  scheduler,
+}: RuledSettings): Problem[] {
   const problems = [
     ...receiverProblems(alerts.receivers),
     ...heartbeatProblems(alerts.heartbeat),
@@ -77,6 +89,10 @@ export function ruleProblems({ alerts, api, backup, loadBalancer, manifests, ope
   ];
   if (openId.issuerUrl && !openId.clientId)
     problems.push({ path: 'openId.clientId', text: 'is required when openId.issuerUrl is set' });
+  if (reboots.window !== undefined && !parseWindow(reboots.window)) {
+    const text = `must be days, times and a time zone, such as "Sat,Sun 03:00-05:00 Europe/Berlin"; got "${reboots.window}"`;
+    problems.push({ path: 'reboots.window', text });
+  }
   for (const [index, { topologyKey }] of scheduler.defaultSpread.entries()) {
     if (topologyKey === undefined) problems.push({ path: `scheduler.defaultSpread[${index}].topologyKey`, text: 'is required' });
   }

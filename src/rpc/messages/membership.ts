@@ -109,6 +109,8 @@ export interface MemberUpdate {
   settings: SettingsUpdate;
   /** Missing if there has been no upgrade. */
   upgrade?: UpgradeSpec;
+  /** The node that is to request its order to reboot. */
+  dueForReboot?: string;
 }
 
 /** What a worker knows of its cluster. */

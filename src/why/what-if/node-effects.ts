@@ -198,7 +198,7 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
         `would block the drain: ${why}`,
       ),
     ),
-    ...describePods(gone, `would not be recreated: no controller${isDown ? '' : ' (a drain needs --force for this)'}`),
+    ...describePods(gone, `would not be recreated: no controller${isDown ? '' : ' (kubectl drain needs --force for this)'}`),
     ...(isDown && onDisk.length > 0
       ? [
           `${counted(onDisk.length, 'volume')} would be unavailable, stored only on this node: ${listed(onDisk.map(claimOf), 'and', namedMax)}`,

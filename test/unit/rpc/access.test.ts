@@ -40,6 +40,7 @@ GET /members                    yes  relay   yes  yes  yes  yes
 GET /cluster/vip                yes  -       -    yes  -    -
 GET /past/reach                 yes  -       -    yes  -    -
 GET /past/files                 yes  -       -    yes  -    -
+GET /reboot                     yes  refuse  yes  yes  -    -
 GET /rotation                   yes  refuse  yes  yes  -    -
 GET /settings                   yes  local   -    yes  -    -
 GET /status                     yes  local   yes  yes  -    -
@@ -59,6 +60,7 @@ POST /cluster/backup-settings   yes  -       -    yes  own  -
 POST /cluster/backups           yes  -       -    yes  own  -
 POST /cluster/certificate       -    -       -    yes  yes  -
 POST /cluster/failing-loops     yes  -       -    yes  own  -
+POST /cluster/host              -    -       -    own  own  own
 POST /cluster/log               yes  -       -    yes  own  -
 POST /cluster/program           yes  -       -    yes  -    own
 POST /cluster/record            yes  -       -    yes  own  -
@@ -72,6 +74,9 @@ POST /members/demote            yes  refuse  yes  yes  -    -
 POST /members/promote           yes  refuse  yes  yes  -    -
 POST /members/remove            yes  refuse  yes  yes  -    -
 POST /past/file                 yes  -       -    yes  -    -
+POST /reboot                    yes  refuse  yes  yes  -    -
+POST /reboot/change             yes  refuse  yes  yes  -    -
+POST /reboot/plan               yes  refuse  yes  yes  -    -
 POST /restore/nodes             yes  refuse  -    yes  -    -
 POST /rotation                  yes  refuse  yes  yes  -    -
 POST /sealing-keys              yes  refuse  yes  yes  -    -

@@ -26,6 +26,7 @@ import type { AnswersQuestions } from '../../../rpc/questions.ts';
 import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { adoptedRecord } from '../../defaults/record.ts';
+import { dueNodeIn, rebootRecord } from '../../reboot/record.ts';
 import { orderIn, upgradeRecord } from '../../upgrade/record.ts';
 import { leaveService, returnToService } from '../api-service.ts';
 import { membersOf } from '../member-list.ts';
@@ -109,14 +110,19 @@ function latestMembers(store: ClusterStore): (worker: string) => Member[] {
   };
 }
 
-type CommonUpdate = Pick<MemberUpdate, 'authority' | 'tokenKey' | 'upgrade' | 'adoptedDefaults'>;
+type CommonUpdate = Pick<MemberUpdate, 'authority' | 'tokenKey' | 'upgrade' | 'dueForReboot' | 'adoptedDefaults'>;
 
 /** The part of an update that is the same for all workers, read once per revision. */
 function latestCommonUpdate(store: StoreReader): () => CommonUpdate {
   let latest: { revision: number; update: CommonUpdate } | undefined;
   return () => {
     if (latest?.revision !== store.revision) {
-      const update = { ...keyUpdate(store), upgrade: orderIn(store), adoptedDefaults: adoptedRecord.get(store) };
+      const update = {
+        ...keyUpdate(store),
+        upgrade: orderIn(store),
+        dueForReboot: dueNodeIn(store),
+        adoptedDefaults: adoptedRecord.get(store),
+      };
       latest = { revision: store.revision, update };
     }
     return latest.update;
@@ -147,7 +153,7 @@ async function* memberUpdates(
       wake();
     },
   });
-  const keys = [caKey, signingKeysKey, settingsObjectKey, upgradeRecord.key, adoptedRecord.key];
+  const keys = [caKey, signingKeysKey, settingsObjectKey, upgradeRecord.key, rebootRecord.key, adoptedRecord.key];
   const stopFollowing = watchRecords(store.local, keys, wake);
   signal.addEventListener('abort', wake, { once: true });
   let lastSent = '';

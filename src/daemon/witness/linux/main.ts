@@ -1,5 +1,7 @@
 /** The witness process: one thread that runs the parts of role.ts. enter.ts execs it in place of `kontiki up`, through start.ts. */
 
+import { LinuxHost } from '../../../cluster/reboot/linux/own-host.ts';
+import { ownSystem } from '../../../cluster/reboot/linux/system.ts';
 import { InstalledBinary, replacedCode } from '../../../cluster/upgrade/linux/own-program.ts';
 import { pathsOf } from '../../../config/paths.ts';
 import { FileLogStorage } from '../../../consensus/index.ts';
@@ -94,6 +96,7 @@ try {
     restart,
     pid: process.pid,
     program: new InstalledBinary(),
+    ownHost: new LinuxHost(ownSystem(), host.clock),
     openLog: () => FileLogStorage.open(paths.raft),
     releaseMemory: returnPages,
   });

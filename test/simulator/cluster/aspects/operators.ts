@@ -6,6 +6,7 @@ import { Readable } from 'node:stream';
 import { recover } from '../../../../src/cluster/backup/recovery/linux/recover.ts';
 import { restoreSnapshot } from '../../../../src/cluster/backup/recovery/linux/restore.ts';
 import { removeNodeData } from '../../../../src/cluster/membership/linux/reset.ts';
+import { cordonAnnotation } from '../../../../src/cluster/reboot/cordon.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import type { Random } from '../../../../src/lib/random.ts';
@@ -26,6 +27,7 @@ const weights = {
   remove: 1,
   'change role': 1,
   upgrade: 0.7,
+  'rolling reboot': 0.7,
   'rotate keys': 1,
   'set VIP': 1,
   'back up': 1,
@@ -171,6 +173,29 @@ export const operators = defineAspect(weights, (cluster) => {
     return started !== undefined;
   }
 
+  /** A drain may wait for ever, as for the budget of a broken rollout. The operator then cancels. */
+  async function rollingReboot(random: Random): Promise<boolean> {
+    const chosen = random.int(2) === 0 ? cluster.members : [pick(random, cluster.members)!];
+    const names = chosen.map(({ name }) => name);
+    const hasEnded = async () => {
+      const response = await cluster.call(cluster.leader, 'GET /reboot', undefined);
+      return response && ['finished', 'cancelled'].includes(response.reboot?.state ?? 'finished');
+    };
+    cluster.note(`kontiki member reboot ${names.join(' ')}`);
+    cluster.reboots.allow(chosen);
+    const started = await cluster.call(server(random), 'POST /reboot', { names });
+
+    await cluster.until(hasEnded, random.int(4) === 0 ? durationMs(random) : timeoutMs / 2);
+    await insist('the reboots do not end', async () => {
+      if (await hasEnded()) return true;
+      await cluster.call(server(random), 'POST /reboot/change', { change: 'cancel' });
+      return false;
+    });
+    const isCordoned = () => state.list(nodes).some(({ metadata }) => metadata.annotations?.[cordonAnnotation]);
+    await insist('a node stays cordoned after the reboots', () => !isCordoned());
+    return started !== undefined;
+  }
+
   async function backUp(random: Random): Promise<boolean> {
     const node = server(random);
     if (!node) return false;
@@ -229,6 +254,7 @@ export const operators = defineAspect(weights, (cluster) => {
       return (await cluster.call(server(random), `POST /members/${change}`, { name })) !== undefined;
     },
     upgrade,
+    'rolling reboot': rollingReboot,
     async 'rotate keys'(random) {
       const call = pick(random, ['POST /rotation', 'POST /service-account-keys', 'POST /sealing-keys'] as const)!;
       cluster.note(call);

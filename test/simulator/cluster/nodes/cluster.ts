@@ -16,6 +16,7 @@ import { LeaseAudit } from './leases.ts';
 import { Network } from './network.ts';
 import { SimNode } from './node.ts';
 import { apiPortOf } from './platform.ts';
+import { HostReboots } from './reboots.ts';
 import { VirtualIp } from './vip.ts';
 
 const requestTimeoutMs = 10_000;
@@ -33,6 +34,7 @@ export class SimCluster {
   readonly vip: VirtualIp;
   readonly state: CommittedState;
   readonly leases: LeaseAudit;
+  readonly reboots = new HostReboots(this);
   /** Every node that was ever installed. */
   readonly nodes: SimNode[] = [];
   /** Runs all actions and checks. No fault reaches it. */

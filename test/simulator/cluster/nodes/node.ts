@@ -107,12 +107,13 @@ export class SimNode {
     const exit = (cause: string) => this.#exit(daemon, cause);
     try {
       const program = launch(`${this.host.root}/bin/kontiki`);
+      const ownHost = this.#cluster.reboots.hostOf(this);
       this.#running = this.isWitness
-        ? await startWitness(daemon, this.#cluster.network, { config, join, program, exit })
+        ? await startWitness(daemon, this.#cluster.network, { config, join, program, ownHost, exit })
         : await startDaemon({
             config: structuredClone(config),
             ...(join && { join }),
-            platform: simulatedPlatform(this.#cluster, daemon, program, config.dataDir),
+            platform: simulatedPlatform(this.#cluster, daemon, { program, ownHost }, config.dataDir),
             logger: daemon.logger,
             onFatal: (message) => this.#exit(daemon, 'fatal', message),
             onRemoved: () => exit('removed'),

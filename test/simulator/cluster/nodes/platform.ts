@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { systemUser } from '../../../../src/api/requests/user.ts';
 import { runTask } from '../../../../src/cluster/backup/linux/tasks.ts';
 import { openState } from '../../../../src/cluster/membership/replace/replacement.ts';
+import type { OwnHost } from '../../../../src/cluster/reboot/node.ts';
 import { BinaryStore } from '../../../../src/cluster/upgrade/linux/binary-store.ts';
 import type { Program } from '../../../../src/cluster/upgrade/linux/own-program.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
@@ -21,7 +22,12 @@ export const apiPortOf = (host: SimHost) => `${host.root}/api-port`;
 
 const real = linuxPlatform();
 
-export function simulatedPlatform(cluster: SimCluster, daemon: SimProcess, program: Program, dataDir: string): Platform {
+export function simulatedPlatform(
+  cluster: SimCluster,
+  daemon: SimProcess,
+  { program, ownHost }: { program: Program; ownHost: OwnHost },
+  dataDir: string,
+): Platform {
   const { host, computer } = daemon;
   return {
     ...real,
@@ -52,6 +58,7 @@ export function simulatedPlatform(cluster: SimCluster, daemon: SimProcess, progr
     programFacts: () => program.facts,
     memoryBytes: () => computer.memoryBytes,
     openProgram: () => program,
+    openOwnHost: () => ownHost,
     openBinaries: (directory) => new BinaryStore(directory, host.clock),
     createBackupRunner: () => ({ run: (task, content) => runTask(task, content ?? Readable.from([])) as never }),
     createVipAssigner: () => cluster.vip.assigner(daemon),

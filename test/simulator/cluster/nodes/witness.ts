@@ -1,5 +1,6 @@
 /** Starts a witness as src/daemon/witness/linux does. */
 import type { Joining } from '../../../../src/cluster/membership/node.ts';
+import type { OwnHost } from '../../../../src/cluster/reboot/node.ts';
 import type { Program } from '../../../../src/cluster/upgrade/linux/own-program.ts';
 import { type NodeConfig, pathsOf } from '../../../../src/config/config.ts';
 import { createScope } from '../../../../src/daemon/role.ts';
@@ -19,10 +20,11 @@ interface Start {
   config: NodeConfig;
   join: Joining | undefined;
   program: Program;
+  ownHost: OwnHost;
   exit(cause: string): void;
 }
 
-export async function startWitness(process: SimProcess, network: Network, { config, join, program, exit }: Start) {
+export async function startWitness(process: SimProcess, network: Network, { config, join, program, ownHost, exit }: Start) {
   const { host, logger, pid } = process;
   const { dataDir, noteFile, nodeIp, peer } = config;
   const paths = pathsOf(dataDir);
@@ -43,6 +45,7 @@ export async function startWitness(process: SimProcess, network: Network, { conf
     logger,
     pid,
     program,
+    ownHost,
     transport: audit.watchMessages(await openTransport()),
     snapshotFiles,
     exit: end,

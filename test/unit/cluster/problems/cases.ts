@@ -3,6 +3,7 @@
 import { objectInput } from '../../../../src/api/objects/guarded-objects.ts';
 import { unaskedRecord } from '../../../../src/cluster/defaults/record.ts';
 import type { NodeState } from '../../../../src/cluster/problems/facts.ts';
+import { hostRecords, type RebootRecord, rebootRecord } from '../../../../src/cluster/reboot/record.ts';
 import { version } from '../../../../src/lib/version.ts';
 import type { BackendCounters, PodCounters } from '../../../../src/machinery/diagnosis/counters.ts';
 import type { NodeLoopFailure } from '../../../../src/machinery/diagnosis/failing-loops.ts';
@@ -73,6 +74,15 @@ const history = (flags: { isTruncated: boolean; isStateTooLarge: boolean }) => (
 export const rolledBack = (what: 'unready' | 'stuck', endedMs: number) => (): Partial<NodeState> => ({
   upgrade: () => ({ version: '2.0.0', to: 'old', isPaused: false, endedMs, running: [], left: [], failure: { node: 'a', what } }),
 });
+const withRecord =
+  (key: string, value: unknown) =>
+  ({ store }: NodeState): Partial<NodeState> => {
+    const record = { key, value: Buffer.from(JSON.stringify(value)) };
+    const get = (asked: string) => (asked === key ? record : store.get(asked));
+    const list = (prefix: string) => (key.startsWith(prefix) ? { records: [record] } : store.list(prefix));
+    return { store: { get, list } as NodeState['store'] };
+  };
+const rebooting = (fields: Partial<RebootRecord>) => withRecord(rebootRecord.key, { id: 'r', left: [], done: [], ...fields });
 const manifests = (status: Partial<ManifestStatus>) => () => ({
   manifests: (): ManifestStatus[] => [
     { name: 'a.yaml', kind: 'file', isDone: true, objects: 1, problems: [], changed: [], ...status },
@@ -385,10 +395,7 @@ export const cases: Case[] = [
   {
     detector: 'changed defaults',
     problem: 'DefaultsAdopted',
-    state: ({ store }) => {
-      const record = { value: Buffer.from('["no-swap"]') };
-      return { store: { get: (key: string) => (key === unaskedRecord.key ? record : store.get(key)) } as NodeState['store'] };
-    },
+    state: withRecord(unaskedRecord.key, ['no-swap']),
   },
   {
     detector: 'virtual IP',
@@ -422,5 +429,17 @@ export const cases: Case[] = [
   },
   { detector: 'upgrade', problem: 'UpgradeFailed', state: rolledBack('unready', nowMs) },
   { detector: 'upgrade', problem: 'UpgradeFailed', state: rolledBack('stuck', nowMs - 2 * day) },
+  { detector: 'reboots', problem: 'RebootFailed', state: rebooting({ failure: { node: 'a', cause: 'it has not returned' } }) },
+  { detector: 'reboots', problem: 'RebootStalled', state: rebooting({ waitingFor: 'pods terminate' }) },
+  {
+    detector: 'reboots',
+    problem: 'RebootNeeded',
+    state: (node) => ({
+      ...heartbeat({ incarnation: 1 })(),
+      ...withRecord(hostRecords.at('a').key, { incarnation: 1, facts: { needsReboot: true, refusal: 'it runs in a container' } })(
+        node,
+      ),
+    }),
+  },
   { detector: 'cluster settings', problem: 'SettingIgnored', state: () => ({ shared: { ignoredKeys: ['backup.future'] } }) },
 ];

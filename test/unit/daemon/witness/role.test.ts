@@ -1,6 +1,7 @@
 /** The witness' parts on a full disk, under virtual time. */
 
 import * as assert from 'uvu/assert';
+import { LinuxHost } from '../../../../src/cluster/reboot/linux/own-host.ts';
 import { InstalledBinary } from '../../../../src/cluster/upgrade/linux/own-program.ts';
 import { pathsOf } from '../../../../src/config/paths.ts';
 import { createScope } from '../../../../src/daemon/role.ts';
@@ -11,6 +12,7 @@ import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import type { Transport } from '../../../../src/transport/types.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
+import { fakeSystem } from '../../cluster/reboot/linux/fake-system.ts';
 import { MemoryLog, memoryHost } from '../../peer/memory-peer.ts';
 import { MemoryNetwork } from '../../peer/memory-transport.ts';
 
@@ -54,6 +56,7 @@ async function started(network: Partial<Transport>) {
     logger: silentLogger,
     pid: 1,
     program: new InstalledBinary({}),
+    ownHost: new LinuxHost(fakeSystem(), host.clock),
     openLog: async () => new MemoryLog(),
     releaseMemory: async () => undefined,
     exit: async (cause) => void exits.push(cause),

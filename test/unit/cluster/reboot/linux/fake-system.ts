@@ -9,6 +9,8 @@ export interface FakeHost {
   unit?: Record<string, string>;
   /** The exit codes of the installed programs. */
   programs?: Record<string, number | undefined>;
+  /** What those other than systemctl print. */
+  stdout?: string;
 }
 
 /** A host whose systemd runs the daemon as its installed service, with these differences. It runs nothing, and lists the commands. */
@@ -35,7 +37,7 @@ export function fakeSystem(host: FakeHost = {}): System & { commands: string[] }
       commands.push([program, ...words].join(' '));
       const code = programs[program];
       const lines = Object.entries(unit).map(([name, value]) => `${name}=${value}\n`);
-      return code === undefined ? undefined : { code, stdout: lines.join('') };
+      return code === undefined ? undefined : { code, stdout: program === 'systemctl' ? lines.join('') : (host.stdout ?? '') };
     },
   };
 }

@@ -1,0 +1,123 @@
+/** Drives the reboots while this peer is the leader. All progress is in the record, so the next leader resumes. */
+
+import type { Logger } from '../../lib/logging/logger.ts';
+import type { Clock } from '../../lib/time/clock.ts';
+import { drainOnce } from '../../machinery/nodes/drain.ts';
+import { pods } from '../../machinery/resources/resources.ts';
+import { windowOpening } from '../../machinery/settings/reboot-window.ts';
+import { isReason } from '../../machinery/values/status.ts';
+import { listed } from '../../machinery/values/words.ts';
+import { Reconciler, records } from '../part.ts';
+import { turnHolder } from '../turns.ts';
+import { unchangedFor } from '../unchanged-for.ts';
+import { syncCordons } from './cordon.ts';
+import { type ClusterView, dangerOf, namedMax } from './obstacles.ts';
+import { cordonedIn, isCalledOff, nextRecord, windowRecord } from './plan.ts';
+import { type RebootRecord, rebootRecord, type Turn } from './record.ts';
+import { type RebootSources, readView } from './view.ts';
+import { unreadyCounts, worsePods } from './workloads.ts';
+
+const intervalMs = { active: 1_000, idle: 60_000 };
+
+export interface RebootReconcilerOptions extends RebootSources {
+  clock: Clock;
+  logger: Logger;
+}
+
+const isActive = (record: RebootRecord | undefined): record is RebootRecord =>
+  record !== undefined && record.endedMs === undefined;
+
+export class RebootReconciler extends Reconciler {
+  readonly #options: RebootReconcilerOptions;
+  #waitedMs: (what: string) => number;
+
+  constructor(options: RebootReconcilerOptions) {
+    const { store, clock, logger } = options;
+    super({
+      name: 'the reboots',
+      clock,
+      logger,
+      intervalMs: () => (isActive(rebootRecord.get(store)) ? intervalMs.active : intervalMs.idle),
+      watch: [records(store.local, rebootRecord.key)],
+      reconcile: (signal) => this.#reconcile(signal),
+      failure: 'reboot step failed; retrying',
+    });
+    this.#options = options;
+    this.#waitedMs = unchangedFor(clock);
+  }
+
+  async #reconcile(signal: AbortSignal): Promise<void> {
+    const { store, api, clock } = this.#options;
+    const window = windowOpening(this.#options.window(), clock.wallMs());
+    if (window === undefined && !store.get(rebootRecord.key)) return;
+
+    await store.barrier(signal);
+    const { busy, unchanged } = turnHolder(store);
+    const record = rebootRecord.get(store);
+    const view = await readView(this.#options, signal);
+    try {
+      // Also after the end: a former leader's cordon may have arrived late.
+      await syncCordons(api.client(), record && cordonedIn(record, view), view, signal);
+    } catch (error) {
+      if (isReason(error, 'Conflict')) return;
+      throw error;
+    }
+
+    let next: RebootRecord | undefined;
+    if (isActive(record)) next = await this.#advance(record, view, window, signal);
+    else if (window !== undefined && !busy) {
+      const started = windowRecord(record, window, view);
+      next = started && { id: this.#options.newId(), ...started };
+    }
+    if (!next || JSON.stringify(next) === JSON.stringify(record)) return;
+    const { ok } = await store.write({ conditions: unchanged, operations: [rebootRecord.put(next)] }, signal);
+    if (ok) this.#log(record, next);
+  }
+
+  async #advance(
+    record: RebootRecord,
+    view: ClusterView,
+    window: string | undefined,
+    signal: AbortSignal,
+  ): Promise<RebootRecord> {
+    const { clock } = this.#options;
+    const { id, turn, failure } = record;
+    // A resumed or repeated turn gets the full time again.
+    if (failure || !turn) this.#waitedMs = unchangedFor(clock);
+
+    const pending = turn && !failure ? await this.#work(turn, view, isCalledOff(record, window), signal) : undefined;
+    const waitedMs = (state: string) => this.#waitedMs(`${id} ${turn?.id} ${state}`);
+    const next = nextRecord(record, { ...view, window, pending, waitedMs, nowMs: clock.wallMs() });
+    if (turn || !next.turn) return next;
+    return { ...next, turn: { ...next.turn, before: unreadyCounts(next.turn.name, await this.#pods(signal)) } };
+  }
+
+  /** Does the work of the turn's phase. Resolves with what it still waits for. */
+  async #work(turn: Turn, view: ClusterView, isCalledOff: boolean, signal: AbortSignal): Promise<string | undefined> {
+    const { api, clock } = this.#options;
+    if (turn.phase === 'recovering') {
+      const worse = worsePods(turn.before, await this.#pods(signal));
+      return worse.length > 0 ? `pods are not ready: ${listed(worse, 'and', namedMax)}` : undefined;
+    }
+
+    const node = view.members.find(({ id }) => id === turn.id);
+    // The API lets the cluster's own client evict the pod of a last replica, so that is checked here.
+    if (turn.phase !== 'draining' || isCalledOff || !node || dangerOf(node, view)) return undefined;
+    const remaining = await drainOnce(api.client(), turn.name, signal, clock.wallMs());
+    const held = remaining.find(({ refusal }) => refusal);
+    if (held) return `${held.pod} stays: ${held.refusal}`;
+    return remaining.length > 0 ? 'pods terminate' : undefined;
+  }
+
+  async #pods(signal: AbortSignal) {
+    return (await this.#options.api.client().list(pods, { resourceVersion: '0', signal })).items;
+  }
+
+  #log(before: RebootRecord | undefined, { turn, failure, done, endedMs }: RebootRecord): void {
+    const { logger } = this.#options;
+    if (endedMs !== undefined) logger.info({ code: 'RebootsEnded', done }, 'the reboots have ended');
+    else if (failure && !before?.failure) logger.warn({ code: 'RebootsStopped', ...failure }, 'stopped the reboots');
+    else if (turn && turn.phase !== before?.turn?.phase)
+      logger.info({ code: 'RebootAdvanced', nodeName: turn.name, phase: turn.phase }, 'the reboots advanced to the next step');
+  }
+}
