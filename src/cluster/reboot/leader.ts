@@ -3,6 +3,7 @@
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { drainOnce } from '../../machinery/nodes/drain.ts';
+import type { Placement } from '../../machinery/pods/standby-images.ts';
 import { pods } from '../../machinery/resources/resources.ts';
 import { windowOpening } from '../../machinery/settings/reboot-window.ts';
 import { isReason } from '../../machinery/values/status.ts';
@@ -11,7 +12,8 @@ import { Reconciler, records } from '../part.ts';
 import { turnHolder } from '../turns.ts';
 import { unchangedFor } from '../unchanged-for.ts';
 import { syncCordons } from './cordon.ts';
-import { type ClusterView, dangerOf, namedMax } from './obstacles.ts';
+import { pendingImages, requestImages, withdrawImages } from './images.ts';
+import { type ClusterView, dangerOf, isOnlyNode, namedMax } from './obstacles.ts';
 import { cordonedIn, isCalledOff, nextRecord, windowRecord } from './plan.ts';
 import { type RebootRecord, rebootRecord, type Turn } from './record.ts';
 import { type RebootSources, readView } from './view.ts';
@@ -30,6 +32,8 @@ const isActive = (record: RebootRecord | undefined): record is RebootRecord =>
 export class RebootReconciler extends Reconciler {
   readonly #options: RebootReconcilerOptions;
   #waitedMs: (what: string) => number;
+  /** Where the pods of the current turn would move. */
+  #prefetch: { turn: string; placements: Placement[] } | undefined;
 
   constructor(options: RebootReconcilerOptions) {
     const { store, clock, logger } = options;
@@ -84,10 +88,13 @@ export class RebootReconciler extends Reconciler {
     const { id, turn, failure } = record;
     // A resumed or repeated turn gets the full time again.
     if (failure || !turn) this.#waitedMs = unchangedFor(clock);
+    if (!turn) this.#prefetch = undefined;
 
     const pending = turn && !failure ? await this.#work(turn, view, isCalledOff(record, window), signal) : undefined;
     const waitedMs = (state: string) => this.#waitedMs(`${id} ${turn?.id} ${state}`);
     const next = nextRecord(record, { ...view, window, pending, waitedMs, nowMs: clock.wallMs() });
+    const hasNode = view.nodes.some(({ metadata }) => metadata.name === turn?.name);
+    if (turn && hasNode && !next.turn) await withdrawImages(this.#options, turn.name, signal);
     if (turn || !next.turn) return next;
     return { ...next, turn: { ...next.turn, before: unreadyCounts(next.turn.name, await this.#pods(signal)) } };
   }
@@ -101,12 +108,20 @@ export class RebootReconciler extends Reconciler {
     }
 
     const node = view.members.find(({ id }) => id === turn.id);
+    if (isCalledOff || !node || node.isWitness || isOnlyNode(node, view)) return undefined;
+    if (turn.phase === 'preparing') return this.#prefetchImages(turn, view, signal);
+
     // The API lets the cluster's own client evict the pod of a last replica, so that is checked here.
-    if (turn.phase !== 'draining' || isCalledOff || !node || dangerOf(node, view)) return undefined;
+    if (turn.phase !== 'draining' || dangerOf(node, view)) return undefined;
     const remaining = await drainOnce(api.client(), turn.name, signal, clock.wallMs());
     const held = remaining.find(({ refusal }) => refusal);
     if (held) return `${held.pod} stays: ${held.refusal}`;
     return remaining.length > 0 ? 'pods terminate' : undefined;
+  }
+
+  async #prefetchImages({ id, name }: Turn, view: ClusterView, signal: AbortSignal): Promise<string | undefined> {
+    if (this.#prefetch?.turn !== id) this.#prefetch = { turn: id, placements: await requestImages(this.#options, name, signal) };
+    return pendingImages(this.#prefetch.placements, view.nodes, await this.#pods(signal));
   }
 
   async #pods(signal: AbortSignal) {
