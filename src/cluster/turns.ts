@@ -4,9 +4,13 @@ import type { Node } from '../machinery/kinds/types.ts';
 import type { NodeHealth } from '../machinery/nodes/node-health.ts';
 import { isReady } from '../machinery/objects/conditions.ts';
 import { holdsState, isWitness, type MemberRecord } from '../records/cluster-records.ts';
+import { TypedRecord } from '../records/record.ts';
 import type { Condition, StoreReader } from '../store/types.ts';
-import { rebootRecord } from './reboot/record.ts';
-import { upgradeRecord } from './upgrade/record.ts';
+import { rebootRecord } from './reboot-record.ts';
+
+export const upgradeKey = '/kontiki/upgrade';
+/** The part of upgrade/record.ts that says whether an upgrade is in progress. */
+const upgradeRecord = new TypedRecord<{ version: string; endedMs?: number }>(upgradeKey);
 
 /** A member as the leader sees it now. */
 export interface TurnNode {

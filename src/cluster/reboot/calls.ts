@@ -3,10 +3,10 @@
 import { NodeError } from '../../lib/node-error.ts';
 import type { PlannedReboot, RebootChange } from '../../rpc/messages/reboot.ts';
 import type { Handlers } from '../../rpc/table.ts';
+import { type RebootRecord, rebootRecord, reportOf } from '../reboot-record.ts';
 import { turnHolder } from '../turns.ts';
 import { type ClusterView, isOnlyNode, type RebootNode, rebootOrder, refusalOf } from './obstacles.ts';
 import { targetOf } from './plan.ts';
-import { type RebootRecord, rebootRecord, reportOf } from './record.ts';
 import { type RebootSources, readView } from './view.ts';
 
 /** Each simulation reads the whole cluster. The plan lists further nodes without their effects. */

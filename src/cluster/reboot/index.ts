@@ -9,12 +9,12 @@ import type { ClusterStore } from '../../store/types.ts';
 import type { whatIf } from '../../why/what-if/what-if.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
 import { type PartContext, records, type Source } from '../part.ts';
+import { dueNodeIn, rebootRecord } from '../reboot-record.ts';
 import type { SettingsWatcher } from '../settings/node.ts';
 import { rebootHandlers } from './calls.ts';
 import { RebootReconciler } from './leader.ts';
 import { type NodeRebootOptions, nodeReboot, type OwnHost } from './node.ts';
 import { exchangeHostReport } from './orders.ts';
-import { dueNodeIn, rebootRecord } from './record.ts';
 import type { RebootSources } from './view.ts';
 
 export interface RebootPlatform {

@@ -2,20 +2,20 @@
 
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import { drainOnce } from '../../machinery/nodes/drain.ts';
 import type { Placement } from '../../machinery/pods/standby-images.ts';
 import { pods } from '../../machinery/resources/resources.ts';
 import { windowOpening } from '../../machinery/settings/reboot-window.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import { listed } from '../../machinery/values/words.ts';
+import { drainOnce } from '../../machinery/workloads/drain.ts';
 import { Reconciler, records } from '../part.ts';
+import { type RebootRecord, rebootRecord, type Turn } from '../reboot-record.ts';
 import { turnHolder } from '../turns.ts';
 import { unchangedFor } from '../unchanged-for.ts';
 import { syncCordons } from './cordon.ts';
 import { pendingImages, requestImages, withdrawImages } from './images.ts';
 import { type ClusterView, dangerOf, isOnlyNode, namedMax } from './obstacles.ts';
 import { cordonedIn, isCalledOff, nextRecord, windowRecord } from './plan.ts';
-import { type RebootRecord, rebootRecord, type Turn } from './record.ts';
 import { type RebootSources, readView } from './view.ts';
 import { unreadyCounts, worsePods } from './workloads.ts';
 

@@ -6,8 +6,8 @@ import { sameJson } from '../../machinery/values/same-json.ts';
 import { nodeNameKey } from '../../records/cluster-records.ts';
 import type { HostOrder, HostReport } from '../../rpc/messages/reboot.ts';
 import type { ClusterStore } from '../../store/types.ts';
+import { hostRecords, type RebootRecord, rebootRecord, type Turn } from '../reboot-record.ts';
 import { dangerOf } from './obstacles.ts';
-import { hostRecords, type RebootRecord, rebootRecord, type Turn } from './record.ts';
 import { type RebootSources, readView } from './view.ts';
 
 const textMax = 300;

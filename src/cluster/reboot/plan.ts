@@ -4,6 +4,7 @@ import { listed } from '../../machinery/values/words.ts';
 import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { isOnHold, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { RebootPhase } from '../../rpc/messages/reboot.ts';
+import type { RebootRecord, Target, Turn } from '../reboot-record.ts';
 import {
   type ClusterView,
   dangerOf,
@@ -14,7 +15,6 @@ import {
   type RebootNode,
   rebootOrder,
 } from './obstacles.ts';
-import type { RebootRecord, Target, Turn } from './record.ts';
 
 const minute = 60_000;
 /**

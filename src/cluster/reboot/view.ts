@@ -8,9 +8,9 @@ import { membersIn } from '../../records/recorded-members.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import type { WhatIfAnswer } from '../../why/what-if/what-if-answer.ts';
+import { hostFactsOf } from '../reboot-record.ts';
 import { turnNodes } from '../turns.ts';
 import type { ClusterView } from './obstacles.ts';
-import { hostFactsOf } from './record.ts';
 
 export interface RebootSources {
   store: ClusterStore;

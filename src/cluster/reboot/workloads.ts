@@ -2,8 +2,8 @@
 
 import { keyOf } from '../../machinery/client/informer-cache.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
-import { controllerKeyOf, isUnready } from '../../machinery/nodes/drain.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
+import { controllerKeyOf, isUnready } from '../../machinery/workloads/drain.ts';
 
 /** See Turn.before. Pods are counted, not named, since a drain replaces them. */
 export function unreadyCounts(node: string, pods: readonly Pod[]): Record<string, number> {

@@ -5,6 +5,7 @@ import type { UpgradeProblem } from '../../machinery/nodes/upgrade-report.ts';
 import { jsonWithKeys, TypedRecord } from '../../records/record.ts';
 import type { UpgradeSpec } from '../../rpc/messages/upgrade.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { upgradeKey } from '../turns.ts';
 
 export interface UpgradeRecord extends UpgradeSpec {
   paused?: true;
@@ -16,7 +17,7 @@ export interface UpgradeRecord extends UpgradeSpec {
   endedMs?: number;
 }
 
-export const upgradeRecord = new TypedRecord<UpgradeRecord>('/kontiki/upgrade', jsonWithKeys(upgradeCodec));
+export const upgradeRecord = new TypedRecord<UpgradeRecord>(upgradeKey, jsonWithKeys(upgradeCodec));
 
 export function orderIn(store: Pick<StoreReader, 'get'>): UpgradeSpec | undefined {
   const record = upgradeRecord.get(store);

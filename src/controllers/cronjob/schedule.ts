@@ -1,6 +1,7 @@
 /** Computes when a CronJob is due. Pure except for the runtime's time zone data. */
 import { Cron } from 'croner';
-import { isTimeZone, parseCron } from '../../machinery/workloads/cron-schedule.ts';
+import { isTimeZone } from '../../lib/time/time-zone.ts';
+import { parseCron } from '../../machinery/workloads/cron-schedule.ts';
 
 export interface Schedule {
   /** The next time after the given one; undefined when there is none. Wall time in milliseconds. */

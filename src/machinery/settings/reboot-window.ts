@@ -1,6 +1,6 @@
 /** The setting `reboots.window`, such as "Sat,Sun 03:00-05:00 Europe/Berlin". Pure. */
 
-import { isTimeZone } from '../workloads/cron-schedule.ts';
+import { isTimeZone } from '../../lib/time/time-zone.ts';
 
 const dayNames = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 const time = /(?:[01]\d|2[0-3]):[0-5]\d/.source;

@@ -61,16 +61,6 @@ export function parseCron(text: string): CronSchedule | string {
   return { fields: parsed };
 }
 
-export function isTimeZone(timeZone: string): boolean {
-  try {
-    new Intl.DateTimeFormat('en', { timeZone });
-    return true;
-  } catch (error) {
-    if (error instanceof RangeError) return false;
-    throw error;
-  }
-}
-
 const isWildcard = (term: string) => /^[*?](\/0*1)?$/.test(term);
 
 /** A term is `*`, `5` or `1-5`, each with an optional `/step`. */

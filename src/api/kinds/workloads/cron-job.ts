@@ -1,12 +1,13 @@
 /** CronJob: creates Jobs on a schedule. */
 
 import { pushAll } from '../../../lib/collections/push-all.ts';
+import { isTimeZone } from '../../../lib/time/time-zone.ts';
 import type { CronJob } from '../../../machinery/kinds/kind-types.ts';
 import { formatLabelSelector } from '../../../machinery/objects/selectors.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
 import { ageOf } from '../../../machinery/values/duration.ts';
 import type { FieldError } from '../../../machinery/values/status.ts';
-import { isTimeZone, parseCron } from '../../../machinery/workloads/cron-schedule.ts';
+import { parseCron } from '../../../machinery/workloads/cron-schedule.ts';
 import {
   ageColumn,
   booleanColumn,

@@ -26,7 +26,7 @@ import type { AnswersQuestions } from '../../../rpc/questions.ts';
 import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { adoptedRecord } from '../../defaults/record.ts';
-import { dueNodeIn, rebootRecord } from '../../reboot/record.ts';
+import { dueNodeIn, rebootRecord } from '../../reboot-record.ts';
 import { orderIn, upgradeRecord } from '../../upgrade/record.ts';
 import { leaveService, returnToService } from '../api-service.ts';
 import { membersOf } from '../member-list.ts';

@@ -1,7 +1,7 @@
 /** Reboots that have stopped or make no progress, and nodes that the window cannot reboot. */
 
 import type { Problem } from '../../../machinery/diagnosis/problems.ts';
-import { hostFactsOf, hostRecords, type RebootRecord, rebootRecord } from '../../reboot/record.ts';
+import { hostFactsOf, hostRecords, type RebootRecord, rebootRecord } from '../../reboot-record.ts';
 import type { Detector } from '../detector.ts';
 
 /** Longer than the timeouts of a turn. */

@@ -3,9 +3,9 @@
  * once for each request.
  */
 import type { OwnHost } from '../../../../src/cluster/reboot/node.ts';
-import { leavesInDrain } from '../../../../src/machinery/nodes/drain.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { isGuardPod } from '../../../../src/machinery/volumes/last-replica.ts';
+import { leavesInDrain } from '../../../../src/machinery/workloads/drain.ts';
 import type { SimCluster } from './cluster.ts';
 import type { SimNode } from './node.ts';
 

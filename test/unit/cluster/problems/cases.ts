@@ -3,7 +3,7 @@
 import { objectInput } from '../../../../src/api/objects/guarded-objects.ts';
 import { unaskedRecord } from '../../../../src/cluster/defaults/record.ts';
 import type { NodeState } from '../../../../src/cluster/problems/facts.ts';
-import { hostRecords, type RebootRecord, rebootRecord } from '../../../../src/cluster/reboot/record.ts';
+import { hostRecords, type RebootRecord, rebootRecord } from '../../../../src/cluster/reboot-record.ts';
 import { version } from '../../../../src/lib/version.ts';
 import type { BackendCounters, PodCounters } from '../../../../src/machinery/diagnosis/counters.ts';
 import type { NodeLoopFailure } from '../../../../src/machinery/diagnosis/failing-loops.ts';

@@ -1,9 +1,9 @@
 /** The latest rolling reboot, and what each daemon has reported about its host. See docs/adr/0135-rolling-reboots.md. */
 
-import type { NodeHealth } from '../../machinery/nodes/node-health.ts';
-import { RecordSet, TypedRecord } from '../../records/record.ts';
-import type { HostFacts, HostReport, RebootFailure, RebootPhase, RebootReport } from '../../rpc/messages/reboot.ts';
-import type { StoreReader } from '../../store/types.ts';
+import type { NodeHealth } from '../machinery/nodes/node-health.ts';
+import { RecordSet, TypedRecord } from '../records/record.ts';
+import type { HostFacts, HostReport, RebootFailure, RebootPhase, RebootReport } from '../rpc/messages/reboot.ts';
+import type { StoreReader } from '../store/types.ts';
 
 export interface Target {
   id: string;
