@@ -12,6 +12,8 @@ import type { WriteIds } from './relayed-write.ts';
 export interface Charge {
   /** The part before the last slash is the group; writes of one group are batched. */
   key: string;
+  /** Batches only the writes of one user. The history knows the authors of a transaction, not those of each write. */
+  isPerUser?: boolean;
   /**
    * Returns the record's next value, given the present one; undefined when this write no longer affects it. StatusError when a limit would
    * be exceeded.
@@ -63,8 +65,8 @@ export class SharedWrites {
     signal?.throwIfAborted();
     if (ids) return await this.#writeAlone(write, ids, signal);
     const { promise, resolve, reject } = deferred<SharedResult>();
-    const first = write.charges[0]?.key ?? '';
-    const group = first.slice(0, first.lastIndexOf('/'));
+    const { key = '', isPerUser } = write.charges[0] ?? {};
+    const group = `${key.slice(0, key.lastIndexOf('/'))} ${isPerUser ? write.by?.user : ''}`;
     const waiting = this.#groups.get(group);
     const entry = { ...write, resolve, reject };
     if (waiting) waiting.push(entry);

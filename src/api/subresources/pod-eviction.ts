@@ -99,7 +99,11 @@ function chargesOf({ store, clock }: WriteContext, pod: Pod): Charge[] {
   // An exhausted budget is reported before anything is written, and a dry run writes nothing.
   take(budgetOf(record));
   return [
-    { key: record.key, apply: (at, value) => encodeObject(take(parseValue(value, at.modRevision) as PodDisruptionBudget)) },
+    {
+      key: record.key,
+      isPerUser: true,
+      apply: (at, value) => encodeObject(take(parseValue(value, at.modRevision) as PodDisruptionBudget)),
+    },
   ];
 }
 

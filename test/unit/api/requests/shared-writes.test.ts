@@ -39,7 +39,7 @@ async function world(capacity: number) {
     const one = { conditions, operations: [put(`/own/${name}`, name)], charges: [charge] };
     return writes.write(one, undefined, new WriteIds({ id, attempt: 1, since: 0 }));
   };
-  return { store, put, write, relayed, kindOf, counter: () => text(store.get(shared)?.value) };
+  return { store, writes, charge, put, write, relayed, kindOf, counter: () => text(store.get(shared)?.value) };
 }
 
 test('those that come together go together', async () => {
@@ -52,6 +52,23 @@ test('those that come together go together', async () => {
   assert.is(counter(), '40');
   // The first write is sent at once; all others wait for it.
   assert.is(store.writes, 2);
+});
+
+test('a charge can keep the writes of different users apart, so that the history knows who made each', async () => {
+  const { store, writes, charge, put, counter } = await world(100);
+  const authors = new Set<string | undefined>();
+  const write = store.write.bind(store);
+  store.write = (transaction) => {
+    authors.add(transaction.by?.user);
+    return write(transaction);
+  };
+  const charges = [{ ...charge, isPerUser: true }];
+  await Promise.all(
+    ['ann', 'ann', 'bob', 'cat'].map((user, index) =>
+      writes.write({ by: { user, program: '' }, conditions: [], operations: [put(`/own/${index}`, user)], charges }),
+    ),
+  );
+  assert.equal([[...authors], counter()], [['ann', 'bob', 'cat'], '4']);
 });
 
 test('a write over the limit is refused, and the others pass', async () => {
