@@ -58,7 +58,9 @@ async function requestFindings(traffic: Traffic, sources: Sources): Promise<Diag
 }
 
 export async function ingressHealth(ingress: Ingress, sources: Sources): Promise<Diagnosis> {
-  const routing = await routingOfIngress(ingress, sources);
+  // One that only provides certificates never gets a request.
+  const hasBackends = ingress.spec?.defaultBackend || ingress.spec?.rules?.some(({ http }) => http);
+  const routing = hasBackends && (await routingOfIngress(ingress, sources));
   if (!routing) return {};
 
   const traffic = await readTraffic(sources, ({ name }) => routing.backends.some((one) => one.name === name));

@@ -27,6 +27,7 @@ import { addNodeLayoutTests } from './node-layout.ts';
 import { addLaterPageTests, addPageTests } from './page.ts';
 import { addPodTests } from './pods.ts';
 import { addPreemptionTests } from './preemption.ts';
+import { addPreviewTests } from './previews.ts';
 import { addRegistryTests, addRestartTests } from './registry.ts';
 import { addSettingsTests } from './settings.ts';
 import { addSharedAddressTests } from './shared-address.ts';
@@ -168,6 +169,7 @@ addLanes(
   (add) => {
     // The tutorials roll and scale Deployments too.
     if (isLongForm) addWorkloadTests(add, lab);
+    addPreviewTests(add, lab);
   },
   (add) => {
     // Both check what volumes leave on the disks.
