@@ -1,6 +1,7 @@
 import { backupGuards } from './backups.ts';
 import { fencingGuards } from './fencing.ts';
 import type { GuardedFile } from './mutation.ts';
+import { rebootGuards } from './reboots.ts';
 import { removalGuards } from './removal.ts';
 import { replicaRecordGuards } from './replica-record.ts';
 import { replicationGuards } from './replication.ts';
@@ -8,6 +9,7 @@ import { replicationGuards } from './replication.ts';
 export const guardedFiles: readonly GuardedFile[] = [
   ...backupGuards,
   ...fencingGuards,
+  ...rebootGuards,
   ...removalGuards,
   ...replicaRecordGuards,
   ...replicationGuards,
