@@ -16,6 +16,8 @@ export interface Turn extends Target {
   phase: RebootPhase;
   /** For each workload that had a ready pod on the node, how many of its pods were not ready before the turn. */
   before: Record<string, number>;
+  /** The pods that the drain evicts, once it has begun. */
+  uids?: string[];
 }
 
 export interface RebootRecord {

@@ -7,7 +7,7 @@ import { pods } from '../../machinery/resources/resources.ts';
 import { windowOpening } from '../../machinery/settings/reboot-window.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import { listed } from '../../machinery/values/words.ts';
-import { drainOnce } from '../../machinery/workloads/drain.ts';
+import { beginDrain, drainOnce } from '../../machinery/workloads/drain.ts';
 import { Reconciler, records } from '../part.ts';
 import { type RebootRecord, rebootRecord, type Turn } from '../reboot-record.ts';
 import { turnHolder } from '../turns.ts';
@@ -84,8 +84,11 @@ export class RebootReconciler extends Reconciler {
     window: string | undefined,
     signal: AbortSignal,
   ): Promise<RebootRecord> {
-    const { clock } = this.#options;
+    const { api, clock } = this.#options;
     const { id, turn, failure } = record;
+    if (turn?.phase === 'draining' && !turn.uids)
+      return { ...record, turn: { ...turn, uids: await beginDrain(api.client(), turn.name, signal) } };
+
     // A resumed or repeated turn gets the full time again.
     if (failure || !turn) this.#waitedMs = unchangedFor(clock);
     if (!turn) this.#prefetch = undefined;
@@ -113,7 +116,7 @@ export class RebootReconciler extends Reconciler {
 
     // The API lets the cluster's own client evict the pod of a last replica, so that is checked here.
     if (turn.phase !== 'draining' || dangerOf(node, view)) return undefined;
-    const remaining = await drainOnce(api.client(), turn.name, signal, clock.wallMs());
+    const remaining = await drainOnce(api.client(), { node: turn.name, uids: turn.uids ?? [], nowMs: clock.wallMs() }, signal);
     const held = remaining.find(({ refusal }) => refusal);
     if (held) return `${held.pod} stays: ${held.refusal}`;
     return remaining.length > 0 ? 'pods terminate' : undefined;

@@ -2,12 +2,13 @@
 
 import type { Identity } from '../../data-dir/identity.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
+import { backoffMs } from '../../lib/time/backoff.ts';
 import { type Clock, timeoutSignal } from '../../lib/time/clock.ts';
 import type { HostFacts, HostOrder, HostReport } from '../../rpc/messages/reboot.ts';
 import { Reconciler, type Source } from '../part.ts';
 
 const idleMs = 60_000;
-/** While its order is due, and after a failure. */
+/** While its order is due. After failures the interval grows from this. */
 const retryMs = 2_000;
 /** An order that takes longer is dropped, since the cluster may have changed. The node requests it again. */
 const orderTimeoutMs = 15_000;
@@ -41,13 +42,11 @@ export function nodeReboot({
   logger,
 }: NodeRebootOptions): Reconciler {
   const { nodeName, incarnation } = identity;
-  /** Undefined after a failure. */
-  let latest: HostOrder | undefined;
-  let hasWindow = false;
+  let latest: HostOrder = { isDue: false, hasWindow: false };
+  let failures = 0;
 
   async function reconcile(signal: AbortSignal): Promise<void> {
-    latest = undefined;
-    const facts = await ownHost.facts(hasWindow, signal);
+    const facts = await ownHost.facts(latest.hasWindow, signal);
     const timeout = timeoutSignal(clock, orderTimeoutMs, signal);
     const order = await exchange({ nodeName, incarnation, facts }, timeout);
 
@@ -59,7 +58,7 @@ export function nodeReboot({
       });
     }
     latest = order;
-    hasWindow = order.hasWindow;
+    failures = 0;
   }
 
   return new Reconciler({
@@ -67,8 +66,14 @@ export function nodeReboot({
     clock,
     logger,
     watch,
-    intervalMs: () => (!latest || (latest.isDue && !latest.endBoot) ? retryMs : pollMs),
+    intervalMs() {
+      if (failures > 0) return backoffMs(failures - 1, retryMs, pollMs);
+      return latest.isDue && !latest.endBoot ? retryMs : pollMs;
+    },
     reconcile,
-    failure: (error) => logger.debug({ error }, 'failed to report this host to the cluster'),
+    failure(error) {
+      failures++;
+      logger.debug({ error }, 'failed to report this host to the cluster');
+    },
   });
 }

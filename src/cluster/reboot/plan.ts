@@ -85,7 +85,7 @@ function duringTurn(record: RebootRecord, turn: Turn, situation: Situation): Reb
   const enter = (phase: RebootPhase) => ({ ...record, turn: { ...turn, phase } });
   const waitFor = (waitingFor: string) => ({ ...record, waitingFor });
   const fail = (cause: string) => ({ ...record, failure: { node: turn.name, cause } });
-  const { phase, before: _before, ...target } = turn;
+  const { phase, before: _before, uids: _uids, ...target } = turn;
   const putBack = { ...record, turn: undefined, left: [target, ...record.left] };
   const done = { ...record, turn: undefined, done: [...record.done, turn.name] };
 

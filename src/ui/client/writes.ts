@@ -1,8 +1,8 @@
 /** The writes behind the dashboard's buttons, through the regular API. They reject with ServerFailure. */
 
+import { podsLeft, podsToEvict } from '../../machinery/pods/drain-pods.ts';
 import { counted } from '../../machinery/values/words.ts';
 import { call, ServerFailure } from './call.ts';
-import { podsLeft, podsToEvict } from './drain-pods.ts';
 import { type Kind, pathOf } from './kinds.ts';
 import type { KubeObject } from './live.ts';
 import { moveOf, moveStep, moveTarget, nodeOfVolume } from './local-volumes.ts';
@@ -123,7 +123,10 @@ export async function drain(kind: Kind, node: KubeObject, report: Report, signal
     if (!now) return 'Stopped: the node was deleted.';
     if (now.spec?.unschedulable !== true) return 'Stopped: the node was uncordoned.';
 
-    const pods = podsLeft(all, atStart);
+    const pods = podsLeft(
+      all,
+      atStart.map(({ metadata }) => metadata.uid),
+    );
     if (pods.length === 0) {
       const added = podsToEvict(all).length;
       return `Drained${added > 0 ? `, except for ${counted(added, 'new pod')}` : ''}. The node stays cordoned.`;

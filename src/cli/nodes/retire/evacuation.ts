@@ -10,7 +10,7 @@ import { isReason } from '../../../machinery/values/status.ts';
 import { usingClaimOf } from '../../../machinery/volumes/by-claim.ts';
 import { claimKeyOf } from '../../../machinery/volumes/last-replica.ts';
 import { moveOf, moveTarget, noMove } from '../../../machinery/volumes/moving.ts';
-import { drainOnce } from '../../../machinery/workloads/drain.ts';
+import { beginDrain, drainOnce } from '../../../machinery/workloads/drain.ts';
 import { commandFailed } from '../../terminal/errors.ts';
 import { cordon, cordonedNode, type EvacuateOptions, replicasLeft, waitForReplicas } from '../../volumes/evacuate.ts';
 import { moveFailure, moveStepTexts, waitText } from '../../volumes/volume-access.ts';
@@ -92,11 +92,12 @@ async function awaitMoves(node: string, moves: readonly VolumeMove[], { client, 
 }
 
 async function drain(node: string, { client, clock, say }: EvacuateOptions): Promise<void> {
+  const uids = await beginDrain(client, node);
   await poll({ clock, intervalMs: pollMs }, async () => {
     // It cannot confirm that a pod has stopped. The removal deletes those pods.
     if (isUnreachable(await cordonedNode(client, node))) return true;
 
-    const remaining = await drainOnce(client, node);
+    const remaining = await drainOnce(client, { node, uids, nowMs: clock.wallMs() });
     for (const { pod, refusal } of remaining) say(refusal ? `pod ${pod} waits: ${refusal}` : `pod ${pod} is terminating`);
     return remaining.length === 0;
   });

@@ -6,6 +6,7 @@ import { keyOf } from '../../../machinery/client/informer-cache.ts';
 import type { PersistentVolume } from '../../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Node, Pod } from '../../../machinery/kinds/types.ts';
 import { isReady } from '../../../machinery/objects/conditions.ts';
+import { podsToEvict } from '../../../machinery/pods/drain-pods.ts';
 import type { Placement } from '../../../machinery/pods/standby-images.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import { listed } from '../../../machinery/values/words.ts';
@@ -14,7 +15,6 @@ import { claimKeyOf } from '../../../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { listedLookup } from '../../../machinery/volumes/outside-lookups.ts';
 import { type Lookup, outsideWriteOf } from '../../../machinery/volumes/outside-writers.ts';
-import { leavesInDrain } from '../../../machinery/workloads/drain.ts';
 import { placementMessage } from '../../../scheduler/placement-messages.ts';
 import type { Api } from '../../client/api-access.ts';
 import { diskOf } from '../../client/node-disk.ts';
@@ -76,7 +76,7 @@ const line = (what: string, items: readonly string[]) => (items.length > 0 ? [`$
 
 /** `gone`: the pods that nothing replaces. */
 function lossesOf({ node, simulation, volumes }: ClusterFacts, gone: readonly Pod[], find: Lookup): string[] {
-  const pods = simulation.podsOn(node.metadata.name).filter(leavesInDrain);
+  const pods = podsToEvict(simulation.podsOn(node.metadata.name));
   const hasScratch = ({ spec }: Pod) => spec?.volumes?.some(({ emptyDir, ephemeral }) => emptyDir ?? ephemeral);
   const hostPaths = pods.flatMap((pod) => {
     const path = outsideWriteOf(pod, find)?.hostPath;

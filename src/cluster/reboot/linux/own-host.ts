@@ -61,9 +61,11 @@ export class LinuxHost implements OwnHost {
 
     const nowMs = this.#clock.monotonicMs();
     if (!this.#packages || nowMs >= this.#packages.untilMs) {
-      // RHEL and its relatives have no such file. dnf also exits with 1 after an error, but then prints only to standard error.
+      // Set first, so that a program that hangs fails only one report.
+      this.#packages = { needReboot: false, untilMs: nowMs + reuseMs.need };
+      // RHEL and its relatives have no such file. The tool also exits with 1 after an error, but then lists no package.
       const result = await run('needs-restarting', ['--reboothint'], signal);
-      this.#packages = { needReboot: result?.code === 1 && result.stdout.includes('  * '), untilMs: nowMs + reuseMs.need };
+      this.#packages.needReboot = result?.code === 1 && result.stdout.includes('  * ');
     }
     return this.#packages.needReboot;
   }

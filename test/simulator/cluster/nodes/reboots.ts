@@ -3,9 +3,9 @@
  * once for each request.
  */
 import type { OwnHost } from '../../../../src/cluster/reboot/node.ts';
+import { podsToEvict } from '../../../../src/machinery/pods/drain-pods.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { isGuardPod } from '../../../../src/machinery/volumes/last-replica.ts';
-import { leavesInDrain } from '../../../../src/machinery/workloads/drain.ts';
 import type { SimCluster } from './cluster.ts';
 import type { SimNode } from './node.ts';
 
@@ -62,11 +62,14 @@ export class HostReboots {
     const { world, state } = this.#cluster;
     if (isWitness || state.list(r.nodes).length === 1) return;
     if (!state.get(r.nodes, name)?.spec?.unschedulable) world.fail('a host reboots only when drained', `${name} is not cordoned`);
-    // Users may bind pods to a cordoned node.
-    const isManaged = ({ metadata }: { metadata: { ownerReferences?: unknown } }) => metadata.ownerReferences !== undefined;
-    const pod = state
-      .list(r.pods)
-      .find((pod) => pod.spec?.nodeName === name && isManaged(pod) && leavesInDrain(pod) && !isGuardPod(pod));
+    // Users may bind pods to a cordoned node, and some tolerate the cordon.
+    const pod = podsToEvict(state.list(r.pods)).find(
+      (pod) =>
+        pod.spec?.nodeName === name &&
+        pod.metadata.ownerReferences &&
+        !pod.spec.tolerations?.some(({ key }) => !key) &&
+        !isGuardPod(pod),
+    );
     if (pod) world.fail('a host reboots only when drained', `${name} has ${pod.metadata.name}`);
   }
 

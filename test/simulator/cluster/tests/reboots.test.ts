@@ -3,9 +3,10 @@ import '../kernel/index.ts';
 import * as assert from 'uvu/assert';
 import { timeoutMs } from '../../../../src/cluster/reboot/plan.ts';
 import { seededRandom } from '../../../../src/lib/random.ts';
+import type { PersistentVolume } from '../../../../src/machinery/kinds/kind-types.ts';
 import { isReady } from '../../../../src/machinery/objects/conditions.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
-import { replicaRecordOf } from '../../../../src/machinery/volumes/replica-record.ts';
+import { changedReplicaRecord, replicaRecordOf, replicaRecordPatch } from '../../../../src/machinery/volumes/replica-record.ts';
 import type { RebootChange, RebootPhase, RebootReport } from '../../../../src/rpc/messages/reboot.ts';
 import { test } from '../../../support/uvu.ts';
 import { containerSpec } from '../agent/index.ts';
@@ -161,6 +162,32 @@ test('a budget holds the drain; a cancellation uncordons; a pause holds the next
     await cluster.sleep(30_000);
     assert.equal([cluster.reboots.names, admin.cordoned()], [['n2'], []]);
     await admin.change('resume');
+    await admin.finishes();
+  }));
+
+test('a drain ends although a pod returns to the node, and builds a replica for a volume that has only one', () =>
+  withCluster(3, async (cluster) => {
+    const admin = adminOf(cluster);
+    const replicas = await deployDatabase(cluster);
+    const writer = cluster.nodes.find(({ name }) => name === replicas().writer)!;
+    const [{ metadata }] = cluster.state.list(r.persistentVolumes) as [PersistentVolume];
+    const single = changedReplicaRecord(replicas(), { type: 'want', count: 1 })!;
+    await admin.api().patch(r.persistentVolumes, metadata.name, 'json', replicaRecordPatch(replicas(), single));
+    await eventually(cluster, () => replicas().current.length === 1);
+
+    const labels = { app: 'operator' };
+    const pod = {
+      nodeSelector: { 'kubernetes.io/hostname': writer.name },
+      tolerations: [{ operator: 'Exists' }],
+      containers: [containerSpec()],
+    };
+    const spec = { replicas: 1, selector: { matchLabels: labels }, template: { metadata: { labels }, spec: pod } };
+    await admin.api().create(r.deployments, { metadata: { name: 'operator', namespace: 'default' }, spec } as never);
+    await eventually(cluster, () => cluster.state.list(r.pods, 'default').some(isReady));
+
+    await admin.start([writer]);
+    await eventually(cluster, () => !writer.host.isOn, turnsMs);
+    assert.ok(replicas().current.some((name) => name !== writer.name));
     await admin.finishes();
   }));
 

@@ -30,7 +30,8 @@ async function cluster() {
     window: () => undefined,
     newId: () => 'r',
   } as unknown as RebootSources;
-  const report = (nodeName: string, bootId = 'old') => exchangeHostReport(sources, { nodeName, incarnation: 1, facts: { bootId } }, signal);
+  const report = (nodeName: string, bootId = 'old') =>
+    exchangeHostReport(sources, { nodeName, incarnation: 1, facts: { bootId } }, signal);
 
   const program = { owner: 'kontiki', architecture: 'amd64', build: 'old' } as const;
   for (const { id } of state.view.members) {
@@ -39,7 +40,10 @@ async function cluster() {
     await report(id);
   }
 
-  const files = { finish: async () => ({ version: '2.1.0', architecture: 'amd64', build: 'new' }), keepOnly: async () => {} } as never;
+  const files = {
+    finish: async () => ({ version: '2.1.0', architecture: 'amd64', build: 'new' }),
+    keepOnly: async () => {},
+  } as never;
   const upgrades = upgradeHandlers({ ownId: 'a', store, files, random: systemRandom, clock: systemClock, isDead: () => false });
   const turn = { id: 'b', name: 'b', bootId: 'old', phase: 'drained', before: {} } as const;
   return {
@@ -54,7 +58,10 @@ async function cluster() {
 }
 
 test('of an upgrade and reboots that start together, only one does', async () => {
-  for (const order of [['reboot', 'upgrade'], ['upgrade', 'reboot']] as const) {
+  for (const order of [
+    ['reboot', 'upgrade'],
+    ['upgrade', 'reboot'],
+  ] as const) {
     const admin = await cluster();
     const outcomes = await Promise.all(order.map((start) => admin[start]()));
     assert.is(outcomes.filter((one) => one === 'done').length, 1);
@@ -80,7 +87,10 @@ test('only the drained node gets an order, again if it asks, and never in anothe
   const { store, report, drained } = await cluster();
   await drained();
   assert.is((await report('c')).endBoot, undefined);
-  assert.equal([(await report('b')).endBoot, rebootRecord.get(store)?.turn?.phase, (await report('b')).endBoot], ['old', 'rebooting', 'old']);
+  assert.equal(
+    [(await report('b')).endBoot, rebootRecord.get(store)?.turn?.phase, (await report('b')).endBoot],
+    ['old', 'rebooting', 'old'],
+  );
 
   // As after the restore of a backup.
   await drained();

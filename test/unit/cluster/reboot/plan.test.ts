@@ -21,7 +21,8 @@ const after = (ms: number) => ({ waitedMs: () => ms });
 
 const healthy = viewOf(three());
 const rebooted = { host: { bootId: 'new' } };
-const worker = (name: string, fields: Partial<RebootNode> = {}) => member(name, { role: 'client', inControlPlane: false, ...fields });
+const worker = (name: string, fields: Partial<RebootNode> = {}) =>
+  member(name, { role: 'client', inControlPlane: false, ...fields });
 const refused = (...members: RebootNode[]) => members.filter((node) => refusalOf(node, viewOf(members))).map(({ name }) => name);
 
 test('no voter is rebooted that the quorum needs, unless its vote moves or it is the only node', () => {
@@ -69,7 +70,10 @@ test('a node with a last replica stays in its drain, and is released if the othe
 test('only another boot ends a reboot: time only stops the others', () => {
   for (const b of [{}, { isReady: false }, { host: undefined }, { ...rebooted, isReady: false }]) {
     const view = viewOf(three({ b }));
-    assert.equal(next(inTurn('rebooting'), view, after(timeoutMs.rebooting - 1)), { ...inTurn('rebooting'), waitingFor: undefined });
+    assert.equal(next(inTurn('rebooting'), view, after(timeoutMs.rebooting - 1)), {
+      ...inTurn('rebooting'),
+      waitingFor: undefined,
+    });
     assert.is(next(inTurn('rebooting'), view, after(timeoutMs.rebooting)).failure?.node, 'b');
   }
   assert.is(next(inTurn('rebooting'), viewOf(three({ b: rebooted }))).turn?.phase, 'recovering');

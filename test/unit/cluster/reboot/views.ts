@@ -1,7 +1,7 @@
 import type { ClusterView, RebootNode } from '../../../../src/cluster/reboot/obstacles.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kinds/kind-types.ts';
 import type { Node } from '../../../../src/machinery/kinds/types.ts';
-import { localDriver } from '../../../../src/machinery/volumes/local.ts';
+import { localDriver, localSize } from '../../../../src/machinery/volumes/local.ts';
 import { replicaRecordAnnotation } from '../../../../src/machinery/volumes/replica-record.ts';
 
 export const member = (name: string, fields: Partial<RebootNode> = {}): RebootNode => ({
@@ -12,7 +12,7 @@ export const member = (name: string, fields: Partial<RebootNode> = {}): RebootNo
 
 export function volume(current: string[], behind: string[] = []): PersistentVolume {
   const record = { wanted: 2, step: 1, term: 1, line: 1, current, behind: Object.fromEntries(behind.map((name) => [name, {}])) };
-  const metadata = { name: 'pv', annotations: { [replicaRecordAnnotation]: JSON.stringify(record) } };
+  const metadata = { name: 'pv', annotations: { [localSize]: '1', [replicaRecordAnnotation]: JSON.stringify(record) } };
   return { metadata, spec: { csi: { driver: localDriver } } } as never;
 }
 
@@ -25,4 +25,5 @@ export function viewOf(members: RebootNode[], ...volumes: PersistentVolume[]): C
 }
 
 /** Three voters; `a` leads. */
-export const three = (changes: Record<string, Partial<RebootNode>> = {}) => ['a', 'b', 'c'].map((name) => member(name, changes[name]));
+export const three = (changes: Record<string, Partial<RebootNode>> = {}) =>
+  ['a', 'b', 'c'].map((name) => member(name, changes[name]));

@@ -8,7 +8,10 @@ const openings = (window: string | undefined, ...times: string[]) => times.map((
 test('a window is open from its start until its end, in its time zone', () => {
   const times = ['01:59', '02:00', '03:59', '04:00'].map((time) => `2027-01-10T${time}Z`);
   assert.equal(openings('Sun 03:00-05:00 Europe/Berlin', ...times), [undefined, '2027-01-10', '2027-01-10', undefined]);
-  assert.equal(openings('Mon,Sat 03:00-05:00 Europe/Berlin', '2027-01-10T02:30Z', '2027-01-11T02:30Z'), [undefined, '2027-01-11']);
+  assert.equal(openings('Mon,Sat 03:00-05:00 Europe/Berlin', '2027-01-10T02:30Z', '2027-01-11T02:30Z'), [
+    undefined,
+    '2027-01-11',
+  ]);
   assert.equal(openings(undefined, '2027-01-10T02:30Z'), [undefined]);
 });
 
@@ -24,7 +27,14 @@ test('a window in the hour that daylight saving time skips still opens', () => {
 test('an invalid window is refused', () => {
   const pathsOf = (window: string) => checkSettings({ reboots: { window } }).problems.map(({ path }) => path);
   assert.equal(pathsOf('Sun 03:00-05:00 UTC'), []);
-  for (const window of ['', 'Sun 03:00-05:00', 'Sunday 03:00-05:00 UTC', 'Sun 03:00-03:00 UTC', 'Sun 24:00-05:00 UTC', 'Sun 03:00-05:00 Mars'])
+  for (const window of [
+    '',
+    'Sun 03:00-05:00',
+    'Sunday 03:00-05:00 UTC',
+    'Sun 03:00-03:00 UTC',
+    'Sun 24:00-05:00 UTC',
+    'Sun 03:00-05:00 Mars',
+  ])
     assert.equal(pathsOf(window), ['reboots.window'], window);
 });
 

@@ -1,6 +1,6 @@
 import * as assert from 'uvu/assert';
+import { podsLeft, podsToEvict } from '../../../../src/machinery/pods/drain-pods.ts';
 import { guardPodOf } from '../../../../src/machinery/volumes/last-replica.ts';
-import { podsLeft, podsToEvict } from '../../../../src/ui/client/drain-pods.ts';
 import { suite } from '../../../support/uvu.ts';
 
 const test = suite('leaving pods');
@@ -26,7 +26,7 @@ test('a drained node keeps pods of DaemonSets, and finished ones', () => {
 test('a drain waits for the placeholder of a last replica, also if it is new', () => {
   const guard = { metadata: { ...guardPodOf('m1'), uid: 'guard' }, status: { phase: 'Succeeded' } };
   const old = pod('old');
-  assert.equal(podsLeft([guard, old, pod('new')], [old]), [guard, old]);
+  assert.equal(podsLeft([guard, old, pod('new')], [old.metadata.uid]), [guard, old]);
 });
 
 test.run();

@@ -1,17 +1,17 @@
-/** The pods that a drain evicts. Pure. */
+/** The pods that a drain evicts. Pure. It imports nothing, since browsers run it too. */
 interface Pod {
   metadata: {
     name: string;
     namespace?: string;
-    uid: string;
+    uid?: string;
     annotations?: Record<string, string>;
-    ownerReferences?: { kind: string; controller?: boolean }[];
+    ownerReferences?: { kind: string; controller?: boolean; uid?: string }[];
   };
-  status?: Record<string, unknown>;
+  status?: { phase?: unknown };
 }
 
-const controllerOf = ({ metadata }: Pod) => metadata.ownerReferences?.find(({ controller }) => controller);
-const isOver = ({ status }: Pod) => status?.phase === 'Succeeded' || status?.phase === 'Failed';
+export const controllerOf = ({ metadata }: Pod) => metadata.ownerReferences?.find(({ controller }) => controller);
+export const isOver = ({ status }: Pod) => status?.phase === 'Succeeded' || status?.phase === 'Failed';
 /** DaemonSet pods and static pods would restart on the same node. */
 const stays = (pod: Pod) =>
   pod.metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined || controllerOf(pod)?.kind === 'DaemonSet';
@@ -26,7 +26,7 @@ export const podsToEvict = <T extends Pod>(pods: readonly T[]): T[] =>
  * Those that were there at the start. A pod that tolerates the cordon may be recreated on the node, and evicting that one too would
  * never end. The placeholder may appear later.
  */
-export function podsLeft<T extends Pod>(pods: readonly T[], atStart: readonly T[]): T[] {
-  const uids = new Set(atStart.map(({ metadata }) => metadata.uid));
-  return podsToEvict(pods).filter((pod) => uids.has(pod.metadata.uid) || isReplicaGuard(pod));
+export function podsLeft<T extends Pod>(pods: readonly T[], uidsAtStart: readonly string[]): T[] {
+  const uids = new Set(uidsAtStart);
+  return podsToEvict(pods).filter((pod) => uids.has(pod.metadata.uid ?? '') || isReplicaGuard(pod));
 }
