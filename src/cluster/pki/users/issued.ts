@@ -4,7 +4,7 @@ import type { IssuedRecord, ObjectRecord } from '../../../api/access/issued/reco
 import { storedList } from '../../../api/objects/lookups.ts';
 import type { Api } from '../../../api/types.ts';
 import { errorMessage } from '../../../lib/errors.ts';
-import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
+import type { Clock } from '../../../lib/time/clock.ts';
 import { versionIn } from '../../../lib/version.ts';
 import { type IssuedList, type IssuedView, isMadeBy } from '../../../machinery/access/user-access.ts';
 import type { CertificateSigningRequest } from '../../../machinery/kinds/kind-types.ts';
@@ -20,7 +20,6 @@ import { refusal } from './roles.ts';
 const firstMajor = 2;
 /** Of a revocation, while the revoked credentials keep making new ones. Its result counts what is left. */
 const roundsMax = 5;
-const revocationTimeoutMs = 60_000;
 
 export type IssuingApi = Pick<Api, 'client' | 'certificates' | 'issuedTokens'>;
 
@@ -45,10 +44,9 @@ export class IssuedCredentials {
     return this.#valid().filter((one) => isMadeBy(one, name)).length;
   }
 
-  /** Takes no request's signal: the caller's own credential may be among them. NodeError 'AccessRefused' if an object stays. */
-  async revokeMadeBy(name: string): Promise<void> {
+  /** NodeError 'AccessRefused' if an object stays. */
+  async revokeMadeBy(name: string, signal: AbortSignal): Promise<void> {
     const { certificates, issuedTokens } = this.#api;
-    const signal = timeoutSignal(this.#clock, revocationTimeoutMs);
     for (let round = 0; round < roundsMax; round++) {
       const refused: string[] = [];
       for (const record of issuedTokens.live()) {

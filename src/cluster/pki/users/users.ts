@@ -5,7 +5,7 @@
 import type { KnownCertificate } from '../../../api/access/certificates/records.ts';
 import type { CertificateRegistry } from '../../../api/access/certificates/registry.ts';
 import type { Api } from '../../../api/types.ts';
-import type { Clock } from '../../../lib/time/clock.ts';
+import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
 import { type AccessView, matchCertificates, type Revocation } from '../../../machinery/access/user-access.ts';
 import { administrator } from '../../../records/pki.ts';
 import type { AccessRequest } from '../../../rpc/messages/pki.ts';
@@ -21,6 +21,7 @@ const lifeMsMax = administrator.days * day;
 const nameForm = /^[a-z0-9][\w.@+-]{0,63}$/i;
 /** How long an expired certificate is listed. */
 const shownMs = 30 * day;
+const revocationTimeoutMs = 60_000;
 
 export class UserAdministration {
   readonly issued: IssuedCredentials;
@@ -101,12 +102,17 @@ export class UserAdministration {
     if (who === '' || who.startsWith('system:node:')) {
       throw refusal(`${who || '""'} is not a user; to remove a node: kontiki member remove`);
     }
-    const count = await certificates.revokeName(who, signal);
+    // Not the request's signal: the revocation may close the caller's own connection.
+    return this.#revokeUser(who, withIssued, timeoutSignal(this.#clock, revocationTimeoutMs));
+  }
+
+  async #revokeUser(who: string, withIssued: boolean, signal: AbortSignal): Promise<Revocation> {
+    const count = await this.#certificates.revokeName(who, signal);
     await this.#sessions.endSessions(who, signal);
     const bindings = await this.#roles.takeBack(who, signal);
 
     const made = this.issued.countMadeBy(who);
-    if (withIssued) await this.issued.revokeMadeBy(who);
+    if (withIssued) await this.issued.revokeMadeBy(who, signal);
     const left = this.issued.countMadeBy(who);
     return { certificates: count, bindings, ...(made + left > 0 && { issued: { revoked: Math.max(0, made - left), left } }) };
   }

@@ -237,6 +237,19 @@ test("an administrator's certificates for other names, signing requests and boot
   assert.equal(await it.codes(spare, sparesToken, bootstrap, bootstrapsToken), [401, 401, 401, 401]);
 });
 
+test("a revocation is completed although it closes the caller's own connection", async ({ it }) => {
+  await it.token(await it.user('fay'));
+  const request = new AbortController();
+  const watch = it.store.watch('/kontiki/certificates/', it.store.revision, { onEvents: () => request.abort(), onEnd() {} });
+  assert.equal(await it.people.revoke('fay', request.signal, true), {
+    certificates: 1,
+    bindings: 1,
+    issued: { revoked: 1, left: 0 },
+  });
+  assert.ok(request.signal.aborted);
+  watch.cancel();
+});
+
 test('the list names the nodes of a release that keeps no records', async ({ it }) => {
   for (const [name, version] of Object.entries({ old: '1.3.0', new: '2.0.0-20270101120000.g5695aa54' }))
     await it.client.create(r.nodes, {
