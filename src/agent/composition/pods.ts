@@ -85,6 +85,7 @@ export async function podsPart(context: Needs, system = linuxPods) {
   });
 
   const switchOff = new GracefulShutdown(context, statusUpdater);
+  context.defer(() => switchOff.begun && context.mirrors.disconnect());
   /** The id of the service account signing key, as the daemon reported it. */
   const signing: { key?: string } = {};
   const cpuManager = new CpuManager(context, await cpuLedger(context));

@@ -112,7 +112,7 @@ export class MirrorProcess implements ReplicaProcess {
       const served = await this.call('served', undefined);
       if (served.length > 0) this.#options.leases?.watch();
       if (served.length > 0 && this.#isUnsupported) this.#reportUnsupported();
-      if (served.length === 0 && this.#isOutdated) await this.#process.signal('SIGTERM');
+      if (served.length === 0 && this.#isOutdated) await this.stopIfIdle();
       return served;
     } finally {
       timer.cancel();
@@ -125,6 +125,10 @@ export class MirrorProcess implements ReplicaProcess {
     if (!secret)
       throw new StorageError('Volume', `${this.#secretFile} is missing: drain and reboot this node to create a new one`);
     return { host: this.#options.address, port, key: keyFor(secret, { file, term }) };
+  }
+
+  stopIfIdle(): Promise<void> {
+    return this.#process.signal('SIGTERM');
   }
 
   #connect(): Promise<ThreadRpc> {

@@ -251,6 +251,15 @@ export class Mirrors {
     await waitAtMost(clock, handOver.timeoutMs, Promise.all(ends));
   }
 
+  /**
+   * Call this last when the host shuts down, while its network is still up. Writers on other nodes wait half as long for a replica
+   * that has closed its connection as for a silent one. Never rejects.
+   */
+  async disconnect(): Promise<void> {
+    const { process, logger } = this.#options;
+    await process.stopIfIdle().catch((error) => logger.warn({ error }, 'failed to stop the replication process'));
+  }
+
   /** The endpoint at which this term's writer reaches the local replica. The API has verified that the caller is the writer. */
   async way(name: string, term: number): Promise<ReplicaEndpoint> {
     const volume = await this.#records.latest(name);

@@ -21,6 +21,8 @@ export interface ReplicaProcess {
   call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>>;
   served(): Promise<ServedVolume[]>;
   way(file: string, term: number): Promise<ReplicaEndpoint>;
+  /** Tells it to exit, unless it writes a volume or has a deleted file to save. */
+  stopIfIdle(): Promise<void>;
 }
 
 /** Runs the replication process, and finds the one that an earlier agent has started. */

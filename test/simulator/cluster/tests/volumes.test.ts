@@ -99,23 +99,31 @@ test('a deleted file that cannot be saved is given up only when another replica 
     await eventually(cluster, () => record().current[0] === follower.name, 120_000);
   }));
 
-test('a write that fills the socket to a vanished follower completes within 5 s', () =>
-  withCluster(3, async (cluster) => {
-    const { writer, follower, converge } = await startMirrored(cluster);
-    const { path } = dataFilesOn(writer.host).find(({ kind }) => kind === 'replica')!;
-    const loop = await VolumeMounts.of(writer.host).attach(path.replace(replicasDir, volumesDir));
-    const device = loop.openIn(cluster.user);
+const followerLosses = [
+  { how: 'vanishes', seconds: 5, lose: async (node: SimNode) => node.host.powerOff() },
+  { how: 'shuts down', seconds: 3, lose: (node: SimNode) => node.shutDownHost() },
+];
 
-    follower.host.powerOff();
-    let isWritten = false;
-    // It begins after the blocks of the pod.
-    void device.write(blocks * blockBytes, Buffer.alloc(128 << 10, 1)).then(() => (isWritten = true));
-    await eventually(cluster, () => isWritten, 5_000);
+for (const { how, seconds, lose } of followerLosses) {
+  test(`a write that fills the socket is durable within ${seconds} s after the follower's host ${how}`, () =>
+    withCluster(3, async (cluster) => {
+      const { writer, follower, converge } = await startMirrored(cluster);
+      const { path } = dataFilesOn(writer.host).find(({ kind }) => kind === 'replica')!;
+      const loop = await VolumeMounts.of(writer.host).attach(path.replace(replicasDir, volumesDir));
+      const device = loop.openIn(cluster.user);
 
-    loop.detach();
-    follower.boot();
-    await converge();
-  }));
+      await lose(follower);
+      let isDurable = false;
+      // It begins after the blocks of the pod.
+      const written = device.write(blocks * blockBytes, Buffer.alloc(128 << 10, 1));
+      void written.then(() => device.flush()).then(() => (isDurable = true));
+      await eventually(cluster, () => isDurable, seconds * 1_000);
+
+      loop.detach();
+      follower.boot();
+      await converge();
+    }));
+}
 
 test('a pod is replaced when the agent that fenced its volume dies before it has unmounted it', () =>
   withCluster(3, async (cluster) => {
