@@ -1,143 +1,141 @@
 /**
- * `bash scripts/bench.sh failover`: the downtime of a pod with a mirrored volume when its node is partitioned, has its daemon and
- * agent killed, or is powered off. Each round uses a new local cluster and fails each node only once, since a node that soon
- * fails again is expected to return.
+ * `npm run bench -- failover [CASE…] --rounds N`: the longest time between two commits that a client of PostgreSQL sees while a node
+ * fails or is serviced, and the steps in between. Each round has a new local cluster, since a node that soon fails again is expected
+ * to return. bench/README.md has the method.
  */
-import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
-import { persistentVolumes, pods } from '../src/machinery/resources/resources.ts';
-import { mirroredClassName } from '../src/machinery/volumes/mirrored.ts';
-import { replicaRecordOf } from '../src/machinery/volumes/replica-record.ts';
-import { type Failover, failover, type LeavingPod, volumeOf } from '../test/support/failover.ts';
-import { Lab } from '../test/support/lab.ts';
+import { peerOf } from '../src/cli/lab-state/state.ts';
+import { delay, systemClock } from '../src/lib/time/clock.ts';
+import { Writer } from '../test/long/postgres/writer.ts';
+import { imageOrigins, sharedHost } from '../test/support/image-origins.ts';
+import { execute, Lab } from '../test/support/lab.ts';
 import { Node } from '../test/support/lab-node.ts';
+import { awaitImage, deploy, psqlOn, pushImage, type Roles, settled } from './failover/database.ts';
+import { Timeline } from './failover/timeline.ts';
+import { median } from './measure.ts';
 
-const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } });
-const namespace = 'default';
+const commitIntervalMs = 10;
+/** Before a case, and after it. */
+const steadyCommits = 100;
 
-const faults: Record<string, (lab: Lab, node: Node) => Promise<void>> = {
-  'cut off': (_, node) => node.cutOff(),
-  killed: (lab, { name }) => lab.dev('kill', name.replace('peer-', '')),
-  'switched off': (_, node) => node.die(),
-};
-const kinds = { StatefulSet: { app: 'db', claim: 'data-db-0' }, Deployment: { app: 'web', claim: 'web' } };
-type Kind = keyof typeof kinds;
+interface Case {
+  aimSeconds: number;
+  /** `resumed` resolves once the database has taken further commits. */
+  run(lab: Lab, roles: Roles, resumed: () => Promise<void>): Promise<void>;
+}
 
-const claimSpec = {
-  storageClassName: mirroredClassName,
-  accessModes: ['ReadWriteOnce'],
-  resources: { requests: { storage: '80Mi' } },
-};
-/** Writes continuously, like a database. */
-const templateOf = (app: string, volumes: object[] = []) => ({
-  metadata: { labels: { app } },
-  spec: {
-    terminationGracePeriodSeconds: 0,
-    containers: [
-      {
-        ...{ name: 'c', image: 'busybox:test' },
-        command: ['sh', '-c', 'while date > /data/now; do sync /data/now; sleep 0.05; done'],
-        volumeMounts: [{ name: 'data', mountPath: '/data' }],
-      },
-    ],
-    volumes,
+const drain = (lab: Lab, node: string) => lab.ok(['drain', node, '--ignore-daemonsets']);
+
+/** What the database sees of `kontiki member reboot`. A node of a local cluster has no host of its own. */
+async function reboot(lab: Lab, node: string): Promise<void> {
+  await drain(lab, node);
+  await settled(lab);
+  await new Node(lab, node).shutDown();
+  await delay(systemClock, 8_000);
+  await lab.startPeer(node);
+  await lab.ok(['uncordon', node]);
+}
+
+/** In the order of a round: the evacuation leaves too few nodes for another case. */
+const cases: Record<string, Case> = {
+  'power-cut': {
+    aimSeconds: 10,
+    async run(lab, { primary }, resumed) {
+      await new Node(lab, primary).die();
+      await resumed();
+      await lab.dev('heal');
+      await lab.startPeer(primary);
+    },
   },
+  drain: {
+    aimSeconds: 3,
+    async run(lab, { primary }, resumed) {
+      await drain(lab, primary);
+      await resumed();
+      await lab.ok(['uncordon', primary]);
+    },
+  },
+  reboot: { aimSeconds: 3, run: (lab, { primary }) => reboot(lab, primary) },
+  'reboot-standby': { aimSeconds: 3, run: (lab, { standby }) => reboot(lab, standby) },
+  evacuation: {
+    aimSeconds: 3,
+    async run(lab, { primary, client }) {
+      // Forced, since two nodes remain.
+      const { configFile } = peerOf(lab.state, client);
+      await lab.on(client, './kontiki', 'member', 'remove', primary, '--evacuate', '--force', '--config', configFile);
+    },
+  },
+};
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { rounds: { type: 'string', default: '1' }, 'initial-delay': { type: 'string', default: '0' } },
 });
-const selectorOf = (app: string) => ({ matchLabels: { app } });
-const items = [
-  {
-    ...{ apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: { name: 'db' } },
-    spec: {
-      selector: selectorOf('db'),
-      template: templateOf('db'),
-      volumeClaimTemplates: [{ metadata: { name: 'data' }, spec: claimSpec }],
-    },
-  },
-  { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'web' }, spec: claimSpec },
-  {
-    ...{ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'web' } },
-    spec: {
-      strategy: { type: 'Recreate' },
-      selector: selectorOf('web'),
-      template: templateOf('web', [{ name: 'data', persistentVolumeClaim: { claimName: 'web' } }]),
-    },
-  },
-];
+const unknown = positionals.find((name) => !Object.hasOwn(cases, name));
+if (unknown) throw new Error(`unknown case "${unknown}"; the cases: ${Object.keys(cases).join(', ')}`);
+const selected = Object.entries(cases).filter(([name]) => positionals.length === 0 || positionals.includes(name));
 
-interface Result extends Failover {
-  fault: string;
-  kind: Kind;
+async function query([program = '', ...words]: string[], sql: string): Promise<string> {
+  const { code, stdout, stderr } = await execute(program, [...words, '-c', sql]);
+  if (code !== 0) throw new Error(`${sql}: ${stderr}`);
+  return stdout;
 }
 
-/** The pods' locations, once all run and every volume has two replicas. */
-async function settled(lab: Lab): Promise<Map<Kind, LeavingPod>> {
-  return lab.eventually('running pods with two copies each', async () => {
-    const found = new Map<Kind, LeavingPod>();
-    for (const [kind, { app, claim }] of Object.entries(kinds)) {
-      const labelSelector = `app=${app}`;
-      const { items } = await lab.ask((client) => client.list(pods, { namespace, labelSelector }));
-      const [pod, another] = items;
-      const isReady = pod?.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
-      if (!isReady || another || pod?.metadata.deletionTimestamp) return undefined;
-      const volume = await volumeOf(lab, claim);
-      const copies = replicaRecordOf(await lab.ask((client) => client.get(persistentVolumes, volume)));
-      if (copies?.current.length !== 2 || copies.writer !== pod?.spec?.nodeName) return undefined;
-      found.set(kind as Kind, { labelSelector, volume, from: pod?.spec?.nodeName ?? '' });
-    }
-    return found;
-  });
-}
+/** The longest pause, in ms. Throws if an acknowledged commit is lost. */
+async function measure(lab: Lab, name: string, { run }: Case, roles: Roles): Promise<number> {
+  const psql = await psqlOn(lab, roles.client);
+  await lab.eventually('a new table', () => query(psql, 'drop table if exists log; create table log (number int primary key)'));
+  const leader = `peer-${await lab.leader()}`;
+  const timeline = new Timeline(lab, roles);
+  await timeline.start();
+  const writer = new Writer(psql, process.env, commitIntervalMs);
+  const steady = async () => {
+    const wanted = writer.acknowledged.length + steadyCommits;
+    await lab.eventually('commits', async () => writer.acknowledged.length >= wanted || undefined);
+  };
 
-/** Fails each node that runs one of the pods once. */
-async function round(lab: Lab, first: number): Promise<Result[]> {
-  const results: Result[] = [];
-  const lost = new Set<string>();
-  for (let index = 0; index < Object.keys(faults).length; index++) {
-    const locations = await settled(lab);
-    const from = [...locations.values()].map((location) => location.from).find((node) => !lost.has(node));
-    if (from === undefined) break;
-    lost.add(from);
-    const [fault, lose] = Object.entries(faults)[(first + index) % Object.keys(faults).length]!;
-    const isLeader = (await lab.leader()) === Number(from.replace('peer-', ''));
-    const peer = (Number(from.replace('peer-', '')) % 3) + 1;
-    const leaving = [...locations].filter(([, location]) => location.from === from);
-    const failovers = leaving.map(async ([kind, location]) => ({ fault, kind, ...(await failover(lab, location, peer)) }));
-    const [found] = await Promise.all([Promise.all(failovers), lose(lab, new Node(lab, from))]);
-    for (const result of found) {
-      results.push(result);
-      console.log(
-        `${fault}${isLeader ? ', the leader' : ''}: ${result.kind} after ${(result.ms / 1_000).toFixed(2)} s (${result.text})`,
-      );
-    }
-    await lab.dev('heal');
-    if (fault !== 'cut off') await lab.startPeer(from);
-  }
-  return results;
-}
-
-const results: Result[] = [];
-for (let index = 0; index < Number(values.rounds); index++) {
-  const lab = new Lab();
   try {
-    await lab.up(3);
-    const archive = join(lab.dir, 'image.tar');
-    writeImageArchive(archive, busyboxImage('busybox:test'));
-    await lab.dev('image', 'import', archive);
-    await lab.ok(['apply', '-f', '-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
-    results.push(...(await round(lab, index)));
+    writer.start();
+    await steady();
+    await run(lab, roles, steady);
+    await settled(lab);
+    await steady();
   } finally {
-    await lab.down();
+    timeline.stop();
+    await writer.end();
+  }
+
+  const { acknowledged, pauseMsMax, pauseEndMs } = writer;
+  const stored = new Set((await query(psql, 'select number from log')).split('\n').map(Number));
+  const lost = acknowledged.filter((number) => !stored.has(number));
+  console.log(`\n${name}: ${seconds(pauseMsMax)}; ${lost.length} of ${acknowledged.length} acknowledged commits lost`);
+  console.log(`database on ${roles.primary}, standby ${roles.standby}, client on ${roles.client}, leader ${leader}\n`);
+  console.log(timeline.table(pauseEndMs - pauseMsMax, pauseEndMs));
+  if (lost.length > 0) throw new Error(`lost commits: ${lost.join(', ')}`);
+  return pauseMsMax;
+}
+
+const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
+
+const pauses = new Map(selected.map(([name]) => [name, [] as number[]]));
+for (let round = 0; round < Number(values.rounds); round++) {
+  const lab = new Lab();
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => lab.down());
+  await lab.up(3, { agent: { insecureRegistries: [sharedHost] } });
+  const registry = await imageOrigins(lab).start(sharedHost, 'registry');
+  cleanup.defer(registry.stop);
+  await pushImage(lab, registry);
+  await deploy(lab, Number(values['initial-delay']));
+
+  for (const [name, each] of selected) {
+    const roles = await settled(lab);
+    await awaitImage(lab, roles.standby);
+    await registry.stop();
+    pauses.get(name)?.push(await measure(lab, name, each, roles));
   }
 }
 
-console.log('\n| node | pod of a | times | p50 | max |\n|---|---|---|---|---|');
-for (const fault of Object.keys(faults)) {
-  for (const kind of Object.keys(kinds)) {
-    const ms = results.filter((each) => each.fault === fault && each.kind === kind).map((each) => each.ms);
-    if (ms.length === 0) continue;
-    ms.sort((a, b) => a - b);
-    const seconds = [ms[Math.floor(ms.length / 2)]!, ms.at(-1)!].map((each) => `${(each / 1_000).toFixed(1)} s`);
-    console.log(`| ${[fault, kind, ms.length, ...seconds].join(' | ')} |`);
-  }
-}
+console.log('\n| case | between two commits, p50 | max | aim |\n|---|---|---|---|');
+for (const [name, ms] of pauses)
+  console.log(`| ${name} | ${seconds(median(ms))} | ${seconds(Math.max(...ms))} | ${cases[name]?.aimSeconds} s |`);

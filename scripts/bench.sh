@@ -20,6 +20,7 @@ PATH=$PWD/programs:$PATH
 
 [ "$1" != volumes ] || bash scripts/install.sh fio postgresql-15
 [ "$1" != mirrored-resync ] || bash scripts/install.sh postgresql-15
+[ "$1" != failover ] || bash scripts/install.sh postgresql-15 docker-registry skopeo
 
 [[ $1 != lived-in && $1 != volume* && $1 != mirrored-resync ]] || npm run --silent build
 if [ "$1" = volume-backups ] && ! command -v restic >/dev/null; then
@@ -32,7 +33,7 @@ fi
 [ "$1" != mirrored-resync ] || exec unshare --mount --net node_modules/.bin/node "bench/$1.ts" "${@:2}"
 
 # These do not need Debian's etcd.
-if [ "$1" = lived-in ] || [ "$1" = pulls ] || [ "$1" = volume-backups ] || [ "$1" = ui ] || [ "$1" = history-reach ] || [[ $1 = ingress* ]] || [ "$1" = dns-cost ] || [ "$1" = overload ] || [ "$1" = readers ] || [ "$1" = volumes ]; then
+if [ "$1" = lived-in ] || [ "$1" = pulls ] || [ "$1" = volume-backups ] || [ "$1" = ui ] || [ "$1" = history-reach ] || [[ $1 = ingress* ]] || [ "$1" = dns-cost ] || [ "$1" = overload ] || [ "$1" = readers ] || [ "$1" = volumes ] || [ "$1" = failover ]; then
   exec node_modules/.bin/node --disable-warning=ExperimentalWarning "bench/$1.ts" "${@:2}"
 fi
 

@@ -25,6 +25,7 @@ export interface ImageArchive {
   entrypoint?: string[];
   cmd?: string[];
   env?: string[];
+  stopSignal?: string;
   /** Maps a directory in the image to its user and group ID. Default: 0. */
   owners?: Record<string, number>;
   /** More images with the same files: maps a name to the fields of the OCI configuration that differ. */
@@ -87,6 +88,7 @@ function configOf(image: ImageArchive, diffId: string, fields: object): Buffer {
     Env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin', ...(image.env ?? [])],
     Entrypoint: image.entrypoint ?? null,
     Cmd: image.cmd ?? null,
+    StopSignal: image.stopSignal,
     ...fields,
   };
   const { architecture = 'amd64', history } = image;

@@ -30,6 +30,12 @@ export class Node {
     await clearNode(loadConfig(this.#peer.configFile));
   }
 
+  /** Ends its daemon gracefully, and then all else that runs on it. */
+  async shutDown(): Promise<void> {
+    await this.#lab.dev('stop', this.#number);
+    await clearNode(loadConfig(this.#peer.configFile));
+  }
+
   cutOff(): Promise<void> {
     return this.#lab.dev('cut', this.#number);
   }

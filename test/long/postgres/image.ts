@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { busyboxImage, type ImageArchive, programFiles } from '../../../scripts/image-archive.ts';
 
-const programs = '/usr/lib/postgresql/15/bin';
+export const programs = '/usr/lib/postgresql/15/bin';
 /** The JIT compiler, whose library has a hundred megabytes. */
 const leftOut = /llvmjit/;
 

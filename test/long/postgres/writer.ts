@@ -1,21 +1,26 @@
 /** Writes to a database continuously through all faults, and records what was acknowledged. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { delay, systemClock } from '../../../src/lib/time/clock.ts';
 
 export class Writer {
   readonly acknowledged: number[] = [];
   /** The longest time without an acknowledgement. */
   pauseMsMax = 0;
+  /** When that pause ended (`performance.now()`). */
+  pauseEndMs = 0;
   readonly #command: readonly string[];
   readonly #env: NodeJS.ProcessEnv;
+  readonly #intervalMs: number;
   #next = 1;
   #lastMs = performance.now();
   #ended = false;
   #child: ChildProcess | undefined;
   #work: Promise<void> | undefined;
 
-  /** `command`: reads SQL and prints results. */
-  constructor(command: readonly string[], env: NodeJS.ProcessEnv) {
+  /** `command`: reads SQL and prints results. `intervalMs`: from an acknowledgement to the next write. */
+  constructor(command: readonly string[], env: NodeJS.ProcessEnv, intervalMs = 0) {
+    this.#intervalMs = intervalMs;
     this.#command = command;
     this.#env = env;
   }
@@ -48,11 +53,12 @@ export class Writer {
         if (!/^\d+$/.test(line)) continue;
         this.acknowledged.push(Number(line));
         const nowMs = performance.now();
-        this.pauseMsMax = Math.max(this.pauseMsMax, nowMs - this.#lastMs);
+        if (nowMs - this.#lastMs > this.pauseMsMax) [this.pauseMsMax, this.pauseEndMs] = [nowMs - this.#lastMs, nowMs];
         this.#lastMs = nowMs;
+        if (this.#intervalMs > 0) await delay(systemClock, this.#intervalMs);
         if (!this.#ended) write();
       }
-      await new Promise((resolve) => setTimeout(resolve, 200));
+      await delay(systemClock, 200);
     }
   }
 }
