@@ -2,11 +2,13 @@
 
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
+import { keyOf } from '../../machinery/client/informer-cache.ts';
 import type { Placement } from '../../machinery/pods/standby-images.ts';
 import { pods } from '../../machinery/resources/resources.ts';
 import { windowOpening } from '../../machinery/settings/reboot-window.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import { listed } from '../../machinery/values/words.ts';
+import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import { beginDrain, drainOnce } from '../../machinery/workloads/drain.ts';
 import { Reconciler, records } from '../part.ts';
 import { type RebootRecord, rebootRecord, type Turn } from '../reboot-record.ts';
@@ -18,6 +20,9 @@ import { type ClusterView, dangerOf, isOnlyNode, namedMax } from './obstacles.ts
 import { cordonedIn, isCalledOff, nextRecord, windowRecord } from './plan.ts';
 import { type RebootSources, readView } from './view.ts';
 import { unreadyCounts, worsePods } from './workloads.ts';
+
+/** After this time a drained node reboots although pods with its volumes are still starting. */
+const startMs = 30_000;
 
 const intervalMs = { active: 1_000, idle: 60_000 };
 
@@ -119,7 +124,16 @@ export class RebootReconciler extends Reconciler {
     const remaining = await drainOnce(api.client(), { node: turn.name, uids: turn.uids ?? [], nowMs: clock.wallMs() }, signal);
     const held = remaining.find(({ refusal }) => refusal);
     if (held) return `${held.pod} stays: ${held.refusal}`;
-    return remaining.length > 0 ? 'pods terminate' : undefined;
+    return remaining.length > 0 ? 'pods terminate' : this.#startingPods(turn, signal);
+  }
+
+  /** The node still has replicas of their volumes, so its shutdown would pause their first writes. */
+  async #startingPods({ id, before }: Turn, signal: AbortSignal): Promise<string | undefined> {
+    const pods = await this.#pods(signal);
+    const worse = new Set(worsePods(before, pods));
+    const starting = pods.filter((pod) => worse.has(keyOf(pod)) && pod.spec?.nodeName && claimNamesOf(pod).length > 0);
+    if (starting.length === 0 || this.#waitedMs(`${id} starting`) >= startMs) return undefined;
+    return `pods start on other nodes: ${listed(starting.map(keyOf), 'and', namedMax)}`;
   }
 
   async #prefetchImages({ id, name }: Turn, view: ClusterView, signal: AbortSignal): Promise<string | undefined> {

@@ -59,13 +59,31 @@ async function deploySite(cluster: SimCluster, node: SimNode): Promise<() => num
   return () => ready().length;
 }
 
-async function deployDatabase(cluster: SimCluster) {
+async function deployDatabase(cluster: SimCluster, readySeconds?: number) {
   volumes.create(cluster);
   const users = new VolumeUsers(cluster);
-  await users.create(seededRandom(2), 'mirrored');
+  await users.create(seededRandom(2), 'mirrored', 1, { readySeconds });
   const replicas = () => users.volumes.map(replicaRecordOf)[0];
   await eventually(cluster, () => replicas()?.current.length === 2 && replicas()?.writer);
   return () => replicas()!;
+}
+
+for (const [readySeconds, isReadyFirst] of [
+  [10, true],
+  [45, false],
+] as const) {
+  test(`a node reboots ${isReadyFirst ? 'after' : 'before'} its database is ready elsewhere, if that takes ${readySeconds} s`, () =>
+    withCluster(3, async (cluster) => {
+      const admin = adminOf(cluster);
+      const replicas = await deployDatabase(cluster, readySeconds);
+      const isServing = () => cluster.state.list(r.pods, 'volumes').some((pod) => isLive(pod) && isReady(pod));
+      await eventually(cluster, isServing, 2_000 * readySeconds);
+      const node = cluster.nodes.find(({ name }) => name === replicas().writer)!;
+
+      await admin.start([node]);
+      await admin.reaches('rebooting', node);
+      assert.is(isServing(), isReadyFirst);
+    }));
 }
 
 const budget = {
