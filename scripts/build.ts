@@ -2,6 +2,7 @@
 import { copyFileSync, globSync, writeFileSync } from 'node:fs';
 import { utimes } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { programText } from '../src/host/linux/perl/programs.ts';
 import { bundle, bundlePrograms } from './bundle.ts';
 import { bundlePage } from './bundle-page.ts';
 import { generateSchemas } from './generate-schemas.ts';
@@ -11,6 +12,10 @@ import { SourceLineTable } from './source-lines.ts';
 
 /** The source of the field descriptions of Kubernetes types (generate-schemas.ts). */
 const descriptions = ['node_modules/@kubernetes/client-node/package.json'];
+
+export function writePerlPrograms(out: string): void {
+  for (const program of globSync('src/host/linux/perl/*.pl')) writeFileSync(`${out}/${basename(program)}`, programText(program));
+}
 
 /** `out` is relative to the project's root, which must be the working directory. Returns the bundled npm packages' directories. */
 export async function buildProgram(out: string): Promise<string[]> {
@@ -61,7 +66,8 @@ export async function buildProgram(out: string): Promise<string[]> {
     lines,
   );
   lines.write(out);
-  for (const program of globSync(['src/host/linux/perl/*.pl', 'src/network/ingress/*.lua', 'scripts/package/client.cjs'])) {
+  writePerlPrograms(out);
+  for (const program of globSync(['src/network/ingress/*.lua', 'scripts/package/client.cjs'])) {
     copyFileSync(program, `${out}/${basename(program)}`);
   }
 

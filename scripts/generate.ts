@@ -1,5 +1,6 @@
 /** `npm run generate`: writes generated files. Without an argument, the API schemas in dist/ and then the reference pages, which need them. */
 import { install, nodeScript, runSteps } from './steps.ts';
+import { assemblerPackages } from './test-host.ts';
 
 const [target, ...args] = process.argv.slice(2);
 const schemas = nodeScript('scripts/generate-schemas.ts', ...args);
@@ -13,9 +14,12 @@ const pages = [
 if (target === undefined) runSteps([schemas, ...pages.map((script) => nodeScript(script))]);
 else if (target === 'schemas') runSteps([schemas]);
 else if (target === 'budget') runSteps([schemas, nodeScript('test/simulator/costs/main.ts', '--write')]);
+else if (target === 'machine-code') runSteps([install(...assemblerPackages), nodeScript('scripts/assemble.ts')]);
 else if (target === 'times') runSteps([nodeScript('scripts/record-times.ts', ...args)]);
 else if (target === 'screenshots') runSteps([install('chromium', 'pngquant'), nodeScript('scripts/screenshots.ts', ...args)]);
 else {
-  console.error(`unknown target "${target}"; usage: npm run generate [-- schemas | budget | times FILE | screenshots [NAME…]]`);
+  console.error(
+    `unknown target "${target}"; usage: npm run generate [-- schemas | budget | machine-code | times FILE | screenshots [NAME…]]`,
+  );
   process.exitCode = 2;
 }

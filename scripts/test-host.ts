@@ -4,12 +4,15 @@ import { once } from 'node:events';
 import { accessSync, constants, existsSync } from 'node:fs';
 
 /** Debian packages that tier 1 needs in addition to those of `npm start`. */
-export const smokeTestPackages = ['libperl-critic-perl'];
+export const smokeTestPackages = ['libperl-critic-perl', 'lua-check'];
 
 /** Likewise for the VM of test/system/vm. test/system/kubelet needs the compiler too. */
 const vmPackages = ['debootstrap', 'dpkg-dev', 'kmod', 'gcc', 'make', 'libc6-dev', 'flex', 'bison', 'bc'];
 
-/** Likewise for tier 2. */
+/** For assemble.ts. */
+export const assemblerPackages = ['binutils-x86-64-linux-gnu', 'binutils-aarch64-linux-gnu'];
+
+/** Those of tier 2. */
 export const systemTestPackages = [
   ...vmPackages,
   // That of the previous release, for upgrades and rollbacks.
@@ -20,6 +23,7 @@ export const systemTestPackages = [
   ...['chromium-headless-shell', 'btrfs-progs', 'xfsprogs', 'fish', 'tcsh', 'iptables', 'ufw', 'firewalld', 'dbus-daemon'],
   ...['openssh-server', 'sudo', 'opendoas', 'runit', 'curl', 'openssl', 'util-linux-extra', 'lego', 'pebble', 'bind9'],
   ...['caddy', 'rclone'],
+  ...assemblerPackages,
 ];
 
 /** The error of a shell command in throwaway namespaces, if it fails. */

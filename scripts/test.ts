@@ -66,7 +66,7 @@ const skipNotes: string[] = [];
 function cannotRunCluster(reason: string): void {
   if (selection.maySkipCluster) {
     waiting = waiting.filter((suite) => !needsCluster(suite));
-    skipNotes.push(`skipped the smoke test (a three-node cluster, and perlcritic): ${reason}`);
+    skipNotes.push(`skipped the smoke test (a three-node cluster, perlcritic and luacheck): ${reason}`);
     return;
   }
   abort(`cannot run the selected tests, which need a cluster: ${reason}. Run them as root on a Debian host or VM.`);

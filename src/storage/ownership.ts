@@ -2,8 +2,8 @@
 import type { Executor } from '../host/executor.ts';
 import { userFiles } from '../host/linux/file-systems/user-files.ts';
 import { whileResponsive } from '../host/linux/file-systems/while-responsive.ts';
-import { perlProgram } from '../host/linux/perl/programs.ts';
-import { callNumbers } from '../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../host/linux/perl/programs.ts';
+import { namedCalls } from '../host/linux/perl/system-call-table.ts';
 
 export interface GroupOptions {
   id: number;
@@ -25,6 +25,6 @@ export async function applyFsGroup(executor: Executor, dir: string, options: Gro
   const hasFsGroup = (mode & dirMode) === dirMode;
   if (hasFsGroup && (gid === id ? onlyIfRootDiffers : keepsOtherGroup)) return;
 
-  const args = [perlProgram('fs-group.pl'), ...callNumbers('fchownat'), dir, String(id)];
+  const args = [perlProgram('fs-group.pl'), ...namedArguments({ ...namedCalls('fchownat'), volume: dir, group: id })];
   await whileResponsive({ dir, signal }, (signal) => executor.check('perl', args, { timeoutMs, signal }));
 }

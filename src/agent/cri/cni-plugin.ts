@@ -23,7 +23,7 @@ const usualDirs = { binDir: '/opt/cni/bin', confDir: '/etc/cni/net.d' };
 export async function installPlugin(info: Record<string, string>, agentSocket: string): Promise<void> {
   const { binDir, confDir } = dirsIn(info);
   for (const dir of [binDir, confDir]) await mkdir(dir, { recursive: true });
-  const text = await standaloneProgram('cni-plugin.pl');
+  const text = standaloneProgram('cni-plugin.pl');
   await replaceAtomically(join(binDir, pluginName), (temporary) => writeFile(temporary, text, { mode: 0o755, flush: true }));
   const configuration = { cniVersion, name: pluginName, plugins: [{ type: pluginName, agentSocket }] };
   await writeAtomic(join(confDir, ownConfiguration), `${JSON.stringify(configuration, null, 2)}\n`);

@@ -4,8 +4,9 @@
  */
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { executable } from '../runtime/executable.ts';
 import { bindMount, type OciSpec } from '../runtime/spec.ts';
-import { candidatePaths, gateProgram } from '../runtime/start-program.ts';
+import { candidatePaths } from '../runtime/start-program.ts';
 
 /** The launcher's path in the container. It is on a tmpfs, so nothing is written into the image. */
 const gate = '/dev/kontiki-gate';
@@ -16,7 +17,7 @@ export const gateByte: Buffer = Buffer.of(4);
 /** Writes the launcher into the bundle. */
 export async function withStartGate(spec: OciSpec, bundle: string): Promise<OciSpec> {
   const file = join(bundle, 'gate');
-  await writeFile(file, gateProgram(process.arch));
+  await writeFile(file, executable('gate'));
   await chmod(file, 0o755);
 
   const { env, args } = spec.process;

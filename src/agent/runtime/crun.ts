@@ -39,7 +39,7 @@ export async function crunCommand(crun: string, dir: string): Promise<string> {
     'fsmount',
     'mknodat',
   );
-  const script = await standaloneProgram('crun-wrapper.pl', [...calls, crun, isHybrid ? '1' : '0']);
+  const script = standaloneProgram('crun-wrapper.pl', [...calls, crun, isHybrid ? '1' : '0']);
 
   const command = join(dir, 'crun');
   await writeFile(command, script, { mode: 0o700 });

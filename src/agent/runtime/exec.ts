@@ -11,8 +11,8 @@ import { basename, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { HostError, isHostError } from '../../host/errors.ts';
 import type { Executor } from '../../host/executor.ts';
-import { perlProgram } from '../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../host/linux/perl/programs.ts';
+import { namedCalls } from '../../host/linux/perl/system-call-table.ts';
 import { type PipedProcess, spawnWithPipes } from '../../host/linux/processes/piped-process.ts';
 import type { ProcessIdentity } from '../../host/linux/processes/process-identity.ts';
 import { killProcessTree, type ProcessTree, processTreeOf } from '../../host/linux/processes/process-tree.ts';
@@ -94,10 +94,10 @@ export async function prepareExec(
 
 /** crun can copy a terminal itself. But it prints what is unread at the command's exit as an error message, with colors and times. */
 function withTerminal(runtime: CommandLine, socket: string, pidFile: string): CommandLine {
-  const calls = callNumbers('prctl', 'pidfd_open', 'recvmsg');
+  const values = { ...namedCalls('prctl', 'pidfd_open', 'recvmsg'), socket, pid_file: pidFile };
   return {
     command: 'perl',
-    args: [perlProgram('exec-terminal.pl'), ...calls, socket, pidFile, runtime.command, ...runtime.args],
+    args: [perlProgram('exec-terminal.pl'), ...namedArguments(values, [runtime.command, ...runtime.args])],
   };
 }
 

@@ -1,15 +1,25 @@
-/** Wraps machine code in ELF executables, for the two supported architectures. */
+/** Tiny static executables, which need no image or library. Their source is in assembly/. */
+import { AgentError } from '../errors.ts';
+import assembled from './assembly/assembled.json' with { type: 'json' };
+
+type Architecture = keyof typeof assembled;
+
 const loadAddress = 0x400000;
 const headerBytes = 64 + 56;
 /** e_machine in the ELF header. */
-const elfMachines: Partial<Record<NodeJS.Architecture, number>> = { x64: 62, arm64: 183 };
+const elfMachines: Record<Architecture, number> = { x64: 62, arm64: 183 };
 
 /** Where the code is in memory. */
 export const codeAddress = loadAddress + headerBytes;
 
-/** A static executable, which begins with the first instruction of `program`. */
-export function executable(architecture: NodeJS.Architecture, program: Buffer): Buffer {
-  return Buffer.concat([elfHeader(elfMachines[architecture] ?? 0, headerBytes + program.length), program]);
+export const hasExecutables = (architecture: string): architecture is Architecture => architecture in elfMachines;
+
+/** AgentError 'Sandbox' for an unsupported architecture. */
+export function executable(name: keyof (typeof assembled)[Architecture], architecture = process.arch): Buffer {
+  if (!hasExecutables(architecture)) throw new AgentError('Sandbox', `no ${name} program for architecture ${architecture}`);
+
+  const code = Buffer.from(assembled[architecture][name], 'hex');
+  return Buffer.concat([elfHeader(elfMachines[architecture], headerBytes + code.length), code]);
 }
 
 /** The header and single segment of an executable (System V ABI): the whole file, readable and executable. */

@@ -1,6 +1,6 @@
 /**
  * PID 1 of a pod's shared process namespace. It keeps the namespace open and leaves no zombies: with SIGCHLD ignored, the kernel
- * reaps its children. It is a tiny generated static executable, alone in its root, so containers find nothing of the host behind
+ * reaps its children. It is a tiny static executable (assembly/pause.*.s), alone in its root, so containers find nothing of the host behind
  * `/proc/1/root`.
  */
 
@@ -13,8 +13,8 @@ import { oomScores, setOomScore } from '../../lib/process/oom-score.ts';
 import { removeScratch } from '../../lib/removal.ts';
 import { AgentError } from '../errors.ts';
 import type { ContainerRuntime } from './container-runtime.ts';
+import { executable } from './executable.ts';
 import { lineOf } from './installed-runtimes.ts';
-import { pauseProgram } from './pause-program.ts';
 import { idMappings } from './spec.ts';
 
 export interface PauseOptions {
@@ -52,7 +52,7 @@ export async function startPause(options: PauseOptions): Promise<ProcessIdentity
   }
   await mkdir(bundle, { recursive: true, mode: 0o700 });
   const program = join(rootfs, 'pause');
-  await writeFile(program, pauseProgram(process.arch));
+  await writeFile(program, executable('pause'));
   await chmod(program, 0o555);
   const pidFile = join(bundle, 'pidfile');
   const errors = join(bundle, 'stderr');

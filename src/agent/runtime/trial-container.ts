@@ -1,5 +1,5 @@
 /**
- * Finds out whether containers work on this host, by running trial-program.ts in one. It has the spec, seccomp filter and AppArmor
+ * Finds out whether containers work on this host, by running assembly/trial.*.s in one. It has the spec, seccomp filter and AppArmor
  * rules of a pod's container, and an overlay as its root. Its mounts are in a namespace of their own, so a crash leaks none.
  */
 
@@ -24,11 +24,12 @@ import { isAgentError } from '../errors.ts';
 import { withProfileCopy } from './apparmor.ts';
 import { readBoundingSet } from './capabilities.ts';
 import { crunCommand } from './crun.ts';
+import { executable } from './executable.ts';
 import { programPath } from './installed-runtimes.ts';
 import { runtimeMessage } from './monitors.ts';
 import { defaultProfileFile, kernelHasSeccomp, SeccompProfiles } from './seccomp.ts';
 import { buildSpec, type OciSpec } from './spec.ts';
-import { denials, trialProgram } from './trial-program.ts';
+import { denials } from './trial-program.ts';
 
 export interface TrialOptions {
   runtime: RuntimeName;
@@ -129,7 +130,7 @@ async function cleanUp({ scratchDir, cgroup }: TrialOptions, { all }: Hierarchie
 async function writeRoot(scratchDir: string): Promise<void> {
   await mkdir(scratchDir, { mode: 0o700 });
   for (const name of ['lower', 'upper', 'work', 'root']) await mkdir(join(scratchDir, name));
-  await writeFile(join(scratchDir, 'lower/trial'), trialProgram(), { mode: 0o700 });
+  await writeFile(join(scratchDir, 'lower/trial'), executable('trial'), { mode: 0o700 });
 }
 
 async function trialSpec({ scratchDir, cgroup }: TrialOptions, { version }: Hierarchies, profile?: string): Promise<OciSpec> {

@@ -7,8 +7,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { type Duplex, finished } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { perlProgram } from '../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../host/linux/perl/programs.ts';
+import { namedCalls } from '../../host/linux/perl/system-call-table.ts';
 import { spawn } from '../../host/linux/processes/spawn.ts';
 import { socketAddress } from '../../host/linux/socket-address.ts';
 import { poll } from '../../lib/async/poll.ts';
@@ -43,7 +43,8 @@ export async function servePortForward(worker: PodWorker, forward: PortForward):
   const runs = failsWithPod ? Object.values(worker.record.containers).map(({ current }) => current) : [];
   const running = runs.filter((run): run is ContainerRun => run?.state === 'running');
   const { net = '' } = namespacesOf(worker.pod(), worker.paths);
-  const args = [program, ...callNumbers('setns', 'prctl'), net, ...hosts.map((host) => socketAddress(host, port))];
+  const addresses = hosts.map((host) => socketAddress(host, port));
+  const args = [program, ...namedArguments({ ...namedCalls('setns', 'prctl'), network: net }, addresses)];
   const child = spawn('perl', args, { stdio: ['ignore', 'ignore', 'pipe', 'pipe'] });
   const ended = new Promise<void>((resolve) => child.once('close', () => resolve()));
   const kill = () => void child.kill('SIGKILL');

@@ -1,7 +1,7 @@
 /** What Node.js cannot do to files, by file-metadata.pl: extended attributes, devices and FIFOs, and exact times. */
 import { spawnSync } from 'node:child_process';
-import { perlProgram } from '../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../host/linux/perl/programs.ts';
+import { namedCalls } from '../../host/linux/perl/system-call-table.ts';
 
 export type MetadataCall =
   /** Replaces an empty file. */
@@ -18,9 +18,9 @@ const resultBytesMax = 64 * 1024 ** 2;
 export function callMetadata(root: string, calls: readonly MetadataCall[]): Buffer[][] {
   if (calls.length === 0) return [];
 
-  const numbers = callNumbers('mknodat', 'lsetxattr', 'llistxattr', 'lgetxattr', 'utimensat');
+  const args = namedArguments(namedCalls('mknodat', 'lsetxattr', 'llistxattr', 'lgetxattr', 'utimensat'));
   const input = pack(calls.map((call) => pack(call.map(bytesOf))));
-  const ended = spawnSync('perl', [perlProgram('file-metadata.pl'), ...numbers], { cwd: root, input, maxBuffer: resultBytesMax });
+  const ended = spawnSync('perl', [perlProgram('file-metadata.pl'), ...args], { cwd: root, input, maxBuffer: resultBytesMax });
   if (ended.status !== 0) throw new Error(ended.stderr?.toString().trim() || `perl: ${ended.error?.message ?? ended.signal}`);
 
   return unpack(ended.stdout).map(unpack);

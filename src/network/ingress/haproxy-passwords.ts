@@ -1,5 +1,5 @@
 /** The hashes for passwords.lua, and the command of the process that checks the costly ones. Pure. */
-import { perlProgram } from '../../host/linux/perl/programs.ts';
+import { namedArguments, perlProgram } from '../../host/linux/perl/programs.ts';
 import type { UserList } from '../../routing/model.ts';
 import { luaText } from './haproxy-lua.ts';
 import type { HaproxySettings } from './haproxy-settings.ts';
@@ -27,6 +27,5 @@ export const cryptArguments = (settings: Pick<HaproxySettings, 'inner' | 'uid'>)
   '-c',
   `ulimit -v ${memoryKibMax}; ulimit -n $(ulimit -Hn); exec perl "$0" "$@"`,
   cryptProgram,
-  root + socketPath(settings),
-  String(settings.uid ?? 'haproxy'),
+  ...namedArguments({ socket: root + socketPath(settings), user: settings.uid ?? 'haproxy' }),
 ];

@@ -3,8 +3,8 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import type { Executor } from '../../host/executor.ts';
 import { inNetwork } from '../../host/linux/executor/system-calls.ts';
-import { perlProgram } from '../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../host/linux/perl/programs.ts';
+import { callNumbers, namedCalls } from '../../host/linux/perl/system-call-table.ts';
 import { spawn } from '../../host/linux/processes/spawn.ts';
 import { socketAddress } from '../../host/linux/socket-address.ts';
 import type { Family } from '../../lib/net/addresses.ts';
@@ -44,7 +44,7 @@ export async function startProbeProcess(families: readonly Family[], onRound: (r
   const addresses = families.flatMap((family) =>
     [probePort, forwardedPort].map((port) => socketAddress(anyAddress[family], port)),
   );
-  const args = [program, ...callNumbers('clock_gettime'), 'serve', ...callNumbers('unshare'), ...addresses];
+  const args = probeArguments('serve', [...callNumbers('unshare'), ...addresses]);
   const child = spawn('perl', args, { env: { ...process.env, LC_ALL: 'C' } });
   // A write to a process that has exited fails; `exited` reports that.
   child.stdin.on('error', () => {});
@@ -85,10 +85,15 @@ export interface SingleRound {
 /** One round in a process of its own. HostError 'CommandFailed'. */
 export async function runRound(executor: Executor, { netnsFile, ips, port, signal }: SingleRound): Promise<Round> {
   const targets = ips.map((ip) => ({ ip, port: port ?? probePort }));
-  const args = [program, ...callNumbers('clock_gettime'), port ? 'connect' : 'probe', ...targets.map(encode)];
+  const args = probeArguments(port ? 'connect' : 'probe', targets.map(encode));
   const command: [string, string[]] = netnsFile ? inNetwork(netnsFile, 'perl', args) : ['perl', args];
   return parseRound(await executor.check(...command, { timeoutMs: roundTimeoutMs, signal }), targets);
 }
+
+const probeArguments = (mode: 'serve' | 'probe' | 'connect', list: readonly string[]) => [
+  program,
+  ...namedArguments({ ...namedCalls('clock_gettime'), mode }, list),
+];
 
 const encode = ({ ip, port }: Destination) => socketAddress(ip, port);
 

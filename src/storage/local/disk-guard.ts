@@ -7,8 +7,8 @@ import type { Executor } from '../../host/executor.ts';
 import { cowFileSystemOf, cowProgram, setNocow, unshare } from '../../host/linux/file-systems/copy-on-write.ts';
 import { readLoopDevices } from '../../host/linux/file-systems/loop-devices.ts';
 import { loopMounts } from '../../host/linux/file-systems/mounts.ts';
-import { perlProgram } from '../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../host/linux/perl/programs.ts';
+import { namedCalls } from '../../host/linux/perl/system-call-table.ts';
 import { DetachedProcess, versionOf } from '../../host/linux/processes/detached-process.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -74,8 +74,7 @@ export class DiskGuard {
       const { withhold, resume } = guardBytesOf(this.#capacity, floor);
       const { cowPause, cowResume } = (await cowFileSystemOf(dir)) ? shareDisk(this.#capacity) : { cowPause: 0, cowResume: 0 };
 
-      const [statfsNumber, fallocate] = callNumbers('statfs', 'fallocate');
-      const options = {
+      const args = namedArguments({
         volumes: dir,
         replicas: this.#replicas,
         floor,
@@ -85,10 +84,8 @@ export class DiskGuard {
         cow_resume: cowResume,
         space_program: spaceProgram,
         cow_program: cowProgram,
-        statfs: statfsNumber,
-        fallocate,
-      };
-      const args = Object.entries(options).map(([name, value]) => `${name}=${value}`);
+        ...namedCalls('statfs', 'fallocate'),
+      });
       await this.#process.keep('perl', [program, ...args], versionOf(program) + versionOf(spaceProgram));
       return withhold;
     });

@@ -8,8 +8,8 @@ import { basename, join } from 'node:path';
 import type { Executor } from '../../host/executor.ts';
 import { convertToNocow } from '../../host/linux/file-systems/copy-on-write.ts';
 import { loneMounts } from '../../host/linux/file-systems/mounts.ts';
-import { perlProgram } from '../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../host/linux/perl/programs.ts';
+import { namedCalls } from '../../host/linux/perl/system-call-table.ts';
 import { sparedName } from '../../host/linux/processes/orphans.ts';
 import { KeyedMutex } from '../../lib/async/keyed-mutex.ts';
 import { LoopHealth } from '../../lib/async/loop-health.ts';
@@ -129,7 +129,7 @@ export class ThinProvisioner {
     const spare = firstSpare(disk.unpromised, (await this.#options.abovePressure?.()) ?? 0);
     pending.bytes = Math.min(spare, spareMaxOf(disk.capacity));
     try {
-      await this.#mountWith(pending.file, [...this.#program('mount', pending.file, pending.bytes), flags, target]);
+      await this.#mountWith(pending.file, this.#program('mount', pending.file, pending.bytes, { options: flags, target }));
     } finally {
       pending.bytes = 0;
     }
@@ -290,7 +290,7 @@ export class ThinProvisioner {
 
   async #adjust(file: string, { command, spare, added, trims }: Adjustment): Promise<void> {
     const low = command === 'overcommit' || trims ? await this.#guard.start() : 0;
-    const words = [...this.#program(command, file, spare), String(Math.floor(added)), String(low)];
+    const words = this.#program(command, file, spare, { max: Math.floor(added), low });
     if (!trims) return this.#locked(file, words);
 
     // In its own session, so that it thaws the volume even if the agent is killed.
@@ -300,9 +300,20 @@ export class ThinProvisioner {
     });
   }
 
-  #program(command: Pending['command'] | 'release', file: string, bytes: number): string[] {
-    const holder = join(this.#held, basename(file));
-    return ['perl', program, command, file, holder, String(Math.floor(bytes)), ...callNumbers('fallocate')];
+  #program(
+    command: Pending['command'] | 'release',
+    file: string,
+    bytes: number,
+    more: Record<string, string | number> = {},
+  ): string[] {
+    const values = {
+      file,
+      held: join(this.#held, basename(file)),
+      bytes: Math.floor(bytes),
+      ...namedCalls('fallocate'),
+      ...more,
+    };
+    return ['perl', program, command, ...namedArguments(values)];
   }
 
   async #locked(file: string, command: readonly string[]): Promise<void> {

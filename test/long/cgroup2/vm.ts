@@ -17,6 +17,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
+import { writePerlPrograms } from '../../../scripts/build.ts';
 import { bundle } from '../../../scripts/bundle.ts';
 import { staticBusybox } from '../../../scripts/image-archive.ts';
 import { copyModule } from '../../support/kernel-modules.ts';
@@ -118,7 +119,7 @@ async function buildGuest(entry: string, dir: string): Promise<void> {
   for (const path of addOnFiles)
     cpSync(realpathSync(`node_modules/${path}`), join(dir, 'node_modules', path), { recursive: true });
   copyFileSync('dist/schemas.json', join(dir, 'schemas.json'));
-  for (const program of globSync('src/host/linux/perl/*.pl')) copyFileSync(program, join(dir, basename(program)));
+  writePerlPrograms(dir);
   writeFileSync(join(dir, 'package.json'), '{"type":"module"}');
 }
 

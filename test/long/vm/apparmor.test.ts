@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { profileText } from '../../../src/agent/runtime/apparmor.ts';
-import { trialProgram } from '../../../src/agent/runtime/trial-program.ts';
+import { executable } from '../../../src/agent/runtime/executable.ts';
 import { test } from '../../support/uvu.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-apparmor-'));
@@ -14,7 +14,7 @@ test.after(() => rmSync(dir, { recursive: true }));
 
 test("a container's processes reach each other with any stack, but not the host's", () => {
   writeFileSync(join(dir, 'profiles'), `${profileText}\nprofile crun flags=(unconfined) {}\n`);
-  writeFileSync(join(dir, 'trial'), trialProgram(), { mode: 0o700 });
+  writeFileSync(join(dir, 'trial'), executable('trial'), { mode: 0o700 });
   const results = execFileSync('bash', [join(import.meta.dirname, 'stacked-labels.sh')], { cwd: dir, encoding: 'utf8' });
 
   const labels = ['kontiki-default', 'kontiki-default//&unconfined', 'crun//&kontiki-default'];

@@ -11,6 +11,7 @@ import { parseSubordinateIds, UserRanges } from '../../../src/agent/pods/admissi
 import { HostError } from '../../../src/host/errors.ts';
 import type { Executor } from '../../../src/host/executor.ts';
 import { whyNoUserNamespaces } from '../../../src/host/linux/file-systems/user-namespaces.ts';
+import { programText } from '../../../src/host/linux/perl/programs.ts';
 import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import { configMaps, secrets } from '../../../src/machinery/resources/resources.ts';
 import { test } from '../../support/uvu.ts';
@@ -179,7 +180,7 @@ test('a host without support reports the reason, and the attempt is cleaned up',
   const { executor } = lab;
   // Provokes the kernel's error for disabled namespaces by running as a user who may not create any.
   // That user may be unable to read the checkout, so it gets the program's text.
-  const inline = ([program, ...args]: readonly string[]) => ['-e', readFileSync(program!, 'utf8'), ...args];
+  const inline = ([program, ...args]: readonly string[]) => ['-e', programText(program!), ...args];
   const poor: Executor = {
     run: (...words) => executor.run(...words),
     check: (command, args, options) =>

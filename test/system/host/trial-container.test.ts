@@ -4,9 +4,10 @@ import { globSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, sy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
+import { executable } from '../../../src/agent/runtime/executable.ts';
 import { defaultProfileFile } from '../../../src/agent/runtime/seccomp.ts';
 import { tryContainer } from '../../../src/agent/runtime/trial-container.ts';
-import { denials, trialProgram } from '../../../src/agent/runtime/trial-program.ts';
+import { denials } from '../../../src/agent/runtime/trial-program.ts';
 import { podProblems } from '../../../src/cluster/membership/linux/pod-checks.ts';
 import { parseConfig } from '../../../src/config/linux/load.ts';
 import { userNamespaceFix } from '../../../src/host/linux/processes/own-namespace.ts';
@@ -73,7 +74,7 @@ test('a host whose default seccomp profile denies signals is refused', () => {
 });
 
 test('its program tells each denial, and takes no shortage for one', () => {
-  writeFileSync(join(disk, 'trial'), trialProgram(), { mode: 0o700 });
+  writeFileSync(join(disk, 'trial'), executable('trial'), { mode: 0o700 });
   const exitCodeWith = (...faults: string[]) => {
     const strace = ['strace', '--follow-forks', '--output=/dev/null', ...faults];
     return spawnSync('unshare', ['--pid', '--fork', ...strace, 'chroot', disk, '/trial']).status;

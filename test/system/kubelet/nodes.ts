@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { writeImageArchive } from '../../../scripts/image-archive.ts';
 import { readBoundingSet } from '../../../src/agent/runtime/capabilities.ts';
-import { pauseProgram } from '../../../src/agent/runtime/pause-program.ts';
+import { executable } from '../../../src/agent/runtime/executable.ts';
 import { poll } from '../../../src/lib/async/poll.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import { condaPrograms } from '../../support/conda.ts';
@@ -147,7 +147,7 @@ export async function writeKubernetesFiles(dir: string, { imageArchive, resolvCo
     'kubelet.json': JSON.stringify(kubeletConfiguration(dir, resolvConf)),
     'containerd.toml': containerdConfiguration(dir, await readBoundingSet()),
     'cni/pods.conflist': JSON.stringify({ cniVersion: '0.4.0', name: 'pods', plugins: [{ type: 'ptp', ipam }] }),
-    pause: pauseProgram(process.arch),
+    pause: executable('pause'),
   };
   mkdirSync(join(dir, 'cni'));
   for (const [name, content] of Object.entries(files)) writeFileSync(join(dir, name), content);

@@ -10,7 +10,8 @@ import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { peerOf, pidOf } from '../../../src/cli/lab-state/state.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { daemonTree } from '../../../src/daemon/linux/process-tree.ts';
-import { callNumbers } from '../../../src/host/linux/perl/system-call-table.ts';
+import { namedArguments } from '../../../src/host/linux/perl/programs.ts';
+import { namedCalls } from '../../../src/host/linux/perl/system-call-table.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import { configMaps, nodes } from '../../../src/machinery/resources/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';
@@ -167,8 +168,7 @@ test(`it takes less than ${memoryMbMax} MB from its start on, where nothing else
   // Some kernels do not let a process return memory for another one.
   const { code: refused } = await execute('perl', [
     'dist/return-pages.pl',
-    String(pid),
-    ...callNumbers('pidfd_open', 'process_madvise'),
+    ...namedArguments({ pid: String(pid), ...namedCalls('pidfd_open', 'process_madvise') }),
   ]);
   assert.ok(most > 10 && most < memoryMbMax + (refused ? 10 : 0), `it has taken ${most} MB`);
 });

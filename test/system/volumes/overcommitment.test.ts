@@ -6,8 +6,8 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import * as assert from 'uvu/assert';
-import { perlProgram } from '../../../src/host/linux/perl/programs.ts';
-import { callNumbers } from '../../../src/host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../../src/host/linux/perl/programs.ts';
+import { callNumbers, namedCalls } from '../../../src/host/linux/perl/system-call-table.ts';
 import { pausedVolumes } from '../../../src/storage/local/disk-guard.ts';
 import { limitFreeSpace } from '../../../src/storage/local/volume-space.ts';
 import { isLongForm } from '../../support/long-form.ts';
@@ -67,6 +67,7 @@ test('a volume that had only its share looks empty too, but no writer gets more 
   withDisk(4, async (on) => {
     const [point = '', other = ''] = await mountNew(on, 2, 3);
     const holder = join(on.root, 'volumes.held', 'v0.ext4');
+    // As the guard of 1.3.0 calls it, after apt has replaced the file.
     run('perl', perlProgram('volume-space.pl'), 'withhold', on.fileOf('v0'), holder, '0', ...callNumbers('fallocate'));
     assert.ok(fullnessOf(point) > 0.85);
 
@@ -99,8 +100,8 @@ test('a limit that was measured before the overcommitment ended refuses no write
   withDisk(4, async (on) => {
     const [point = ''] = await mountNew(on, 2, 3);
     const measured = on.disk.space.list().find(({ handle }) => handle === 'v0')!;
-    const withhold = ['withhold', measured.file, measured.holder, String(64 * mebibyte)];
-    run('perl', perlProgram('volume-space.pl'), ...withhold, ...callNumbers('fallocate'));
+    const values = { file: measured.file, held: measured.holder, bytes: 64 * mebibyte, ...namedCalls('fallocate'), max: 0 };
+    run('perl', perlProgram('volume-space.pl'), 'withhold', ...namedArguments(values));
 
     limitFreeSpace(measured, 512 * mebibyte);
     writeFileSync(join(point, 'small'), Buffer.alloc(mebibyte), { flush: true });
@@ -211,15 +212,10 @@ test('a trim erases deleted files and nothing else, while a program allocates mo
     }
     for (const { path } of files) rmSync(`${path}.old`);
 
-    const words = [
-      'lend',
-      on.fileOf('v0'),
-      join(on.root, 'volumes.held', 'v0.ext4'),
-      String(2 ** 48),
-      ...callNumbers('fallocate'),
-    ];
+    const held = join(on.root, 'volumes.held', 'v0.ext4');
+    const values = { file: on.fileOf('v0'), held, bytes: 2 ** 48, ...namedCalls('fallocate'), max: 0, low: 0 };
     let isTrimming = true;
-    const trim = () => start('perl', [perlProgram('volume-space.pl'), ...words, '0', '0', 'trim']);
+    const trim = () => start('perl', [perlProgram('volume-space.pl'), 'lend', ...namedArguments(values, ['trim'])]);
     const trimmed = trim().finally(() => {
       isTrimming = false;
     });

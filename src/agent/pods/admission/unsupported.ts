@@ -6,7 +6,7 @@
 
 import { kernelSecurity } from '../../../host/kernel-security.ts';
 import type { PodSpec } from '../../../machinery/kinds/types.ts';
-import { pauseSupported } from '../../runtime/pause-program.ts';
+import { hasExecutables } from '../../runtime/executable.ts';
 import type { Refusal } from './refusal.ts';
 
 /** Host capabilities, which tests can replace. */
@@ -16,7 +16,7 @@ export interface Abilities {
   pause: boolean;
 }
 
-const nodeAbilities: Abilities = { ...kernelSecurity, pause: pauseSupported };
+const nodeAbilities: Abilities = { ...kernelSecurity, pause: hasExecutables(process.arch) };
 
 /** The rejection, which is final. Undefined when everything is supported. */
 export function unsupported(spec: PodSpec, abilities: Pick<Abilities, 'pause'> = nodeAbilities): Refusal | undefined {

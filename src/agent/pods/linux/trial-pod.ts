@@ -9,7 +9,7 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
 import type { Pod } from '../../../machinery/kinds/types.ts';
 import type { AgentOptions } from '../../agent-options.ts';
-import { exitProgram } from '../../runtime/trial-program.ts';
+import { executable } from '../../runtime/executable.ts';
 import type { PodManager } from '../pod-manager.ts';
 import { podOfManifest } from '../static/static-manifest.ts';
 import type { PodWorker } from '../worker.ts';
@@ -42,7 +42,7 @@ export async function tryPod(parts: TrialParts): Promise<string | undefined> {
 
 async function importImage({ options, images, signal }: TrialParts): Promise<void> {
   const archive = join(options.dataDir, 'trial-image.tar');
-  await writeFile(archive, programArchive(image, exitProgram()));
+  await writeFile(archive, programArchive(image, executable('exit')));
   await images.importArchive(archive, signal).finally(() => rm(archive));
 }
 

@@ -4,8 +4,8 @@
  */
 import { existsSync } from 'node:fs';
 import { getCACertificates } from 'node:tls';
-import { perlProgram } from '../../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../../host/linux/perl/programs.ts';
+import { namedCalls } from '../../../host/linux/perl/system-call-table.ts';
 import { findProgram } from '../../../host/linux/processes/find-program.ts';
 import { spawn } from '../../../host/linux/processes/spawn.ts';
 import { proxyVariables } from '../../../lib/net/proxy.ts';
@@ -83,11 +83,15 @@ export const sandboxWith =
       const { PERL5LIB } = process.env;
       const own = { PATH: '/bin', HOME: '/tmp', SSL_CERT_FILE: trustFile, GOMAXPROCS: '2', GOMEMLIMIT: `${memoryBytesMax / 2}` };
       const proxies = job.hasNetwork ? proxyVariables(process.env, [job.directHost ?? '']) : {};
-      const calls = callNumbers('unshare', 'mount', 'umount2', 'pivot_root', 'prctl', 'prlimit64', 'setgroups');
-      const settings = [userId, Number(job.hasNetwork), memoryBytesMax, filesBytesMax].map(String);
-      const child = spawn(findProgram('perl') ?? 'perl', [perlProgram('sandbox.pl'), ...calls, ...settings], {
-        env: { PERL5LIB, ...own, ...proxies, ...job.environment },
-      });
+      const calls = namedCalls('unshare', 'mount', 'umount2', 'pivot_root', 'prctl', 'prlimit64', 'setgroups');
+      const settings = { user: userId, has_network: job.hasNetwork, memory_bytes: memoryBytesMax, files_bytes: filesBytesMax };
+      const child = spawn(
+        findProgram('perl') ?? 'perl',
+        [perlProgram('sandbox.pl'), ...namedArguments({ ...calls, ...settings })],
+        {
+          env: { PERL5LIB, ...own, ...proxies, ...job.environment },
+        },
+      );
       const output: Buffer[] = [];
       let [bytes, errors] = [0, ''];
       let failure: unknown;

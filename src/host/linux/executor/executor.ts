@@ -13,8 +13,8 @@ import { FrameReader } from '../../../lib/streams/frames.ts';
 import { type Clock, systemClock, type Timer } from '../../../lib/time/clock.ts';
 import { HostError } from '../../errors.ts';
 import type { CommandOptions, CommandResult, DetachOptions, Executor } from '../../executor.ts';
-import { perlProgram } from '../perl/programs.ts';
-import { callNumbers } from '../perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../perl/programs.ts';
+import { namedCalls } from '../perl/system-call-table.ts';
 import { spawn } from '../processes/spawn.ts';
 import { type DetachRequest, type ExecutorReply, encodeRequest, type RunRequest, replyOf } from './executor-protocol.ts';
 
@@ -103,8 +103,8 @@ export class ExecutorClient implements Executor {
   start(): Promise<void> {
     // The output of commands is parsed and shown, so it must not depend on the user's language.
     const env = { ...process.env, LC_ALL: 'C', LD_BIND_NOW: '1' };
-    const numbers = callNumbers('exit_group', 'setsid', 'dup3', 'clock_gettime', 'rt_sigprocmask', 'signalfd4');
-    const child = spawn('perl', [program, ...numbers], { stdio: ['pipe', 'pipe', 'inherit'], env });
+    const calls = namedCalls('exit_group', 'setsid', 'dup3', 'clock_gettime', 'rt_sigprocmask', 'signalfd4');
+    const child = spawn('perl', [program, ...namedArguments(calls)], { stdio: ['pipe', 'pipe', 'inherit'], env });
     this.#child = child;
     this.#startedMs = performance.now();
     const reader = new FrameReader(Number.POSITIVE_INFINITY, (message) => this.#receive(replyOf(message)));

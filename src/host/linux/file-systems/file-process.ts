@@ -4,8 +4,8 @@ import type { Socket } from 'node:net';
 import { KontikiError } from '../../../lib/errors.ts';
 import { FrameReader } from '../../../lib/streams/frames.ts';
 import { listOf, partsOf } from '../executor/executor-protocol.ts';
-import { perlProgram } from '../perl/programs.ts';
-import { callNumbers } from '../perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../perl/programs.ts';
+import { namedCalls } from '../perl/system-call-table.ts';
 import { spawn } from '../processes/spawn.ts';
 
 export type Request = readonly (string | Uint8Array)[];
@@ -18,9 +18,9 @@ export interface FileProcess {
 }
 
 export async function startFileProcess(): Promise<FileProcess> {
-  const numbers = [...callNumbers('prctl', 'statx', 'statfs', 'fsync', 'mount'), String(constants.O_NOFOLLOW)];
+  const args = namedArguments({ ...namedCalls('prctl', 'statx', 'statfs', 'fsync', 'mount'), O_NOFOLLOW: constants.O_NOFOLLOW });
   // A process that cannot be killed must not hold the service's log open.
-  const child = spawn('perl', [perlProgram('file-calls.pl'), ...numbers], {
+  const child = spawn('perl', [perlProgram('file-calls.pl'), ...args], {
     stdio: ['pipe', 'pipe', 'ignore'],
     env: { ...process.env, LC_ALL: 'C' },
   });

@@ -8,8 +8,8 @@ import { errorMessage } from '../../../lib/errors.ts';
 import { isExecutorUnavailable } from '../../errors.ts';
 import type { Executor } from '../../executor.ts';
 import { cloneFlags } from '../executor/system-calls.ts';
-import { perlProgram } from '../perl/programs.ts';
-import { callNumbers } from '../perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../perl/programs.ts';
+import { namedCalls } from '../perl/system-call-table.ts';
 import { removeTree } from './mounts.ts';
 
 /** The number of user and group ids in a namespace, starting at 0 inside. */
@@ -34,8 +34,9 @@ export async function makeUserNamespace(executor: Executor, { files, firstId, ho
   const kinds = Object.entries(files) as [keyof typeof cloneFlags, string][];
   const flags = kinds.reduce((sum, [kind]) => sum + cloneFlags[kind], 0);
 
-  const numbers = [...callNumbers('unshare', 'mount', 'sethostname'), ...[flags, firstId, idsPerNamespace].map(String)];
-  await executor.check('perl', [perlProgram('user-namespace.pl'), ...numbers, hostname, ...kinds.flat()]);
+  const calls = namedCalls('unshare', 'mount', 'sethostname');
+  const values = { ...calls, flags, first_id: firstId, id_count: idsPerNamespace, hostname };
+  await executor.check('perl', [perlProgram('user-namespace.pl'), ...namedArguments(values, kinds.flat())]);
 }
 
 /**
@@ -48,9 +49,13 @@ export async function mountMapped(
   mounts: readonly { source: string; target: string }[],
   { recursive = false } = {},
 ): Promise<void> {
-  const calls = callNumbers('open_tree', 'mount_setattr', 'move_mount');
+  const values = {
+    ...namedCalls('open_tree', 'mount_setattr', 'move_mount'),
+    namespace_file: namespace,
+    is_recursive: recursive,
+  };
   const pairs = mounts.flatMap(({ source, target }) => [source, target]);
-  await executor.check('perl', [perlProgram('idmapped-mount.pl'), ...calls, namespace, recursive ? '1' : '0', ...pairs]);
+  await executor.check('perl', [perlProgram('idmapped-mount.pl'), ...namedArguments(values, pairs)]);
 }
 
 /**

@@ -8,11 +8,11 @@ use strict;
 use warnings;
 use Errno qw(ENXIO);
 use Fcntl qw(:DEFAULT :flock);
+require(__FILE__ =~ s{[^/]+$}{shared/extents.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/mounts.pl}r);
 
 my $FIFREEZE = 0xC0045877;
 my $FITHAW = 0xC0045878;
-my $SEEK_DATA = 3;
-my $SEEK_HOLE = 4;
 
 $| = 1;
 # The signals that end the parent must not interrupt the cleanup.
@@ -24,11 +24,7 @@ my $lock_timeout = 120;
 sub data {
   my ($file) = @_;
   open(my $handle, '<', $file) or die "$file: $!\n";
-  my $at = 0;
-  while (defined(my $start = sysseek($handle, $at, $SEEK_DATA))) {
-    $at = sysseek($handle, $start, $SEEK_HOLE) // last;
-    printf "%d %d\n", $start, $at;
-  }
+  each_data_range($handle, sub { printf "%d %d\n", @_ });
   $! == ENXIO or die "$file: $!\n";
 }
 
@@ -41,18 +37,6 @@ sub command {
     $line .= $byte if $byte ne "\n";
   }
   return '';
-}
-
-# A mount point may have been unmounted meanwhile, and the node's own file system must never be frozen.
-sub open_mount {
-  my ($device) = @_;
-  open(my $table, '<', '/proc/self/mountinfo') or die "mounts: $!\n";
-  for my $point (map { (split ' ')[4] =~ s/\\(\d{3})/chr oct $1/egr } grep { / - ext4 \Q$device\E / } <$table>) {
-    next unless -d $point || -f _;
-    open(my $handle, '<', $point) or next;
-    return $handle if (stat $handle)[0] == (stat $device)[6];
-  }
-  die "it was unmounted\n";
 }
 
 sub lock_file {
@@ -68,7 +52,7 @@ sub lock_file {
 # The device may have been given to another volume.
 sub open_volume {
   my ($file, $device) = @_;
-  my $mount = open_mount($device);
+  my $mount = open_on($device, ext4_mount_points($device)) or die "it was unmounted\n";
   open(my $backing, '<', ($device =~ s{^/dev}{/sys/block}r) . '/loop/backing_file') or die "$device: $!\n";
   <$backing> eq "$file\n" or die "it was unmounted\n";
   return $mount;

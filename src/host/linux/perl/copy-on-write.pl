@@ -12,6 +12,7 @@ use warnings;
 use Fcntl qw(:DEFAULT :flock);
 use File::Basename qw(dirname);
 use IO::Handle;
+require(__FILE__ =~ s{[^/]+$}{shared/extents.pl}r);
 
 my $FALLOC_FL_KEEP_SIZE = 1;
 my $FALLOC_FL_UNSHARE_RANGE = 64;
@@ -19,7 +20,7 @@ my $FALLOC_FL_UNSHARE_RANGE = 64;
 my ($statfs, $fallocate, $command, @arguments) = @ARGV;
 my ($btrfs, $xfs) = (0x9123683E, 0x58465342);
 my %ioctl = (
-  get_flags => 0x80086601, set_flags => 0x40086602, generation => 0x80087601, extents => 0xC020660B, clone => 0x40049409,
+  get_flags => 0x80086601, set_flags => 0x40086602, generation => 0x80087601, clone => 0x40049409,
   subvolume => 0xD0009412, tree_search => 0xD0009411, space_info => 0xC0109414,
 );
 my ($nocow, $compression) = (0x800000, 0x404);
@@ -73,12 +74,12 @@ sub set_nocow {
 # Calls `$each` with offset, length and flags of each extent.
 sub each_extent {
   my ($handle, $each) = @_;
-  my ($from, $size, $count) = (0, -s $handle, 512);
+  my ($from, $size) = (0, -s $handle);
   while ($from < $size) {
-    my $answer = ask($handle, 'extents', pack('QQLLLL', $from, $size - $from, 0, 0, $count, 0) . "\0" x (56 * $count));
-    my $mapped = unpack('x20 L', $answer) or last;
-    for my $index (0 .. $mapped - 1) {
-      my ($at, $length, $flags) = unpack('Q x8 Q x16 L', substr($answer, 32 + 56 * $index, 56));
+    my $extents = first_extents($handle, $from, $size) or die "extents: $!\n";
+    last if !@$extents;
+    for (@$extents) {
+      my ($at, undef, $length, $flags) = @$_;
       $each->($at, $length, $flags);
       $from = $at + $length;
     }
@@ -95,11 +96,8 @@ sub shared_bytes {
 # Preallocated space does not count.
 sub data_bytes {
   my ($handle) = @_;
-  my ($at, $bytes, $seek_data, $seek_hole) = (0, 0, 3, 4);
-  while (defined(my $data = sysseek($handle, $at, $seek_data))) {
-    $at = sysseek($handle, $data, $seek_hole) // last;
-    $bytes += $at - $data;
-  }
+  my $bytes = 0;
+  each_data_range($handle, sub { $bytes += $_[1] - $_[0] });
   return $bytes;
 }
 

@@ -1,7 +1,8 @@
-# Prints the targets that answer a TCP connection from SOURCE, even with a refusal. Addresses are sockaddrs in hexadecimal.
-#   perl direct-route-probe.pl MARK SECONDS SOURCE TARGET…
+# Prints the targets that answer a TCP connection from `source`, even with a refusal. Addresses are sockaddrs in hexadecimal.
+#   perl direct-route-probe.pl mark=… seconds=… source=… -- TARGET…
 # Socket and IO::Select would take ten times as long to load as the check takes.
 use strict;
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AF_INET = 2;
 my $ECONNREFUSED = 111;
@@ -15,7 +16,8 @@ my $SOL_SOCKET = 1;
 my $SO_ERROR = 4;
 my $SO_MARK = 36;
 
-my ($mark, $seconds, $source, @targets) = @ARGV;
+my ($mark, $seconds, $source) = named_arguments(qw(mark seconds source));
+my @targets = @ARGV;
 my $family = unpack 'S', pack 'H*', $source;
 
 sub start_connecting {

@@ -13,11 +13,18 @@ use warnings;
 use Errno qw(EBUSY EEXIST EINVAL);
 use Fcntl qw(F_SETFD LOCK_EX);
 use File::Basename qw(basename dirname);
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/min-max.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/mounts.pl}r);
 
 my $FIFREEZE = 0xC0045877;
 my $FITHAW = 0xC0045878;
 
-my %option = map { /^(\w+)=(.*)$/s } @ARGV;
+# An agent of 1.3.0 passes other values.
+die "expected named arguments\n" unless grep { $_ eq '--' } @ARGV;
+my @options = qw(volumes replicas floor withhold resume cow_pause cow_resume space_program cow_program statfs fallocate);
+my %option;
+@option{@options} = named_arguments(@options);
 my $volumes = $option{volumes};
 my ($held, $paused) = ("$volumes.held", "$volumes.paused");
 # The next check comes before a writer at this rate, in bytes per second, can reach a threshold. One call can take all space, though.
@@ -28,9 +35,6 @@ my $spare_min = 64 << 20;
 my ($running_lock_seconds, $paused_lock_seconds) = (1, 5);
 # An upgrade or a rollback may replace or remove the file.
 my $space_program = do { local (@ARGV, $/) = $option{space_program}; <> } // die "$option{space_program}: $!\n";
-
-sub min { $_[0] < $_[1] ? $_[0] : $_[1] }
-sub max { $_[0] > $_[1] ? $_[0] : $_[1] }
 
 # The block size, and all, the free and the available blocks. Empty if the path is gone.
 sub blocks_of {
@@ -61,22 +65,6 @@ sub devices {
   return %devices;
 }
 
-sub mount_points {
-  my ($device) = @_;
-  open(my $table, '<', '/proc/self/mountinfo') or die "mounts: $!\n";
-  return map { (split ' ')[4] =~ s/\\(\d{3})/chr oct $1/egr } grep { / - ext4 \Q$device\E / } <$table>;
-}
-
-# A mount point may have been unmounted meanwhile, and the node's own file system must never be frozen.
-sub open_on {
-  my ($device, @points) = @_;
-  for my $point (@points) {
-    open(my $handle, '<', $point) or next;
-    return $handle if (stat $handle)[0] == (stat $device)[6];
-  }
-  return;
-}
-
 sub has_tmpfs { -d $paused && (stat _)[0] != (stat dirname($paused))[0] }
 
 # Puts the markers on a tmpfs, so that a pause needs no block of the disk. Takes over those that a guard of 1.3.0 has left on the disk.
@@ -105,7 +93,7 @@ sub needs_free_space {
 
 sub pause {
   my ($name, $device) = @_;
-  my $handle = open_on($device, mount_points($device)) or return;
+  my $handle = open_on($device, ext4_mount_points($device)) or return;
   mount_markers();
   my $is_new = mkdir "$paused/$name", 0700;
   # Without its marker, the volume would never be thawed.
@@ -116,7 +104,7 @@ sub pause {
 
 sub resume {
   my ($name, $device) = @_;
-  my ($marker, @points) = ("$paused/$name", $device ? mount_points($device) : ());
+  my ($marker, @points) = ("$paused/$name", $device ? ext4_mount_points($device) : ());
   # A trim needs its freeze until it releases this lock.
   my $balloon;
   flock($balloon, LOCK_EX) if open($balloon, '<', "$held/$name");
@@ -145,8 +133,11 @@ sub lock_within {
 
 # Whether that command of volume-space.pl has succeeded.
 sub space {
-  my ($command, $name, @rest) = @_;
-  return system('perl', '-e', $space_program, $command, "$volumes/$name", "$held/$name", $spare_min, $option{fallocate}, @rest) == 0;
+  my ($command, $name, $added_max, @flags) = @_;
+  my @arguments = ("file=$volumes/$name", "held=$held/$name", "bytes=$spare_min", "fallocate=$option{fallocate}", "max=$added_max");
+  # In the source tree, it finds the shared files by its path.
+  my $text = qq(#line 1 "$option{space_program}"\n$space_program);
+  return system('perl', '-e', $text, $command, @arguments, '--', @flags) == 0;
 }
 
 # Works without the lock, and while the volume is frozen. A node in a container may have a read-only /sys.
@@ -182,7 +173,7 @@ sub withhold {
 sub update {
   my ($name, $device, $free, $count) = @_;
   # The mounts of volume-space.pl have no writers.
-  my $has_pods = $device && grep { dirname($_) ne $held } mount_points($device);
+  my $has_pods = $device && grep { dirname($_) ne $held } ext4_mount_points($device);
   return is_paused($name) && resume($name, $device) unless $has_pods;
 
   withhold($name, $device, $free, $count) if $count && is_overcommitted($name) && !is_paused($name);

@@ -1,10 +1,11 @@
 # Runs a command on a terminal in a container, and copies that terminal to and from standard output and input. RUNTIME is a detached
-# `exec`, which sends the terminal to SOCKET and writes PID-FILE. Exits with the command's status, or with that of a failed runtime.
-#   perl exec-terminal.pl PRCTL PIDFD_OPEN RECVMSG SOCKET PID-FILE RUNTIME ARGUMENT…
+# `exec`, which sends the terminal to `socket` and writes `pid_file`. Exits with the command's status, or with that of a failed runtime.
+#   perl exec-terminal.pl prctl=… pidfd_open=… recvmsg=… socket=… pid_file=… -- RUNTIME ARGUMENT…
 # Each message on standard input starts with two 16-bit numbers: rows and columns, or 0 and the length of the input that follows. The
 # end of standard input hangs up the terminal.
-use strict;
+use 5.012;    # Implies strict without loading it.
 BEGIN { $^W = 1 }    # As the module warnings, which takes time and memory to load.
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AF_UNIX = 1;
 my $EAGAIN = 11;
@@ -18,8 +19,9 @@ my $chunk_bytes = 65536;
 # More than a terminal holds. A background process may write forever.
 my $last_bytes_max = 1 << 20;
 
-my ($prctl, $pidfd_open, $recvmsg) = map { $_ + 0 } splice @ARGV, 0, 3;
-my ($socket_path, $pid_file, @runtime) = @ARGV;
+my ($prctl, $pidfd_open, $recvmsg, $socket_path, $pid_file) = named_arguments(qw(prctl pidfd_open recvmsg socket pid_file));
+$_ += 0 for $prctl, $pidfd_open, $recvmsg;
+my @runtime = @ARGV;
 my ($terminal, $messages, $input) = (undef, '', '');
 
 sub bits_of {

@@ -1,9 +1,10 @@
 # The executor process: runs host commands for the agent, because a fork stalls a process in proportion to its memory. Perl is small,
 # is on every Debian, and can make system calls that would otherwise need a command (docs/adr/0011-executor-in-perl.md). When stdin
 # closes, it kills the running commands and exits. Detached processes (conmon) have their own sessions and survive. Messages use stdin
-# and stdout: executor-protocol.ts. It loads only strict: POSIX and warnings took over half of the startup time.
-use strict;
+# and stdout: executor-protocol.ts. It loads no module: POSIX and warnings took over half of the startup time.
+use 5.012;    # Implies strict without loading it.
 BEGIN { $^W = 1 }
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AF_INET = 2;
 my $AF_INET6 = 10;
@@ -40,7 +41,8 @@ my $UMOUNT_NOFOLLOW = 8;
 my $WNOHANG = 1;
 
 # System call numbers, which differ between architectures: system-call-table.ts.
-my ($exit_group, $setsid, $dup3, $clock_gettime, $rt_sigprocmask, $signalfd4) = map { $_ + 0 } @ARGV;
+my ($exit_group, $setsid, $dup3, $clock_gettime, $rt_sigprocmask, $signalfd4) =
+  map { $_ + 0 } named_arguments(qw(exit_group setsid dup3 clock_gettime rt_sigprocmask signalfd4));
 
 # LD_BIND_NOW has resolved all symbols at startup (ld.so(8)), so that each fork need not. Commands must not inherit it.
 delete $ENV{LD_BIND_NOW};

@@ -1,8 +1,8 @@
 # Makes file system calls for the agent or the daemon, one at a time. It may block forever: ../file-systems/file-calls.ts.
-#   perl file-calls.pl PRCTL STATX STATFS FSYNC MOUNT O_NOFOLLOW
 # Messages are lists of strings, as the executor's are. A request is ROUTE CALL ARGUMENT…, where ROUTE is the path that the call will
 # walk. The reply is `link ROUTE` if that has a symlink, and the call is not made. Otherwise it is `done RESULT…` or `failed ERRNO`.
 use 5.012;    # Implies strict without loading it.
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AT_FDCWD = -100;
 my $EEXIST = 17;
@@ -24,7 +24,8 @@ my $S_IRUSR = oct('400');
 my $S_IRWXU = oct('700');
 my $S_IWUSR = oct('200');
 
-my ($prctl, $statx, $statfs, $fsync, $mount, $O_NOFOLLOW) = map { $_ + 0 } @ARGV;
+my ($prctl, $statx, $statfs, $fsync, $mount, $O_NOFOLLOW) =
+  map { $_ + 0 } named_arguments(qw(prctl statx statfs fsync mount O_NOFOLLOW));
 
 sub fail { die(($_[0] // $! + 0) . "\n") }
 

@@ -1,7 +1,7 @@
 # Sets and reads metadata of the files below the working directory: src/images/layers/file-metadata.ts.
-#   perl file-metadata.pl MKNODAT LSETXATTR LLISTXATTR LGETXATTR UTIMENSAT
 # The input is a list of calls, each a list of strings: CALL PATH ARGUMENT…. The output is a list of results.
 use 5.012;    # Implies strict without loading it.
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AT_FDCWD = -100;
 my $AT_SYMLINK_NOFOLLOW = 0x100;
@@ -9,7 +9,8 @@ my $EOPNOTSUPP = 95;
 my $EPERM = 1;
 my $XATTR_SIZE_MAX = 65536;
 
-my ($mknodat, $lsetxattr, $llistxattr, $lgetxattr, $utimensat) = map { $_ + 0 } @ARGV;
+my ($mknodat, $lsetxattr, $llistxattr, $lgetxattr, $utimensat) =
+  map { $_ + 0 } named_arguments(qw(mknodat lsetxattr llistxattr lgetxattr utimensat));
 
 sub make_node {
   my ($path, $mode, $device, $uid, $gid) = @_;

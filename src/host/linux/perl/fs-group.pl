@@ -1,8 +1,8 @@
 # Gives the files of a volume to a pod's fsGroup.
-#   perl fs-group.pl FCHOWNAT VOLUME GROUP
 # The volume is this program's root, so no symlink that containers swap in can escape it. Directories are changed after their contents,
 # the root last, so that its mode reveals an interrupted change.
-use strict;
+use 5.012;    # Implies strict without loading it.
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AT_FDCWD = -100;
 my $AT_SYMLINK_NOFOLLOW = 0x100;
@@ -11,7 +11,7 @@ my $S_IFDIR = oct('40000');
 my $S_IFMT = oct('170000');
 my $S_IFREG = oct('100000');
 
-my ($fchownat, $volume, $group) = @ARGV;
+my ($fchownat, $volume, $group) = named_arguments(qw(fchownat volume group));
 my %wanted_permissions = ($S_IFDIR => oct('2770'), $S_IFREG => oct('660'));
 my $same_owner = -1;
 

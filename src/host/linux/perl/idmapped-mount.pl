@@ -1,6 +1,7 @@
 # Mounts each source on its target with the ID mapping of a user namespace.
-#   perl idmapped-mount.pl OPEN_TREE MOUNT_SETATTR MOVE_MOUNT NAMESPACE-FILE IS-RECURSIVE [SOURCE TARGET]…
+#   perl idmapped-mount.pl open_tree=… mount_setattr=… move_mount=… namespace_file=… is_recursive=… -- [SOURCE TARGET]…
 use strict;
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AT_EMPTY_PATH = 0x1000;
 my $AT_FDCWD = -100;
@@ -10,8 +11,10 @@ my $MOVE_MOUNT_F_EMPTY_PATH = 4;
 my $OPEN_TREE_CLONE = 1;
 my $O_CLOEXEC = 0x80000;
 
-my ($open_tree, $mount_setattr, $move_mount) = map { $_ + 0 } splice @ARGV, 0, 3;
-my ($namespace_file, $is_recursive, @pairs) = @ARGV;
+my ($open_tree, $mount_setattr, $move_mount, $namespace_file, $is_recursive) =
+  named_arguments(qw(open_tree mount_setattr move_mount namespace_file is_recursive));
+$_ += 0 for $open_tree, $mount_setattr, $move_mount;
+my @pairs = @ARGV;
 
 open(my $namespace, '<', $namespace_file) or die "$namespace_file: $!\n";
 my $attributes = pack 'Q4', $MOUNT_ATTR_IDMAP, 0, 0, fileno $namespace;

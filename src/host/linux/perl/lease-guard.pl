@@ -12,6 +12,7 @@
 # Writes a line to fd 3 once it is watching, and exits on SIGTERM.
 use strict;
 BEGIN { $^W = 1 }    # As the module warnings, which takes time and memory to load.
+require(__FILE__ =~ s{[^/]+$}{shared/mounts.pl}r);
 
 my $AF_UNIX = 1;
 my $MNT_DETACH = 2;
@@ -123,8 +124,8 @@ sub note {
 # The mount points at or below these directories.
 sub mounts_in {
   my (@dirs) = @_;
-  open(my $table, '<', '/proc/self/mountinfo') or return;
-  my @points = map { (split / /)[4] =~ s/\\([0-7]{3})/chr oct $1/ger } <$table>;
+  # Without the table, the next check tries again.
+  my @points = eval { mount_points(qr/^/) };
   return grep {
     my $point = $_;
     grep { index("$point/", "$_/") == 0 } @dirs

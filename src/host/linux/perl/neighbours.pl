@@ -1,12 +1,14 @@
-# ARP and NDP on the interface with this INDEX and MAC. Each message is sent up to three times, in case of loss.
-#   perl neighbours.pl announce INDEX MAC IP…      updates the neighbors' caches at once, with ARP announcements (RFC 5227) and
-#                                                  unsolicited neighbor advertisements (RFC 4861)
-#   perl neighbours.pl resolve INDEX MAC OWN IP…   prints each IP with the MAC of its first responder. All are of one family. The sender
-#                                                  is this node's address OWN, since proxies do not answer probes without one
-#   perl neighbours.pl probe INDEX MAC IP…         the same, but only for hosts that have the address themselves. Proxies do not answer
-#                                                  an ARP probe (RFC 5227), and set no override flag (RFC 4861, section 7.2.8)
+# ARP and NDP on an interface. Each message is sent up to three times, in case of loss.
+#   perl neighbours.pl command=… index=… mac=… -- ARGUMENT…
+#   announce IP…      updates the neighbors' caches at once, with ARP announcements (RFC 5227) and unsolicited neighbor
+#                     advertisements (RFC 4861)
+#   resolve OWN IP…   prints each IP with the MAC of its first responder. All are of one family. The sender is this node's address
+#                     OWN, since proxies do not answer probes without one
+#   probe IP…         the same, but only for hosts that have the address themselves. Proxies do not answer an ARP probe (RFC 5227),
+#                     and set no override flag (RFC 4861, section 7.2.8)
 use strict;
 use Socket qw(:DEFAULT inet_pton IPPROTO_ICMPV6 IPPROTO_IPV6 IPV6_MULTICAST_HOPS IPV6_MULTICAST_IF IPV6_MULTICAST_LOOP);
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AF_PACKET = 17;
 my $ARPHRD_ETHER = 1;
@@ -28,7 +30,7 @@ my $ndp_hop_limit = 255;            # Receivers drop messages with any other.
 my $override_flag = 0x2000_0000;    # The advertisement replaces a cached MAC.
 my $solicited_flag = 0x4000_0000;   # It is an answer.
 
-my ($command, $index, $mac_text, @arguments) = @ARGV;
+my ($command, $index, $mac_text) = named_arguments(qw(command index mac));
 my $mac = pack 'H12', $mac_text =~ s/://gr;
 my $broadcast_mac = "\xff" x 6;
 my $broadcast = pack 'S n i S C2 a8', $AF_PACKET, $ETH_P_ARP, $index, $ARPHRD_ETHER, 0, 6, $broadcast_mac;    # struct sockaddr_ll
@@ -144,4 +146,4 @@ sub ask {
 
 my %commands = (announce => \&announce, resolve => \&resolve, probe => \&probe);
 my $run = $commands{$command} or die "unknown command $command\n";
-$run->(@arguments);
+$run->(@ARGV);

@@ -1,14 +1,14 @@
 # Sends a message to systemd in the name of its parent, since systemd listens only to a service's main process. Without root, it
 # uses its own name.
-#   perl notify-systemd.pl SENDMSG SOCKET MESSAGE
 use strict;
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AF_UNIX = 1;
 my $SCM_CREDENTIALS = 2;
 my $SOCK_DGRAM = 2;
 my $SOL_SOCKET = 1;
 
-my ($sendmsg, $path, $message) = @ARGV;
+my ($sendmsg, $path, $message) = named_arguments(qw(sendmsg socket message));
 socket(my $systemd, $AF_UNIX, $SOCK_DGRAM, 0) or die "socket: $!\n";
 connect($systemd, pack 'Sa*', $AF_UNIX, $path =~ s/\A@/\0/r) or die "$path: $!\n";
 

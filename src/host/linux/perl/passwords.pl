@@ -1,17 +1,18 @@
 # Checks passwords against crypt(3) hashes for haproxy, whose threads must not wait for that.
-#   perl passwords.pl SOCKET USER: USER is haproxy's name or uid. Writes `ready` to descriptor 3.
+#   perl passwords.pl socket=… user=…: `user` is haproxy's name or uid. Writes `ready` to descriptor 3.
 # A connection sends the line `NAMESPACE HASH HEX_PASSWORD`. It gets `yes` or `no`, or is closed without a verdict. Each namespace has
 # one process at a time, so its costly hashes and its floods of wrong passwords delay only its own logins.
 use strict;
 use warnings;
 use POSIX qw(WNOHANG);
 use Socket;
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $queue_max = 100;    # Waiting connections of a namespace. More get no verdict.
 my $seconds_max = 20;   # For one hash. A slower one gets no verdict.
 my $poll_seconds = 0.005;
 
-my ($path, $user) = @ARGV;
+my ($path, $user) = named_arguments(qw(socket user));
 my ($uid, $gid) = $user =~ /^\d+$/ ? ($user, $user) : (getpwnam $user)[2, 3];
 defined $uid or die "no user $user\n";
 

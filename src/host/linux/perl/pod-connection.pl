@@ -2,10 +2,12 @@
 # (src/protocols/streams/explicit-eof.ts). Without one the connection is broken and the pod's server sees a reset, also if the agent or
 # this process is killed: the kernel resets the socket unless both sides have closed.
 #
-# `perl pod-connection.pl SETNS PRCTL NETWORK ADDRESS…`: two system call numbers, a network namespace file or '', and each address as a
-# sockaddr in hex. The first address that accepts is used. stderr closes empty once connected; otherwise it has the error.
-use strict;
+#   perl pod-connection.pl setns=… prctl=… network=… -- ADDRESS…
+# `network` is a network namespace file, or empty. Each address is a sockaddr in hex, and the first that accepts is used. stderr closes
+# empty once connected; otherwise it has the error.
+use 5.012;    # Implies strict without loading it.
 BEGIN { $^W = 1 }    # As the module warnings, which takes time and memory to load.
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $EAGAIN = 11;
 my $ECONNRESET = 104;
@@ -24,7 +26,8 @@ my $TCP_KEEPIDLE = 4;
 my $TCP_KEEPINTVL = 5;
 my $TCP_NODELAY = 1;
 
-my ($setns, $prctl, $network, @addresses) = @ARGV;
+my ($setns, $prctl, $network) = named_arguments(qw(setns prctl network));
+my @addresses = @ARGV;
 my $piece = 65536;
 my $at_once = $MSG_DONTWAIT | $MSG_NOSIGNAL;
 

@@ -2,14 +2,17 @@
 # admit. The handshake tests small packets; one full segment in each direction tests large ones. The other node's kernel answers and
 # acknowledges, so a process without CPU time on either side looks like no loss.
 #
-# `perl probe.pl CLOCK_GETTIME serve UNSHARE ADDRESS…` creates two network namespaces, listens on the addresses in the first, and prints
-# `ready` with the descriptors of both. Each line of standard input is `quiet` or `verbose`, and the targets to probe from the second
-# namespace in every round. It exits when standard input closes, and the namespaces vanish with it.
-# `perl probe.pl CLOCK_GETTIME probe|connect TARGET…` runs one round where it was started. `connect` sends no data.
+#   perl probe.pl clock_gettime=… mode=serve -- UNSHARE ADDRESS…
+# Creates two network namespaces, listens on the addresses in the first, and prints `ready` with the descriptors of both. Each line of
+# standard input is `quiet` or `verbose`, and the targets to probe from the second namespace in every round. It exits when standard
+# input closes, and the namespaces vanish with it.
+#   perl probe.pl clock_gettime=… mode=probe|connect -- TARGET…
+# Runs one round where it was started. `connect` sends no data.
 #
 # Addresses and targets are sockaddrs in hexadecimal. A round prints a line of TARGET=ok|small|large|refused.
 use strict;
 BEGIN { $^W = 1 }    # The module warnings takes time and memory to load.
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $CLOCK_MONOTONIC = 1;
 my $CLONE_NEWNET = 0x40000000;
@@ -33,7 +36,7 @@ my $TCP_INFO = 11;
 my $TCP_MAXSEG = 2;
 my $TCP_NODELAY = 1;
 
-my ($clock_gettime, $mode, @arguments) = @ARGV;
+my ($clock_gettime, $mode) = named_arguments(qw(clock_gettime mode));
 my $round_seconds = 2;    # Allows one retransmission of a SYN.
 my $ack_seconds = 1;      # A segment that had less time does not count as lost.
 my $quiet_rounds = 15;    # Even a quiet process prints one round of so many, to show that it runs.
@@ -111,7 +114,7 @@ sub wait_for {
 }
 
 sub one_round {
-  my @probes = map { begin_probe($_) } @arguments;
+  my @probes = map { begin_probe($_) } @ARGV;
   my $is_done = sub { $_->{error} || $_->{connected} && ($mode eq 'connect' || !unacknowledged($_) && received($_) > 1) };
   my $end = now() + $round_seconds;
   wait_for(0.01, \@probes) while now() < $end && grep { !$is_done->() } @probes;
@@ -134,7 +137,7 @@ sub listen_on {
 }
 
 sub serve {
-  my ($unshare, @addresses) = @arguments;
+  my ($unshare, @addresses) = @ARGV;
   my $server = new_namespace($unshare);
   my @listeners = map { listen_on($_) } @addresses;
   my $client = new_namespace($unshare);

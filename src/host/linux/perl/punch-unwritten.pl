@@ -1,6 +1,6 @@
 # Frees the blocks of a file that were preallocated and never written. They read as zeros before and after.
-#   perl punch-unwritten.pl FALLOCATE FILE
 use strict;
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $ENXIO = 6;
 my $FALLOC_FL_KEEP_SIZE = 1;
@@ -8,7 +8,7 @@ my $FALLOC_FL_PUNCH_HOLE = 2;
 my $SEEK_DATA = 3;
 my $SEEK_HOLE = 4;
 
-my ($fallocate, $path) = @ARGV;
+my ($fallocate, $path) = named_arguments(qw(fallocate file));
 my $mode = $FALLOC_FL_KEEP_SIZE | $FALLOC_FL_PUNCH_HOLE;
 
 # SEEK_HOLE finds such blocks only when they are out of the page cache.

@@ -1,10 +1,12 @@
 # Prepares the volume replication process, and becomes it.
-#   perl replication-launcher.pl PRCTL THREADS COMMAND ARGUMENT…
+#   perl replication-launcher.pl prctl=… threads=… -- COMMAND ARGUMENT…
 use strict;
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $PR_SET_IO_FLUSHER = 57;
 
-my ($prctl, $threads, @command) = @ARGV;
+my ($prctl, $threads) = named_arguments(qw(prctl threads));
+my @command = @ARGV;
 
 $ENV{UV_THREADPOOL_SIZE} = $threads;
 # Large buffers return to the kernel as soon as they are freed. Those of a batch of writes are reused, since fresh pages cost a fault each.

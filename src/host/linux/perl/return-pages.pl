@@ -1,14 +1,13 @@
 # Pages out a process's file-backed code, which it faults in again on demand. That is a quarter of a started Node.js. Pages shared with
 # other processes stay.
-#   perl return-pages.pl PID PIDFD_OPEN PROCESS_MADVISE
 use strict;
 use warnings;
 no warnings 'portable';    # Addresses have 64 bits.
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $MADV_PAGEOUT = 21;
 
-@ARGV == 3 or die "expected a PID and two system call numbers\n";
-my ($pid, $pidfd_open, $process_madvise) = map { $_ + 0 } @ARGV;
+my ($pid, $pidfd_open, $process_madvise) = map { $_ + 0 } named_arguments(qw(pid pidfd_open process_madvise));
 
 my $process = syscall($pidfd_open, $pid, 0);
 die "process $pid: $!\n" if $process < 0;

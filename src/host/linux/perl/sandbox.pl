@@ -1,8 +1,8 @@
 # Runs commands as an unprivileged user, in their own namespaces, with a tmpfs as their root (src/cluster/gitops/linux/sandbox.ts).
-#   perl sandbox.pl UNSHARE MOUNT UMOUNT2 PIVOT_ROOT PRCTL PRLIMIT64 SETGROUPS USER HAS-NETWORK MEMORY-BYTES FILES-BYTES
 # Standard input has the bind mounts, the files and the commands. Each field follows a line with its length, and each list a field with
 # its count. Exits with the status of the first command that fails. No module can be loaded once the root has changed.
 use strict;
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $CLONE_NEWIPC = 0x8000000;
 my $CLONE_NEWNET = 0x40000000;
@@ -20,9 +20,8 @@ my $PR_SET_PDEATHSIG = 1;
 my $RLIMIT_DATA = 2;
 my $SIGKILL = 9;
 
-my @numbers = map { $_ + 0 } @ARGV;
-my ($unshare, $mount, $umount2, $pivot_root, $prctl, $prlimit64, $setgroups) = splice @numbers, 0, 7;
-my ($sandbox_user, $has_network, $memory_bytes, $files_bytes) = @numbers;
+my ($unshare, $mount, $umount2, $pivot_root, $prctl, $prlimit64, $setgroups, $sandbox_user, $has_network, $memory_bytes, $files_bytes) =
+  map { $_ + 0 } named_arguments(qw(unshare mount umount2 pivot_root prctl prlimit64 setgroups user has_network memory_bytes files_bytes));
 my $uid = $>;
 my $gid = $) + 0;
 my $is_root = $uid == 0;

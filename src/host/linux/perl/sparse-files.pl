@@ -1,11 +1,13 @@
-# Allocates, frees and finds the blocks of files that the process PID has open. Answers each line with an errno or 0, and its results.
-#   perl sparse-files.pl FALLOCATE PID
+# Allocates, frees and finds the blocks of files that the process `pid` has open. Answers each line with an errno or 0, and its results.
 #   allocate DESCRIPTOR OFFSET LENGTH    keeps the content and the size
 #   punch DESCRIPTOR OFFSET LENGTH       makes the range a hole
 #   release DESCRIPTOR OFFSET LENGTH     frees the blocks that were allocated and never written
 #   extents DESCRIPTOR OFFSET LENGTH     results: the start and end of each range that may hold data
 # A request names a descriptor of that process, since the path may refer to another file by then.
 use strict;
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/extents.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/min-max.pl}r);
 
 my $ENXIO = 6;
 my $FALLOC_FL_KEEP_SIZE = 1;
@@ -13,13 +15,10 @@ my $FALLOC_FL_PUNCH_HOLE = 2;
 my $FIEMAP_EXTENT_LAST = 0x1;
 my $FIEMAP_EXTENT_UNWRITTEN = 0x800;
 my $FIEMAP_FLAG_SYNC = 1;
-my $FS_IOC_FIEMAP = 0xC020660B;
 my $SEEK_DATA = 3;
 
-my ($fallocate, $pid) = map { $_ + 0 } @ARGV;
+my ($fallocate, $pid) = map { $_ + 0 } named_arguments(qw(fallocate pid));
 $| = 1;
-
-sub min { $_[0] < $_[1] ? $_[0] : $_[1] }
 
 sub fallocate {
   my ($file, $mode, $offset, $length) = @_;
@@ -53,15 +52,13 @@ sub punch {
 sub release {
   my ($file, $at, $length) = @_;
   my $end = $at + $length;
-  my $count = 256;
 
   while ($at < $end) {
-    my $request = pack('QQLLLL', $at, $end - $at, $FIEMAP_FLAG_SYNC, 0, $count, 0) . "\0" x (56 * $count);
-    ioctl($file, $FS_IOC_FIEMAP, $request) or return $! + 0;
-    my $mapped = (unpack('QQLL', $request))[3] or last;
+    my $extents = first_extents($file, $at, $end, $FIEMAP_FLAG_SYNC) or return $! + 0;
+    last if !@$extents;
 
-    for my $index (0 .. $mapped - 1) {
-      my ($offset, $bytes, $flags) = unpack('Q x8 Q x16 L', substr($request, 32 + 56 * $index, 56));
+    for (@$extents) {
+      my ($offset, undef, $bytes, $flags) = @$_;
       $at = $offset + $bytes;
       next if ($flags & ~$FIEMAP_EXTENT_LAST) != $FIEMAP_EXTENT_UNWRITTEN;
       my $errno = punch($file, $offset, $bytes);

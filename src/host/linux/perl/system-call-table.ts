@@ -1,11 +1,10 @@
-/** The only table of system call numbers for the trial container and the Perl programs, which get theirs as arguments. */
+/** The table of system call numbers for the Perl programs, which get theirs as arguments. */
 import { HostError } from '../../errors.ts';
 
 /** From the kernel's asm/unistd_64.h and asm-generic/unistd.h. */
-export const systemCalls = {
+const systemCalls = {
   bpf: { x64: 321, arm64: 280 },
   clock_gettime: { x64: 228, arm64: 113 },
-  clone: { x64: 56, arm64: 220 },
   dup3: { x64: 292, arm64: 24 },
   exit_group: { x64: 231, arm64: 94 },
   fallocate: { x64: 285, arm64: 47 },
@@ -14,7 +13,6 @@ export const systemCalls = {
   fsmount: { x64: 432, arm64: 432 },
   fsopen: { x64: 430, arm64: 430 },
   fsync: { x64: 74, arm64: 82 },
-  kill: { x64: 62, arm64: 129 },
   lgetxattr: { x64: 192, arm64: 9 },
   llistxattr: { x64: 195, arm64: 12 },
   lsetxattr: { x64: 189, arm64: 6 },
@@ -23,7 +21,6 @@ export const systemCalls = {
   mount_setattr: { x64: 442, arm64: 442 },
   move_mount: { x64: 429, arm64: 429 },
   open_tree: { x64: 428, arm64: 428 },
-  openat: { x64: 257, arm64: 56 },
   pidfd_open: { x64: 434, arm64: 434 },
   pivot_root: { x64: 155, arm64: 41 },
   prctl: { x64: 157, arm64: 167 },
@@ -43,15 +40,20 @@ export const systemCalls = {
   umount2: { x64: 166, arm64: 39 },
   unshare: { x64: 272, arm64: 97 },
   utimensat: { x64: 280, arm64: 88 },
-  wait4: { x64: 61, arm64: 260 },
-  write: { x64: 1, arm64: 64 },
 };
 
+type CallName = keyof typeof systemCalls;
+
 /** The numbers of these calls on this host, as arguments. HostError 'Sandbox' on an unsupported architecture. */
-export function callNumbers(...names: (keyof typeof systemCalls)[]): string[] {
+export function callNumbers(...names: CallName[]): string[] {
   const { arch } = process;
   if (arch !== 'x64' && arch !== 'arm64')
     throw new HostError('Sandbox', `unsupported architecture ${arch}: no system call table`);
 
   return names.map((name) => String(systemCalls[name][arch]));
+}
+
+/** Likewise, for `namedArguments`. */
+export function namedCalls(...names: CallName[]): Record<string, string> {
+  return Object.fromEntries(callNumbers(...names).map((number, at) => [names[at], number]));
 }

@@ -1,12 +1,15 @@
 # Creates a user namespace and others that belong to it, and binds each to a file.
-#   perl user-namespace.pl UNSHARE MOUNT SETHOSTNAME CLONE-FLAGS FIRST-ID ID-COUNT HOSTNAME [KIND FILE]…
-# HOSTNAME may be empty. A child creates the namespaces. Its parent still has the host's IDs, so it may write the ID maps.
+#   perl user-namespace.pl NAME=VALUE… -- [KIND FILE]…
+# `hostname` may be empty. A child creates the namespaces. Its parent still has the host's IDs, so it may write the ID maps.
 use strict;
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $MS_BIND = 0x1000;
 
-my ($unshare, $mount, $sethostname, $flags) = map { $_ + 0 } splice @ARGV, 0, 4;
-my ($first_id, $id_count, $hostname, @files) = @ARGV;
+my ($unshare, $mount, $sethostname, $flags, $first_id, $id_count, $hostname) =
+  named_arguments(qw(unshare mount sethostname flags first_id id_count hostname));
+$_ += 0 for $unshare, $mount, $sethostname, $flags;
+my @files = @ARGV;
 
 sub notify { syswrite($_[0], '.') }
 

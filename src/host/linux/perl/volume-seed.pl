@@ -4,13 +4,15 @@
 # paths cannot leave it. The working directory stays outside, in the image: relative paths are the image's.
 use strict;
 use Fcntl qw(:DEFAULT :flock :mode);
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
 
 my $AT_FDCWD = -100;
 my $AT_SYMLINK_NOFOLLOW = 0x100;
 
 # $name is the subdirectory of an anonymous volume, or empty for a whole volume.
 # $source is empty if the image has nothing there. $first_id is the host's ID of the pod's user 0.
-my ($volume, $name, $image, $source, $first_id, $fchownat, $syncfs) = @ARGV;
+my ($volume, $name, $image, $source, $first_id, $fchownat, $syncfs) =
+  named_arguments(qw(volume name image source first_id fchownat syncfs));
 my $unfinished = $name eq '' ? '/.kontiki-unfinished' : '/.unfinished';
 my $complete = '/.kontiki-complete';
 my %first_link;

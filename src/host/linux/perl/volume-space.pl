@@ -1,14 +1,13 @@
 # Controls how much of a volume is allocated on the node's disk. FILE holds the volume's ext4 and may be sparse. Run it under FILE's
 # lock. src/storage/local/README.md has the states.
-#   volume-space.pl COMMAND FILE HELD BYTES FALLOCATE, followed by:
-#   mount       OPTIONS TARGET    mounts it with BYTES free
-#   lend        MAX LOW [trim]    makes BYTES free, all of them allocated, adding at most MAX, however much is written meanwhile
-#   overcommit  MAX LOW [trim]    makes everything free, and allocates BYTES of it, adding at most MAX
-#   withhold    [MAX]             ends overcommitment with the space that FILE has and at most MAX more; BYTES free if that suffices
-#   prepare     MAX [locked]      while frozen, also without the lock: allocates its files. Fails if `withhold` would
-#   release                       once unused; its files and BYTES stay allocated for the next mount
+#   volume-space.pl COMMAND file=FILE held=HELD bytes=BYTES fallocate=…, followed by:
+#   mount       options=… target=…            mounts it with BYTES free
+#   lend        max=MAX low=LOW [-- trim]     makes BYTES free, all of them allocated, adding at most MAX, however much is written meanwhile
+#   overcommit  max=MAX low=LOW [-- trim]     makes everything free, and allocates BYTES of it, adding at most MAX
+#   withhold    max=MAX                       ends overcommitment with the space that FILE has and at most MAX more; BYTES free if that suffices
+#   prepare     max=MAX [-- locked]           while frozen, also without the lock: allocates its files. Fails if `withhold` would
+#   release                                   once unused; its files and BYTES stay allocated for the next mount
 # `trim` first erases the data of deleted files. Nothing is overcommitted or trimmed with less than LOW bytes free on the disk.
-# FALLOCATE: the syscall number on this host.
 #
 # All unallocated blocks belong to HELD, a balloon file in the volume, so the kernel gives them to no writer. Whatever fills the disk
 # and whichever process dies, writers get ENOSPC and no write fails below the file system. HELD is unlinked, and its own mount keeps it
@@ -20,6 +19,10 @@ use warnings;
 use Errno qw(EBUSY ENOSPC EOPNOTSUPP);
 use Fcntl qw(:DEFAULT :flock S_IRUSR S_ISVTX S_IWUSR);
 use File::Basename qw(basename dirname);
+require(__FILE__ =~ s{[^/]+$}{shared/arguments.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/extents.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/min-max.pl}r);
+require(__FILE__ =~ s{[^/]+$}{shared/mounts.pl}r);
 
 my $FALLOC_FL_KEEP_SIZE = 1;
 my $FALLOC_FL_PUNCH_HOLE = 2;
@@ -28,13 +31,18 @@ my $FIFREEZE = 0xC0045877;
 my $FITHAW = 0xC0045878;
 my $FMR_OF_SPECIAL_OWNER = 0x10;
 my $FMR_OWN_FREE = 1;
-my $FS_IOC_FIEMAP = 0xC020660B;
 my $FS_IOC_GETFSMAP = 0xC0C0583B;
 
-my ($command, $file, $held, $bytes, $fallocate, @rest) = @ARGV;
-my ($options, $target) = $command eq 'mount' ? @rest : ();
-my ($max_added, $low) = ((grep { /^\d+$/ } @rest), 0, 0);
-my %flags = map { $_ => 1 } @rest;
+my %arguments_of = (
+  mount => [qw(options target)], lend => [qw(max low)], overcommit => [qw(max low)], withhold => ['max'], prepare => ['max'], release => [],
+);
+my $command = shift;
+my $more_names = $arguments_of{$command} or die "unknown command $command\n";
+my ($file, $held, $bytes, $fallocate, @more) = named_arguments(qw(file held bytes fallocate), @$more_names);
+my ($options, $target) = $command eq 'mount' ? @more : ();
+# 1.3.0 passes no LOW, so its `trim` lands there, and its `withhold` has no MAX.
+my ($max_added, $low) = map { /^\d+$/ ? $_ : 0 } @more, 0, 0;
+my %flags = map { $_ => 1 } @more, @ARGV;
 my $block = 4096;
 my $gibibyte = 1 << 30;
 # The error of computing FILE's allocated free space from totals, which include the disk's own metadata.
@@ -49,8 +57,6 @@ my $paused = dirname($file) . '.paused/' . basename($file);
 
 sub run { system(@_) == 0 or exit 1 }
 
-sub min { $_[0] < $_[1] ? $_[0] : $_[1] }
-sub max { $_[0] > $_[1] ? $_[0] : $_[1] }
 sub allocated { (stat $_[0])[12] * 512 }
 
 sub allocate {
@@ -72,14 +78,12 @@ sub reserve {
 # [offset in the file, offset in its file system, length, flags] of each extent between two bytes of a file.
 sub extents {
   my ($of, $from, $to) = @_;
-  my ($count, @found) = (256);
+  my @found;
   while ($from < $to) {
-    my $request = pack('QQLLLL', $from, $to - $from, 0, 0, $count, 0) . "\0" x (56 * $count);
-    ioctl($of, $FS_IOC_FIEMAP, $request) or die "extents: $!\n";
-    my $mapped = (unpack('QQLLLL', $request))[3];
-    last if $mapped == 0;
-    for my $each (0 .. $mapped - 1) {
-      my ($logical, $physical, $length, $flags) = unpack('QQQ x16 L', substr($request, 32 + 56 * $each, 56));
+    my $extents = first_extents($of, $from, $to) or die "extents: $!\n";
+    last if !@$extents;
+    for (@$extents) {
+      my ($logical, $physical, $length, $flags) = @$_;
       my $before = $logical < $from ? $from - $logical : 0;
       $length = $to - $logical if $logical + $length > $to;
       push @found, [$logical + $before, $physical + $before, $length - $before, $flags];
@@ -98,8 +102,7 @@ sub number_of {
 # Mount points of the volume, besides its own.
 sub mounts {
   my $number = number_of((stat $held)[0]);
-  open(my $table, '<', '/proc/self/mountinfo') or die "mounts: $!\n";
-  my @points = map { (split ' ')[4] =~ s/\\(\d{3})/chr oct $1/egr } grep { (split ' ')[2] eq $number } <$table>;
+  my @points = mount_points(qr/^\d+ \d+ $number /);
   return ((grep { $_ eq $held } @points) > 0, grep { $_ ne $held && $_ ne $root } @points);
 }
 

@@ -1,16 +1,19 @@
 /** Announces and probes addresses on the node's networks: ARP for IPv4, NDP for IPv6. */
 
 import type { Executor } from '../../../host/executor.ts';
-import { perlProgram } from '../../../host/linux/perl/programs.ts';
+import { namedArguments, perlProgram } from '../../../host/linux/perl/programs.ts';
 import { type Address, bitsOf, familyOf, firstOf, parseAddress } from '../../../lib/net/addresses.ts';
 import { hasCarrier, type Link } from '../kernel/ip-tool.ts';
 import { bridgeName } from '../links/bridge.ts';
 
 const program = perlProgram('neighbours.pl');
 
+const run = (executor: Executor, link: Link, command: string, args: readonly string[]) =>
+  executor.check('perl', [program, ...namedArguments({ command, index: link.ifindex, mac: link.address ?? '' }, args)]);
+
 /** Updates the neighbors' caches at once. */
 export async function announceAddresses(executor: Executor, link: Link, ips: readonly string[]): Promise<void> {
-  await executor.check('perl', [program, 'announce', String(link.ifindex), link.address ?? '', ...ips]);
+  await run(executor, link, 'announce', ips);
 }
 
 /** The MAC addresses of other hosts that answer for `ips`, by IP address. Takes 250 ms for each family with an unanswered one. */
@@ -38,7 +41,7 @@ async function ask(
   for (const [family, ofFamily] of Map.groupBy(ips, (ip) => familyOf(ip))) {
     const own = link.addr_info?.find(({ local }) => familyOf(local) === family)?.local ?? '';
     const [command, ...args] = commandFor(own, ofFamily);
-    const output = await executor.check('perl', [program, command, String(link.ifindex), link.address ?? '', ...args]);
+    const output = await run(executor, link, command, args);
     for (const [, ip, mac] of output.matchAll(/^(\S+) (\S+)$/gm)) macs.set(ip!, mac!);
   }
   return macs;

@@ -6,7 +6,7 @@
 
 import type { Executor } from '../../../host/executor.ts';
 import { directRouteMetric as metric } from '../../../host/interfaces.ts';
-import { perlProgram } from '../../../host/linux/perl/programs.ts';
+import { namedArguments, perlProgram } from '../../../host/linux/perl/programs.ts';
 import { socketAddress } from '../../../host/linux/socket-address.ts';
 import { releasedLogFields } from '../../../lib/logging/codecs.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
@@ -95,8 +95,8 @@ export class DirectRoutes {
       }
     }
     const targetOf = (peer: Peer) => socketAddress(tunnelAddress(peer), probePort);
-    const asked = [String(number), String(answerSeconds), socketAddress(from, 0), ...near.map(targetOf)];
-    const answers = new Set((await this.#executor.check('perl', [probeProgram, ...asked])).split('\n'));
+    const args = namedArguments({ mark: number, seconds: answerSeconds, source: socketAddress(from, 0) }, near.map(targetOf));
+    const answers = new Set((await this.#executor.check('perl', [probeProgram, ...args])).split('\n'));
     return near.filter((peer) => answers.has(targetOf(peer)));
   }
 

@@ -7,14 +7,14 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Executor } from '../../../host/executor.ts';
-import { perlProgram } from '../../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../../host/linux/perl/programs.ts';
+import { namedCalls } from '../../../host/linux/perl/system-call-table.ts';
 import { DetachedProcess } from '../../../host/linux/processes/detached-process.ts';
 import { processOptionsCodec } from '../process/codecs.ts';
 import type { Launcher } from '../process/replica-host.ts';
 
 /** A hung disk blocks a few pool threads for each volume, and some must remain. */
-export const poolThreads = 192;
+const poolThreads = 192;
 /** With a smaller young generation, the buffers of writes in flight outlive it, and cause full collections. */
 export const nodeFlags = ['--max-semi-space-size=4', '--max-old-space-size=512', '--disable-warning=ExperimentalWarning'];
 
@@ -24,14 +24,19 @@ const program = () => {
   return existsSync(built) ? built : fileURLToPath(new URL('./main.ts', import.meta.url));
 };
 
+/** The arguments with which perl prepares the process, and becomes `command`. */
+export const launcherArguments = (command: readonly string[]): string[] => [
+  perlProgram('replication-launcher.pl'),
+  ...namedArguments({ ...namedCalls('prctl'), threads: poolThreads }, command),
+];
+
 /** `dataDir` is the agent's. */
 export function linuxLauncher(executor: Executor, dataDir: string): Launcher {
   const detached = new DetachedProcess({ executor, file: join(dataDir, 'mirror.json') });
   return {
     async start(options) {
       const node = [process.execPath, ...nodeFlags, program(), JSON.stringify(processOptionsCodec.encode(options))];
-      const launcher = [perlProgram('replication-launcher.pl'), ...callNumbers('prctl'), String(poolThreads)];
-      await detached.keep('perl', [...launcher, ...node], options.version);
+      await detached.keep('perl', launcherArguments(node), options.version);
     },
     isAlive: () => detached.isAlive(),
     signal: (signal) => detached.signal(signal),

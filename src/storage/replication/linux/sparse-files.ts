@@ -8,8 +8,8 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { getSystemErrorName } from 'node:util';
 import { HostError } from '../../../host/errors.ts';
-import { preloadProgram } from '../../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../../host/linux/perl/system-call-table.ts';
+import { namedArguments, preloadProgram } from '../../../host/linux/perl/programs.ts';
+import { namedCalls } from '../../../host/linux/perl/system-call-table.ts';
 import { ignoring } from '../../../lib/errors.ts';
 import type { Extent } from '../protocol/volume-replica.ts';
 
@@ -61,7 +61,7 @@ function ask(command: Command, file: FileHandle, at: number, length: number): Pr
 }
 
 function start(): NonNullable<typeof running> {
-  const child = spawn('perl', [...program, ...callNumbers('fallocate'), String(process.pid)], {
+  const child = spawn('perl', [...program, ...namedArguments({ ...namedCalls('fallocate'), pid: process.pid })], {
     stdio: ['pipe', 'pipe', 'ignore'],
   });
   const started = { child, asked: [] as Asked[], timer: undefined as NodeJS.Timeout | undefined };

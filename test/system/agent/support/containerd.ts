@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pauseProgram } from '../../../../src/agent/runtime/pause-program.ts';
+import { executable } from '../../../../src/agent/runtime/executable.ts';
 import { mountsOf, until } from './agent-lab.ts';
 import { dockerArchive } from './busybox-archive.ts';
 
@@ -29,7 +29,7 @@ export class Containerd {
     await containerd.start();
     const scratch = mkdtempSync(join(dir, 'image-'));
     mkdirSync(join(scratch, 'root'));
-    writeFileSync(join(scratch, 'root/pause'), pauseProgram(process.arch));
+    writeFileSync(join(scratch, 'root/pause'), executable('pause'));
     chmodSync(join(scratch, 'root/pause'), 0o755);
     containerd.import(dockerArchive(scratch, pauseImage, { Entrypoint: ['/pause'] }));
     return containerd;

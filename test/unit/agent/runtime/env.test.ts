@@ -6,9 +6,9 @@ import * as assert from 'uvu/assert';
 import type { FieldValues } from '../../../../src/agent/pod-facts/pod-fields.ts';
 import { containerCommand } from '../../../../src/agent/runtime/command.ts';
 import { containerEnvironment } from '../../../../src/agent/runtime/env.ts';
+import { executable } from '../../../../src/agent/runtime/executable.ts';
 import { argumentsFor, hasRawText, withStarter } from '../../../../src/agent/runtime/raw-text.ts';
 import type { OciSpec } from '../../../../src/agent/runtime/spec.ts';
-import { startProgram } from '../../../../src/agent/runtime/start-program.ts';
 import type { ConfigMap, Container, Pod, Secret } from '../../../../src/machinery/kinds/types.ts';
 import { test } from '../../../support/uvu.ts';
 
@@ -64,7 +64,7 @@ test('bytes that are no text reach the program, in variables and in arguments th
   assert.ok(hasRawText(spec));
   const dir = mkdtempSync(join(tmpdir(), 'ktk-start-'));
   const file = join(dir, 'start');
-  writeFileSync(file, startProgram(process.arch), { mode: 0o700 });
+  writeFileSync(file, executable('start'), { mode: 0o700 });
   const begun = withStarter(spec, file);
   const begin = ([, ...rest]: string[]) => {
     const env = Object.fromEntries(begun.process.env.map((line) => line.split(/=(.*)/s) as [string, string]));

@@ -7,8 +7,8 @@ import { lstat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import type { Executor } from '../../../../host/executor.ts';
 import { userFiles } from '../../../../host/linux/file-systems/user-files.ts';
-import { perlProgram } from '../../../../host/linux/perl/programs.ts';
-import { callNumbers } from '../../../../host/linux/perl/system-call-table.ts';
+import { namedArguments, perlProgram } from '../../../../host/linux/perl/programs.ts';
+import { namedCalls } from '../../../../host/linux/perl/system-call-table.ts';
 import type { Image } from '../../../../images/index.ts';
 import { ignoring } from '../../../../lib/errors.ts';
 import type { Container, Pod } from '../../../../machinery/kinds/types.ts';
@@ -110,7 +110,8 @@ async function seed(context: AnonymousVolumesContext, { name, mountPath, subPath
   }
   const path = await resolveInRoot(rootfs, mountPath);
   const source = (await lstat(path).catch(ignoring('ENOENT', 'ENOTDIR'))) ? `./${relative(rootfs, path)}` : '';
-  const args = [seedProgram, volume, subPath, rootfs, source, String(context.firstId), ...callNumbers('fchownat', 'syncfs')];
+  const values = { volume, name: subPath, image: rootfs, source, first_id: context.firstId, ...namedCalls('fchownat', 'syncfs') };
+  const args = [seedProgram, ...namedArguments(values)];
   const { exitCode, stderr } = await executor.run('perl', args, { timeoutMs: seedTimeoutMs, signal });
   if (exitCode === 0) return;
   throw new AgentError('ContainerConfig', `failed to copy the image's files to the volume at ${mountPath}: ${stderr.trim()}`);

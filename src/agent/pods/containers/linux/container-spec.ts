@@ -19,13 +19,13 @@ import { capabilityRequest, containerCapabilities } from '../../../runtime/capab
 import { containerCommand } from '../../../runtime/command.ts';
 import { applyEdits, type ContainerEdits, cdiDevicesOf, editedVariables } from '../../../runtime/container-edits.ts';
 import { containerEnvironment } from '../../../runtime/env.ts';
+import { executable } from '../../../runtime/executable.ts';
 import { usersSeen, withHome } from '../../../runtime/home.ts';
 import { lxcfsMounts } from '../../../runtime/lxcfs.ts';
 import { hasRawText, withStarter } from '../../../runtime/raw-text.ts';
 import { readInRoot } from '../../../runtime/root-path.ts';
 import { namespacesOf } from '../../../runtime/sandboxes.ts';
 import { bindMount, buildSpec, type OciSpec, wantsDefaultAppArmor } from '../../../runtime/spec.ts';
-import { startProgram } from '../../../runtime/start-program.ts';
 import { kernelHostnameOf, podMounts } from '../../pod-files.ts';
 import { fieldPathOf, type LaunchContext, podLabel } from '../container-launch.ts';
 import { ContainerWaiting } from '../container-waiting.ts';
@@ -192,7 +192,7 @@ async function withRawVariables(spec: OciSpec, bundle: string): Promise<OciSpec>
   const asText = (text: string) => text.toWellFormed();
   if (!spec.root.path) return { ...spec, process: { ...spec.process, env: env.map(asText), args: args.map(asText) } };
   const file = join(bundle, 'start');
-  await writeFile(file, startProgram(process.arch));
+  await writeFile(file, executable('start'));
   await chmod(file, 0o755);
   return withStarter(spec, file);
 }
