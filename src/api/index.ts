@@ -1,6 +1,7 @@
 /** Composes the API endpoint of a peer from the registry, the internal clients and the listeners. */
 
 import { noCrashGuard } from '../lib/process/crash-guard.ts';
+import { auditPath } from '../machinery/access/audit-report.ts';
 import { alertsPath } from '../machinery/diagnosis/active-alerts.ts';
 import { pacerOf } from '../machinery/manifests/pacer.ts';
 import { mergeEditPath, parseManifestsPath } from '../machinery/manifests/pasted.ts';
@@ -28,6 +29,7 @@ import { mutatingAdmissionPolicy } from './admission-policy/mutating-plugin.ts';
 import { typeWarnings } from './admission-policy/type-checking.ts';
 import { validatingAdmissionPolicy } from './admission-policy/validating-plugin.ts';
 import { Aggregator } from './aggregation/aggregator.ts';
+import { AuditRecorder } from './audit/recorder.ts';
 import { bootstrapCluster } from './bootstrap.ts';
 import { InternalRequests } from './clients/internal-requests.ts';
 import { LocalClient } from './clients/local-client.ts';
@@ -44,6 +46,7 @@ import { webhookConversion } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
 import { FlowControl } from './flow-control/flow-control.ts';
 import { helmChartAccess } from './helm-chart-access.ts';
+import { auditRoute } from './history/audit-route.ts';
 import { planning } from './history/planning.ts';
 import { PointInTimeRequests, pointInTimeRoot } from './history/point-in-time-requests.ts';
 import { RestoreRuns } from './history/restore-runs.ts';
@@ -52,6 +55,7 @@ import { trashReader } from './history/trashed-volumes.ts';
 import { Discovery } from './http/discovery.ts';
 import { FixedPaths } from './http/fixed-paths.ts';
 import { RequestHandler } from './http/handler.ts';
+import { programOf } from './http/options.ts';
 import { ResourceHandler } from './http/resource-handler.ts';
 import { Listeners } from './http/server.ts';
 import { handleUpgrade } from './http/upgrades.ts';
@@ -155,8 +159,11 @@ export function createApi(options: ApiOptions): Api {
     podsByNode: references.pods,
   });
   precomputeOutlines({ store: store.local, turns: registry.context.turns, logger }, closing.signal);
-  const client = (user = systemUser, program = '') => new LocalClient(registry, authorizer, user, { program });
-  const openSandbox = whatIfSandboxes({ ...options, registry, kinds: options.kinds, hooks, conversion });
+  const { auditRecord } = options;
+  const recorder = auditRecord && new AuditRecorder({ record: auditRecord, store: store.local, clock, programOf });
+  const reads = recorder?.observing(authorizer) ?? authorizer;
+  const client = (user = systemUser, program = '') => new LocalClient(registry, reads, user, { program });
+  const openSandbox = whatIfSandboxes({ ...options, registry, kinds: options.kinds, hooks, conversion, recorder });
   const resources = new ResourceHandler({ registry, agents, upstreams, logger });
   const aggregator = new Aggregator({
     store,
@@ -191,13 +198,14 @@ export function createApi(options: ApiOptions): Api {
     upstreams,
     conversion,
     audit,
+    recorder,
     serviceCidr,
     nodePortRange,
   };
   const pointInTime =
     source &&
     new PointInTimeRequests(source, { ...present, present: store.local, clock, random, logger, closing: closing.signal });
-  const history = source && { source, table, store, authorizer, clock, readTrash: trashReader(upstreams) };
+  const history = source && { source, table, store, authorizer, reads, clock, readTrash: trashReader(upstreams) };
   const restorations =
     history &&
     new RestoreRuns({
@@ -213,7 +221,7 @@ export function createApi(options: ApiOptions): Api {
   const retainedLogs = new RetainedLogQueries(agentSources);
   const whyPath = (explain: Explain): OwnPath => {
     const answerer = (user: User, query: URLSearchParams) => {
-      const holding = new LocalClient(registry, authorizer, user, { holds: true });
+      const holding = new LocalClient(registry, reads, user, { holds: true });
       return (signal: AbortSignal) => explain({ query, client: holding, userName: user.name, signal });
     };
     const liveQueries = new LiveQueries({ store: store.local, clock, answerer });
@@ -232,6 +240,7 @@ export function createApi(options: ApiOptions): Api {
     aggregator,
     upstreams,
     audit,
+    recorder,
     clock,
     logger,
     closing: closing.signal,
@@ -250,6 +259,8 @@ export function createApi(options: ApiOptions): Api {
       retainedLogs.routes(),
       options.alerts && new Map([[alertsPath, alertsRoute(authorizer, options.alerts)]]),
       history && historyRoutes(history),
+      auditRecord &&
+        new Map([[auditPath, auditRoute({ record: auditRecord, history: source, table, store: store.local, authorizer })]]),
       restorations?.own,
       importedImageRoutes(images, authorizer),
       options.own,
@@ -261,10 +272,11 @@ export function createApi(options: ApiOptions): Api {
   const authenticator = new Authenticator(tokens, { store, clock, openId }, new SessionUsers(sessions, openId));
   const page = new Dashboard({
     store,
-    provider: new ProviderSignIn({ provider: openId, sessions, authenticator }),
+    provider: new ProviderSignIn({ provider: openId, sessions, authenticator, recorder }),
     signIn: new SignIn({
       sessions,
       authenticator,
+      recorder,
       store,
       clock,
       ownNamespaces: (user) => ownNamespaces(roles, authorizer, user),
@@ -305,6 +317,7 @@ export function createApi(options: ApiOptions): Api {
     certificates,
     issuedTokens: tokens.issued,
     endSessions: (name, signal) => sessions.endAll(name, signal),
+    recorder,
     sizes,
     diskPressure,
     client,

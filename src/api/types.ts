@@ -28,6 +28,8 @@ import type { IssuedTokens } from './access/issued/issued-tokens.ts';
 import type { ExpressionWarning } from './admission-policy/type-checking.ts';
 import type { ExtensionRequest, FrontProxyFiles } from './aggregation/extension-servers.ts';
 import type { AuditOptions } from './audit/audit.ts';
+import type { AuditRecord } from './audit/entries.ts';
+import type { AuditRecorder } from './audit/recorder.ts';
 import type { ConversionClient } from './custom-resources/conversion.ts';
 import type { ForwardedClient, ListenOptions, MemberCaller } from './http/connections.ts';
 import type { OwnPaths } from './requests/types.ts';
@@ -90,6 +92,8 @@ export interface ApiOptions extends StateBudget {
   /** Converts custom resources between versions. Default: the webhooks in their CRDs. */
   conversion?: ConversionClient;
   audit?: AuditOptions | undefined;
+  /** Default: nothing is recorded, and `kontiki audit` is not served. */
+  auditRecord?: AuditRecord;
   /** The OIDC provider, until `signInWith` replaces it. Default: none. */
   openId?: OpenIdSettings | undefined;
   /** Without it, extension API servers are called without a client certificate. */
@@ -113,6 +117,8 @@ export interface Api {
   readonly issuedTokens: IssuedTokens;
   /** Ends a user's dashboard sessions, and returns their number. */
   endSessions(name: string, signal: AbortSignal): Promise<number>;
+  /** For the calls of the control socket. */
+  readonly recorder: AuditRecorder | undefined;
   readonly sizes: NamespaceSizes;
   readonly diskPressure?: ApiOptions['diskPressure'];
   /** Acts as `user`, by default the system user (group system:masters). The history also records `program`. */

@@ -15,6 +15,7 @@ import type { AdmissionPlugin } from './admission/types.ts';
 import { BoundPolicies } from './admission-policy/bound-policies.ts';
 import { mutatingAdmissionPolicy } from './admission-policy/mutating-plugin.ts';
 import { validatingAdmissionPolicy } from './admission-policy/validating-plugin.ts';
+import type { AuditRecorder } from './audit/recorder.ts';
 import { LocalClient } from './clients/local-client.ts';
 import type { ConversionClient } from './custom-resources/conversion.ts';
 import { DefinedKinds } from './custom-resources/definitions.ts';
@@ -34,6 +35,7 @@ export interface PresentParts {
   serviceCidr: string;
   nodePortRange: { from: number; to: number };
   crashGuard?: CrashGuard;
+  recorder: AuditRecorder | undefined;
   logger: Logger;
 }
 
@@ -79,7 +81,7 @@ export function whatIfSandboxes(present: PresentParts): Api['openSandbox'] {
       podsByNode: references.pods,
     });
     return {
-      caller: new LocalClient(sandbox, authorizer, user),
+      caller: new LocalClient(sandbox, present.recorder?.observing(authorizer) ?? authorizer, user),
       system: new LocalClient(sandbox, authorizer, systemUser),
       kinds: () => table.kinds,
       close() {

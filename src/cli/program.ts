@@ -4,6 +4,7 @@ import { addAccessCommands } from './access/access-commands.ts';
 import { addComposeCommands } from './compose/compose-commands.ts';
 import { addDevCommands } from './dev/dev-commands.ts';
 import { addRestoreAction } from './full-restore/command.ts';
+import { addAuditCommand } from './history/audit-command.ts';
 import { addHistoryCommands } from './history/history-commands.ts';
 import { addImageCommands } from './images/image-commands.ts';
 import { addInstallCommands } from './install/install-commands.ts';
@@ -46,6 +47,7 @@ export function kontikiProgram(): Command {
   addWhatIfCommand(program);
   addUiCommand(program);
   addHistoryCommands(program);
+  addAuditCommand(program);
   addComposeCommands(program);
   addManifestsCommands(program);
   addMigrateCommands(program);

@@ -4,6 +4,7 @@ export function pathsOf(dataDir: string) {
     identity: `${dataDir}/identity.json`,
     members: `${dataDir}/members.json`,
     audit: `${dataDir}/audit/audit.log`,
+    auditHandover: `${dataDir}/unstored-audit.json`,
     clusterKey: `${dataDir}/cluster.key`,
     restorePlan: `${dataDir}/restore.json`,
     stateUpload: `${dataDir}/staged-state-upload`,

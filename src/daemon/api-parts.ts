@@ -62,7 +62,7 @@ export function auditPart({
 interface ApiNeeds
   extends ReturnType<typeof auditPart>,
     ReturnType<typeof whyPart>,
-    Pick<ApiOptions, 'parts' | 'threadMetrics' | 'crashGuard'> {
+    Pick<ApiOptions, 'parts' | 'threadMetrics' | 'crashGuard' | 'auditRecord'> {
   state: StateReplica;
   health: HealthTable;
   disk: DiskSpace;
@@ -109,6 +109,7 @@ export async function apiPart(node: Node & ApiNeeds) {
     addressProblem: node.checkAddress,
     previousRefusal: (spec) => previousRefusal(store, node.openProgram(), spec),
     audit: audit && { ...audit, confidential: () => shared.now.encryption.resources },
+    auditRecord: node.auditRecord,
     openId: openIdOf(node.host.files, shared, logger),
     record: node.journal.record,
     explain: async (asked) => whyCodec.encode(await node.explain(asked)),

@@ -2,6 +2,7 @@
 
 import type { Api } from '../api/types.ts';
 import { alertsPart } from '../cluster/alerts/index.ts';
+import { auditRecordPart } from '../cluster/audit/index.ts';
 import { type BackupRoutes, backupPart, formerNodesPart, snapshotsPart, workerBackupPart } from '../cluster/backup/index.ts';
 import { budgetPart } from '../cluster/budget/index.ts';
 import { checklistPart } from '../cluster/checklist/index.ts';
@@ -110,6 +111,7 @@ export const controlPlane = new Role<ControlPlaneGiven, ControlPlaneLater>()
   .add(progressPart)
   .add(metricsPart)
   .add(journalPart)
+  .add(auditRecordPart)
   .add(whyPart)
   .add(snapshotsPart)
   .add(vipCheckPart)

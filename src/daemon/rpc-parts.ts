@@ -20,6 +20,7 @@ export async function rpcPart(
 ) {
   const { handlers, paths, local: store, state, api, host, logger } = node;
   const control = new ControlServer(handlers, logger);
+  control.onRootCall = (name, request) => api.recorder?.calledByRoot(node.config.nodeName, name, request);
   node.defer(() => control.close());
   const peers = await listenForPeers(paths.rpcSocket, { host, store, api, control, peer: state.peer, logger });
   node.defer(() => peers.close());

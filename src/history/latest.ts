@@ -17,6 +17,8 @@ export interface Wanted {
   afterRevision: number;
   isWanted: (change: HistoryChange<unknown>, key: string) => boolean;
   most: number;
+  /** Called if a limit ends the search early, with the time before which it may have missed changes. */
+  onLimit?: (atMs: number) => void;
 }
 
 /** The limit on files read. With typical files, that is a hundred thousand changes or more. */
@@ -49,8 +51,8 @@ export async function latestChanges(
     else if (file.from >= search.reached) continue;
     else {
       search.enter(file);
-      if (read >= filesMax || lists === listsMax || listed > listedMax || file.to <= wanted.afterRevision)
-        search.collects = false;
+      if (file.to <= wanted.afterRevision) search.collects = false;
+      if (read >= filesMax || lists === listsMax || listed > listedMax || search.isFull) search.giveUp(file.toMs);
       let chosen = new Set<string>();
       if (search.collects) {
         lists++;
@@ -88,6 +90,16 @@ class Search {
     return !this.collects && this.#open.size === 0;
   }
 
+  get isFull(): boolean {
+    return this.#bytes > foundBytesMax;
+  }
+
+  /** Collects no further changes, because of a limit. */
+  giveUp(atMs: number): void {
+    if (this.collects) this.#wanted.onLimit?.(atMs);
+    this.collects = false;
+  }
+
   /** Keys whose former value is still sought. */
   get open(): Iterable<string> {
     return this.#open.keys();
@@ -112,7 +124,7 @@ class Search {
       if (change.revision >= this.reached) continue;
       if (change.revision <= this.#wanted.afterRevision) this.collects = false;
       for (const [key] of change.writes) {
-        if (this.#found.length + chosen.size >= this.#wanted.most) this.collects = false;
+        if (this.#found.length + chosen.size >= this.#wanted.most) this.giveUp(change.atMs);
         if (!this.collects) return chosen;
         if (this.#wanted.isWanted(change, key)) chosen.add(versionId(key, change.revision));
       }
@@ -150,7 +162,6 @@ class Search {
     if (!value) return undefined;
     const copy = Buffer.from(encryptedBy(value) === undefined ? value : value.subarray(0, encryptedBytesKept));
     this.#bytes += copy.length;
-    if (this.#bytes > foundBytesMax) this.collects = false;
     return copy;
   }
 

@@ -5,7 +5,7 @@ import type { Origin } from '../store/types.ts';
 import { type Archive, again, goneMax } from './archive.ts';
 import type { HistoryChange } from './changes.ts';
 import type { RecordRef } from './checkpoint.ts';
-import type { HistoryFile } from './files.ts';
+import { type HistoryFile, isCheckpoint } from './files.ts';
 import { HistoricalState } from './historical-state.ts';
 import { type KeyChange, latestChanges, type Wanted } from './latest.ts';
 import { checkpointValues, type LiveState, liveRecord, withValues } from './values.ts';
@@ -62,6 +62,31 @@ export class HistoryReader {
     const { first } = this;
     if (!first) return Number.POSITIVE_INFINITY;
     return first.atMs <= truncation.atMs || truncation.bytesMax === 0 ? first.atMs : undefined;
+  }
+
+  /** Where the history begins, and its gaps; undefined while there is none. */
+  extent(): { sinceMs: number; gaps: MissingPart[] } | undefined {
+    const { first } = this;
+    if (!first) return undefined;
+
+    const gaps: MissingPart[] = [];
+    let reached = first;
+    const spans = [
+      ...this.#archive.files.toSorted((a, b) => a.from - b.from || Number(isCheckpoint(a)) - Number(isCheckpoint(b))),
+      ...this.#recent().map(({ revision, atMs }) => ({
+        kind: 'changes',
+        from: revision,
+        to: revision,
+        fromMs: atMs,
+        toMs: atMs,
+      })),
+    ];
+    for (const { kind, from, to, fromMs, toMs } of spans) {
+      // A checkpoint does not have the change of its own revision.
+      if (from > reached.revision + (kind === 'changes' ? 1 : 0)) gaps.push({ fromMs: reached.atMs, toMs: fromMs });
+      if (to > reached.revision) reached = { revision: to, atMs: toMs };
+    }
+    return { sinceMs: first.atMs, gaps };
   }
 
   /** The last revision at or before this time. Throws StoreError 'Compacted' when the history begins later. */

@@ -30,6 +30,7 @@ export interface HistorySource {
   timeOf(revision: number): Promise<number>;
   /** See HistoryReader. */
   truncatedUntilMs(): number | undefined;
+  extent: HistoryReader['extent'];
   /** The read-only, decrypted state at a revision. */
   stateAt(revision: number): Promise<ClusterStore>;
   /** All changes, newest first, at least back to `sinceMs`. Values are as stored: some are encrypted. */
@@ -45,6 +46,7 @@ export function historySource(reader: HistoryReader, clusterKeys: ClusterKeys): 
     momentAt: (atMs) => reader.momentAt(atMs),
     timeOf: (revision) => reader.timeOf(revision),
     truncatedUntilMs: () => reader.truncatedUntilMs,
+    extent: () => reader.extent(),
     changesSince: (sinceMs) => reader.changesSince(sinceMs),
     latest: (wanted) => reader.latest(wanted),
     async stateAt(revision) {

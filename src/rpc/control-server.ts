@@ -23,6 +23,8 @@ export class ControlServer {
   readonly #members = new Map<Duplex, CallingNode>();
   readonly #logger: Logger;
   #listener: Listener | undefined;
+  /** Called when a call of root has succeeded. */
+  onRootCall: ((name: string, request: unknown) => void) | undefined;
 
   constructor(handlers: Partial<Handlers>, logger: Logger) {
     this.#handlers = handlers;
@@ -55,9 +57,12 @@ export class ControlServer {
     const gone = new AbortController();
     response.once('close', () => gone.abort(new Error('the caller disconnected')));
     try {
-      const route = authorize(this.#handlers, name, this.#members.get(request.socket) ?? 'root');
+      const caller = this.#members.get(request.socket) ?? 'root';
+      const route = authorize(this.#handlers, name, caller);
       if (!route) return send(response, 404, { error: `the daemon on this node does not serve ${name}: ${elsewhere}` });
-      const answer = await route.handle(await readBody(request, route.bytesMax), gone.signal);
+      const body = await readBody(request, route.bytesMax);
+      const answer = await route.handle(body, gone.signal);
+      if (caller === 'root') this.onRootCall?.(name, body);
       if (isByteStream(answer)) await sendBytes(response, answer);
       else send(response, 200, answer ?? {});
     } catch (error) {

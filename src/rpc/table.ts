@@ -209,6 +209,10 @@ export const calls = {
   'GET /past/reach': call<undefined, { reach?: HistoryReach }>(controlPlane),
   'POST /past/file': call<{ name: string }, ByteStream>(controlPlane),
 
+  // Audit
+  /** The node stores the entries that it has buffered. */
+  'POST /audit/flush': call<undefined, Empty>(controlPlane),
+
   // Alerts
   'GET /cluster/vip': call<undefined, { vip?: VipStatus }>(controlPlane),
   /** Probes this node's networks for addresses that are meant for the load balancer. */

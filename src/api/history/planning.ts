@@ -25,13 +25,15 @@ export interface HistoryContext {
   table: KindTable;
   store: ClusterStore;
   authorizer: Authorizer;
+  /** Like `authorizer`, for the objects whose content is read: it records reads of Secrets. */
+  reads: Authorizer;
   readTrash: ReadTrash;
   clock: Clock;
 }
 
-export function objectIn(query: URLSearchParams, user: User, { table, authorizer }: HistoryContext): NamedObject {
+export function objectIn(query: URLSearchParams, user: User, { table, reads }: HistoryContext): NamedObject {
   const asked = namedObject(table, query.get('of') ?? '', query.get('namespace') ?? '');
-  authorizeRead(authorizer, user, asked);
+  authorizeRead(reads, user, asked);
   return asked;
 }
 
@@ -85,7 +87,7 @@ export async function planning(
   query: URLSearchParams,
   signal: AbortSignal,
 ): Promise<() => Promise<Restoration>> {
-  const { table, store, authorizer } = context;
+  const { table, store, reads } = context;
   try {
     const asked = objectIn(query, user, context);
     const moment = await momentIn(query, context);
@@ -96,7 +98,7 @@ export async function planning(
     const planOptions = { except, newPorts: query.get('newPorts') === 'true' };
     return async () => {
       await store.barrier(signal);
-      const rights = withFormerNamespaces(authorizer, sources);
+      const rights = withFormerNamespaces(reads, sources);
       authorizeRead(rights, user, asked);
       const mayRead = ({ group, plural: resource }: { group: string; plural: string }, namespace: string | undefined) =>
         rights.decide({ user, verb: 'get', group, resource, namespace }).allowed;

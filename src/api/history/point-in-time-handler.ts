@@ -17,6 +17,7 @@ import type { SigningKeys } from '../access/tokens/signing-keys.ts';
 import { AdmissionChain, standardPlugins } from '../admission/index.ts';
 import { Aggregator } from '../aggregation/aggregator.ts';
 import type { AuditOptions } from '../audit/audit.ts';
+import type { AuditRecorder } from '../audit/recorder.ts';
 import type { ConversionClient } from '../custom-resources/conversion.ts';
 import { DefinedKinds } from '../custom-resources/definitions.ts';
 import type { FlowControl } from '../flow-control/flow-control.ts';
@@ -43,6 +44,7 @@ export interface PresentParts {
   upstreams: Upstreams;
   conversion: ConversionClient;
   audit: AuditOptions | undefined;
+  recorder: AuditRecorder | undefined;
   flowControl: FlowControl;
   serviceCidr: string;
   nodePortRange: { from: number; to: number };
@@ -56,7 +58,7 @@ const noHealth: NodeHealth = { get: () => undefined, list: () => [], onChange: (
 
 export function pointInTimeHandler(present: PresentParts, store: ClusterStore, { atMs }: Moment): RequestHandler {
   const { roles, keys, tokens, agents, upstreams, audit, flowControl, conversion, random, logger, closing } = present;
-  const { serviceCidr, nodePortRange } = present;
+  const { serviceCidr, nodePortRange, recorder } = present;
   const authorizer = withFormerNamespaces(present.authorizer, { earlier: store.local, present: present.present });
   // Ages are relative to that point in time.
   const clock: Clock = {
@@ -99,6 +101,7 @@ export function pointInTimeHandler(present: PresentParts, store: ClusterStore, {
     aggregator,
     upstreams,
     audit,
+    recorder,
     flowControl,
     clock: present.clock,
     logger,

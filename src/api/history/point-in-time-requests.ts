@@ -50,10 +50,12 @@ export class PointInTimeRequests {
       const handler = await abortable(this.#handlerOf(Number(revision), name), exchange.signal);
       request.url = rest.startsWith('/') ? rest : `/${rest}`;
       exchange = new Exchange(request, response);
+      exchange.revision = Number(revision);
       const refused = refusal(exchange);
       if (refused) throw refused;
       await handler.handle(exchange, authenticate);
     } catch (error) {
+      this.#present.recorder?.failed(exchange, request, statusOf(error).code);
       if (!exchange.over) await sendStatus(exchange, statusOf(error)).catch(() => exchange.destroy());
     }
   }

@@ -22,7 +22,7 @@ import {
   mergeRepeated,
   summarizeActions,
 } from './change-summaries.ts';
-import { deleterOf, isOutside } from './deleters.ts';
+import { type DeletionSources, deleterOf, isOutside } from './deleters.ts';
 import { firstReadableRevision } from './former-namespaces.ts';
 
 /** Older actions are dropped, those of the busiest actors first. */
@@ -90,47 +90,53 @@ export class RecentChanges {
     const changes = await this.#source.latest({
       afterRevision: this.#revision,
       isWanted({ user, program }, key) {
-        if (!isOutside(user) || !key.startsWith('/registry/') || noise.test(key)) return false;
+        if (!isUsersChange(user, key)) return false;
         const maker = JSON.stringify([user, program]);
         return counted(`${maker} ${key}`) <= changesPerObjectMax && counted(maker) <= changesPerActorMax;
       },
       most: changesMax,
     });
-    const actions: Action[] = [];
-    for (const [index, change] of changes.entries()) {
-      const action = this.#actionOf(await this.#withDeleter(change));
-      if (action) actions.push(action);
-      if (index % parseBatchSize === 0) await new Promise((resolve) => setImmediate(resolve));
-    }
+    const actions = await actionsOf({ source: this.#source, table: this.#table, store: this.#store }, changes);
     this.#actions = fairShare(mergeRepeated([...actions, ...this.#actions]), actionsMax);
     this.#revision = revision;
   }
+}
 
-  /** An encrypted value does not show whether its deletion had begun earlier. */
-  async #withDeleter(change: KeyChange): Promise<KeyChange> {
-    if (change.value || !change.before || !encryptedBy(change.before)) return change;
-    const { user, program } = await deleterOf(
-      { source: this.#source, table: this.#table, store: this.#store },
-      change.key,
-      change,
-    );
-    return { ...change, user, program };
-  }
+/** Whether a write is by a user or their program, to an object that is worth showing. */
+export const isUsersChange = (user: string, key: string): boolean =>
+  key.startsWith('/registry/') && isOutside(user) && !noise.test(key);
 
-  #actionOf({ key, revision, atMs, user, program, value, before }: KeyChange): Action | undefined {
-    const kind = this.#table.kinds.find((one) => key.startsWith(prefixOf(one)));
-    if (!kind) return undefined;
-    const [name = '', namespace] = key.slice(prefixOf(kind).length).split('/').reverse();
-    const isSealed = [value, before].some((one) => one && encryptedBy(one));
-    const [was, is] = isSealed ? [] : [before, value].map((one) => one && parseValue(one, revision));
-    const words = isSealed ? sealedWords(value, before) : describeChange(was, is);
-    if (!words) return undefined;
-    const resource = kind.group ? `${kind.plural}.${kind.group}` : kind.plural;
-    const object = { resource, kind: kind.kind, ...(namespace && { namespace }), name };
-    // Omit the uid, so that repeated recreations of an object are merged.
-    const uid = words.fields || words.to !== undefined ? is?.metadata.uid : undefined;
-    return { atMs, revision, user, program, object, uid, ...words };
+/** Omits the changes that are no action, such as status updates. */
+export async function actionsOf(sources: DeletionSources, changes: readonly KeyChange[]): Promise<Action[]> {
+  const actions: Action[] = [];
+  for (const [index, change] of changes.entries()) {
+    const action = actionOf(sources.table, await withDeleter(sources, change));
+    if (action) actions.push(action);
+    if (index % parseBatchSize === 0) await new Promise((resolve) => setImmediate(resolve));
   }
+  return actions;
+}
+
+/** An encrypted value does not show whether its deletion had begun earlier. */
+async function withDeleter(sources: DeletionSources, change: KeyChange): Promise<KeyChange> {
+  if (change.value || !change.before || !encryptedBy(change.before)) return change;
+  const { user, program } = await deleterOf(sources, change.key, change);
+  return { ...change, user, program };
+}
+
+function actionOf(table: KindTable, { key, revision, atMs, user, program, value, before }: KeyChange): Action | undefined {
+  const kind = table.kinds.find((one) => key.startsWith(prefixOf(one)));
+  if (!kind) return undefined;
+  const [name = '', namespace] = key.slice(prefixOf(kind).length).split('/').reverse();
+  const isSealed = [value, before].some((one) => one && encryptedBy(one));
+  const [was, is] = isSealed ? [] : [before, value].map((one) => one && parseValue(one, revision));
+  const words = isSealed ? sealedWords(value, before) : describeChange(was, is);
+  if (!words) return undefined;
+  const resource = kind.group ? `${kind.plural}.${kind.group}` : kind.plural;
+  const object = { resource, kind: kind.kind, ...(namespace && { namespace }), name };
+  // Omit the uid, so that repeated recreations of an object are merged.
+  const uid = words.fields || words.to !== undefined ? is?.metadata.uid : undefined;
+  return { atMs, revision, user, program, object, uid, ...words };
 }
 
 function sealedWords(value: Uint8Array | undefined, before: Uint8Array | undefined): ActionSummary {

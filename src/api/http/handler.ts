@@ -17,6 +17,7 @@ import { impersonated, impersonates, type RequestAttributes } from '../access/im
 import { isFromDashboard } from '../access/page-request.ts';
 import type { Aggregator } from '../aggregation/aggregator.ts';
 import type { AuditOptions, RequestAudit } from '../audit/audit.ts';
+import type { AuditRecorder } from '../audit/recorder.ts';
 import type { FlowControl, ReleaseSeats, SeatRequest } from '../flow-control/flow-control.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { forward } from '../proxy/forward.ts';
@@ -66,6 +67,8 @@ export interface HandlerOptions {
   logger: Logger;
   /** Default: no auditing. */
   audit?: AuditOptions | undefined;
+  /** Default: there is no audit record. */
+  recorder?: AuditRecorder | undefined;
   closing: AbortSignal;
   /** Default: only Kubernetes' paths are served. */
   own?: OwnPaths;
@@ -80,6 +83,7 @@ export type Authenticate = (signal: AbortSignal) => Promise<User> | User;
 export interface AuthorizedRoute {
   route: ResourceRoute;
   verb: string;
+  attributes: Exclude<RequestAttributes, { path: string }>;
 }
 
 /** A request that is being served. */
@@ -186,6 +190,7 @@ export class RequestHandler {
     if (!impersonates(request.headers)) return caller;
     const asked = () => this.#asked(line)?.attributes ?? pathAttributes(line);
     const { user, constraint } = impersonated(caller, request.rawHeaders, asked, this.#options.authorizer);
+    line.impersonated = user;
     audit?.setImpersonatedUser(user, constraint);
     return user;
   }
@@ -202,6 +207,25 @@ export class RequestHandler {
 
   ended(audit: RequestAudit, code: number | undefined): void {
     audit.complete(this.#options.clock.wallMs(), code);
+  }
+
+  /** For the audit record: the request has succeeded, or a long-running one has begun. */
+  served(line: RequestLine, request: IncomingMessage, { route, attributes }: AuthorizedRoute): void {
+    const { recorder } = this.#options;
+    if (!route.objects) recorder?.served(line, request, attributes);
+    else for (const { namespace, name } of route.objects) recorder?.served(line, request, { ...attributes, namespace, name });
+  }
+
+  /** For the audit record: the request gets this error. */
+  failed(line: RequestLine, request: IncomingMessage, { code }: StatusError): void {
+    this.#options.recorder?.failed(line, request, code, () => {
+      try {
+        return this.#asked(line)?.attributes;
+      } catch {
+        // An invalid request is recorded by its path.
+        return undefined;
+      }
+    });
   }
 
   /** Finds the requested resource; undefined for other paths. StatusError 403 when the user is not allowed. */
@@ -223,23 +247,19 @@ export class RequestHandler {
     const objects = watchedObjectsOf(route, verb, line.query);
     if (objects) {
       for (const { namespace, name } of objects) requireAccess(authorizer, { ...attributes, namespace, name }, decided);
-      return { route: { ...route, objects }, verb };
+      return { ...asked, route: { ...route, objects } };
     }
     requireAccess(authorizer, attributes, decided);
     // A WebSocket begins with GET, but whoever may only read must not get a shell.
     if (verb === 'get' && isPodStream(route)) requireAccess(authorizer, { ...attributes, verb: 'create' }, decided);
-    if (route.resolved || route.group === '') return { route, verb };
+    if (route.resolved || route.group === '') return asked;
     // The kind may have just been defined through another peer.
     await store.barrier(signal);
-    return { route: parseResourcePath(line.path, table) ?? route, verb };
+    return { ...asked, route: parseResourcePath(line.path, table) ?? route };
   }
 
   /** The requested resource and its authorization attributes; undefined for other paths. */
-  #asked({
-    method,
-    path,
-    query,
-  }: RequestLine): (AuthorizedRoute & { attributes: Exclude<RequestAttributes, { path: string }> }) | undefined {
+  #asked({ method, path, query }: RequestLine): AuthorizedRoute | undefined {
     const route = parseResourcePath(path, this.#options.table);
     if (!route) return undefined;
     const verb = verbOf(method, route, { watch: isTrue(query.get('watch')) });
@@ -278,6 +298,7 @@ export class RequestHandler {
         if (long) leave = this.#untilDeadline(leave);
       }
       waited = sinceStart();
+      if (long) this.served(exchange, exchange.request, asked);
       // The metrics API is the only built-in group that an extension server can replace.
       const isLocal = route.resolved && route.resolved.kind.group !== podMetrics.group;
       const elsewhere = isLocal ? undefined : aggregator.forwarding(exchange.path, searchOf(exchange.request), user);
@@ -297,6 +318,8 @@ export class RequestHandler {
       throw error;
     } finally {
       leave?.();
+      // A response that broke off has delivered its first part.
+      if (!long && (code === undefined || exchange.started)) this.served(exchange, exchange.request, asked);
       // The end of a log waits for its reader, who may use a pager.
       if (long && route.subresource !== 'log') deadline.start();
       // Without a code the client disconnected before the answer.
@@ -324,11 +347,12 @@ export class RequestHandler {
 
   /** Serves a non-resource path. */
   async #servePath({ exchange, user, signal, lasts, audit }: Serving): Promise<void> {
-    const { authorizer, fixed, aggregator, upstreams, own, flowControl } = this.#options;
+    const { authorizer, fixed, aggregator, upstreams, own, flowControl, recorder } = this.#options;
     const { method, path } = exchange;
     const attributes = { ...pathAttributes(exchange), user };
     const refusal = pathRefusal(authorizer, attributes, (decision) => audit?.decided(decision));
     if (refusal) throw refusal;
+    recorder?.entered(exchange, exchange.request, user);
     const { get, follow, post, takesBytes } = own?.get(path) ?? {};
     const order = method === 'POST' ? post : undefined;
     // Kontiki's own paths define their own parameters.
@@ -344,8 +368,11 @@ export class RequestHandler {
     };
     try {
       if (order) {
-        const body = await readBody(exchange);
-        return await respond(await order(takesBytes ? body : jsonIn(body), signal, { exchange, user }));
+        const bytes = await readBody(exchange);
+        const body = takesBytes ? bytes : jsonIn(bytes);
+        const response = await order(body, signal, { exchange, user });
+        recorder?.posted(exchange, exchange.request, body);
+        return await respond(response);
       }
       const elsewhere = aggregator.forwarding(path, searchOf(exchange.request), user);
       if (elsewhere) await forward(upstreams, exchange, elsewhere, signal);
@@ -369,6 +396,7 @@ export class RequestHandler {
   }
 
   async #fail(exchange: Exchange, error: unknown, audit: RequestAudit | undefined): Promise<void> {
+    if (error instanceof StatusError) this.failed(exchange, exchange.request, error);
     if (exchange.over) return;
     const status = this.statusOf(exchange, error);
     audit?.failed(status.status);

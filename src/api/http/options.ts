@@ -8,6 +8,7 @@ import { isFromDashboard } from '../access/page-request.ts';
 import { invalidValue, notPermitted, unsupported } from '../objects/field-errors.ts';
 import type { ListRequest } from '../reads/read.ts';
 import type { Exchange } from '../requests/exchange.ts';
+import { textOfHeader } from '../requests/header-text.ts';
 import type { FieldValidation, WriteOptions } from '../requests/types.ts';
 import { readBody } from './body.ts';
 import { decodeObject } from './decoding.ts';
@@ -142,6 +143,6 @@ async function fromBody(bytes: Buffer, exchange: Exchange): Promise<DeletionBody
 }
 
 /** The client's name. All browsers would identify as Mozilla. */
-export function programOf(exchange: Exchange): string {
-  return isFromDashboard(exchange.request) ? 'kontiki-ui' : managerOfAgent(exchange.header('user-agent'));
+export function programOf({ request }: Pick<Exchange, 'request'>): string {
+  return isFromDashboard(request) ? 'kontiki-ui' : managerOfAgent(textOfHeader(request.headers['user-agent'] ?? ''));
 }

@@ -60,6 +60,7 @@ export async function handleUpgrade(
   if (audit) socket.once('close', () => handler.ended(audit, code));
   const took = () => {
     code = 101;
+    if (route) handler.served(line, request, route);
     if (audit) handler.switched(audit);
   };
   let stream: PodStreamRequest;
@@ -99,6 +100,7 @@ export async function handleUpgrade(
     const status = handler.statusOf(line, error);
     code = status.code;
     audit?.failed(status.status);
+    handler.failed(line, request, status);
     return refuseUpgrade(socket, status);
   }
   try {

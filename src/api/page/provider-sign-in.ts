@@ -6,6 +6,7 @@ import { cookie, cookieIn } from '../access/page-request.ts';
 import type { Authorization, OpenIdFlow, PendingSignIn } from '../access/tokens/open-id-flow.ts';
 import type { OpenIdProvider } from '../access/tokens/open-id-provider.ts';
 import type { DashboardSessions } from '../access/tokens/page-sessions.ts';
+import type { AuditRecorder } from '../audit/recorder.ts';
 import type { Exchange } from '../requests/exchange.ts';
 
 /** Timeout for signing in at the provider. */
@@ -16,8 +17,15 @@ export class ProviderSignIn {
   readonly #provider: Pick<OpenIdProvider, 'flow'>;
   readonly #sessions: DashboardSessions;
   readonly #authenticator: Authenticator;
+  readonly #recorder: AuditRecorder | undefined;
 
-  constructor(options: { provider: Pick<OpenIdProvider, 'flow'>; sessions: DashboardSessions; authenticator: Authenticator }) {
+  constructor(options: {
+    provider: Pick<OpenIdProvider, 'flow'>;
+    sessions: DashboardSessions;
+    authenticator: Authenticator;
+    recorder: AuditRecorder | undefined;
+  }) {
+    this.#recorder = options.recorder;
     this.#provider = options.provider;
     this.#sessions = options.sessions;
     this.#authenticator = options.authenticator;
@@ -46,6 +54,7 @@ export class ProviderSignIn {
       else await this.#finish(exchange);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
+      this.#recorder?.failed(exchange, exchange.request, error.code);
       redirect(exchange, `/ui/#refused=${encodeURIComponent(error.message)}`);
     }
   }
@@ -70,6 +79,7 @@ export class ProviderSignIn {
     if ('address' in tokens) return this.#send(exchange, tokens);
     const { name } = await this.#authenticator.userOfSignIn(tokens.token, signal);
     const secret = await this.#sessions.open(name, tokens, signal);
+    this.#recorder?.dashboard('sign-in', exchange.request, name);
     exchange.setHeader('set-cookie', [cookie(this.#sessions.cookieName, secret), cookie(this.#begunCookie, '')]);
     redirect(exchange, '/ui/');
   }

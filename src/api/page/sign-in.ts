@@ -9,6 +9,7 @@ import type { ClusterStore } from '../../store/types.ts';
 import { type Authenticator, tokenOf } from '../access/authentication.ts';
 import { cookie, isFromDashboard, sessionSecret } from '../access/page-request.ts';
 import type { DashboardSessions, Identity } from '../access/tokens/page-sessions.ts';
+import type { AuditRecorder } from '../audit/recorder.ts';
 import { readBody } from '../http/body.ts';
 import { sendJson } from '../http/responses.ts';
 import { connectionOf, type Exchange } from '../requests/exchange.ts';
@@ -31,6 +32,7 @@ const codeRefused = 'this link was already used or has expired (after 15 minutes
 interface SignInOptions {
   sessions: DashboardSessions;
   authenticator: Authenticator;
+  recorder: AuditRecorder | undefined;
   store: ClusterStore;
   clock: Clock;
   ownNamespaces: (user: User) => string[];
@@ -39,6 +41,7 @@ interface SignInOptions {
 export class SignIn {
   readonly #sessions: DashboardSessions;
   readonly #authenticator: Authenticator;
+  readonly #recorder: AuditRecorder | undefined;
   readonly #clock: Clock;
   readonly #store: ClusterStore;
   readonly #ownNamespaces: SignInOptions['ownNamespaces'];
@@ -48,6 +51,7 @@ export class SignIn {
   constructor(options: SignInOptions) {
     this.#sessions = options.sessions;
     this.#authenticator = options.authenticator;
+    this.#recorder = options.recorder;
     this.#clock = options.clock;
     this.#store = options.store;
     this.#ownNamespaces = options.ownNamespaces;
@@ -77,6 +81,7 @@ export class SignIn {
           ? await this.#sessions.open((await this.#authenticator.userOfSignIn(token, signal)).name, { token }, signal)
           : await this.#sessions.redeem(code, signal);
       if (secret === undefined) throw failure(401, 'Unauthorized', codeRefused);
+      this.#recorder?.dashboard('sign-in', exchange.request, this.#sessions.userNameOf(secret) ?? anonymous.name);
       this.#giveCookie(exchange, secret);
     } catch (error) {
       this.#failedMs = [...this.#failedMs, this.#clock.monotonicMs()].slice(-failuresMax);
@@ -135,6 +140,7 @@ export class SignIn {
         ? await this.#sessions.issueCode(user.name, identityOf(exchange, user), exchange.signal)
         : await this.#sessions.issueSpareCode(secret, exchange.signal);
     if (code === undefined) throw failure(409, 'Conflict', 'the session has just ended or changed: try again');
+    if (secret === undefined) this.#recorder?.dashboard('token', exchange.request, user.name);
     await sendJson(exchange, 200, { code });
   }
 

@@ -1,5 +1,6 @@
 /** Authorization attributes and the errors for denials. */
 
+import { auditPath } from '../../machinery/access/audit-report.ts';
 import { nodesGroup } from '../../machinery/access/credentials.ts';
 import { alertsPath } from '../../machinery/diagnosis/active-alerts.ts';
 import type { PolicyRule } from '../../machinery/kinds/types.ts';
@@ -26,7 +27,7 @@ export const restorationPath = `${historyPath}/restoration`;
 /** Their handlers check the caller's permissions in the namespace. */
 const imagePaths = new Set(Object.values(importPaths));
 const openToGet = new Set([
-  ...[explainPath, whatIfPath, usagePath, volumesPath, alertsPath, historyPath],
+  ...[explainPath, whatIfPath, usagePath, volumesPath, alertsPath, historyPath, auditPath],
   ...[backupKeyPath, retainedLogsPath, retainedTextPath, usedByPath, certificatesPath],
 ]);
 const openToPost = new Set([restorationPath, whatIfPath, parseManifestsPath, mergeEditPath]);

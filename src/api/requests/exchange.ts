@@ -31,6 +31,9 @@ export interface RequestLine {
   readonly query: URLSearchParams;
   /** The authenticated user, once known, before impersonation. */
   caller?: User | undefined;
+  impersonated?: User | undefined;
+  /** Set for a point-in-time read. */
+  revision?: number | undefined;
 }
 
 export function requestLine(request: IncomingMessage): RequestLine {
@@ -73,6 +76,8 @@ export class Exchange implements RequestLine {
   #onLate: ((reason: Error) => void) | undefined;
   readonly #headers: Record<string, string | string[]> = {};
   caller: User | undefined;
+  impersonated: User | undefined;
+  revision: number | undefined;
   /** Set for a write that another member relays. */
   relayed: RelayedWrite | undefined;
   /** Set for the requests of a restore from the history. */

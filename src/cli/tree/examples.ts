@@ -106,6 +106,7 @@ export const examples: Record<string, readonly string[]> = {
     'kontiki what-if apply -f shop.yaml',
   ],
   doctor: ['kontiki doctor', 'kontiki doctor --bundle support.tar.gz'],
+  audit: ['kontiki audit --user ann --since 7d', 'kontiki audit secret/db -n shop'],
   history: ['kontiki history deploy/web', 'kontiki history configmap settings --since 2d'],
   diff: ['kontiki diff deploy/web --at 1h'],
   restore: [

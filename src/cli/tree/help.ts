@@ -10,7 +10,7 @@ export const topics: Record<string, readonly string[]> = {
   'Cluster management': ['member', 'setup', 'token', 'upgrade', 'access', 'key'],
   'Workloads and storage': ['compose', 'manifests', 'image', 'volume', 'migrate'],
   'Monitoring and troubleshooting': ['ui', 'alert', 'top', 'why', 'what-if', 'doctor'],
-  'Object history': ['history', 'diff', 'restore'],
+  'Object history': ['history', 'diff', 'restore', 'audit'],
   'Backup and disaster recovery': ['backup', 'quorum'],
   Development: ['dev'],
 };

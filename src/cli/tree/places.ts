@@ -25,7 +25,7 @@ const all = (place: Place, group: string, names: string): Record<string, Place> 
 const mounting: Varying = { text: 'Needs root on Linux.', of: () => 'linux' };
 
 export const places: Record<string, Place | Varying> = {
-  ...all('anywhere', '', 'status kubeconfig version ui top why what-if history diff restore'),
+  ...all('anywhere', '', 'status kubeconfig version ui top why what-if history diff restore audit'),
   ...all('anywhere', 'access', 'add renew list revoke'),
   ...all('anywhere', 'alert', 'list'),
   ...all('anywhere', 'backup', 'create list verify resume init'),

@@ -41,6 +41,7 @@ export function statusCallsPart(node: PartContext & Needs) {
   const { config, api, state, disk, agent, shared, explain, whatIf, host, clock } = node;
   const { settings, encryption } = node.opened;
   const { local } = state;
+  const rootClient = (path: string) => api.client(api.recorder?.userOfRoot(config.nodeName, path));
   const handlers = {
     'GET /status': async () => ({
       noQuorum: await node.quorum.check(),
@@ -67,8 +68,8 @@ export function statusCallsPart(node: PartContext & Needs) {
       sharedAddress: vipStatus(state, shared, node.addressProblem()),
       consensus: await state.status(),
     }),
-    'POST /why': (query, signal) => explain({ query: new URLSearchParams(query), client: api.client(), signal }),
-    'POST /what-if': (query, signal) => whatIf({ query: new URLSearchParams(query), client: api.client(), signal }),
+    'POST /why': (query, signal) => explain({ query: new URLSearchParams(query), client: rootClient('/why'), signal }),
+    'POST /what-if': (query, signal) => whatIf({ query: new URLSearchParams(query), client: rootClient('/what-if'), signal }),
     'POST /usage': (query, signal) => api.usage(new URLSearchParams(query), signal),
   } satisfies Partial<Handlers>;
   return { handlers };

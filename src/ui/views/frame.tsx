@@ -1,6 +1,7 @@
 /** The layout around every view: navigation, search, namespace selector and current user. */
 
 import { useEffect, useRef } from 'preact/hooks';
+import { auditResource } from '../../machinery/access/audit-report.ts';
 import { backupsPath } from '../../machinery/volumes/backup-report.ts';
 import { isLive } from '../client/connection.ts';
 import { discardDraft } from '../client/draft.ts';
@@ -11,6 +12,7 @@ import { ownNamespaces, selectedNamespace } from '../client/namespaces.ts';
 import { useAllPermissions } from '../client/permissions.ts';
 import { currentUser } from '../client/session.ts';
 import { currentRoute, go, linkTo } from '../router.ts';
+import { Activity } from './activity.tsx';
 import { Applications } from './applications.tsx';
 import { Apply } from './apply.tsx';
 import { Backups } from './backups.tsx';
@@ -38,6 +40,7 @@ const navItems: readonly [name: string, path: string[]][] = [
   ['Deleted', ['deleted']],
   ['All resources', ['kinds']],
   ['Apply YAML', ['apply']],
+  ['Activity', ['activity']],
   ['Users', ['access']],
 ];
 
@@ -45,10 +48,11 @@ export function Frame() {
   const { path } = currentRoute.value;
   const namespace = selectedNamespace();
   const { mayGet, mayPost } = useAllPermissions();
-  const { isKnown, mayChange } = useAllPermissions(namespace ?? 'default');
+  const { isKnown, mayChange, may } = useAllPermissions(namespace ?? 'default');
   const isOffered: Record<string, boolean> = {
     Backups: mayGet(backupsPath),
     'Apply YAML': mayChange,
+    Activity: may('list', auditResource),
     Users: mayPost(`${accessPath}/add`),
   };
   const shown = navItems.filter(([name]) => isOffered[name] ?? true);
@@ -105,6 +109,7 @@ function View({ path, namespace, isReadOnly }: { path: string[]; namespace: stri
   if (first === 'apply' && isReadOnly) return <p role="alert">You may not change anything in {namespace ?? 'default'}.</p>;
   if (first === 'apply') return <Apply namespace={namespace} />;
   if (first === 'kinds') return <Kinds />;
+  if (first === 'activity') return <Activity namespace={namespace} />;
   if (first === 'access') return <Users />;
   if (first === 'deleted') return <DeletedObjects key={namespace} namespace={namespace} />;
   if (first === 'nodes' && rest.length === 0) return <Nodes />;

@@ -1,6 +1,7 @@
 /** Users with client certificates: issues and revokes their kubeconfigs and roles. */
 
 import { useState } from 'preact/hooks';
+import { auditResource } from '../../machinery/access/audit-report.ts';
 import {
   type AccessView,
   matchCertificates,
@@ -18,6 +19,7 @@ import { begin } from '../client/tasks.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 import { save } from '../parts/files.ts';
 import { Ago } from '../parts/times.tsx';
+import { linkTo } from '../router.ts';
 
 export const accessPath = '/kontiki/access';
 const everyMs = 5_000;
@@ -50,7 +52,7 @@ function rolesOf(user: string, all: readonly AccessView[]): string[] {
 }
 
 function Person({ name, all, onDone }: { name: string; all: readonly AccessView[]; onDone(): void }) {
-  const { mayPost } = useAllPermissions();
+  const { may, mayPost } = useAllPermissions();
   const own = matchCertificates(name, all);
   const roles = rolesOf(name, all);
   const used = Math.max(...own.map(({ usedMs = 0 }) => usedMs));
@@ -75,6 +77,7 @@ function Person({ name, all, onDone }: { name: string; all: readonly AccessView[
     <li>
       <strong>{name}</strong> {roles.join(', ') || 'no role'}; expires {lastDay}; last used:{' '}
       {used > 0 ? <Ago at={used} /> : 'never'}{' '}
+      {may('list', auditResource) && <a href={linkTo(['activity'], { user: name })}>Activity of {name}</a>}{' '}
       {mayPost(`${accessPath}/revoke`) && (
         <ActionButtons of={name} actions={[{ name: 'Revoke', question: question.join(' ').trim(), run: revoke }]} />
       )}

@@ -102,6 +102,7 @@ const api: Structure[] = [
   cacheWithKey('managed fields', '"containers"'),
   boundedMap('Accept headers'),
   boundedMap('valid schemas'),
+  boundedMap('stored audit entries', (id) => [id.repeat(3), 0.5]),
   boundedMap('expiry warnings', (id) => [id, 0.5]),
   boundedMap('CA IDs', (id) => [id.repeat(10), id]),
   // It is emptied above 10,000, and the real nodes may still be missing.

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
+import { type AuditReport, auditorRole } from '../../../src/machinery/access/audit-report.ts';
 import { alertsPath } from '../../../src/machinery/diagnosis/active-alerts.ts';
 import { openBrowser, signInLink } from '../../support/browser.ts';
 import { execute, Lab } from '../../support/lab.ts';
@@ -139,6 +140,18 @@ test('history, restore and why work for the namespace itself', async () => {
   for (const command of [['history'], ['why'], ['restore', '--at', revision, '--yes']])
     await kontiki(...command, 'namespace/team', '--kubeconfig', kubeconfig());
   await lab.ok(['get', 'configmap', 'note', '-n', 'team']);
+});
+
+test('kontiki audit needs its own role, and then shows what a user did in the namespace', async () => {
+  const audit = ['audit', '--user', 'ann', '--since', '1h', '-o', 'json', '--kubeconfig', kubeconfig()];
+  assert.is((await execute('./kontiki', audit)).code, 1);
+
+  await lab.ok(['create', 'rolebinding', 'audit', '-n', 'team', '--clusterrole', auditorRole, '--user', 'ann']);
+  await lab.ok(['get', 'secrets', '-n', 'team', '--kubeconfig', kubeconfig()]);
+  const { items } = JSON.parse(await kontiki(...audit)) as AuditReport;
+  assert.ok(items.some(({ action, program }) => action === 'secret-read' && program === 'kubectl'));
+  assert.ok(items.some(({ action, name }) => action === 'change' && name === 'note'));
+  assert.equal([...new Set(items.map(({ namespace }) => namespace))], ['team']);
 });
 
 addObjectPageTests(test, {

@@ -3,6 +3,7 @@
  * aggregate roles by label.
  */
 
+import { auditorRole, auditResource } from '../../../machinery/access/audit-report.ts';
 import type { ClusterRole, ClusterRoleBinding, PolicyRule, Subject } from '../../../machinery/kinds/types.ts';
 import { importedImagesResource as images } from '../../../machinery/pods/imported-images.ts';
 import { devicesGroup, rbacGroup } from '../../../machinery/resources/resources.ts';
@@ -144,6 +145,7 @@ export const defaultRoles: DefaultRole[] = [
   role(metricsReaderRole, [resources('metrics.k8s.io', ['pods', 'nodes'], reading)], {
     [aggregateLabel('view')]: 'true',
   }),
+  role(auditorRole, [resources(auditResource.group, [auditResource.resource], ['list'])]),
   ...Object.entries(componentRoles).map(([name, rules]) => role(name, rules)),
   ...Object.entries(controllerRoles).map(([account, rules]) => role(`${controllerPrefix}${account}`, rules)),
 ];

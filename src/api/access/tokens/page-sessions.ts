@@ -102,6 +102,11 @@ export class DashboardSessions {
     return stored && keysOf(stored.key, decodeJson(stored.value));
   }
 
+  userNameOf(secret: string): string | undefined {
+    const stored = this.#store.local.get(keyOf(sessionPrefix, secret));
+    return stored && decodeJson<{ name: string }>(stored.value).name;
+  }
+
   /** Opens a code's session and returns its secret. Undefined when the code is unknown, used or expired. */
   async redeem(code: string, signal: AbortSignal): Promise<string | undefined> {
     const found = await this.#find(codePrefix, code, signal);

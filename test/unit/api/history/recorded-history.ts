@@ -16,6 +16,7 @@ export async function recordedHistory(store: MemoryCluster): Promise<HistorySour
     momentAt: (atMs) => reader.momentAt(atMs),
     timeOf: (revision) => reader.timeOf(revision),
     truncatedUntilMs: () => reader.truncatedUntilMs,
+    extent: () => reader.extent(),
     latest: (wanted) => reader.latest(wanted),
     stateAt: (revision) => reader.stateAt(revision),
     versionsOf: (key, sinceMs) => reader.versionsOf(key, sinceMs),
