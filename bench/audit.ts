@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { type AuditReport, auditPath } from '../src/machinery/access/audit-report.ts';
+import type { ConfigMap } from '../src/machinery/kinds/types.ts';
 import * as r from '../src/machinery/resources/resources.ts';
 import { Lab } from '../test/support/lab.ts';
 import { ManualClock } from '../test/support/manual-clock.ts';
@@ -37,7 +38,7 @@ const loads = [
 async function server(hasRecord: boolean) {
   const [store, clock] = [await MemoryCluster.open(), new ManualClock()];
   const api = await listeningApi({ store, ...(hasRecord && { auditRecord: await new AuditNodes(store, clock).record() }) });
-  for (const kind of [r.configMaps, r.secrets] as r.Resource[])
+  for (const kind of [r.configMaps, r.secrets] as r.Resource<ConfigMap>[])
     for (let number = 0; number < secretCount; number++)
       await api.api
         .client()

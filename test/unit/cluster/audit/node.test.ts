@@ -63,7 +63,10 @@ test('a write whose response was lost is not counted twice, also not after a res
   const writer = await nodes.start('a', own.store);
   writer.add(now('first'));
   own.faults.losesResponse = true;
-  await writer.flush(signal).then(assert.unreachable, () => undefined);
+  await writer.flush(signal).then(
+    () => assert.unreachable(),
+    () => undefined,
+  );
   writer.add(now('second'));
   await writer.stop();
 
