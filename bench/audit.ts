@@ -1,13 +1,14 @@
 /**
- * `npm run bench -- audit`: what the audit record costs. Two APIs in this process, with and without it, take turns under the same
- * load from a child process. They have no Raft log, so a daemon's requests cost more, and the record's part is smaller.
- * `--rounds N` (200), `--idle SECONDS` (120; 0 starts no cluster).
+ * `npm run bench -- audit`: what the audit record costs. Two runs of one API differ by more than that, so the CPU time is read
+ * around the record's code. The API runs in this process without a Raft log, under the load of a child process.
+ * `--turns N` of 1,000 requests (40), `--idle SECONDS` (120; 0 starts no cluster).
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { systemClock } from '../src/lib/time/clock.ts';
 import { type AuditReport, auditPath } from '../src/machinery/access/audit-report.ts';
 import type { ConfigMap } from '../src/machinery/kinds/types.ts';
 import * as r from '../src/machinery/resources/resources.ts';
@@ -19,10 +20,10 @@ import { AuditNodes } from '../test/unit/cluster/audit/audit-nodes.ts';
 import type { Turn } from './audit-load.ts';
 
 const { values } = parseArgs({
-  options: { rounds: { type: 'string', default: '200' }, idle: { type: 'string', default: '120' } },
+  options: { turns: { type: 'string', default: '40' }, idle: { type: 'string', default: '120' } },
 });
-const requestsPerTurn = 250;
-const warmUpRounds = 10;
+const requestsPerTurn = 1_000;
+const warmUpTurns = 10;
 
 const secretCount = 50;
 const inDefault = '/api/v1/namespaces/default';
@@ -34,55 +35,63 @@ const loads = [
   { name: 'refused requests, each for another name', path: `${inDefault}/secrets/NUMBER`, code: 403 },
 ];
 
-/** The record's clock moves only in its own turns, so that they pay for its writes. */
-async function server(hasRecord: boolean) {
-  const [store, clock] = [await MemoryCluster.open(), new ManualClock()];
-  const api = await listeningApi({ store, ...(hasRecord && { auditRecord: await new AuditNodes(store, clock).record() }) });
-  for (const kind of [r.configMaps, r.secrets] as r.Resource<ConfigMap>[])
-    for (let number = 0; number < secretCount; number++)
-      await api.api
-        .client()
-        .create(kind, { metadata: { name: `s-${number}` }, data: { a: 'abcd'.repeat(256) } }, { namespace: 'default' });
-  return { ...api, clock };
-}
-
 const client = fork(join(import.meta.dirname, 'audit-load.ts'));
 
-/** CPU time per request in µs. */
-async function turn(api: Awaited<ReturnType<typeof server>>, { path, code, names }: (typeof loads)[number]): Promise<number> {
-  const before = process.cpuUsage();
-  const usedUs = () => Object.values(process.cpuUsage(before)).reduce((sum, us) => sum + us);
-  const tls = { ca: api.issuer.ca, ...(code === 200 && api.admin) };
-  client.send({ port: api.port, tls, path, code, names, requests: requestsPerTurn } satisfies Turn);
-  await once(client, 'message');
-  await api.clock.advance(usedUs() / 1_000);
-  return usedUs() / requestsPerTurn;
+function cpuUs(): number {
+  const { user, system } = process.cpuUsage();
+  return user + system;
 }
 
-console.log(
-  '| load | CPU time per request without the record | with it | difference, with its standard error |\n|---|---|---|---|',
-);
-const mean = (all: readonly number[]) => all.reduce((sum, one) => sum + one) / all.length;
-for (const load of loads) {
-  const [plain, recording] = [await server(false), await server(true)];
-  const rounds: { without: number; added: number }[] = [];
-  for (let round = -warmUpRounds; round < Number(values.rounds); round++) {
-    // This order cancels a drift.
-    const [a, b, c, d] = [
-      await turn(plain, load),
-      await turn(recording, load),
-      await turn(recording, load),
-      await turn(plain, load),
-    ];
-    if (round >= 0) rounds.push({ without: (a + d) / 2, added: (b + c - a - d) / 2 });
+/** CPU time per request in µs: all of it, and the record's part. */
+async function measure({ path, code, names }: (typeof loads)[number]): Promise<{ all: number; part: number }> {
+  const [store, clock] = [await MemoryCluster.open(), new ManualClock(Date.now())];
+  const nodes = new AuditNodes(store, clock);
+  const apiClock = { ...systemClock, wallMs: () => clock.wallMs() };
+  const api = await listeningApi({ store, clock: apiClock, auditRecord: await nodes.record() });
+  const data = { a: 'abcd'.repeat(256) };
+  for (const kind of [r.configMaps, r.secrets] as r.Resource<ConfigMap>[]) {
+    for (let number = 0; number < secretCount; number++)
+      await api.api.client().create(kind, { metadata: { name: `s-${number}` }, data }, { namespace: 'default' });
   }
-  const [without, added] = [mean(rounds.map((one) => one.without)), mean(rounds.map((one) => one.added))];
-  const error = Math.sqrt(mean(rounds.map((one) => (one.added - added) ** 2)) / rounds.length);
-  const percent = (us: number) => ((100 * us) / without).toFixed(1);
-  console.log(
-    `| ${load.name} | ${without.toFixed(1)} µs | ${(without + added).toFixed(1)} µs | ${percent(added)} ± ${percent(error)} % |`,
-  );
-  await Promise.all([plain.close(), recording.close()]);
+
+  let [partUs, meterUs] = [0, 0];
+  const recorder = api.api.recorder as unknown as Record<string, (...request: unknown[]) => void>;
+  for (const name of ['served', 'failed']) {
+    const method = recorder[name]!.bind(recorder);
+    recorder[name] = (...request) => {
+      // The first reading is slow. The second and third show what a reading costs.
+      const [cold, warm, before] = [cpuUs(), cpuUs(), cpuUs()];
+      method(...request);
+      partUs += cpuUs() - before - (before - warm);
+      meterUs += before - cold + 2 * (before - warm);
+    };
+  }
+
+  const turns = Number(values.turns);
+  const tls = { ca: api.issuer.ca, ...(code === 200 && api.admin) };
+  let startUs = 0;
+  for (let turn = -warmUpTurns; turn < turns; turn++) {
+    if (turn === 0) [partUs, meterUs, startUs] = [0, 0, cpuUs()];
+    const beforeUs = cpuUs();
+    client.send({ port: api.port, tls, path, code, names, requests: requestsPerTurn } satisfies Turn);
+    await once(client, 'message');
+
+    // The record's time passes as on a node that this load saturates. A write that is due happens now, alone.
+    const servedUs = cpuUs();
+    const { timers } = clock;
+    await clock.advance((servedUs - beforeUs) / 1_000);
+    if (clock.timers < timers) await nodes.writers.get('one')?.flush(new AbortController().signal);
+    partUs += cpuUs() - servedUs;
+  }
+  const all = cpuUs() - startUs - meterUs;
+  await api.close();
+  return { all: all / (turns * requestsPerTurn), part: partUs / (turns * requestsPerTurn) };
+}
+
+console.log("| load | CPU time per request | the record's part |\n|---|---|---|");
+for (const load of loads) {
+  const { all, part } = await measure(load);
+  console.log(`| ${load.name} | ${all.toFixed(0)} µs | ${part.toFixed(1)} µs: ${((100 * part) / all).toFixed(1)} % |`);
 }
 client.kill();
 

@@ -130,15 +130,15 @@ function fairPart(entries: readonly AuditEntry[], bytesMax: number, level: numbe
 function countersOf(dropped: readonly AuditEntry[]): AuditEntry[] {
   const counters = new Map<string, AuditEntry>();
   for (const entry of dropped) {
-    const { user, as, namespace, namespaceUid, firstMs, lastMs } = entry;
-    const own = `${user}\n${as === undefined}\n${namespaceUid}`;
+    const { user, as, namespaceUid, firstMs, lastMs } = entry;
+    // Anyone can invent namespaces that do not exist.
+    const namespace = namespaceUid || entry.namespace === several ? entry.namespace : undefined;
+    const own = `${user}\n${as === undefined}\n${namespaceUid ?? namespace}`;
     const key = user !== several && (counters.has(own) || counters.size < countersMax) ? own : several;
     let counter = counters.get(key);
     if (!counter) {
       const whose =
-        key === several
-          ? { user: several, namespace: several }
-          : { user, as: as && several, namespace: namespaceUid && namespace, namespaceUid };
+        key === several ? { user: several, namespace: several } : { user, as: as && several, namespace, namespaceUid };
       counter = { action: 'dropped', ...whose, firstMs, lastMs, count: 0 };
       counters.set(key, counter);
     }

@@ -14,7 +14,7 @@ import { type Authorizer, nodeNameOf, type ResourceAttributes } from '../request
 import { connectionOf, type RequestLine } from '../requests/exchange.ts';
 import { textOfHeader } from '../requests/header-text.ts';
 import { anonymous, systemUser, type User } from '../requests/user.ts';
-import type { AuditRecord, Tally } from './entries.ts';
+import { type AuditEntry, type AuditRecord, several, type Tally } from './entries.ts';
 import { RepeatedRequests } from './repeated-requests.ts';
 
 /** Longer names and paths are cut. */
@@ -87,15 +87,17 @@ export class AuditRecorder {
   /** A request for a resource has succeeded. A long-running one has begun. */
   served(line: RequestLine, request: IncomingMessage, target: Target): void {
     const action = actionOf(target) ?? (line.impersonated && 'impersonation');
+    if (!action) return;
+    const client = this.#repeated.clientOf(line, request);
     // One watch may be for several Secrets.
-    if (!action || (target.verb !== 'watch' && this.#repeated.counts(line, request, 200))) return;
+    if (target.verb !== 'watch' && this.#repeated.counts(client.find(line, request, 200))) return;
     const actor = this.#actorOf(line, request);
     if (!actor) return;
 
     const subject = subjectOf(target);
     if (action === 'exec') subject.detail = commandOf(line.query);
     else if (line.revision !== undefined) subject.detail = `at revision ${line.revision}`;
-    this.#repeated.remember(line, request, 200, this.#add(action, actor, subject));
+    client.remember(line, request, 200, this.#add(action, actor, subject));
   }
 
   /** `user` may request a path that is no resource. From now on, `observing` attributes their reads to it. */
@@ -136,14 +138,19 @@ export class AuditRecorder {
     if (code !== 401 && code !== 403) return;
     // This is how the dashboard finds out that it must show the sign-in form.
     if (line.path === '/ui/session' && line.method === 'GET') return;
-    if (this.#repeated.counts(line, request, code)) return;
+    const client = this.#repeated.clientOf(line, request);
+    if (this.#repeated.counts(client.isFlooding ? client.dropped : client.find(line, request, code))) return;
     const actor = this.#actorOf(line, request);
     if (!actor) return;
+    if (client.isFlooding) {
+      client.dropped = this.#add('dropped', { user: actor.user, as: actor.as && several }, { namespace: several });
+      return;
+    }
 
     const target = targetOf?.();
     const subject = target ? subjectOf(target) : pathSubject(line);
     subject.code = code;
-    this.#repeated.remember(line, request, code, this.#add('refused', actor, subject));
+    client.remember(line, request, code, this.#add('refused', actor, subject));
   }
 
   /** A user has signed in to the dashboard, or has got a link for that. */
@@ -198,7 +205,7 @@ export class AuditRecorder {
     };
   }
 
-  #add(action: RecordedAction, actor: Actor, subject: Subject): Tally {
+  #add(action: AuditEntry['action'], actor: Actor, subject: Subject): Tally {
     const { record, store, clock } = this.#options;
     const namespace = subject.namespace ? store.get(namespaceKey(subject.namespace)) : undefined;
     const nowMs = clock.wallMs();

@@ -94,7 +94,7 @@ async function report(sources: AuditSources, filter: Filter, scope: Scope, signa
   const known = { users: new Set<string>(), namespaces: new Set<string | undefined>() };
 
   const isWanted = (entry: AuditEntry) => {
-    if (entry.action === 'dropped' && entry.user === several) return true;
+    if (entry.action === 'dropped' && entry.namespace === several) return isByUser(entry, user);
     if (scope && (entry.namespaceUid === undefined || scope.get(entry.namespace ?? '')?.uid !== entry.namespaceUid)) return false;
     known.users.add(entry.user).add(entry.as ?? entry.user);
     known.namespaces.add(entry.namespace);
@@ -114,7 +114,10 @@ async function report(sources: AuditSources, filter: Filter, scope: Scope, signa
   if (namespace !== undefined && !known.namespaces.has(namespace) && !store.get(namespaceKey(namespace)))
     throw failure(404, 'NotFound', `namespace ${JSON.stringify(namespace)} does not exist, and has no entries in this period`);
 
-  const dropped = recorded.entries.filter(({ action }) => action === 'dropped');
+  // Whose requests were dropped in other namespaces is not for the caller to know.
+  const dropped = recorded.entries
+    .filter(({ action }) => action === 'dropped')
+    .map((counter) => (scope && counter.namespace === several ? { ...counter, user: several } : counter));
   const items = [...recorded.entries.flatMap(itemOf), ...changed.items].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const similarUser = user === undefined || known.users.has(user) ? undefined : similarTo(user, [...known.users]);
   return {
@@ -126,14 +129,19 @@ async function report(sources: AuditSources, filter: Filter, scope: Scope, signa
   };
 }
 
+function isByUser({ action, user, as }: AuditEntry, wanted: string | undefined): boolean {
+  return (
+    wanted === undefined || user === wanted || as === wanted || (action === 'dropped' && (user === several || as === several))
+  );
+}
+
 function entryMatches(entry: AuditEntry, { user, namespace, object }: Filter): boolean {
-  const isDropped = entry.action === 'dropped';
-  if (user !== undefined && entry.user !== user && entry.as !== user && !(isDropped && entry.as === several)) return false;
+  if (!isByUser(entry, user)) return false;
 
   // A list has read every Secret of its namespace, or of all namespaces.
   const isList = entry.action === 'secret-read' && entry.name === undefined;
   if (namespace !== undefined && entry.namespace !== namespace && !(isList && entry.namespace === undefined)) return false;
-  return !object || isDropped || (entry.resource === object.resource && (isList || entry.name === object.name));
+  return !object || entry.action === 'dropped' || (entry.resource === object.resource && (isList || entry.name === object.name));
 }
 
 const iso = (atMs: number) => new Date(atMs).toISOString();

@@ -1,7 +1,9 @@
 /** From requests to the response of /kontiki/audit. */
 import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
 import https from 'node:https';
 import * as assert from 'uvu/assert';
+import { auditRefusalsMax } from '../../../../src/api/audit/repeated-requests.ts';
 import { namespaceKey } from '../../../../src/api/objects/stored-objects.ts';
 import { auditText } from '../../../../src/cli/history/audit-command.ts';
 import { ownPathsOf } from '../../../../src/daemon/control/own-paths.ts';
@@ -231,6 +233,23 @@ test('requests of one connection are counted for their own user, also across a f
     'admin as ann secret-read get shop secrets/db x4',
     'admin as bob refused get shop secrets/db 403',
   ]);
+});
+
+test('a flood of refusals is counted in full, and reported as dropped', async () => {
+  const request = { url: '', headers: {}, socket: { remoteAddress: '192.0.2.1' } } as IncomingMessage;
+  const line = { method: 'GET', query: new URLSearchParams(), caller: { name: 'noisy', groups: [] } };
+  const requests = 2 * auditRefusalsMax;
+  for (let index = 0; index < requests; index++) {
+    request.url = `/${index}`;
+    api.api.recorder?.failed({ ...line, path: request.url }, request, 403);
+  }
+
+  const { items, missing } = await audit({ user: 'noisy', limit: '5000' });
+  const dropped = missing.flatMap((gap) => (gap.reason === 'dropped' ? gap : []));
+  assert.equal([dropped.map(({ user }) => user), items.length + dropped[0]!.count], [['noisy'], requests]);
+
+  await api.bind('ann', auditorRole, 'shop');
+  assert.not.match(JSON.stringify(await audit({}, api.ann)), 'noisy');
 });
 
 test("a user's text stays text in the terminal", async () => {
