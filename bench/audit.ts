@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- audit`: what the audit record costs. Two runs of one API differ by more than that, so the CPU time is read
  * around the record's code. The API runs in this process without a Raft log, under the load of a child process.
- * `--turns N` of 1,000 requests (40), `--idle SECONDS` (120; 0 starts no cluster).
+ * `--turns N` of 1,000 requests (100), `--idle SECONDS` (120; 0 starts no cluster).
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,7 +20,7 @@ import { AuditNodes } from '../test/unit/cluster/audit/audit-nodes.ts';
 import type { Turn } from './audit-load.ts';
 
 const { values } = parseArgs({
-  options: { turns: { type: 'string', default: '40' }, idle: { type: 'string', default: '120' } },
+  options: { turns: { type: 'string', default: '100' }, idle: { type: 'string', default: '120' } },
 });
 const requestsPerTurn = 1_000;
 const warmUpTurns = 10;
