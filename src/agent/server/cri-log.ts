@@ -2,30 +2,103 @@
  * Parses container logs in CRI format: `TIME STREAM TAG CONTENT` lines. With tag P the line continues in the next one, and the newline is
  * not part of the program's output. Pure.
  */
+
+export type Stream = 'stdout' | 'stderr';
+
 export interface LogLine {
   /** RFC 3339 with nanoseconds, as in the file; UTC is written Z. */
   time: string;
-  stream: 'stdout' | 'stderr';
+  stream: Stream;
   /** Includes a newline if the program wrote it. */
   content: Buffer;
   partial: boolean;
 }
 
-const space = 0x20;
+export const newline = 0x0a;
+const [space, plus, minus, dot, zero, colon, partialTag] = [0x20, 0x2b, 0x2d, 0x2e, 0x30, 0x3a, 0x50];
+const streams = (['stdout', 'stderr'] as const).map((stream) => ({ stream, bytes: Buffer.from(` ${stream} `) }));
+
+/** The positions of a record's fields. */
+export interface RecordHead {
+  timeEnd: number;
+  stream: Stream;
+  partial: boolean;
+  contentStart: number;
+}
+
+/** Parses the record from `at` to its newline at `end`, without copying. Undefined for another format. */
+export function headAt(block: Buffer, at: number, end: number): RecordHead | undefined {
+  let timeEnd = at;
+  while (timeEnd < end && block[timeEnd] !== space) timeEnd++;
+
+  for (const { stream, bytes } of streams) {
+    let tag = timeEnd;
+    while (tag < end && block[tag] === bytes[tag - timeEnd]) tag++;
+    if (tag - timeEnd < bytes.length) continue;
+
+    let tagEnd = tag;
+    while (tagEnd < end && block[tagEnd] !== space) tagEnd++;
+    const partial = block[tag] === partialTag && (tagEnd === tag + 1 || block[tag + 1] === colon);
+    return { timeEnd, stream, partial, contentStart: Math.min(tagEnd + 1, end) };
+  }
+  return undefined;
+}
 
 /** Undefined for a line in another format. `line` does not include its newline. */
 export function parseLogLine(line: Buffer): LogLine | undefined {
-  const first = line.indexOf(space);
-  const second = line.indexOf(space, first + 1);
-  if (first < 0 || second < 0) return undefined;
-  let third = line.indexOf(space, second + 1);
-  if (third < 0) third = line.length;
-  const stream = line.toString('latin1', first + 1, second);
-  if (stream !== 'stdout' && stream !== 'stderr') return undefined;
-  const partial = line.toString('latin1', second + 1, third).split(':')[0] === 'P';
-  const text = line.subarray(third + 1);
+  const head = headAt(line, 0, line.length);
+  if (!head) return undefined;
+  const { timeEnd, stream, partial, contentStart } = head;
+  const text = line.subarray(contentStart);
   const content = partial ? text : Buffer.concat([text, Buffer.from('\n')]);
-  return { time: line.toString('latin1', 0, first).replace(/[+-]00:00$/, 'Z'), stream, content, partial };
+  return { time: line.toString('latin1', 0, timeEnd).replace(/[+-]00:00$/, 'Z'), stream, content, partial };
+}
+
+/** NaN unless all are digits. */
+function numberAt(block: Buffer, at: number, digits: number): number {
+  let value = 0;
+  for (let index = at; index < at + digits; index++) {
+    const digit = (block[index] ?? 0) - zero;
+    if (digit < 0 || digit > 9) return Number.NaN;
+    value = value * 10 + digit;
+  }
+  return value;
+}
+
+/** The length of `2026-03-01T09:30:00`. */
+const secondsEnd = 19;
+
+/** The number of decimals of the time at `at`. containerd omits trailing zeros. */
+function decimalsAt(block: Buffer, at: number): number {
+  if (block[at + secondsEnd] !== dot) return 0;
+  let count = 0;
+  while (numberAt(block, at + secondsEnd + 1 + count, 1) >= 0) count++;
+  return count;
+}
+
+/** The milliseconds of the RFC 3339 time at `at`, or NaN. Several times as fast as Date.parse. conmon writes local time. */
+export function timeAt(block: Buffer, at: number): number {
+  const decimals = decimalsAt(block, at);
+  const msDigits = Math.min(decimals, 3);
+  const zone = at + secondsEnd + (decimals && decimals + 1);
+  const sign = block[zone] === plus ? 1 : block[zone] === minus ? -1 : 0;
+  const zoneMinutes = sign && sign * (numberAt(block, zone + 1, 2) * 60 + numberAt(block, zone + 4, 2));
+
+  return Date.UTC(
+    numberAt(block, at, 4),
+    numberAt(block, at + 5, 2) - 1,
+    numberAt(block, at + 8, 2),
+    numberAt(block, at + 11, 2),
+    numberAt(block, at + 14, 2) - zoneMinutes,
+    numberAt(block, at + 17, 2),
+    numberAt(block, at + secondsEnd + 1, msDigits) * 10 ** (3 - msDigits),
+  );
+}
+
+/** The valid time with which `record` starts, in UTC with nine decimals. */
+export function preciseTime(record: Buffer): string {
+  const decimals = record.toString('latin1', secondsEnd + 1, secondsEnd + 1 + Math.min(9, decimalsAt(record, 0)));
+  return `${new Date(timeAt(record, 0)).toISOString().slice(0, secondsEnd)}.${decimals.padEnd(9, '0')}Z`;
 }
 
 /** Splits a stream of chunks into lines. */
@@ -36,7 +109,7 @@ export class LineCutter {
   push(chunk: Buffer): Buffer[] {
     const lines: Buffer[] = [];
     let start = 0;
-    for (let end = chunk.indexOf(10); end >= 0; end = chunk.indexOf(10, start)) {
+    for (let end = chunk.indexOf(newline); end >= 0; end = chunk.indexOf(newline, start)) {
       const part = chunk.subarray(start, end);
       lines.push(this.#rest.length ? Buffer.concat([...this.#rest, part]) : part);
       this.#rest = [];
@@ -65,9 +138,9 @@ const heldBytesMax = 16 * 1024;
 export class LogFormatter {
   readonly #selection: LogSelection;
   #left: number;
-  readonly #held = new Map<LogLine['stream'], LogLine>();
+  readonly #held = new Map<Stream, LogLine>();
   /** The streams whose line was already held at the last call of `overdue`. */
-  #waiting = new Set<LogLine['stream']>();
+  #waiting = new Set<Stream>();
   /** The previous output of the stream was incomplete, so the next one continues it without a timestamp. */
   readonly #inPart = { stdout: false, stderr: false };
 

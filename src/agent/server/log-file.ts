@@ -11,11 +11,14 @@ import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import { lastRotatedFile } from '../pod-facts/linux/log-rotation.ts';
 import { Waker } from '../pod-facts/waker.ts';
 import { parseLogLine } from './cri-log.ts';
+import { sinceStart } from './log-times.ts';
 
 export interface FollowOptions {
   file: string;
   /** -1: from the start; 0: only new lines; N: the last N lines first. Or an offset from `logEnd`. */
   tailLines: number | { offset: number };
+  /** Skips what is known to be older. Later lines may still be older. */
+  sinceMs?: number | undefined;
   /** True while more may be written. Undefined: do not follow. */
   running?: () => boolean;
   signal: AbortSignal;
@@ -29,7 +32,8 @@ const pollIntervalMs = 1_000;
 export const unreadFilesMax = 4;
 
 /** The file's content in chunks. A followed file need not exist yet. */
-export async function* readLog({ file, tailLines, running, signal, clock = systemClock }: FollowOptions): AsyncGenerator<Buffer> {
+export async function* readLog(options: FollowOptions): AsyncGenerator<Buffer> {
+  const { file, tailLines, sinceMs, running, signal, clock = systemClock } = options;
   const waker = new Waker(clock);
   let handle = await openCurrent(file);
   let successors: Successors | undefined;
@@ -40,6 +44,7 @@ export async function* readLog({ file, tailLines, running, signal, clock = syste
     let position = 0;
     if (typeof tailLines === 'object') position = tailLines.offset;
     else if (handle && tailLines >= 0) position = await tailStart(handle, tailLines, size);
+    if (handle && sinceMs !== undefined) position = Math.max(position, await sinceStart(handle, size, sinceMs));
     // Otherwise a reader that is slower than the program would never reach the end.
     const endAt = running ? Number.POSITIVE_INFINITY : size;
     while (!signal.aborted) {

@@ -112,7 +112,7 @@ export async function serveLogs(
       if (!response.writableNeedDrain) response.write(formatter.overdue());
     }, unfinishedLineMs);
 
-  for await (const chunk of readLog({ file, tailLines: query.tailLines, running, signal, clock })) {
+  for await (const chunk of readLog({ file, tailLines: query.tailLines, sinceMs: query.sinceMs, running, signal, clock })) {
     const out: Buffer[] = [];
     for (const bytes of cutter.push(chunk)) {
       const line = parseLogLine(bytes);
