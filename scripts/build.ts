@@ -59,6 +59,7 @@ export async function buildProgram(out: string): Promise<string[]> {
       backup: 'src/cluster/backup/linux/backup-process.ts',
       'volume-backup': 'src/storage/capture/capture-process.ts',
       puller: 'src/images/puller/main.ts',
+      'log-search': 'src/agent/server/log-search/thread.ts',
       parsers: 'src/daemon/linux/parsers.ts',
       main: 'src/cli/main.ts',
     },

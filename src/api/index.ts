@@ -5,6 +5,7 @@ import { auditPath } from '../machinery/access/audit-report.ts';
 import { alertsPath } from '../machinery/diagnosis/active-alerts.ts';
 import { pacerOf } from '../machinery/manifests/pacer.ts';
 import { mergeEditPath, parseManifestsPath } from '../machinery/manifests/pasted.ts';
+import { logSearchPath } from '../machinery/pods/log-search.ts';
 import { serviceUnavailable } from '../machinery/values/status.ts';
 import { volumesPath } from '../machinery/volumes/volume-report.ts';
 import { Authenticator } from './access/authentication.ts';
@@ -37,6 +38,7 @@ import { serveThread } from './clients/thread-service.ts';
 import { alertsRoute } from './computed/alert-queries.ts';
 import { dataRoutes } from './computed/data-queries.ts';
 import { LiveQueries } from './computed/live-queries.ts';
+import { logSearchQueries } from './computed/log-search-queries.ts';
 import { mergedEdit, pastedObjects } from './computed/pasted-manifests.ts';
 import { RetainedLogQueries } from './computed/retained-log-queries.ts';
 import { usageQueries } from './computed/usage-queries.ts';
@@ -49,6 +51,7 @@ import { helmChartAccess } from './helm-chart-access.ts';
 import { auditRoute } from './history/audit-route.ts';
 import { planning } from './history/planning.ts';
 import { PointInTimeRequests, pointInTimeRoot } from './history/point-in-time-requests.ts';
+import { isRestored } from './history/restore-records.ts';
 import { RestoreRuns } from './history/restore-runs.ts';
 import { historyRoutes } from './history/routes.ts';
 import { trashReader } from './history/trashed-volumes.ts';
@@ -218,7 +221,8 @@ export function createApi(options: ApiOptions): Api {
     });
   const agentSources = { authorizer, upstreams, client: client(), clock };
   const usage = usageQueries(agentSources);
-  const retainedLogs = new RetainedLogQueries(agentSources);
+  const logSources = { ...agentSources, isRestored: (uid: string) => isRestored(store.local, uid) };
+  const retainedLogs = new RetainedLogQueries(logSources);
   const whyPath = (explain: Explain): OwnPath => {
     const answerer = (user: User, query: URLSearchParams) => {
       const holding = new LocalClient(registry, reads, user, { holds: true });
@@ -257,6 +261,7 @@ export function createApi(options: ApiOptions): Api {
       ]),
       dataRoutes(client, table),
       retainedLogs.routes(),
+      new Map([[logSearchPath, { get: logSearchQueries(logSources) }]]),
       options.alerts && new Map([[alertsPath, alertsRoute(authorizer, options.alerts)]]),
       history && historyRoutes(history),
       auditRecord &&
@@ -352,10 +357,7 @@ export function createApi(options: ApiOptions): Api {
     askAgent: (asked) => askAgent(upstreams, asked),
     usage: (query, signal) => usage(systemUser, query, signal),
     usedBy: (object, caller, signal) => usedBy(object, caller, table, signal),
-    retainedLogs: (signal) => ({
-      list: (query) => retainedLogs.list(systemUser, query, signal),
-      text: (query) => retainedLogs.text(systemUser, query, signal),
-    }),
+    retainedLogs: (signal) => retainedLogs.ofPresentNamespaces(systemUser, signal),
     rotateServiceAccountKeys: (signal) => keys.rotate(signal),
     async close() {
       const reason = serviceUnavailable('the server is shutting down');

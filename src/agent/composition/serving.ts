@@ -6,6 +6,7 @@ import type { ClusterDns, IngressServer } from '../../network/index.ts';
 import type { CsiParts, LocalVolumeParts } from '../../storage/index.ts';
 import { kubeletConfiguration } from '../kubelet-port/configuration.ts';
 import { KubeletPort } from '../kubelet-port/kubelet-port.ts';
+import { NodeLogSearch } from '../server/log-search/node-search.ts';
 import { StreamsServer } from '../server/server.ts';
 import type { VolumeSources } from '../server/volumes.ts';
 import { UsageStats } from '../stats/usage-stats.ts';
@@ -46,6 +47,8 @@ export function servingPart(context: ServingContext): { kubeletPort: KubeletPort
   const measure = usageMeter(stats, cgroups);
   const history = new UsageHistory({ nodeName, dir: join(dataDir, 'usage'), measure, clock, logger });
 
+  const { retainedLogs, namespaceUids } = context.layout;
+  const records = () => manager.all().map(({ record }) => record);
   const keepFree = (capacity: number) => context.diskShares(capacity).volumes;
   const server = new StreamsServer({
     socketPath: options.agentSocket,
@@ -65,7 +68,8 @@ export function servingPart(context: ServingContext): { kubeletPort: KubeletPort
     driverVolumes,
     stats,
     history,
-    retainedLogs: context.layout.retainedLogs,
+    retainedLogs,
+    logSearch: new NodeLogSearch({ nodeName, dataDir, pods: records, namespaceUids, retainedLogs, clock }),
     volumes: volumeSourcesOf(context),
     ingress,
     dns,

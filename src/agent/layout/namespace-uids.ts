@@ -41,6 +41,13 @@ export class NamespaceUids {
     await Promise.all([...this.#pending.values()].map((record) => this.#lookUp(record)));
   }
 
+  /** For a pod that still has its directory. Undefined if the lookup fails. */
+  async of(record: Subject): Promise<string | undefined> {
+    const uid = record.pod.metadata.uid!;
+    if (this.#pending.has(uid)) await this.#lookUp(record);
+    return this.#read(uid);
+  }
+
   /** Ends the lookups for a deleted pod. Undefined if none has succeeded. */
   take(podUid: string): string | undefined {
     this.#pending.delete(podUid);

@@ -25,11 +25,11 @@ export interface NodeLayoutOptions extends VolumeViewsOptions, RetainedLogsOptio
 export class NodeLayout {
   readonly logMounts: LogMounts;
   readonly retainedLogs: RetainedLogs;
+  readonly namespaceUids: NamespaceUids;
   readonly #options: NodeLayoutOptions;
   readonly #logs: PodLogs;
   readonly #volumes: VolumeViews;
   readonly #networks: NamedNamespaces | undefined;
-  readonly #namespaceUids: NamespaceUids;
   readonly #task: RepeatingTask;
   #hasWarned = false;
 
@@ -42,13 +42,13 @@ export class NodeLayout {
     this.#logs = new PodLogs({ dataDir, logger, hostDir: hostDirs?.logs, onHostError: (error) => this.#warnOfHost(error) });
     this.#volumes = new VolumeViews(options);
     this.#networks = hostDirs && new NamedNamespaces(dataDir, hostDirs.netns, executor);
-    this.#namespaceUids = new NamespaceUids(options);
+    this.namespaceUids = new NamespaceUids(options);
 
     this.#task = new RepeatingTask({
       health: new LoopHealth('/var/lib/kubelet and pod logs', logger),
       clock,
       intervalMs: syncIntervalMs,
-      run: async () => void (await Promise.all([this.#volumes.sync(), this.#namespaceUids.sync(), this.retainedLogs.expire()])),
+      run: async () => void (await Promise.all([this.#volumes.sync(), this.namespaceUids.sync(), this.retainedLogs.expire()])),
       onError: (error) => logger.warn({ error }, 'failed to delete the expired logs of deleted pods; retrying'),
     });
   }
@@ -94,7 +94,7 @@ export class NodeLayout {
 
   /** Call before each run is created. */
   async addContainer(record: PodRecord, container: string): Promise<void> {
-    void this.#namespaceUids.add(record);
+    void this.namespaceUids.add(record);
     await this.#try("create a container's directory in /var/log/pods", () => this.#logs.addContainer(record.pod, container));
   }
 
@@ -117,7 +117,7 @@ export class NodeLayout {
   /** Call for a deleted pod, before its directory is removed. */
   async retireLogs(podUid: string): Promise<void> {
     await this.#try("keep a deleted pod's logs", async () => {
-      const namespaceUid = this.#namespaceUids.take(podUid);
+      const namespaceUid = this.namespaceUids.take(podUid);
       const record = await readRecord(podPaths(this.#options.dataDir, podUid).state);
       if (record && namespaceUid) await this.retainedLogs.keep(record, namespaceUid);
     });

@@ -1,4 +1,4 @@
-/** The logs of deleted pods: `logs/retained/UID/` holds `pod.json`, and `CONTAINER.ATTEMPT.log` with its last rotated file. */
+/** The logs of deleted pods: `logs/retained/UID/` holds `pod.json`, and `CONTAINER.ATTEMPT.log` with its rotated files. */
 
 import { lstatSync } from 'node:fs';
 import { lstat, mkdir, rename, statfs } from 'node:fs/promises';
@@ -11,8 +11,14 @@ import * as shape from '../../lib/files/shape.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type RemovalReason, removeData, removeDataSync, routinely } from '../../lib/removal.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import { ownersOf, type RetainedPod, type RetainedRun } from '../../machinery/pods/retained-logs.ts';
-import { lastRotatedFile } from '../pod-facts/linux/log-rotation.ts';
+import {
+  isInScope,
+  type NamespaceScope,
+  ownersOf,
+  type RetainedPod,
+  type RetainedRun,
+} from '../../machinery/pods/retained-logs.ts';
+import { lastRotatedFile, rotatedFiles } from '../pod-facts/linux/log-rotation.ts';
 import { type PodRecord, podPaths } from '../pod-facts/record.ts';
 import { namesIn } from './host-entries.ts';
 import { retainedRootOf } from './names.ts';
@@ -83,17 +89,24 @@ export class RetainedLogs {
     });
   }
 
-  list(namespaceUid: string): Promise<RetainedPod[]> {
+  list(scope: NamespaceScope): Promise<RetainedPod[]> {
     return this.#serially(async () =>
-      [...this.#entries.values()].filter((entry) => entry.namespaceUid === namespaceUid).map(({ pod }) => pod),
+      [...this.#entries.values()]
+        .filter((entry) => isInScope(scope, entry.pod.namespace, entry.namespaceUid))
+        .map(({ pod }) => pod),
     );
   }
 
-  /** The files of a run, the older first; either may be missing. Undefined if this namespace has no such run. */
-  async filesOf(namespaceUid: string, podUid: string, wanted: RunAddress): Promise<string[] | undefined> {
-    const pod = (await this.list(namespaceUid)).find(({ uid }) => uid === podUid);
+  /** The uncompressed files of a run, the older first; either may be missing. Undefined if this namespace has no such run. */
+  async filesOf(scope: NamespaceScope, podUid: string, wanted: RunAddress): Promise<string[] | undefined> {
+    const pod = (await this.list(scope)).find(({ uid }) => uid === podUid);
     const run = pod?.runs.find(({ container, attempt }) => container === wanted.container && attempt === wanted.attempt);
     return run && this.#filesOf(podUid, run);
+  }
+
+  /** Where the current file of a run is, once its pod is deleted. */
+  logOf(podUid: string, { container, attempt }: RunAddress): string {
+    return join(this.#root, podUid, `${container}.${attempt}.log`);
   }
 
   /** Applies the limits, and frees space on a disk that is nearly full. Returns whether it deleted anything. */
@@ -133,8 +146,8 @@ export class RetainedLogs {
     this.#entries.delete(podUid);
   }
 
-  #filesOf(podUid: string, { container, attempt }: RunAddress): string[] {
-    const file = join(this.#root, podUid, `${container}.${attempt}.log`);
+  #filesOf(podUid: string, run: RunAddress): string[] {
+    const file = this.logOf(podUid, run);
     return [`${file}.1`, file];
   }
 
@@ -142,19 +155,27 @@ export class RetainedLogs {
   async #moveFiles(podUid: string, run: RunAddress): Promise<number> {
     const statOf = (path: string) => lstat(path).catch(ignoring('ENOENT'));
     const file = podPaths(this.#options.dataDir, podUid).log(run.container, run.attempt);
-    const sources = [await lastRotatedFile(file), file];
+    const log = this.logOf(podUid, run);
+    const move = async (source: string | undefined, target: string) => {
+      if (source && (await statOf(source))?.isFile()) await rename(source, target);
+    };
+
+    const rotated = await lastRotatedFile(file);
+    for (const source of await rotatedFiles(file)) {
+      // Beside its original, a compressed file is incomplete.
+      if (source.endsWith('.gz') && source !== `${rotated}.gz`) await move(source, log + source.slice(file.length));
+    }
+    await move(rotated, `${log}.1`);
+    await move(file, log);
 
     let bytes = 0;
-    for (const [index, target] of this.#filesOf(podUid, run).entries()) {
-      const source = sources[index];
-      if (source && (await statOf(source))?.isFile()) await rename(source, target);
-      bytes += (await statOf(target))?.size ?? 0;
-    }
+    for (const kept of [...(await rotatedFiles(log)), ...this.#filesOf(podUid, run)]) bytes += (await statOf(kept))?.size ?? 0;
     return bytes;
   }
 }
 
-function runsOf({ containers }: PodRecord): RetainedRun[] {
+/** The runs that have a log. */
+export function runsOf({ containers }: PodRecord): RetainedRun[] {
   return Object.entries(containers).flatMap(([container, { last, current }]) =>
     [last, current]
       .filter((run) => run !== undefined)

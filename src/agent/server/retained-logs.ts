@@ -1,4 +1,7 @@
-/** `GET /retained-logs/NAMESPACE-UID` lists deleted pods, and `…/POD-UID/CONTAINER/ATTEMPT` returns the end of one log. */
+/**
+ * `GET /retained-logs/NAMESPACE-UID` and `/retained-logs-by-name/NAMESPACE?exceptUid=` list deleted pods. With
+ * `…/POD-UID/CONTAINER/ATTEMPT` they return the end of one log.
+ */
 import type { RetainedPod, RetainedText } from '../../machinery/pods/retained-logs.ts';
 import { failure } from '../../machinery/values/status.ts';
 import type { RetainedLogs } from '../layout/retained-logs.ts';
@@ -11,14 +14,16 @@ const readBytesMax = 2 * 1024 * 1024;
 
 export async function answerRetainedLogs(
   logs: RetainedLogs,
-  [namespaceUid = '', podUid, container = '', attempt]: string[],
+  [route, namespace = '', podUid, container = '', attempt]: string[],
   search: URLSearchParams,
   signal: AbortSignal,
 ): Promise<RetainedPod[] | RetainedText> {
-  if (podUid === undefined) return logs.list(namespaceUid);
+  const byName = { name: namespace, exceptUid: search.get('exceptUid') ?? undefined };
+  const scope = route === 'retained-logs' ? { name: '', uid: namespace } : byName;
+  if (podUid === undefined) return logs.list(scope);
 
   const { tailLines, timestamps } = parseLogQuery(search, 0);
-  const files = await logs.filesOf(namespaceUid, podUid, { container, attempt: Number(attempt) });
+  const files = await logs.filesOf(scope, podUid, { container, attempt: Number(attempt) });
   if (!files) throw failure(404, 'NotFound', 'this node keeps no such log; it may have expired');
 
   const whole = await readEnd(files, new LogFormatter({ timestamps }), signal);

@@ -18,6 +18,7 @@ import type { Clock } from '../../lib/time/clock.ts';
 import { UserSlots } from '../../machinery/access/user-slots.ts';
 import type { ConnectionResult, ConnectionTest } from '../../machinery/network/network-probe.ts';
 import type { EvidenceRequest } from '../../machinery/pods/evidence.ts';
+import type { NodeSearch } from '../../machinery/pods/log-search.ts';
 import { badRequest, failure, internalError, StatusError } from '../../machinery/values/status.ts';
 import { type ClusterDns, deniesByDefault, type IngressServer, type PodNetwork, runBy } from '../../network/index.ts';
 import { explicitEofHeader, explicitEofValue, withExplicitEof } from '../../protocols/streams/explicit-eof.ts';
@@ -36,6 +37,7 @@ import { collectEvidence } from './evidence.ts';
 import { FrameSocket } from './frame-socket.ts';
 import { serveImageBlobs } from './image-blobs.ts';
 import { serveImages } from './images.ts';
+import type { NodeLogSearch } from './log-search/node-search.ts';
 import { serveLogs } from './logs.ts';
 import { movedTags } from './moved-tags.ts';
 import { answerNodePath, type NodeAnswer } from './node-paths.ts';
@@ -63,6 +65,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
   stats: UsageStats;
   history: UsageHistory;
   retainedLogs: RetainedLogs;
+  logSearch: NodeLogSearch;
   volumes: VolumeSources;
   ingress: IngressServer;
   dns: Pick<ClusterDns, 'metrics' | 'servers' | 'problem'>;
@@ -192,8 +195,11 @@ export class StreamsServer {
       await serveVolume(this.#options.volumes, { request, response, names, query: url.searchParams }, signal);
     } else if (route === 'GET logs') {
       await serveLogs(manager, containerAddress(names), url.searchParams, response, clock, signal);
-    } else if (route === 'GET retained-logs') {
-      sendJson(response, 200, await answerRetainedLogs(this.#options.retainedLogs, names, url.searchParams, signal));
+    } else if (route === 'GET retained-logs' || route === 'GET retained-logs-by-name') {
+      sendJson(response, 200, await answerRetainedLogs(this.#options.retainedLogs, [what!, ...names], url.searchParams, signal));
+    } else if (route === 'POST log-search') {
+      const search = tryParse((await bodyOf(request, testBytesMax)).toString()) as NodeSearch;
+      sendJson(response, 200, await this.#options.logSearch.search(search, signal));
     } else if (route === 'GET system-logs') {
       await serveNodeLogs(this.#options.dataDir, names, response, signal);
     } else {

@@ -1,33 +1,32 @@
-/**
- * The logs of deleted pods, from the agents, for those who may read all pod logs of the namespace. Agents are asked by the
- * namespace's UID, so a new namespace never gets the logs of an earlier one with its name.
- */
+/** The logs of deleted pods, from the agents, for those who may read all pod logs of the namespace. */
 
 import type { Node } from '../../machinery/kinds/types.ts';
 import { conditionOf } from '../../machinery/objects/conditions.ts';
 import {
+  isSelected,
+  type NamespaceScope,
   type RetainedList,
+  type RetainedLogs,
   type RetainedPod,
   type RetainedText,
   retainedLogsPath,
   retainedTextPath,
 } from '../../machinery/pods/retained-logs.ts';
 import { namespaces, nodes } from '../../machinery/resources/resources.ts';
-import { badRequest } from '../../machinery/values/status.ts';
-import { requireAccess } from '../requests/authorization.ts';
+import { notFound } from '../../machinery/values/status.ts';
 import type { OwnPath } from '../requests/types.ts';
 import type { User } from '../requests/user.ts';
 import { askAgent } from '../upstream/agents.ts';
-import type { UsageSources } from './usage-queries.ts';
+import { type LogSources, logAccess, nameIn, subjectsIn } from './log-access.ts';
 
 /** A slower node is reported as unreachable. */
 const listTimeoutMs = 5_000;
 const textTimeoutMs = 30_000;
 
 export class RetainedLogQueries {
-  readonly #sources: Omit<UsageSources, 'clock'>;
+  readonly #sources: LogSources;
 
-  constructor(sources: Omit<UsageSources, 'clock'>) {
+  constructor(sources: LogSources) {
     this.#sources = sources;
   }
 
@@ -40,39 +39,35 @@ export class RetainedLogQueries {
 
   /** All nodes are asked, since a deleted pod's node is unknown. */
   async list(user: User, query: URLSearchParams, signal: AbortSignal): Promise<RetainedList> {
-    const path = await this.#authorizedPath(user, query, signal);
-    const of = query.get('of');
-    if (of && !/^[a-z0-9]+\/[^/]+$/.test(of)) throw badRequest(`of=${of} is not KIND/NAME, such as deployment/web`);
+    const { scope, namespaceExists } = await logAccess(this.#sources, { user, query }, signal);
+    const of = subjectsIn(query);
 
     const { items: all } = await this.#sources.client.list(nodes, { resourceVersion: '0', signal });
-    const answers = await Promise.all(all.map((node) => this.#podsOn(node, path)));
+    const answers = await Promise.all(all.map((node) => this.#podsOn(node, agentPath(scope))));
     signal.throwIfAborted();
 
-    const items = answers
-      .flatMap((pods) => pods ?? [])
-      .filter(({ name, owners }) => !of || of === `pod/${name}` || owners.includes(of))
-      .sort((a, b) => b.deletedAt.localeCompare(a.deletedAt));
-    return { items, unreachable: all.filter((_, index) => !answers[index]).map(({ metadata }) => metadata.name) };
+    const found = answers.flatMap((pods) => pods ?? []);
+    const unreachable = all.filter((_, index) => !answers[index]).map(({ metadata }) => metadata.name);
+    if (!namespaceExists && found.length + unreachable.length === 0) throw notFound(namespaces, scope.name);
+    return {
+      items: found.filter((pod) => isSelected(pod, of)).sort((a, b) => b.deletedAt.localeCompare(a.deletedAt)),
+      unreachable,
+    };
   }
 
   async text(user: User, query: URLSearchParams, signal: AbortSignal): Promise<RetainedText> {
-    const base = await this.#authorizedPath(user, query, signal);
+    const { scope } = await logAccess(this.#sources, { user, query }, signal);
     const run = ['uid', 'container', 'attempt'].map((key) => nameIn(query, key)).join('/');
     const options = new URLSearchParams([...query].filter(([key]) => key === 'tailLines' || key === 'timestamps'));
 
-    const request = { nodeName: nameIn(query, 'node'), path: `${base}/${run}?${options}`, timeoutMs: textTimeoutMs };
+    const request = { nodeName: nameIn(query, 'node'), path: agentPath(scope, `/${run}`, options), timeoutMs: textTimeoutMs };
     return (await askAgent(this.#sources.upstreams, request)) as RetainedText;
   }
 
-  async #authorizedPath(user: User, query: URLSearchParams, signal: AbortSignal): Promise<string> {
-    const { authorizer, client } = this.#sources;
-    const namespace = nameIn(query, 'namespace');
-    // Before the check: otherwise the namespace could be replaced in between.
-    const found = client.get(namespaces, namespace, { signal });
-    await Promise.allSettled([found]);
-
-    requireAccess(authorizer, { user, verb: 'get', group: '', resource: 'pods', subresource: 'log', namespace });
-    return `/retained-logs/${(await found).metadata.uid}`;
+  /** For callers that have checked the permission for one namespace only. */
+  ofPresentNamespaces(user: User, signal: AbortSignal): RetainedLogs {
+    const present = (query: URLSearchParams) => new URLSearchParams([['deletedNamespace', 'false'], ...query]);
+    return { list: (query) => this.list(user, present(query), signal), text: (query) => this.text(user, present(query), signal) };
   }
 
   /** Undefined if the node does not respond. */
@@ -88,9 +83,9 @@ export class RetainedLogQueries {
   }
 }
 
-/** These become segments of a path at the agent, which trusts its callers. So `..` and `/` must not pass. */
-function nameIn(query: URLSearchParams, key: string): string {
-  const value = query.get(key) ?? '';
-  if (!/^[a-z0-9][a-z0-9.-]*$/.test(value)) throw badRequest(`${key}= is missing or invalid: ${JSON.stringify(value)}`);
-  return value;
+/** `rest` continues the path. Agents of 1.3.0 know only the first form. */
+function agentPath({ name, uid, exceptUid }: NamespaceScope, rest = '', options = new URLSearchParams()): string {
+  if (exceptUid) options.set('exceptUid', exceptUid);
+  const base = uid ? `/retained-logs/${uid}` : `/retained-logs-by-name/${name}`;
+  return `${base}${rest}${options.size > 0 ? `?${options}` : ''}`;
 }

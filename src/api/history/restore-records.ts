@@ -36,5 +36,7 @@ export function unfinishedRestore(records: readonly RestoreRecord[], uid: string
   return isDone ? undefined : run;
 }
 
+export const isRestored = (store: StoreReader, uid: string): boolean => creatorOf(restoreRecords(store), uid) !== undefined;
+
 const creatorOf = (records: readonly RestoreRecord[], uid: string | undefined) =>
   records.find(({ createdUid }) => createdUid !== undefined && createdUid === uid);

@@ -8,6 +8,7 @@ import { mergeEditPath, parseManifestsPath } from '../../machinery/manifests/pas
 import { certificatesPath, usedByPath } from '../../machinery/objects/data-reports.ts';
 import type { FieldRequirement } from '../../machinery/objects/selectors.ts';
 import { importPaths } from '../../machinery/pods/imported-images.ts';
+import { logSearchPath } from '../../machinery/pods/log-search.ts';
 import { retainedLogsPath, retainedTextPath } from '../../machinery/pods/retained-logs.ts';
 import { cachedTagPath, imageNodesPath, namedImagePath } from '../../machinery/pods/tag-digests.ts';
 import { failure, forbidden, type StatusError } from '../../machinery/values/status.ts';
@@ -28,7 +29,7 @@ export const restorationPath = `${historyPath}/restoration`;
 const imagePaths = new Set(Object.values(importPaths));
 const openToGet = new Set([
   ...[explainPath, whatIfPath, usagePath, volumesPath, alertsPath, historyPath, auditPath],
-  ...[backupKeyPath, retainedLogsPath, retainedTextPath, usedByPath, certificatesPath],
+  ...[backupKeyPath, retainedLogsPath, retainedTextPath, logSearchPath, usedByPath, certificatesPath],
 ]);
 const openToPost = new Set([restorationPath, whatIfPath, parseManifestsPath, mergeEditPath]);
 

@@ -12,11 +12,13 @@ export interface AgentQuery {
   /** A request with a body is a POST. */
   body?: Uint8Array;
   timeoutMs: number;
+  signal?: AbortSignal;
 }
 
 /** Returns the agent's JSON response. Rejects with StatusError. */
 export async function askAgent(upstreams: Upstreams, asked: AgentQuery): Promise<unknown> {
-  const { nodeName, path, body, timeoutMs } = asked;
+  const { nodeName, path, body, timeoutMs, signal } = asked;
+  const timeout = AbortSignal.timeout(timeoutMs);
   const server = { key: `agent:${nodeName}`, destination: () => ({ type: 'agent', nodeName }) as const };
   const request = {
     method: body ? 'POST' : 'GET',
@@ -24,7 +26,7 @@ export async function askAgent(upstreams: Upstreams, asked: AgentQuery): Promise
     headers: { host: 'agent', 'content-length': body?.length ?? 0 },
     body: Buffer.from(body ?? []),
     bytesMax: answerBytesMax,
-    signal: AbortSignal.timeout(timeoutMs),
+    signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
   };
   const answer = await upstreams.ask(server, request).catch((error: unknown) => {
     throw serviceUnavailable(`the agent of node ${nodeName} is not responding: ${errorMessage(error)}`);

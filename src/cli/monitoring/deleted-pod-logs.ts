@@ -12,12 +12,15 @@ import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson } from '../terminal/output.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
 
-export interface DeletedLogOptions extends AccessOptions {
+export interface PodLogOptions extends AccessOptions {
   output?: string;
-  tail: string;
+  tail?: string;
   list?: boolean;
   container?: string;
+  deletedNamespace?: boolean;
 }
+
+export const defaultTail = '100';
 
 /** Further pods are only counted. */
 const podsShownMax = 5;
@@ -33,7 +36,7 @@ const shortNames = {
 };
 
 /** A name alone is a pod's, as in `kubectl logs`. */
-function subjectOf(object: string): string {
+export function subjectOf(object: string): string {
   if (!object.includes('/')) return `pod/${object}`;
   const type = object.split(/[./]/)[0]!.toLowerCase();
   const [kind] = Object.entries(shortNames).find(([full, short]) => [full, `${full}s`, short].includes(type)) ?? [];
@@ -41,19 +44,23 @@ function subjectOf(object: string): string {
   return kind + object.slice(object.indexOf('/'));
 }
 
-export function showDeletedPodLogs(object: string | undefined, options: DeletedLogOptions): Promise<void> {
+export const queryOf = (values: Record<string, string | boolean | undefined>) =>
+  new URLSearchParams(Object.entries(values).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)]])));
+
+export function showDeletedPodLogs(object: string | undefined, options: PodLogOptions): Promise<void> {
   const isJson = wantsJson(options);
   const of = object === undefined ? '' : subjectOf(object);
 
   return withApi(options, async (api) => {
     const { namespace } = api;
-    const found = await api.ask<RetainedList>('GET', `${retainedLogsPath}?${new URLSearchParams({ namespace, of })}`);
+    const { deletedNamespace } = options;
+    const found = await api.ask<RetainedList>('GET', `${retainedLogsPath}?${queryOf({ namespace, of, deletedNamespace })}`);
     const { items, unreachable } = found;
     if (unreachable.length > 0) say(`warning: logs on unreachable nodes are missing: ${unreachable.join(', ')}`, stderr);
     if (options.list) return isJson ? print(found) : stdout.write(podTable(items));
 
     if (items.length === 0) {
-      const fix = `for pods that still exist, run: kubectl logs -n ${namespace} ${of}`;
+      const fix = `--since 1d also shows pods that still exist${deletedNamespace ? '' : ', and --deleted-namespace an earlier namespace of this name'}`;
       throw commandFailed(`found no logs of deleted pods for ${of} in namespace ${namespace}; ${fix}`);
     }
     if (items.length > podsShownMax) say(`showing the last ${podsShownMax} of ${items.length} pods; see --list`, stderr);
@@ -68,11 +75,11 @@ export function showDeletedPodLogs(object: string | undefined, options: DeletedL
   });
 }
 
-async function readLogs(api: Api, pods: RetainedPod[], { container, tail }: DeletedLogOptions) {
+async function readLogs(api: Api, pods: RetainedPod[], { container, tail = defaultTail, deletedNamespace }: PodLogOptions) {
   const logs: (RetainedRun & RetainedText & { pod: string })[] = [];
   for (const pod of pods) {
     for (const run of pod.runs.filter((each) => container === undefined || each.container === container)) {
-      const text = await api.ask<RetainedText>('GET', retainedTextUrl(pod, run, { tailLines: Number(tail) }));
+      const text = await api.ask<RetainedText>('GET', retainedTextUrl(pod, run, { tailLines: Number(tail), deletedNamespace }));
       logs.push({ pod: pod.name, ...run, ...text });
     }
   }

@@ -1,4 +1,4 @@
-/** `kontiki logs`: finds and formats the log of this node's daemon, or those of deleted pods. */
+/** `kontiki logs`: finds and formats the log of this node's daemon, or those of pods. */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,45 +11,58 @@ import { loadConfig } from '../../config/linux/load.ts';
 import { runningDaemon } from '../../data-dir/cli.ts';
 import { logText } from '../../lib/logging/log-text.ts';
 import { printable } from '../../lib/text/printable.ts';
+import { searchLimits } from '../../machinery/pods/log-search.ts';
 import { selectsIdentity, withAccess, withNamespace } from '../client/api-access.ts';
 import { packagedUnitFile } from '../client/wrong-host.ts';
 import { stdoutClosed } from '../terminal/closed-pipe.ts';
 import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { objectName } from '../terminal/object-name.ts';
 import { wantsJson, withOutput } from '../terminal/output.ts';
-import { type DeletedLogOptions, showDeletedPodLogs } from './deleted-pod-logs.ts';
+import { defaultTail, showDeletedPodLogs } from './deleted-pod-logs.ts';
+import { isSearch, type SearchOptions, searchLogs } from './log-search.ts';
 
-interface LogOptions extends DeletedLogOptions {
+interface LogOptions extends SearchOptions {
   follow?: boolean;
 }
 
 export function addLogCommands(program: Command): void {
   const command = program
     .command('logs')
-    .description("show the logs of deleted pods, or of this node's daemon and agent")
-    .argument('[type]', 'a deleted pod, or a workload whose deleted pods to show: TYPE/NAME or TYPE NAME')
+    .description("search pods' logs, or show those of deleted pods, or of this node's daemon and agent")
+    .argument('[type]', 'a pod or workload: TYPE/NAME or TYPE NAME; a search without one covers the namespace')
     .argument('[name]', 'its name');
   withOutput(withNamespace(withAccess(command), 'pods'))
+    .option('--grep <pattern>', 'search running and deleted pods for this regular expression')
+    .option('-i, --ignore-case', 'ignore case in --grep')
+    .option('--since <time>', 'search from this time, such as 2h or "yesterday 14:00"')
+    .option('--until <time>', 'search up to this time')
+    .option('--deleted-namespace', 'read an earlier namespace of this name')
     .option('--list', 'list the deleted pods that have logs')
     .option('-c, --container <name>', 'show only this container')
     .option('-f, --follow', 'stream new lines')
-    .option('--tail <lines>', 'number of recent lines to show', '100')
+    .option('--tail <lines>', `number of recent lines to show; default: ${defaultTail}, in a search ${searchLimits.lines}`)
     .action(show);
 }
 
 async function show(type: string | undefined, name: string | undefined, options: LogOptions): Promise<void> {
-  const { tail, list, follow, namespace, container } = options;
+  const { tail = defaultTail, list, follow, namespace, container, deletedNamespace } = options;
   if (!/^\d+$/.test(tail)) throw usageError(`--tail must be a number of lines, not "${tail}"`);
+  if (options.ignoreCase && options.grep === undefined) throw usageError('--ignore-case requires --grep');
 
+  if (isSearch(options)) {
+    if (follow || list) throw usageError(`${follow ? '--follow' : '--list'} cannot be used with --grep, --since or --until`);
+    return searchLogs(type && objectName(type, name), options);
+  }
   if (type === undefined && !list) {
-    if (namespace || container || selectsIdentity(options)) throw usageError('name a pod or workload, or use --list');
+    if (namespace || container || deletedNamespace || selectsIdentity(options))
+      throw usageError('name a pod or workload, or use --grep, --since or --list');
     return showDaemonLog(options);
   }
   if (follow) throw usageError('the log of a deleted pod gets no new lines; for a running pod, use kubectl logs --follow');
   return showDeletedPodLogs(type && objectName(type, name), options);
 }
 
-async function showDaemonLog({ config, follow = false, tail, ...output }: LogOptions): Promise<void> {
+async function showDaemonLog({ config, follow = false, tail = defaultTail, ...output }: LogOptions): Promise<void> {
   const isJson = wantsJson(output);
   const [program, ...args] = reader(runningDaemon(pathsOf(loadConfig(config).dataDir)), tail, follow);
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] });

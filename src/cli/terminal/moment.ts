@@ -46,11 +46,11 @@ function dateOf(text: string): number {
   return rest === '' ? begin.getTime() : Date.parse(text);
 }
 
-/** Reads a time for `--since`. Throws CliError 'Usage'. */
-export function sinceOf(text: string, nowMs: number): number {
+/** Reads a time for `--since` or a similar option. Throws CliError 'Usage'. */
+export function sinceOf(text: string, nowMs: number, option = '--since'): number {
   const asked = momentOf(text, nowMs);
   if ('atMs' in asked) return asked.atMs;
-  throw usageError('--since must be a time, not a revision');
+  throw usageError(`${option} must be a time, not a revision`);
 }
 
 /** The moment as part of a query. */

@@ -5,7 +5,12 @@ export const examples: Record<string, readonly string[]> = {
   up: ['kontiki up', 'kontiki up --join 10.0.0.1:7420 --token-file token.txt'],
   reset: ['kontiki reset', 'kontiki reset --keep-data'],
   status: ['kontiki status', 'kontiki status -o json'],
-  logs: ['kontiki logs --follow --tail 20', 'kontiki logs deployment/web -n shop', 'kontiki logs --list -n shop'],
+  logs: [
+    'kontiki logs -n shop --since 1d --grep timeout',
+    'kontiki logs --follow --tail 20',
+    'kontiki logs deployment/web -n shop',
+    'kontiki logs --list -n shop',
+  ],
   'config check': ['kontiki config check /etc/kontiki/config.yaml'],
   'config show': ['kontiki config show'],
   kubeconfig: ['kontiki kubeconfig --file admin.kubeconfig', 'kontiki kubeconfig --at 1h > past.kubeconfig'],

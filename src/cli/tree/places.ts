@@ -59,7 +59,11 @@ export const places: Record<string, Place | Varying> = {
     // Root may want the bundle of a host that has failed to become a node.
     of: ({ bundle, host }) => (bundle ? (process.getuid?.() === 0 ? 'host' : 'node') : host ? 'linux' : 'anywhere'),
   },
-  logs: { text: 'The latter need a node.', of: ({ list }, operands) => (list || operands.length ? 'anywhere' : 'node') },
+  logs: {
+    text: 'The last need a node.',
+    of: ({ list, grep, since, until }, operands) =>
+      (list ?? grep ?? since ?? until ?? operands[0]) === undefined ? 'node' : 'anywhere',
+  },
   // Scripts run it before they install.
   reset: { text: texts.node, of: ({ yes }) => (yes ? 'host' : 'node') },
   // Other nodes' disks can be recovered on any host, and with -o json the command reports its own failure.

@@ -17,6 +17,7 @@ const sources = {
   agent: '../../agent/main.ts',
   witness: '../../daemon/witness/linux/start.ts',
   puller: '../../images/puller/main.ts',
+  'log-search': '../../agent/server/log-search/thread.ts',
   parsers: '../../daemon/linux/parsers.ts',
   backup: '../../cluster/backup/linux/backup-process.ts',
 };

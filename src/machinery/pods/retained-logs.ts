@@ -1,9 +1,23 @@
 /** The API for the logs of deleted pods. Runs in a browser too. */
 
-/** Query: `namespace`, and optionally `of=KIND/NAME`. Returns a RetainedList. */
+/** Query: `namespace`, and optionally `of=KIND/NAME` and `deletedNamespace`. Returns a RetainedList. */
 export const retainedLogsPath = '/kontiki/logs';
 /** See `retainedTextUrl`. Returns a RetainedText. */
 export const retainedTextPath = '/kontiki/logs/text';
+
+/** The namespace with this name and `uid`. Without one, all that have had the name, but not that with `exceptUid`. */
+export interface NamespaceScope {
+  name: string;
+  uid?: string | undefined;
+  exceptUid?: string | undefined;
+}
+
+export const isInScope = ({ name, uid, exceptUid }: NamespaceScope, namespace: string, namespaceUid: string): boolean =>
+  uid === undefined ? namespace === name && namespaceUid !== exceptUid : namespaceUid === uid;
+
+/** `of`: KIND/NAME of pods and workloads. An empty list selects all pods. */
+export const isSelected = ({ name, owners }: Pick<RetainedPod, 'name' | 'owners'>, of: readonly string[]): boolean =>
+  of.length === 0 || of.some((subject) => subject === `pod/${name}` || owners.includes(subject));
 
 export interface RetainedRun {
   container: string;
@@ -48,11 +62,16 @@ export interface RetainedLogs {
 export function retainedTextUrl(
   { namespace, node, uid }: RetainedPod,
   { container, attempt }: RetainedRun,
-  { tailLines, timestamps }: { tailLines?: number; timestamps?: boolean } = {},
+  {
+    tailLines,
+    timestamps,
+    deletedNamespace,
+  }: { tailLines?: number; timestamps?: boolean; deletedNamespace?: boolean | undefined } = {},
 ): string {
   const query = new URLSearchParams({ namespace, node, uid, container, attempt: String(attempt) });
   if (tailLines !== undefined) query.set('tailLines', String(tailLines));
   if (timestamps) query.set('timestamps', 'true');
+  if (deletedNamespace) query.set('deletedNamespace', 'true');
   return `${retainedTextPath}?${query}`;
 }
 

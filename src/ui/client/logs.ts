@@ -1,4 +1,5 @@
 /** Streams the logs of several containers together. */
+import { byTime, type FoundLine } from '../../machinery/pods/log-search.ts';
 import { ask, ServerFailure } from './call.ts';
 import { linesOf } from './live.ts';
 
@@ -8,11 +9,7 @@ export interface LogSource {
   container: string;
 }
 
-export interface LogLine extends Omit<LogSource, 'namespace'> {
-  /** The server's timestamp, with nanoseconds. */
-  time: string;
-  text: string;
-}
+export type LogLine = FoundLine;
 
 const retryMs = 2_000;
 
@@ -59,8 +56,6 @@ export async function followLog(
     await new Promise((resolve) => setTimeout(resolve, retryMs));
   }
 }
-
-export const byTime = (a: LogLine, b: LogLine): number => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0);
 
 /** Limit for all containers together. Older lines are dropped. */
 const wholeLinesMax = 500_000;

@@ -1,15 +1,19 @@
 /** The logs of a pod, or of all pods of a workload, in chronological order. */
 
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { byTime, type LogSearchResult } from '../../machinery/pods/log-search.ts';
 import { counted } from '../../machinery/values/words.ts';
+import { call } from '../client/call.ts';
 import { type KubeObject, useObjects } from '../client/live.ts';
-import { byTime, followLog, type LogLine, type LogSource, wholeLog } from '../client/logs.ts';
+import { followLog, type LogLine, type LogSource, wholeLog } from '../client/logs.ts';
 import { useAllPermissions } from '../client/permissions.ts';
 import type { Work } from '../client/tasks.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 import { save } from '../parts/files.ts';
+import { LogLines } from '../parts/log-lines.tsx';
 import { plainText } from '../parts/plain-text.ts';
 import { parameter, setParameter } from '../router.ts';
+import { FoundLogs, foundText, LogSearch, LogSearchBox, searchUrl } from './log-search.tsx';
 import { useJobsSelector } from './pods.tsx';
 
 /** Lines that are kept, of all containers together. Older ones are in the download. */
@@ -19,7 +23,15 @@ const tail = 500;
 const sourcesMax = 50;
 const drawMs = 100;
 
-export function Logs({ namespace, pod, selector }: { namespace: string; pod?: string; selector?: string }) {
+interface Props {
+  namespace: string;
+  pod?: string;
+  selector?: string;
+  /** KIND/NAME of the pod or its owner. Without it, a search covers only the pods that exist. */
+  of?: string | undefined;
+}
+
+export function Logs({ namespace, pod, selector, of }: Props) {
   const query =
     pod === undefined
       ? `labelSelector=${encodeURIComponent(selector ?? '')}`
@@ -39,36 +51,26 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
   );
   const streamed = sources.slice(0, sourcesMax);
   const lines = useLines(streamed, previous, chosen);
-  const hasWanted = ({ text }: LogLine) => text.toLowerCase().includes(filter.toLowerCase());
-  const shown = useMemo(() => (filter ? lines.filter(hasWanted) : lines), [lines, filter]);
+  const searched = { namespace, of: of ? [of] : [...new Set(streamed.map(({ pod }) => `pod/${pod}`))], container: chosen };
   const hasSeveral = sources.length > 1;
   const textOf = (line: LogLine) => `${hasSeveral ? `${line.pod}/${line.container} ` : ''}${plainText(line.text)}`;
   /** Saves everything, even what is older than the lines on the page. */
   const download: Work = async (report, signal) => {
     report('Downloading …');
-    const found = (await wholeLog(streamed, previous, signal)).filter(hasWanted);
+    const { lines: found, truncated } = filter
+      ? await call<LogSearchResult>(searchUrl(searched, filter), { signal })
+      : { lines: await wholeLog(streamed, previous, signal), truncated: false };
     const name = `${pod ?? namespace}.log`;
-    save(
-      name,
-      new Blob(
-        found.map((line) => `${line.time} ${textOf(line)}\n`),
-        { type: 'text/plain' },
-      ),
-    );
-    return `Saved ${found.length} lines to ${name}.`;
+    const texts = found.map((line) => `${filter ? foundText(line) : `${line.time} ${textOf(line)}`}\n`);
+    save(name, new Blob(texts, { type: 'text/plain' }));
+    return `Saved ${truncated ? 'the last ' : ''}${found.length} lines to ${name}.`;
   };
   return (
     <>
       {failure && <p role="alert">{failure}</p>}
       {isForbidden && <p role="alert">You may not read these logs: that needs the permission to get pods/log.</p>}
       <p class="tools">
-        <input
-          type="search"
-          aria-label="Search logs"
-          placeholder="Search logs"
-          value={filter}
-          onInput={(event) => setParameter('search', event.currentTarget.value)}
-        />
+        <LogSearchBox />
         {containers.length > 1 && (
           <select
             aria-label="Container"
@@ -81,30 +83,44 @@ export function Logs({ namespace, pod, selector }: { namespace: string; pod?: st
             ))}
           </select>
         )}
-        <label>
-          <input
-            type="checkbox"
-            checked={previous}
-            onChange={(event) => setParameter('previous', event.currentTarget.checked ? 'true' : '')}
-          />{' '}
-          Previous container
-        </label>
-        <ActionButtons of={pod ?? 'the logs'} actions={[{ name: 'Download', run: download, isOurs: true }]} />
-        <span role="status">
-          {shown.length === lines.length ? counted(lines.length, 'line') : `${shown.length} of ${counted(lines.length, 'line')}`}
-        </span>
+        {!filter && (
+          <label>
+            <input
+              type="checkbox"
+              checked={previous}
+              onChange={(event) => setParameter('previous', event.currentTarget.checked ? 'true' : '')}
+            />{' '}
+            Previous container
+          </label>
+        )}
+        {searched.of.length > 0 && (
+          <ActionButtons of={pod ?? 'the logs'} actions={[{ name: 'Download', run: download, isOurs: true }]} />
+        )}
+        {!filter && <span role="status">{counted(lines.length, 'line')}</span>}
       </p>
-      {previous && lines.length === 0 && <p class="note">No logs from a previous container.</p>}
-      {sources.length > sourcesMax && <p>Only the first {sourcesMax} containers are streamed.</p>}
-      <Lines lines={shown} textOf={textOf} />
+      {!filter && previous && lines.length === 0 && <p class="note">No logs from a previous container.</p>}
+      {sources.length > sourcesMax && !(filter && of) && (
+        <p>
+          Only the first {sourcesMax} containers are {filter ? 'searched' : 'streamed'}.
+        </p>
+      )}
+      {filter ? <FoundLogs {...searched} /> : <LogLines lines={lines} textOf={textOf} />}
     </>
   );
 }
 
 export function CronJobLogs({ cronJob }: { cronJob: KubeObject }) {
   const { selector, failure, loading } = useJobsSelector(cronJob);
-  if (selector) return <Logs namespace={cronJob.metadata.namespace ?? ''} selector={selector} />;
-  return failure ? <p role="alert">{failure}</p> : <p class="note">{loading ? 'Loading …' : 'It has no Jobs now.'}</p>;
+  const { namespace = '', name } = cronJob.metadata;
+  if (selector) return <Logs namespace={namespace} selector={selector} of={`cronjob/${name}`} />;
+  if (failure) return <p role="alert">{failure}</p>;
+  if (loading) return <p class="note">Loading …</p>;
+  return (
+    <>
+      <LogSearch namespace={namespace} of={[`cronjob/${name}`]} />
+      <p class="note">It has no Jobs now.</p>
+    </>
+  );
 }
 
 function containersOf({ spec }: KubeObject): string[] {
@@ -156,23 +172,4 @@ function useLines(sources: readonly LogSource[], previous: boolean, choice: stri
     return () => clearInterval(timer);
   }, []);
   return lines;
-}
-
-/** Auto-scrolls while the user is at the end. */
-function Lines({ lines, textOf }: { lines: readonly LogLine[]; textOf(line: LogLine): string }) {
-  const box = useRef<HTMLPreElement>(null);
-  const isAtEnd = useRef(true);
-  useEffect(() => {
-    if (isAtEnd.current && box.current) box.current.scrollTop = box.current.scrollHeight;
-  }, [lines]);
-  const onScroll = () => {
-    const { scrollTop = 0, clientHeight = 0, scrollHeight = 0 } = box.current ?? {};
-    isAtEnd.current = scrollTop + clientHeight > scrollHeight - 20;
-  };
-  return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: whoever has only a keyboard scrolls it
-    <pre class="log whole" ref={box} onScroll={onScroll} tabIndex={0} role="log" aria-label="Log">
-      {lines.map(textOf).join('\n')}
-    </pre>
-  );
 }

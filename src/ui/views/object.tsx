@@ -23,10 +23,11 @@ import { Data } from './data.tsx';
 import { RecentEvents } from './events.tsx';
 import { History } from './history.tsx';
 import { Ingress } from './ingress.tsx';
+import { LogSearch } from './log-search.tsx';
 import { CronJobLogs, Logs } from './logs.tsx';
 import { PodVolumes } from './pod-volumes.tsx';
 import { CronJobPods, Pods } from './pods.tsx';
-import { hasRetainedLogs, RetainedLogs } from './retained-logs.tsx';
+import { hasRetainedLogs, RetainedLogs, subjectOf } from './retained-logs.tsx';
 import { UsedBy } from './used-by.tsx';
 import { Volume } from './volume.tsx';
 import { OrphanedDraft, Yaml } from './yaml.tsx';
@@ -82,6 +83,7 @@ export function ObjectPage({ kindName, namespace, name }: { kindName: string; na
       {!object && !failure && <p role="status">{loading ? 'Loading …' : 'Not found.'}</p>}
       {isGone && <OrphanedDraft />}
       {data && !object && !loading && <UsedBy of={data} />}
+      {isGone && hasRetainedLogs(kind) && <LogSearch namespace={namespace ?? ''} of={[subjectOf(kind, name)]} />}
       {isGone && hasRetainedLogs(kind) && <RetainedLogs kind={kind} namespace={namespace ?? ''} name={name} />}
       {isGone && <History of={{ kindName: nameOf(kind), namespace, name }} version={undefined} />}
       {object && <Known kind={kind} object={object} />}
@@ -115,7 +117,11 @@ function Known({ kind, object }: { kind: Kind; object: KubeObject }) {
       <div role="tabpanel" aria-label={view}>
         {view === 'State' && <StateView kind={kind} object={object} selector={selector} />}
         {view === 'Log' && hasLog && (
-          <Logs namespace={metadata.namespace ?? ''} {...(selector ? { selector } : { pod: metadata.name })} />
+          <Logs
+            namespace={metadata.namespace ?? ''}
+            of={hasRetainedLogs(kind) ? subjectOf(kind, metadata.name) : undefined}
+            {...(selector ? { selector } : { pod: metadata.name })}
+          />
         )}
         {view === 'Log' && nameOf(kind) === 'cronjobs.batch' && <CronJobLogs cronJob={object} />}
         {view === 'Log' && hasRetainedLogs(kind) && (

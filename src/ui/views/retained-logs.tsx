@@ -22,8 +22,10 @@ const podOwners = new Set(['Pod', 'Deployment', 'ReplicaSet', 'StatefulSet', 'Da
 
 export const hasRetainedLogs = ({ kind, namespaced }: Kind): boolean => namespaced && podOwners.has(kind);
 
+export const subjectOf = ({ kind }: Kind, name: string): string => `${kind.toLowerCase()}/${name}`;
+
 export function RetainedLogs({ kind, namespace, name }: { kind: Kind; namespace: string; name: string }) {
-  const of = `${kind.kind.toLowerCase()}/${name}`;
+  const of = subjectOf(kind, name);
   const { answer, failure } = usePolled<RetainedList>(`${retainedLogsPath}?${new URLSearchParams({ namespace, of })}`, refreshMs);
   const { items = [], unreachable = [] } = answer ?? {};
 

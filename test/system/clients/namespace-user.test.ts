@@ -133,6 +133,18 @@ test("search finds their workload, and its pages show the image and a deleted po
   await deleted.getByText('words of team').waitFor();
 });
 
+test('the dashboard and the command search running and deleted pods, and only in their namespace', async () => {
+  const podsIn = (text: string) => new Set(text.match(/team-app-\S+(?=\/app words of team)/g));
+  const search = (...args: string[]) =>
+    execute('./kontiki', ['logs', '--grep', 'words of', '--kubeconfig', kubeconfig(), ...args]);
+  await lab.eventually('lines of two pods', async () => podsIn((await search('--since', '1h')).stdout).size === 2 || undefined);
+  assert.equal([(await search('-n', 'other')).code, (await search('--deleted-namespace')).code], [1, 1]);
+
+  await page.getByLabel('Search logs').fill('WORDS of');
+  await page.getByRole('button', { name: 'Search again' }).waitFor();
+  assert.is(podsIn(await page.getByRole('log').innerText()).size, 2);
+});
+
 test('history, restore and why work for the namespace itself', async () => {
   const revision = await lab.ok(['create', 'configmap', 'note', '-n', 'team', '-o', 'jsonpath={.metadata.resourceVersion}']);
   await lab.ok(['delete', 'configmap', 'note', '-n', 'team']);

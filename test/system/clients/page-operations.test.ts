@@ -1,6 +1,7 @@
 /** The dashboard's long operations, address, search and logs, in a real browser on the in-memory API. No controller runs. */
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
+import { json } from 'node:stream/consumers';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
 import { whatIfPath } from '../../../src/api/requests/authorization.ts';
@@ -9,6 +10,7 @@ import { listed } from '../../../src/daemon/leader/run-controllers.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
 import type { PodSpec } from '../../../src/machinery/kinds/types.ts';
+import { type Findings, type NodeSearch, noFindings } from '../../../src/machinery/pods/log-search.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { bindCompleted } from '../../../src/machinery/volumes/binding.ts';
 import { moveTarget } from '../../../src/machinery/volumes/moving.ts';
@@ -26,9 +28,14 @@ const test = suite("the dashboard's operations");
 const namespace = 'shop';
 const containers = [{ name: 'app', image: 'app:1' }];
 /** Answers each request for a log with a line that names the pod. */
-const agent = createServer(({ url = '' }, response) =>
-  response.end(`2027-01-01T00:00:00.000000000Z words of ${url.split('/')[3]}\n`),
-);
+const agent = createServer(async (request, response) => {
+  const time = '2027-01-01T00:00:00.000000000Z';
+  if (request.url !== '/log-search') return void response.end(`${time} words of ${request.url?.split('/')[3]}\n`);
+
+  const { of, filter } = (await json(request)) as NodeSearch;
+  const lines = [{ time, pod: 'gone', container: 'app', text: `<b>${filter.grep}</b> in ${of}` }];
+  response.end(JSON.stringify({ ...noFindings, lines, containers: ['app'] } satisfies Findings));
+});
 let api: ListeningApi;
 let client: Client;
 let browser: Browser;
@@ -260,10 +267,12 @@ test("a CronJob's Log tab shows the logs of its Jobs' pods, and keeps its search
   await see('was created');
   const job = (await client.list(r.jobs, { namespace })).items.find(({ metadata }) => metadata.ownerReferences);
   await addPod('nightly-1', { nodeName: 'b' }, job?.spec?.template.metadata?.labels);
-  await page.getByLabel('Search logs').fill('words');
-  await page.reload();
   await page.getByRole('log').getByText('words of nightly-1').waitFor();
-  assert.is(await page.getByLabel('Search logs').inputValue(), 'words');
+
+  await page.getByLabel('Search logs').fill('a.b');
+  await page.reload();
+  await page.getByRole('log').getByText('gone/app <b>a\\.b</b> in cronjob/nightly').waitFor();
+  assert.is(await page.getByLabel('Search logs').inputValue(), 'a.b');
 });
 
 test('an address with a stray percent sign is not found', async () => {

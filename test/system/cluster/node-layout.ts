@@ -34,7 +34,7 @@ spec:
 `;
 
 export function addNodeLayoutTests(test: AddTest, lab: Lab): void {
-  test("a pod that selects the control plane finds its log and PVC at the kubelet's paths; the log outlives it", async () => {
+  test("a pod that selects the control plane finds its log and PVC at the kubelet's paths; the log outlives its namespace", async () => {
     const inside = ['-n', 'layout'];
     await lab.ok(['create', 'namespace', 'layout']);
     await lab.ok([...inside, 'create', '-f', '-'], { input: manifest });
@@ -51,5 +51,10 @@ export function addNodeLayoutTests(test: AddTest, lab: Lab): void {
     const { stdout, stderr } = await execute('./kontiki', ['logs', 'deploy/web', ...inside], { env: lab.asAdministrator });
     assert.match(stdout, /^order-4711$/m, stderr);
     await lab.ok(['delete', 'namespace', 'layout']);
+
+    for (const form of [['deploy/web'], ['--grep', '4711']]) {
+      const { stdout, stderr } = await execute('./kontiki', ['logs', ...form, ...inside], { env: lab.asAdministrator });
+      assert.match(stdout, /order-4711$/m, stderr);
+    }
   });
 }

@@ -37,7 +37,12 @@ test.after.each(() => rmSync(dataDir, { recursive: true }));
 const open = (threshold = Number.NEGATIVE_INFINITY) =>
   new RetainedLogs({ dataDir, nodeName: 'n', trashThreshold: () => threshold, clock, logger });
 const read = (namespaceUid: string, query = '') =>
-  answerRetainedLogs(open(), [namespaceUid, 'u', 'main', '0'], new URLSearchParams(query), signal) as Promise<RetainedText>;
+  answerRetainedLogs(
+    open(),
+    ['retained-logs', namespaceUid, 'u', 'main', '0'],
+    new URLSearchParams(query),
+    signal,
+  ) as Promise<RetainedText>;
 
 test("rotation keeps four files under the kubelet's names, all but the newest compressed", async () => {
   for (const text of 'abcdef') {
@@ -63,7 +68,7 @@ test("the next agent serves a deleted pod's log across its last rotation, and on
   assert.equal(await read('first'), { text: 'one\ntwo\nthree\n', truncated: false });
   assert.is((await read('first', 'tailLines=2')).text, 'two\nthree\n');
   assert.is(await read('second').catch(({ code }) => code), 404);
-  assert.equal(await open().list('second'), []);
+  assert.equal(await open().list({ name: 'shop', uid: 'second' }), []);
 });
 
 test('a long log is cut at the start of a line', async () => {
@@ -82,7 +87,7 @@ test('retained logs are given up on a full disk', async () => {
 
   await open().keep(record, 'first');
   assert.ok(purgeRetainedLogs(dataDir, logger) > 0);
-  assert.equal(await open().list('first'), []);
+  assert.equal(await open().list({ name: 'shop', uid: 'first' }), []);
 });
 
 test('logs expire by age; above the other limits, the largest namespace loses its oldest', () => {
