@@ -109,7 +109,10 @@ async function measure(lab: Lab, name: string, { run }: Case, roles: Roles): Pro
   const stored = new Set((await query(psql, 'select number from log')).split('\n').map(Number));
   const lost = acknowledged.filter((number) => !stored.has(number));
   console.log(`\n${name}: ${seconds(pauseMsMax)}; ${lost.length} of ${acknowledged.length} acknowledged commits lost`);
-  console.log(`database on ${roles.primary}, standby ${roles.standby}, client on ${roles.client}, leader ${leader}\n`);
+  const { primary } = await settled(lab);
+  console.log(
+    `database on ${roles.primary}, then on ${primary}; standby ${roles.standby}, client on ${roles.client}, leader ${leader}\n`,
+  );
   console.log(timeline.table(pauseEndMs - pauseMsMax, pauseEndMs));
   if (lost.length > 0) throw new Error(`lost commits: ${lost.join(', ')}`);
   return pauseMsMax;
