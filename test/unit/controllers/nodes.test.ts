@@ -389,7 +389,7 @@ test('a node whose agent is silent counts as lost after ten seconds, not before'
 test('the agent of a node that a restarted leader has not heard yet does not count as silent', () =>
   withCluster(async ({ client, clock, health }) => {
     const views = healthViews({
-      own: { incarnation: 1, nodeName: 'one', agentReady: true, leaseMs: 0, diskLow: false, syncMs: 0 },
+      own: { nodeName: 'one', incarnation: 1, agentReady: true, leaseMs: 0, diskLow: false, syncMs: 0 },
       self: '1',
       members: [{ id: '2', nodeName: 'two', addresses: [] }],
       detector: new FailureDetector({ self: '1' }),

@@ -182,8 +182,12 @@ export const operators = defineAspect(weights, (cluster) => {
       return response && ['finished', 'cancelled'].includes(response.reboot?.state ?? 'finished');
     };
     cluster.note(`kontiki member reboot ${names.join(' ')}`);
-    cluster.reboots.allow(chosen);
-    const started = await cluster.call(server(random), 'POST /reboot', { names });
+    cluster.reboots.offMs = () => 2 * durationMs(random);
+    // It is refused during most faults, and a lost response leaves it running.
+    const hasStarted = await cluster.until(async () => {
+      cluster.reboots.allow(chosen);
+      return (await cluster.call(server(random), 'POST /reboot', { names })) || (await hasEnded()) === false;
+    }, 60_000);
 
     await cluster.until(hasEnded, random.int(4) === 0 ? durationMs(random) : timeoutMs / 2);
     await insist('the reboots do not end', async () => {
@@ -193,7 +197,7 @@ export const operators = defineAspect(weights, (cluster) => {
     });
     const isCordoned = () => state.list(nodes).some(({ metadata }) => metadata.annotations?.[cordonAnnotation]);
     await insist('a node stays cordoned after the reboots', () => !isCordoned());
-    return started !== undefined;
+    return hasStarted;
   }
 
   async function backUp(random: Random): Promise<boolean> {
