@@ -82,7 +82,7 @@ const unbound = `
   system:persistent-volume-provisioner system:certificates.k8s.io:certificatesigningrequests:nodeclient
   system:certificates.k8s.io:certificatesigningrequests:selfnodeclient system:certificates.k8s.io:kube-apiserver-client-approver
   system:certificates.k8s.io:kube-apiserver-client-kubelet-approver system:certificates.k8s.io:kubelet-serving-approver
-  system:certificates.k8s.io:legacy-unknown-approver system:aggregate-routes-to-edit
+  system:certificates.k8s.io:legacy-unknown-approver system:aggregate-routes-to-edit kontiki:auditor
 `;
 
 test('a new cluster has the roles and bindings of Kubernetes 1.33', async () => {
