@@ -214,7 +214,7 @@ export class PodProbes {
     await delay(clock, Math.max(0, untilFirstMs), signal);
 
     const awaitsReadiness = kind === 'Readiness' && !this.ready(container.name);
-    using schedule = new ProbeSchedule(firstMs, (probe.periodSeconds ?? 10) * 1_000, { awaitsReadiness });
+    using schedule = new ProbeSchedule(clock, firstMs, (probe.periodSeconds ?? 10) * 1_000, { awaitsReadiness });
     for (;;) {
       const beganMs = clock.monotonicMs();
       const result = await this.#try(container, probe, run, signal);
