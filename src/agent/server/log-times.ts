@@ -54,12 +54,15 @@ async function samplesOf(handle: FileHandle, size: number): Promise<Sample[]> {
   return samples;
 }
 
-/** The offset before which no line is this recent, nor any part of such a line. Reads only the times of the margin. */
+/**
+ * The offset before which no line is this recent, nor any part of such a line. It reads the time of each line, so that
+ * `kubectl logs` shows what a kubelet would after any step of the clock.
+ */
 export async function sinceStart(handle: FileHandle, size: number, sinceMs: number): Promise<number> {
   const buffer = Buffer.allocUnsafe(blockBytes);
   /** Where the unfinished line of each stream begins. */
   const unfinished: Record<Stream, number> = { stdout: Infinity, stderr: Infinity };
-  let { start: position } = await bytesInRange(handle, size, { sinceMs });
+  let position = 0;
 
   for (let isFound = false; !isFound;) {
     const { bytesRead } = await handle.read(buffer, 0, Math.min(blockBytes, size - position), position);

@@ -35,7 +35,7 @@ test('times are read in every form that a runtime writes', () => {
   assert.ok(Number.isNaN(timeAt(Buffer.from('not a time'), 0)));
 });
 
-test('only the lines from that time on are read, and most of the others are never touched', async () => {
+test('only the lines from that time on are read, and a search touches few of the others', async () => {
   writeFileSync(
     file,
     logOf((index) => index * 60_000),
@@ -63,6 +63,15 @@ test('no line is lost where the clock was set back', async () => {
       }
     }
   }
+});
+
+test('a few lines of a clock that was a day ahead are shown, as by a kubelet', async () => {
+  writeFileSync(
+    file,
+    logOf((index) => index * 10 + (index === 1_000 ? 24 * hourMs : 0)),
+  );
+  const sinceMs = startMs + 2 * hourMs;
+  assert.is(shown(await read(sinceMs), sinceMs).trim(), 'line 1000');
 });
 
 test('a line that began before that time comes whole', async () => {
