@@ -74,6 +74,12 @@ export const longTests: Record<string, LongTest> = {
     setup: [install('debootstrap', 'docker-registry', 'skopeo', 'openssh-client', 'openssl', 'curl', 'wireguard-go')],
     command: nodeScript('test/long/rented-servers/main.ts'),
   },
+  maintenance: {
+    setup: [
+      install('debootstrap', 'docker-registry', 'skopeo', 'openssh-client', 'openssl', 'curl', 'postgresql-15', 'nginx-light'),
+    ],
+    command: nodeScript('test/long/maintenance/main.ts'),
+  },
   'ingress-oracle': { setup: [install('nginx-light')], command: nodeScript('test/long/ingress-oracle/main.ts') },
   'moving-in': { setup: [install(...systemTestPackages)], command: nodeScript('test/long/moving-in/main.ts') },
   'network-faults': { setup: [install('iptables', 'curl')], command: nodeScript('test/long/network-faults/main.ts') },

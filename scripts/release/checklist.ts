@@ -79,6 +79,7 @@ export const checklist: readonly Step[] = [
   { name: 'chaos-5', command: long('chaos --minutes 5 --seed $SEED --peers 5') },
   { name: 'chaos-degraded', command: long('chaos --bad all --minutes 3') },
   { name: 'rented-servers', command: long('rented-servers') },
+  { name: 'maintenance', command: long('maintenance') },
   { name: 'ingress-addresses', command: long('ingress-addresses') },
   { name: 'service-faults', command: long('service-faults --minutes 3 --seed $SEED') },
   { name: 'ingress-oracle', command: long('ingress-oracle --seed $SEED') },

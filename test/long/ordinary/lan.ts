@@ -25,7 +25,7 @@ export const receiverUrl = `http://${addresses.router}:9093/alerts`;
 export const heartbeatUrl = `http://${addresses.router}:9093/ping`;
 export const pageHost = 'blog.example.com';
 /** It stands in for Docker Hub, and needs no password. */
-const hub = { host: 'registry-1.docker.io', address: '10.0.0.253' };
+export const hub = { host: 'registry-1.docker.io', address: '10.0.0.253' };
 /** The DNS server's A records. */
 export const dnsRecords = new Map<string, readonly string[]>([
   [registryHost, [addresses.router]],

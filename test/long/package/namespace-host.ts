@@ -6,6 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, copyFileSync, existsSync, globSync, mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { readIfExists } from '../../../src/host/linux/durable-file.ts';
+import { tolerating } from '../../../src/lib/errors.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
 import { execute, type Outcome } from '../../support/lab.ts';
 import { Switch } from '../../support/switch.ts';
@@ -113,6 +114,11 @@ export class NamespaceHost {
   /** Resolves when the host is off. */
   async switchOff(): Promise<void> {
     await this.execute('systemctl poweroff');
+    await this.untilOff();
+  }
+
+  /** A reboot ends the host too, since the kernel then only kills the init of its PID namespace. */
+  async untilOff(): Promise<void> {
     while (this.#runs) await delay(systemClock, pollMs);
   }
 
@@ -124,13 +130,13 @@ export class NamespaceHost {
   async close(): Promise<void> {
     // Killing PID 1 ends all other processes of the host.
     if (this.#init > 0 && this.#runs) process.kill(this.#init, 'SIGKILL');
-    while (this.#runs) await delay(systemClock, pollMs);
+    await this.untilOff();
     for (const cgroup of globSync(`/sys/fs/cgroup/*/${this.#namespace}`)) await removeCgroup(cgroup);
   }
 }
 
-/** '' when the process is gone. */
-const contentOf = (file: string) => readIfExists(file) ?? '';
+/** '' when the process is gone, or ends during the read. */
+const contentOf = (file: string) => tolerating(['ESRCH'], () => readIfExists(file)) ?? '';
 
 /** The kernel releases exited processes a moment later. */
 export async function removeCgroup(dir: string): Promise<void> {

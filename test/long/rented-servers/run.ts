@@ -1,11 +1,11 @@
 /** The first process of the test's namespaces: a user at a workstation follows docs/user/rented-servers.md. */
-import { writeFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { findingCodec } from '../../../src/doctor/codecs.ts';
 import type { Finding } from '../../../src/doctor/finding.ts';
 import { probeTcpPort } from '../../../src/lib/net/tcp-port-probe.ts';
 import type { Answer } from '../../../src/why/index.ts';
 import { eventually, outputOf, say, shell, tryShell } from '../ordinary/commands.ts';
+import { exitAfter } from '../ordinary/isolation.ts';
 import { dnsRecords } from '../ordinary/lan.ts';
 import type { Server } from '../ordinary/server.ts';
 import { stepsFor } from './page.ts';
@@ -134,21 +134,5 @@ async function pullPlug(step: string): Promise<void> {
   );
 }
 
-/** The hosts must end first: see ../ordinary/run.ts. */
-async function exit(code: number): Promise<never> {
-  await Promise.all(servers.map((server) => server.close()));
-  process.exit(code);
-}
-
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void exit(130));
 say(`== ${network} network`);
-try {
-  await follow();
-  say('passed');
-  await exit(0);
-} catch (error) {
-  console.error(error);
-  for (const server of servers.filter(({ isOn }) => isOn))
-    writeFileSync(`${server.name}.log`, (await server.execute('journalctl -u kontiki -o cat')).stdout);
-  await exit(1);
-}
+await exitAfter(servers, follow);
