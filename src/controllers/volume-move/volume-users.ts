@@ -1,12 +1,10 @@
 /** Finds and evicts the pods that use a volume. */
 
-import { errorMessage } from '../../lib/errors.ts';
 import type { EventRecorder } from '../../machinery/client/events.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
-import { evictPod } from '../../machinery/pods/evictions.ts';
+import { evictionRefusal } from '../../machinery/pods/evictions.ts';
 import * as r from '../../machinery/resources/resources.ts';
-import { isReason } from '../../machinery/values/status.ts';
 import { podsNaming, usingClaimOf } from '../../machinery/volumes/by-claim.ts';
 import type { ControllerContext } from '../context.ts';
 import { unreadyMs } from '../node-lifecycle/plan.ts';
@@ -53,20 +51,18 @@ export class VolumeUsers {
   ): Promise<string | undefined> {
     const { metadata } = pod;
     if (metadata.deletionTimestamp) return undefined;
-    try {
-      await evictPod(this.#context.client, pod, signal);
+
+    const refusal = await evictionRefusal(this.#context.client, pod, signal);
+    if (refusal === undefined) {
       const message = `Evicted because its volume is moving to node ${to}`;
       this.#recorder.record({ ...r.pods, apiVersion: 'v1', metadata }, 'Normal', 'VolumeMoving', message);
       return undefined;
-    } catch (error) {
-      if (isReason(error, 'NotFound') || isReason(error, 'Conflict')) return undefined;
-      if (!isReason(error, 'TooManyRequests')) throw error;
-      // Some budgets never allow eviction: charts create them for single-replica applications.
-      const why = error.status.details?.causes?.[0]?.message ?? errorMessage(error);
-      const message = `Pod ${metadata.name} keeps the volume on node ${from}: ${why}`;
-      this.report(volume, 'Warning', 'VolumeMoveWaits', message);
-      return message;
     }
+
+    // Some budgets never allow eviction: charts create them for single-replica applications.
+    const message = `Pod ${metadata.name} keeps the volume on node ${from}: ${refusal}`;
+    this.report(volume, 'Warning', 'VolumeMoveWaits', message);
+    return message;
   }
 
   /** Records an event on the volume's PVC. */
