@@ -116,6 +116,7 @@ export class MemberAdministration {
     const member = memberNamed(store, name);
     if (!member) {
       // An earlier removal was interrupted.
+      await this.#options.onRemoved?.(name, signal);
       if (await this.#deleteNode(name, signal)) return `${name} was no longer a member; its Node is deleted`;
       throw this.#noSuchMember(name);
     }
@@ -128,8 +129,8 @@ export class MemberAdministration {
       await this.#want(member.id, 'gone', signal, also);
     } else if (also.length > 0) await store.write({ conditions: [], operations: [...also] }, signal);
     await this.#until(`the removal of ${name}`, signal, async () => store.get(memberKey(member.id)) === undefined);
-    await this.#deleteNode(name, signal);
     await this.#options.onRemoved?.(name, signal);
+    await this.#deleteNode(name, signal);
     return `${name} is no longer a member${isWitness(member) ? '' : '; its Node is deleted and its pods are rescheduled'}`;
   }
 
