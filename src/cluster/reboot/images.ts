@@ -1,11 +1,8 @@
 /** Has the nodes to which a drain would move the pods get their images first. */
 
 import { keyOf } from '../../machinery/client/informer-cache.ts';
-import type { Node, Pod } from '../../machinery/kinds/types.ts';
-import { type Placement, prefetchPatch, standbyState } from '../../machinery/pods/standby-images.ts';
+import { type Placement, prefetchPatch } from '../../machinery/pods/standby-images.ts';
 import * as r from '../../machinery/resources/resources.ts';
-import { listed } from '../../machinery/values/words.ts';
-import { namedMax } from './obstacles.ts';
 import type { RebootSources } from './view.ts';
 
 /** Resolves with the placements that the scheduler would choose now. */
@@ -25,21 +22,4 @@ export async function requestImages(sources: RebootSources, name: string, signal
 
 export async function withdrawImages({ api }: RebootSources, name: string, signal: AbortSignal): Promise<void> {
   await api.client().patch(r.nodes, name, 'merge', prefetchPatch([]), { signal });
-}
-
-/** A failed download holds up nothing: the pod's own pull reports it. Neither does a pod that is gone. */
-export function pendingImages(
-  placements: readonly Placement[],
-  nodes: readonly Node[],
-  pods: readonly Pod[],
-): string | undefined {
-  const uids = new Set(pods.map(({ metadata }) => metadata.uid));
-  const pending = nodes.filter((target) =>
-    placements.some(
-      ({ pod, node }) =>
-        node === target.metadata.name && uids.has(pod.metadata.uid) && standbyState(pod, target).state === 'pending',
-    ),
-  );
-  const names = pending.map(({ metadata }) => metadata.name);
-  return names.length > 0 ? `images are downloaded to ${listed(names, 'and', namedMax)}` : undefined;
 }

@@ -4,6 +4,7 @@ import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { keyOf } from '../../machinery/client/informer-cache.ts';
 import type { Placement } from '../../machinery/pods/standby-images.ts';
+import { pendingImages } from '../../machinery/pods/standby-images.ts';
 import { pods } from '../../machinery/resources/resources.ts';
 import { windowOpening } from '../../machinery/settings/reboot-window.ts';
 import { isReason } from '../../machinery/values/status.ts';
@@ -15,7 +16,7 @@ import { type RebootRecord, rebootRecord, type Turn } from '../reboot-record.ts'
 import { turnHolder } from '../turns.ts';
 import { unchangedFor } from '../unchanged-for.ts';
 import { syncCordons } from './cordon.ts';
-import { pendingImages, requestImages, withdrawImages } from './images.ts';
+import { requestImages, withdrawImages } from './images.ts';
 import { type ClusterView, dangerOf, isOnlyNode, namedMax } from './obstacles.ts';
 import { cordonedIn, isCalledOff, nextRecord, windowRecord } from './plan.ts';
 import { type RebootSources, readView } from './view.ts';

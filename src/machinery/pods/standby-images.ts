@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { isObject } from '../../lib/collections/json.ts';
 import type { Node, Pod, Secret } from '../kinds/types.ts';
 import { jsonIn } from '../objects/annotation-json.ts';
+import { listed } from '../values/words.ts';
 import { requiredDigests } from './image-digests.ts';
 
 /**
@@ -94,4 +95,21 @@ export function standbyState(pod: Pod, target: Node): ImageState {
   const report = standbyReportOf(target);
   const states = imagesOf(pod).map(({ key }): ImageState => report[key] ?? { state: 'pending' });
   return states.find(({ state }) => state === 'pending') ?? states.find(({ state }) => state !== 'ready') ?? { state: 'ready' };
+}
+
+/** What a drain still waits for. A failed download holds up nothing: the pod's own pull reports it. Neither does a pod that is gone. */
+export function pendingImages(
+  placements: readonly Placement[],
+  nodes: readonly Node[],
+  pods: readonly Pod[],
+): string | undefined {
+  const uids = new Set(pods.map(({ metadata }) => metadata.uid));
+  const pending = nodes.filter((target) =>
+    placements.some(
+      ({ pod, node }) =>
+        node === target.metadata.name && uids.has(pod.metadata.uid) && standbyState(pod, target).state === 'pending',
+    ),
+  );
+  const names = pending.map(({ metadata }) => metadata.name);
+  return names.length > 0 ? `images are downloaded to ${listed(names)}` : undefined;
 }

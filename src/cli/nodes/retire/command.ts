@@ -1,4 +1,6 @@
 /** `kontiki member remove NAME --evacuate`: checks, moves the node's volumes and pods, and removes it. */
+
+import { guidePath } from '../../../lib/manual.ts';
 import { canonicalIp } from '../../../lib/net/addresses.ts';
 import { lookUp } from '../../../lib/net/lookup.ts';
 import { linesText } from '../../../lib/text/printable.ts';
@@ -56,7 +58,7 @@ export async function retire(name: string, { force = false, yes, timeoutMs, ...a
       const removal = callApi(api, 'POST /members/remove', [{ name, force }, timeoutMs]);
       say((await withProgress(`asking the leader to remove ${name}`, removal)).message);
       section(`Update what still leads to ${name}:`, routes);
-      say(`If the host still runs, stop its daemon there, and run kontiki reset`);
+      say(`If the host still runs, uninstall Kontiki there: see ${guidePath('uninstall.md')}`);
     } finally {
       other?.close();
     }

@@ -2,9 +2,8 @@
 import { poll } from '../../../lib/async/poll.ts';
 import { retry } from '../../../lib/async/retry.ts';
 import type { Client } from '../../../machinery/client/client.ts';
-import { keyOf } from '../../../machinery/client/informer-cache.ts';
 import { isUnreachable } from '../../../machinery/objects/conditions.ts';
-import { type Placement, prefetchPatch, standbyState } from '../../../machinery/pods/standby-images.ts';
+import { type Placement, pendingImages, prefetchPatch } from '../../../machinery/pods/standby-images.ts';
 import { nodes, persistentVolumes, pods } from '../../../machinery/resources/resources.ts';
 import { isReason } from '../../../machinery/values/status.ts';
 import { usingClaimOf } from '../../../machinery/volumes/by-claim.ts';
@@ -42,7 +41,7 @@ export async function emptyNode(node: string, plan: RetirementPlan, { say, ...re
   await repeated(() => drain(node, options));
 }
 
-/** Only shortens the pods' downtime, so a failure is reported and the evacuation goes on. The request ends with the Node. */
+/** Only shortens the pods' downtime, so the evacuation goes on after a failure or the timeout. The request ends with the Node. */
 async function prefetchImages(node: string, placements: readonly Placement[], options: EvacuateOptions): Promise<void> {
   const { client, clock, timeoutMs, say } = options;
   await client.patch(nodes, node, 'merge', prefetchPatch(placements));
@@ -52,16 +51,9 @@ async function prefetchImages(node: string, placements: readonly Placement[], op
 
     const targets = (await client.list(nodes)).items;
     const running = (await client.list(pods, { fieldSelector: `spec.nodeName=${node}` })).items;
-    let isPending = false;
-    for (const { pod, node: name } of placements) {
-      const now = running.find(({ metadata }) => metadata.uid === pod.metadata.uid && !metadata.deletionTimestamp);
-      const target = targets.find(({ metadata }) => metadata.name === name);
-      const images = now && target && standbyState(now, target);
-      if (images?.state === 'failed') say(`warning: ${name} did not get the images of pod ${keyOf(pod)}: ${images.message}`);
-      if (images?.state === 'pending') say(`${name} is getting the images of its new pods`);
-      isPending ||= images?.state === 'pending';
-    }
-    return !isPending;
+    const pending = pendingImages(placements, targets, running);
+    if (pending) say(pending);
+    return !pending;
   });
 }
 
