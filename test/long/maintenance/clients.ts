@@ -10,6 +10,7 @@ import { Writer } from '../postgres/writer.ts';
 
 export const page = 'served by the site';
 const requestEveryMs = 100;
+const commitEveryMs = 50;
 /** So that a client notices a dead server. libpq's shortest connect timeout is 2 s. */
 const timeouts = 'connect_timeout=2 tcp_user_timeout=2000 keepalives_idle=1 keepalives_interval=1';
 
@@ -54,12 +55,11 @@ export class Database {
     this.name = name;
     this.manifest = `${postgresSet(name, 1, name)}---\n${JSON.stringify(service)}\n`;
     this.#connection = `host=${address} user=postgres ${timeouts}`;
-    this.#writer = new Writer(['psql', '-qAt', '-v', 'ON_ERROR_STOP=1', this.#connection], process.env);
+    this.#writer = new Writer(['psql', '-qAt', '-v', 'ON_ERROR_STOP=1', this.#connection], process.env, commitEveryMs);
   }
 
   async start(): Promise<void> {
-    // The default paces the client, which would otherwise take a whole core.
-    const table = 'create table if not exists log (number int primary key, pace text default pg_sleep(0.05)::text)';
+    const table = 'create table if not exists log (number int primary key)';
     await eventually(`${this.name} has its table`, () => this.#query(table).then(() => true));
     this.#writer.start();
     await this.untilCommit();
