@@ -3,6 +3,7 @@ import * as assert from 'uvu/assert';
 import { MemberAdministration, type MemberAdministrationOptions } from '../../../../src/cluster/membership/administration.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import { nodes } from '../../../../src/machinery/resources/resources.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { MemoryCluster } from '../../api/memory-cluster.ts';
 import { bareTestClient } from '../../api/test-client.ts';
@@ -10,7 +11,7 @@ import { nodeNamed } from '../../controllers/cluster.ts';
 
 test('its repetition deletes the Node, and revokes the credentials that were on the node', async () => {
   const { signal } = new AbortController();
-  const client = await bareTestClient();
+  const client = await bareTestClient({ clock: new ManualClock() });
   await client.create(nodes, nodeNamed('old'));
   const revoked: string[] = [];
   const onRemoved = async (name: string) => void revoked.push(name);
