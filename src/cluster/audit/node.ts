@@ -112,19 +112,29 @@ export class AuditWriter {
   }
 
   async stop(): Promise<void> {
-    const { store, node, files, handoverFile, clock, logger } = this.#options;
+    const { clock, logger } = this.#options;
     this.#stopped.abort(new Error('the daemon is stopping'));
     this.#due?.timer.cancel();
     try {
       await this.#serially(() => this.#store(true, timeoutSignal(clock, stopTimeoutMs)));
     } catch (error) {
       logger.debug({ error }, 'failed to store the last audit entries; saving them for the next start');
-      this.#takeBatch();
-      const stored = writerRecords.at(node.id).get(store.local);
-      // A gap before this incarnation must still be found by the next one.
-      const hasGap = stored && !isContinuous(stored, node.incarnation, this.#handover);
-      const handover = { incarnation: hasGap ? 0 : node.incarnation, storedMs: stored?.storedMs ?? 0 };
+      this.#handOver();
+    }
+  }
+
+  #handOver(): void {
+    const { store, node, files, handoverFile, logger } = this.#options;
+    this.#takeBatch();
+    const stored = writerRecords.at(node.id).get(store.local);
+    // A gap before this incarnation must still be found by the next one.
+    const hasGap = stored && !isContinuous(stored, node.incarnation, this.#handover);
+    const handover = { incarnation: hasGap ? 0 : node.incarnation, storedMs: stored?.storedMs ?? 0 };
+    try {
       files.write(handoverFile, JSON.stringify({ ...handover, batches: this.#unconfirmed }));
+    } catch (error) {
+      // A full disk must not fail the stop.
+      logger.warn({ error }, 'failed to save the last audit entries; kontiki audit will report the gap');
     }
   }
 

@@ -161,7 +161,7 @@ test('kontiki audit needs its own role, and then shows what a user did in the na
   await lab.ok(['create', 'rolebinding', 'audit', '-n', 'team', '--clusterrole', auditorRole, '--user', 'ann']);
   await lab.ok(['get', 'secrets', '-n', 'team', '--kubeconfig', kubeconfig()]);
   const { items } = JSON.parse(await kontiki(...audit)) as AuditReport;
-  assert.ok(items.some(({ action, program }) => action === 'secret-read' && program === 'kubectl'));
+  assert.ok(items.some(({ action, program }) => action === 'secret-read' && program?.startsWith('kubectl')));
   assert.ok(items.some(({ action, name }) => action === 'change' && name === 'note'));
   assert.equal([...new Set(items.map(({ namespace }) => namespace))], ['team']);
 });

@@ -93,6 +93,20 @@ test('a stop loses nothing, with or without a quorum', async () => {
   assert.equal([counts.sort(), gaps, nodes.files.size], [['first 1', 'second 1'], [], 0]);
 });
 
+test('a stop without a quorum and with a full disk succeeds, and leaves a gap', async () => {
+  const { store, nodes, read } = await setUp();
+  const own = failing(store);
+  const writer = await nodes.start('a', own.store);
+  own.faults.isDown = true;
+  nodes.files.set = () => {
+    throw new Error('no space left on device');
+  };
+  await writer.stop();
+
+  await nodes.start('a');
+  assert.equal((await read()).gaps, ['node-lost a']);
+});
+
 test('a crashed node is named while it is down, after its restart, and after its removal', async () => {
   const { store, nodes, read, now } = await setUp();
   await nodes.start('a');
