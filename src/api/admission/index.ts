@@ -1,40 +1,40 @@
 /** The admission plugins of every cluster, in Kubernetes' order. */
 
-import { bindMountAffinity } from './bind-mounts.ts';
+import { bindMountAffinity } from './compose/bind-mounts.ts';
+import { composeAuthors } from './compose/compose-authors.ts';
+import { composePermissionCheck } from './compose/compose-permissions.ts';
 import {
   certificateApproval,
   certificateSigning,
   certificateSubjectRestriction,
   clusterTrustBundleAttest,
-} from './certificates.ts';
-import { composeAuthors } from './compose-authors.ts';
-import { composePermissionCheck } from './compose-permissions.ts';
-import { defaultIngressClass } from './default-ingress-class.ts';
-import { defaultStorageClass } from './default-storage-class.ts';
-import { defaultTolerationSeconds } from './default-toleration-seconds.ts';
-import { deviceAdminAccess, deviceClaimStatus } from './device-claims.ts';
-import { deviceOwners } from './device-owners.ts';
-import { dialectWarnings } from './dialect-warnings.ts';
-import { hostOwners } from './host-owners.ts';
-import { issuedObjects } from './issued-objects.ts';
-import { limitRanger } from './limit-ranger.ts';
-import { namespaceLimits } from './namespace-limits.ts';
-import { nodeRestriction } from './node-restriction.ts';
-import { persistentVolumeClaimResize } from './persistent-volume-claim-resize.ts';
-import { podCertificates } from './pod-certificates.ts';
-import { podPreset } from './pod-preset.ts';
-import { podResize } from './pod-resize.ts';
+} from './credentials/certificates.ts';
+import { issuedObjects } from './credentials/issued-objects.ts';
+import { podCertificates } from './credentials/pod-certificates.ts';
+import { serviceAccount } from './credentials/service-account.ts';
+import { deviceAdminAccess, deviceClaimStatus } from './devices/device-claims.ts';
+import { deviceOwners } from './devices/device-owners.ts';
+import { limitRanger } from './namespaces/limit-ranger.ts';
+import { namespaceLimits } from './namespaces/namespace-limits.ts';
+import { resourceQuota } from './namespaces/resource-quota.ts';
+import { defaultIngressClass } from './network/default-ingress-class.ts';
+import { dialectWarnings } from './network/dialect-warnings.ts';
+import { hostOwners } from './network/host-owners.ts';
+import { denyServiceExternalIps, serviceClaimRanks } from './network/service-claims.ts';
+import { nodeRestriction } from './nodes/node-restriction.ts';
 import { podSecurity } from './pod-security/index.ts';
-import { podTopologyLabels } from './pod-topology-labels.ts';
-import { priority } from './priority.ts';
-import { replacedAddOns } from './replaced-add-ons.ts';
-import { resourceQuota } from './resource-quota.ts';
-import { runtimeClass } from './runtime-class.ts';
-import { serviceAccount } from './service-account.ts';
-import { denyServiceExternalIps, serviceClaimRanks } from './service-claims.ts';
-import { settingsWarnings } from './settings-warnings.ts';
-import { sharedClaims } from './shared-claims.ts';
-import { storageObjectInUseProtection } from './storage-object-in-use-protection.ts';
+import { defaultTolerationSeconds } from './pods/default-toleration-seconds.ts';
+import { podPreset } from './pods/pod-preset.ts';
+import { podResize } from './pods/pod-resize.ts';
+import { podTopologyLabels } from './pods/pod-topology-labels.ts';
+import { priority } from './pods/priority.ts';
+import { runtimeClass } from './pods/runtime-class.ts';
+import { replacedAddOns } from './settings/replaced-add-ons.ts';
+import { settingsWarnings } from './settings/settings-warnings.ts';
+import { defaultStorageClass } from './storage/default-storage-class.ts';
+import { persistentVolumeClaimResize } from './storage/persistent-volume-claim-resize.ts';
+import { sharedClaims } from './storage/shared-claims.ts';
+import { storageObjectInUseProtection } from './storage/storage-object-in-use-protection.ts';
 import type { AdmissionPlugin } from './types.ts';
 
 export { AdmissionChain } from './chain.ts';

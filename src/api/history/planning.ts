@@ -7,7 +7,7 @@ import { errorCode } from '../../lib/errors.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { badRequest } from '../../machinery/values/status.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
+import { isNamespaceKind } from '../admission/namespaces/namespace-lifecycle.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { keyOf } from '../objects/stored-objects.ts';
 import type { Authorizer } from '../requests/authorization.ts';

@@ -22,7 +22,7 @@ import type { Deployment, KubeObject, Pod, ReplicaSet, Service } from '../../mac
 import { badRequest, failure } from '../../machinery/values/status.ts';
 import { type VolumeSnapshot, volumeSnapshots } from '../../machinery/volumes/snapshots.ts';
 import type { StoreReader } from '../../store/types.ts';
-import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
+import { isNamespaceKind } from '../admission/namespaces/namespace-lifecycle.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { keyOf, namespaceKey, objectOf } from '../objects/stored-objects.ts';
 import { conflictFinder, dropTakenAddresses, type MayRead, withFreePorts } from './conflicts.ts';

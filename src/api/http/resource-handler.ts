@@ -8,7 +8,7 @@ import type { DeleteOptions, PatchType } from '../../machinery/client/client.ts'
 import type { Pod } from '../../machinery/kinds/types.ts';
 import type { Verb } from '../../machinery/resources/kind.ts';
 import { badRequest, notFound } from '../../machinery/values/status.ts';
-import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
+import { isNamespaceKind } from '../admission/namespaces/namespace-lifecycle.ts';
 import { LargeWrites, slowWriteBytes } from '../flow-control/large-writes.ts';
 import { groupResource, type ResolvedKind, verbsOf } from '../objects/kind-table.ts';
 import { keyOf, toStorage } from '../objects/stored-objects.ts';

@@ -7,7 +7,7 @@ import {
   type WatchedObject,
   watchedObjectParameter,
 } from '../../machinery/client/watched-objects.ts';
-import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
+import { isNamespaceKind } from '../admission/namespaces/namespace-lifecycle.ts';
 import type { AuditedResource } from '../audit/audit.ts';
 import type { KindTable, ResolvedKind } from '../objects/kind-table.ts';
 

@@ -12,7 +12,7 @@ import {
   type ServiceAccountTokens,
   type TokenParams,
 } from '../access/tokens/service-account-tokens.ts';
-import { admitNodeToken } from '../admission/node-restriction.ts';
+import { admitNodeToken } from '../admission/nodes/node-restriction.ts';
 import { invalidValue, tooMany } from '../objects/field-errors.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { storedObject } from '../objects/lookups.ts';

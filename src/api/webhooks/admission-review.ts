@@ -5,7 +5,7 @@ import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { groupOf, type KindVersion } from '../../machinery/resources/kind.ts';
 import { failure, type Status, type StatusError } from '../../machinery/values/status.ts';
 import { hasOwnForm } from '../admission/changed-object.ts';
-import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
+import { isNamespaceKind } from '../admission/namespaces/namespace-lifecycle.ts';
 import type { AdmissionRequest } from '../admission/types.ts';
 import { ApiError } from '../errors.ts';
 import { fromStorage } from '../objects/stored-objects.ts';

@@ -8,7 +8,7 @@ import type { Clock } from '../../lib/time/clock.ts';
 import type { LabelSelector } from '../../machinery/kinds/types.ts';
 import type { KindVersion } from '../../machinery/resources/kind.ts';
 import { badRequest, failure, internalError } from '../../machinery/values/status.ts';
-import { isNamespaceKind } from '../admission/namespace-lifecycle.ts';
+import { isNamespaceKind } from '../admission/namespaces/namespace-lifecycle.ts';
 import type { AdmissionContext, AdmissionRequest } from '../admission/types.ts';
 import { requestIn } from '../admission/versions.ts';
 import type { MatchConditions } from '../admission-policy/match-conditions.ts';

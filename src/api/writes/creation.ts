@@ -5,7 +5,7 @@ import type { CustomResourceDefinition } from '../../machinery/custom/definition
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
-import { admitIntoNamespace } from '../admission/namespace-lifecycle.ts';
+import { admitIntoNamespace } from '../admission/namespaces/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
 import { slicerOf } from '../admission/slicer.ts';
 import { firstWarnings } from '../objects/first-warnings.ts';

@@ -9,7 +9,7 @@ import { notFound, unless } from '../../machinery/values/status.ts';
 import { timestamp } from '../../machinery/values/timestamps.ts';
 import { sizeOf } from '../../store/lazy-record.ts';
 import type { StoreRecord } from '../../store/types.ts';
-import { admitNamespaceDeletion, isNamespaceKind, markTerminating } from '../admission/namespace-lifecycle.ts';
+import { admitNamespaceDeletion, isNamespaceKind, markTerminating } from '../admission/namespaces/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
 import { groupResource } from '../objects/kind-table.ts';
 import { checkDeletionPreconditions } from '../objects/object-metadata.ts';

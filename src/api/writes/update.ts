@@ -8,7 +8,7 @@ import { copyJson } from '../../machinery/values/copy.ts';
 import { notFound } from '../../machinery/values/status.ts';
 import type { StoreRecord } from '../../store/types.ts';
 import { admitRoleWrite } from '../access/rbac/escalation.ts';
-import { isNamespaceKind, namespaceFinalizers } from '../admission/namespace-lifecycle.ts';
+import { isNamespaceKind, namespaceFinalizers } from '../admission/namespaces/namespace-lifecycle.ts';
 import { admissionRequest } from '../admission/request.ts';
 import { slicerOf } from '../admission/slicer.ts';
 import { firstWarnings } from '../objects/first-warnings.ts';

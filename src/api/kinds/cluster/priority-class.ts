@@ -1,4 +1,4 @@
-/** PriorityClass: which pods can preempt others. Admission allows only one default (admission/priority.ts). */
+/** PriorityClass: which pods can preempt others. Admission allows only one default (admission/pods/priority.ts). */
 
 import type { PriorityClass } from '../../../machinery/kinds/kind-types.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { upgradeSettings } from '../../../../src/api/admission/upgrade-settings.ts';
+import { upgradeSettings } from '../../../../src/api/admission/settings/upgrade-settings.ts';
 import { BinaryStore, headOf } from '../../../../src/cluster/upgrade/linux/binary-store.ts';
 import { spaceProblemOf } from '../../../../src/cluster/upgrade/linux/node-space.ts';
 import { InstalledBinary } from '../../../../src/cluster/upgrade/linux/own-program.ts';

@@ -1,6 +1,6 @@
 /** Work on stored objects whose cost could be the product of two of their sizes. */
-import { podPreset } from '../../../../src/api/admission/pod-preset.ts';
-import { runtimeClass } from '../../../../src/api/admission/runtime-class.ts';
+import { podPreset } from '../../../../src/api/admission/pods/pod-preset.ts';
+import { runtimeClass } from '../../../../src/api/admission/pods/runtime-class.ts';
 import type { AdmissionPlugin } from '../../../../src/api/admission/types.ts';
 import { goShape } from '../../../../src/machinery/values/go-format.ts';
 import { StatusError } from '../../../../src/machinery/values/status.ts';

@@ -1,6 +1,6 @@
 /** What node b reports, through the API's admission, to alerts, `why` and `volume list`. */
 import * as assert from 'uvu/assert';
-import { refusalOf } from '../../../../src/api/admission/volume-replicas.ts';
+import { refusalOf } from '../../../../src/api/admission/nodes/volume-replicas.ts';
 import { replicasCell } from '../../../../src/cli/volumes/volume-replicas-text.ts';
 import { overwrittenDifferences } from '../../../../src/cluster/problems/detectors/volumes.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
