@@ -68,7 +68,7 @@ export const slowTests = [
   'test/unit/store/disk.test.ts',
   'test/unit/transport/random-streams.test.ts',
   'test/unit/transport/relay.test.ts',
-  'test/unit/why/what-if/what-if-holds.test.ts',
+  'test/unit/what-if/what-if-holds.test.ts',
 ];
 
 /**

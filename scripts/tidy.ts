@@ -16,7 +16,7 @@ const nodeSubsystems = ['network', 'storage', 'images'];
 const belowCluster = [
   ...['lib', 'host', 'machinery', 'protocols', 'store', 'consensus', 'gossip', 'transport', 'api', 'scheduler', 'controllers'],
   ...['backup', 'history', ...nodeSubsystems],
-  ...['agent', 'why', 'config', 'records', 'data-dir', 'peer', 'rpc'],
+  ...['agent', 'why', 'what-if', 'config', 'records', 'data-dir', 'peer', 'rpc'],
 ];
 
 /** What each module of src may import besides itself. docs/contributing/architecture.md has the same table. */
@@ -43,6 +43,7 @@ const allowedImports: Record<string, string[]> = {
   compose: ['lib', 'machinery', 'routing'],
   'compose-engine': ['lib', 'machinery', 'compose'],
   why: ['lib', 'host', 'machinery', 'routing', 'scheduler', 'controllers', 'network', 'images'],
+  'what-if': ['lib', 'machinery', 'scheduler', 'controllers', 'images', 'why'],
   config: ['lib', 'backup', 'host', 'machinery', 'scheduler'],
   records: ['lib', 'host', 'machinery', 'store'],
   'data-dir': ['lib', 'host', 'machinery', 'store', 'consensus', 'transport', 'config', 'records'],
@@ -94,8 +95,8 @@ const allowedImports: Record<string, string[]> = {
 };
 /** Calls carry these modules' types, the CLI prints them, and the configuration fills them. */
 const typeOnly: Record<string, string[]> = {
-  rpc: ['consensus', 'backup', 'history', 'store', 'config', 'data-dir', 'why'],
-  cli: ['consensus', 'why'],
+  rpc: ['consensus', 'backup', 'history', 'store', 'config', 'data-dir', 'why', 'what-if'],
+  cli: ['consensus', 'why', 'what-if'],
   'restore-engine': ['storage'],
   config: ['images'],
 };

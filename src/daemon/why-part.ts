@@ -26,10 +26,10 @@ import { isReady } from '../machinery/objects/conditions.ts';
 import { subjectAccessReviews } from '../machinery/resources/resources.ts';
 import { badRequest } from '../machinery/values/status.ts';
 import type { Store } from '../store/index.ts';
+import { NodeFailures } from '../what-if/failures.ts';
+import { whatIf } from '../what-if/what-if.ts';
+import { whatIfApplied } from '../what-if/what-if-applied.ts';
 import { explainer } from '../why/index.ts';
-import { NodeFailures } from '../why/what-if/failures.ts';
-import { whatIf } from '../why/what-if/what-if.ts';
-import { whatIfApplied } from '../why/what-if/what-if-applied.ts';
 import { listed } from './leader/run-controllers.ts';
 
 interface Needs {

@@ -13,8 +13,8 @@ import type { UsageAnswer } from '../machinery/metrics/usage.ts';
 import type { UpgradeReport } from '../machinery/nodes/upgrade-report.ts';
 import type { LogRole, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
 import type { CertificateQuestion } from '../records/node-certificate.ts';
+import type { WhatIfAnswer } from '../what-if/what-if-answer.ts';
 import type { Answer, FailuresAnswer } from '../why/index.ts';
-import type { WhatIfAnswer } from '../why/what-if/what-if-answer.ts';
 import type { Alert, AlertReport, AlertTest, LoopFailureReport } from './messages/alerts.ts';
 import type {
   BackupInventory,

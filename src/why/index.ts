@@ -20,6 +20,7 @@ import { limitConcurrency, type Question } from './concurrency-limit.ts';
 import { decisionText } from './decision-text.ts';
 import { deletedPodLog } from './deleted-pods.ts';
 import type { Explanation, NodeFailure } from './explanation.ts';
+import { failuresText } from './failures-text.ts';
 import { followed } from './leads.ts';
 import { type EntryPoint, entryPoints } from './network/access-paths.ts';
 import { explainConnection } from './network/connection.ts';
@@ -30,7 +31,6 @@ import { type Labelled, withReleasedState } from './released-states.ts';
 import { may } from './rights.ts';
 import { isApiFailure, unreadText } from './search-scope.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
-import { failuresText } from './what-if/failures.ts';
 
 type OfQuestion = 'client' | 'records' | 'namespacedResources' | 'recentListeners' | 'resourceVersion' | 'nowMs' | 'signal';
 

@@ -1,7 +1,7 @@
 /** Runs a plan through the target's admission and scheduler, on a copy of its state, as `kontiki what-if apply` does. */
 import { builtInKind } from '../../history/restore/restored-object.ts';
 import { customResourceDefinitions, pods } from '../../machinery/resources/resources.ts';
-import type { AppliedAnswer, PendingPod } from '../../why/what-if/what-if-applied.ts';
+import type { AppliedAnswer, PendingPod } from '../../what-if/what-if-applied.ts';
 import type { Api } from '../client/api-access.ts';
 import { type Archive, type Entry, typeOf } from './archive.ts';
 import { type ClaimUser, claimUsers, podSpecOf } from './claim-users.ts';

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander';
 import { whatIfCodec } from '../../machinery/codecs.ts';
-import type { WhatIfAnswer } from '../../why/what-if/what-if-answer.ts';
-import type { AppliedAnswer } from '../../why/what-if/what-if-applied.ts';
+import type { WhatIfAnswer } from '../../what-if/what-if-answer.ts';
+import type { AppliedAnswer } from '../../what-if/what-if-applied.ts';
 import { type AccessOptions, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { queryCluster } from '../client/cluster-query.ts';
 import { kustomizationHere, manifestFiles } from '../client/manifest-files.ts';

@@ -21,7 +21,7 @@ import { namespaces } from '../../machinery/resources/resources.ts';
 import { failure, isReason, StatusError } from '../../machinery/values/status.ts';
 import { withoutPeriod } from '../../machinery/values/words.ts';
 import type { StoreRecord } from '../../store/types.ts';
-import { type Copy, orRecreate, tryManifest } from '../../why/what-if/tried-manifests.ts';
+import { type Copy, orRecreate, tryManifest } from '../../what-if/tried-manifests.ts';
 import { type AppliedSource, type InventoryObject, keyOf, nameOf, type Provenance, sourceName } from './applied-sources.ts';
 import { dependents } from './dependents.ts';
 import { fieldManager, isAutoscaled, ownedBy } from './field-owners.ts';

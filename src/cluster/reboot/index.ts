@@ -6,7 +6,7 @@ import type { NodeHealth } from '../../machinery/nodes/node-health.ts';
 import type { MemberUpdate } from '../../rpc/messages/membership.ts';
 import type { Handlers, RpcClient } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import type { whatIf } from '../../why/what-if/what-if.ts';
+import type { whatIf } from '../../what-if/what-if.ts';
 import type { MemberAdministration } from '../membership/administration.ts';
 import { type PartContext, records, type Source } from '../part.ts';
 import { dueNodeIn, rebootRecord } from '../reboot-record.ts';

@@ -7,7 +7,7 @@ import { isWitness } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import type { WhatIfAnswer } from '../../why/what-if/what-if-answer.ts';
+import type { WhatIfAnswer } from '../../what-if/what-if-answer.ts';
 import { hostFactsOf } from '../reboot-record.ts';
 import { turnNodes } from '../turns.ts';
 import type { ClusterView } from './obstacles.ts';

@@ -15,14 +15,14 @@ import * as r from '../../../src/machinery/resources/resources.ts';
 import { bindCompleted } from '../../../src/machinery/volumes/binding.ts';
 import { moveTarget } from '../../../src/machinery/volumes/moving.ts';
 import { replicaRecordAnnotation } from '../../../src/machinery/volumes/replica-record.ts';
-import { whatIf } from '../../../src/why/what-if/what-if.ts';
+import { whatIf } from '../../../src/what-if/what-if.ts';
 import { offlineFlags, requireAccessible } from '../../support/browser.ts';
 import { until } from '../../support/until.ts';
 import { suite } from '../../support/uvu.ts';
 import { type ListeningApi, listeningApi } from '../../unit/api/listening.ts';
 import { nodeNamed } from '../../unit/controllers/cluster.ts';
 import { replicatedVolume } from '../../unit/machinery/volumes/replicated-volume.ts';
-import { whatIfOptions } from '../../unit/why/what-if/options.ts';
+import { whatIfOptions } from '../../unit/what-if/options.ts';
 
 const test = suite("the dashboard's operations");
 const namespace = 'shop';

@@ -9,7 +9,7 @@ import { standbyState } from '../../../src/machinery/pods/standby-images.ts';
 import { nodes as nodeObjects, pods } from '../../../src/machinery/resources/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
 import { mirrorPort } from '../../../src/machinery/volumes/replica-status.ts';
-import type { WhatIfAnswer } from '../../../src/why/what-if/what-if-answer.ts';
+import type { WhatIfAnswer } from '../../../src/what-if/what-if-answer.ts';
 import { assertBulkWrites, bulkWriterScript, stopBulkWriter } from '../../support/bulk-writer.ts';
 import { imageOrigins, sharedHost } from '../../support/image-origins.ts';
 import { forbidIoUring } from '../../support/io-uring.ts';

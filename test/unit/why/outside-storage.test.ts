@@ -14,6 +14,7 @@ import { bindCompleted } from '../../../src/machinery/volumes/binding.ts';
 import { detachFencesAnnotation } from '../../../src/machinery/volumes/outside-writers.ts';
 import { VolumeObjects } from '../../../src/storage/csi/volume-objects.ts';
 import { StorageError } from '../../../src/storage/errors.ts';
+import { whatIf } from '../../../src/what-if/what-if.ts';
 import { explainer } from '../../../src/why/index.ts';
 import {
   forLaterOutages,
@@ -24,11 +25,10 @@ import {
   secondWriterFix,
   secondWriterText,
 } from '../../../src/why/pods/outside-storage.ts';
-import { whatIf } from '../../../src/why/what-if/what-if.ts';
 import { test } from '../../support/uvu.ts';
 import { testClient } from '../api/test-client.ts';
 import { nodeNamed } from '../controllers/cluster.ts';
-import { whatIfOptions } from './what-if/options.ts';
+import { whatIfOptions } from '../what-if/options.ts';
 
 const namespace = 'default';
 const driver = 'san.example.com';

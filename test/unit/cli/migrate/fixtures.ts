@@ -13,7 +13,7 @@ import { createHttpClient } from '../../../../src/machinery/client/http-client.t
 import type { ObjectMeta } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { provisionedBy } from '../../../../src/machinery/volumes/binding.ts';
-import { whatIfApplied } from '../../../../src/why/what-if/what-if-applied.ts';
+import { whatIfApplied } from '../../../../src/what-if/what-if-applied.ts';
 import { listeningApi } from '../../api/listening.ts';
 
 export const namespace = 'default';

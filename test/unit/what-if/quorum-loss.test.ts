@@ -1,8 +1,8 @@
 import * as assert from 'uvu/assert';
-import { leaseLossAnnotation } from '../../../../src/machinery/pods/lease-loss.ts';
-import { stoppedWithoutQuorum } from '../../../../src/why/what-if/quorum-loss.ts';
-import { test } from '../../../support/uvu.ts';
-import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
+import { leaseLossAnnotation } from '../../../src/machinery/pods/lease-loss.ts';
+import { stoppedWithoutQuorum } from '../../../src/what-if/quorum-loss.ts';
+import { test } from '../../support/uvu.ts';
+import { replicatedVolume } from '../machinery/volumes/replicated-volume.ts';
 
 const pod = (claimName: string, policy = '') => ({
   apiVersion: 'v1',

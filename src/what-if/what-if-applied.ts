@@ -3,21 +3,21 @@
  * controllers would, and schedules them. Writes nothing.
  */
 
-import { planQuota } from '../../controllers/resource-quota/plan.ts';
-import { keyOf } from '../../machinery/client/informer-cache.ts';
-import type { KubeObject, Pod } from '../../machinery/kinds/types.ts';
-import { inOrder } from '../../machinery/manifests/order.ts';
-import type { Manifest } from '../../machinery/manifests/reading.ts';
-import { countedResources } from '../../machinery/pods/quota.ts';
-import * as r from '../../machinery/resources/resources.ts';
-import { badRequest, type GroupResource, isReason, unless } from '../../machinery/values/status.ts';
-import { counted, listed, withoutPeriod } from '../../machinery/values/words.ts';
-import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
-import { placementMessage } from '../../scheduler/placement-messages.ts';
-import { SchedulingSimulation, type SimulationOptions } from '../../scheduler/simulation.ts';
-import type { Outcome } from '../../scheduler/trial.ts';
-import { type Caller, limitConcurrency } from '../concurrency-limit.ts';
-import { requireNodeImpactAccess } from '../rights.ts';
+import { planQuota } from '../controllers/resource-quota/plan.ts';
+import { keyOf } from '../machinery/client/informer-cache.ts';
+import type { KubeObject, Pod } from '../machinery/kinds/types.ts';
+import { inOrder } from '../machinery/manifests/order.ts';
+import type { Manifest } from '../machinery/manifests/reading.ts';
+import { countedResources } from '../machinery/pods/quota.ts';
+import * as r from '../machinery/resources/resources.ts';
+import { badRequest, type GroupResource, isReason, unless } from '../machinery/values/status.ts';
+import { counted, listed, withoutPeriod } from '../machinery/values/words.ts';
+import { claimKeysOf } from '../machinery/volumes/pod-claims.ts';
+import { placementMessage } from '../scheduler/placement-messages.ts';
+import { SchedulingSimulation, type SimulationOptions } from '../scheduler/simulation.ts';
+import type { Outcome } from '../scheduler/trial.ts';
+import { type Caller, limitConcurrency } from '../why/concurrency-limit.ts';
+import { requireNodeImpactAccess } from '../why/rights.ts';
 import { type NamespaceObjects, type Replacement, replacementOf } from './changed-workloads.ts';
 import { claimsFor, type PlannedPod } from './new-pods.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';

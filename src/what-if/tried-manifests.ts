@@ -1,17 +1,17 @@
 /** Applies manifests to a copy of the cluster behind the full API (src/api/what-if-sandbox.ts), and collects the responses. */
-import type { Clock } from '../../lib/time/clock.ts';
-import type { Client } from '../../machinery/client/client.ts';
-import type { CustomResourceDefinition } from '../../machinery/custom/definition.ts';
-import { planStatus } from '../../machinery/custom/definition-status.ts';
-import type { KubeObject } from '../../machinery/kinds/types.ts';
-import { resourceOf } from '../../machinery/manifests/order.ts';
-import type { Manifest } from '../../machinery/manifests/reading.ts';
-import { lastAppliedAnnotation } from '../../machinery/patches/apply/last-applied.ts';
-import type { KindDefinition } from '../../machinery/resources/kind.ts';
-import * as r from '../../machinery/resources/resources.ts';
-import { sameJson } from '../../machinery/values/same-json.ts';
-import { ifFound, isReason, StatusError } from '../../machinery/values/status.ts';
-import { withoutPeriod } from '../../machinery/values/words.ts';
+import type { Clock } from '../lib/time/clock.ts';
+import type { Client } from '../machinery/client/client.ts';
+import type { CustomResourceDefinition } from '../machinery/custom/definition.ts';
+import { planStatus } from '../machinery/custom/definition-status.ts';
+import type { KubeObject } from '../machinery/kinds/types.ts';
+import { resourceOf } from '../machinery/manifests/order.ts';
+import type { Manifest } from '../machinery/manifests/reading.ts';
+import { lastAppliedAnnotation } from '../machinery/patches/apply/last-applied.ts';
+import type { KindDefinition } from '../machinery/resources/kind.ts';
+import * as r from '../machinery/resources/resources.ts';
+import { sameJson } from '../machinery/values/same-json.ts';
+import { ifFound, isReason, StatusError } from '../machinery/values/status.ts';
+import { withoutPeriod } from '../machinery/values/words.ts';
 
 /** A fully writable copy of the cluster. */
 export interface Copy {

@@ -1,7 +1,7 @@
 /** Which images a pod would have to pull on another node. Pure. */
-import { formatReference, isImageError, parseReference } from '../../images/index.ts';
-import type { Node, Pod } from '../../machinery/kinds/types.ts';
-import { imagesOf, standbyReportOf } from '../../machinery/pods/standby-images.ts';
+import { formatReference, isImageError, parseReference } from '../images/index.ts';
+import type { Node, Pod } from '../machinery/kinds/types.ts';
+import { imagesOf, standbyReportOf } from '../machinery/pods/standby-images.ts';
 
 export interface MissingImage {
   reference: string;

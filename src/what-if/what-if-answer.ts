@@ -1,13 +1,13 @@
 /** The answer of `kontiki what-if`: each pod's outcome, as data and as text. */
 
-import { linesText } from '../../lib/text/printable.ts';
-import { adviceLines } from '../../machinery/diagnosis/advice.ts';
-import type { Pod } from '../../machinery/kinds/types.ts';
-import { lacksFencing } from '../../machinery/pods/lease-loss.ts';
-import { counted, listed } from '../../machinery/values/words.ts';
-import { placementMessage } from '../../scheduler/placement-messages.ts';
-import type { Outcome } from '../../scheduler/trial.ts';
-import type { NodeFailure } from '../explanation.ts';
+import { linesText } from '../lib/text/printable.ts';
+import { adviceLines } from '../machinery/diagnosis/advice.ts';
+import type { Pod } from '../machinery/kinds/types.ts';
+import { lacksFencing } from '../machinery/pods/lease-loss.ts';
+import { counted, listed } from '../machinery/values/words.ts';
+import { placementMessage } from '../scheduler/placement-messages.ts';
+import type { Outcome } from '../scheduler/trial.ts';
+import type { NodeFailure } from '../why/explanation.ts';
 import { namesOf } from './node-effects.ts';
 
 /** A pod's outcome. New pods get placeholder names. */

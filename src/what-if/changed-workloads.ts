@@ -1,17 +1,17 @@
 /** Computes the pods that a new or changed workload would create and terminate. Pure; the objects are those after the change. */
 
-import { podFor, verdictOn } from '../../controllers/daemonset/nodes.ts';
-import { isRecreate, limitsOf } from '../../controllers/deployment/limits.ts';
-import { hashLabel, sameTemplate, templateHash } from '../../controllers/deployment/template.ts';
-import { podFromTemplate } from '../../controllers/owned-pods.ts';
-import { controllerOf } from '../../controllers/ownership.ts';
-import { isActive } from '../../controllers/pod-state.ts';
-import { claimsOf, ordinalOf, podOf } from '../../controllers/statefulset/identity.ts';
-import { maxUnavailableOf } from '../../controllers/statefulset/plan.ts';
-import type { DaemonSet, Job, StatefulSet } from '../../machinery/kinds/kind-types.ts';
-import type { Deployment, KubeObject, Node, Pod, PodTemplateSpec, ReplicaSet } from '../../machinery/kinds/types.ts';
-import * as r from '../../machinery/resources/resources.ts';
-import { amountOf } from '../../machinery/workloads/amounts.ts';
+import { podFor, verdictOn } from '../controllers/daemonset/nodes.ts';
+import { isRecreate, limitsOf } from '../controllers/deployment/limits.ts';
+import { hashLabel, sameTemplate, templateHash } from '../controllers/deployment/template.ts';
+import { podFromTemplate } from '../controllers/owned-pods.ts';
+import { controllerOf } from '../controllers/ownership.ts';
+import { isActive } from '../controllers/pod-state.ts';
+import { claimsOf, ordinalOf, podOf } from '../controllers/statefulset/identity.ts';
+import { maxUnavailableOf } from '../controllers/statefulset/plan.ts';
+import type { DaemonSet, Job, StatefulSet } from '../machinery/kinds/kind-types.ts';
+import type { Deployment, KubeObject, Node, Pod, PodTemplateSpec, ReplicaSet } from '../machinery/kinds/types.ts';
+import * as r from '../machinery/resources/resources.ts';
+import { amountOf } from '../machinery/workloads/amounts.ts';
 import type { PlannedPod } from './new-pods.ts';
 
 export interface Replacement {

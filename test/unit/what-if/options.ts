@@ -1,9 +1,9 @@
 /** The options of `whatIf` for tests. */
-import { silentLogger } from '../../../../src/lib/logging/logger.ts';
-import { seededRandom } from '../../../../src/lib/random.ts';
-import type { Clock } from '../../../../src/lib/time/clock.ts';
-import type { Client } from '../../../../src/machinery/client/client.ts';
-import type { WhatIfOptions } from '../../../../src/why/what-if/what-if.ts';
+import { silentLogger } from '../../../src/lib/logging/logger.ts';
+import { seededRandom } from '../../../src/lib/random.ts';
+import type { Clock } from '../../../src/lib/time/clock.ts';
+import type { Client } from '../../../src/machinery/client/client.ts';
+import type { WhatIfOptions } from '../../../src/what-if/what-if.ts';
 
 export const whatIfOptions = (client: Client, clock: Clock, voters: readonly string[] = []): WhatIfOptions => ({
   client: () => client,

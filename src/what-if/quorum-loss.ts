@@ -1,10 +1,10 @@
 /** Finds the pods that a lost quorum stops on the nodes that are still up. Pure. */
-import type { CsiDriver, PersistentVolume } from '../../machinery/kinds/kind-types.ts';
-import type { Pod } from '../../machinery/kinds/types.ts';
-import { needsLease, ownPolicyOf } from '../../machinery/pods/lease-loss.ts';
-import { isAttachedExclusively } from '../../machinery/volumes/exclusive-attachment.ts';
-import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
-import { replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import type { CsiDriver, PersistentVolume } from '../machinery/kinds/kind-types.ts';
+import type { Pod } from '../machinery/kinds/types.ts';
+import { needsLease, ownPolicyOf } from '../machinery/pods/lease-loss.ts';
+import { isAttachedExclusively } from '../machinery/volumes/exclusive-attachment.ts';
+import { claimNamesOf } from '../machinery/volumes/pod-claims.ts';
+import { replicaRecordOf } from '../machinery/volumes/replica-record.ts';
 
 export interface Survivors {
   nodes: ReadonlySet<string>;

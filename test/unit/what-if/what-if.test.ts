@@ -1,18 +1,18 @@
 /** What `kontiki what-if` reports, and to whom. what-if-holds.test.ts checks that it comes true. */
 
 import * as assert from 'uvu/assert';
-import { questionOf } from '../../../../src/cli/monitoring/what-if-command.ts';
-import { systemClock } from '../../../../src/lib/time/clock.ts';
-import type { Client } from '../../../../src/machinery/client/client.ts';
-import { type Exemption, exemptionPatch } from '../../../../src/machinery/pods/lease-loss.ts';
-import * as r from '../../../../src/machinery/resources/resources.ts';
-import { isReason } from '../../../../src/machinery/values/status.ts';
-import { bindCompleted } from '../../../../src/machinery/volumes/binding.ts';
-import { whatIf } from '../../../../src/why/what-if/what-if.ts';
-import { test } from '../../../support/uvu.ts';
-import { type TestClient, testClient } from '../../api/test-client.ts';
-import { nodeNamed } from '../../controllers/cluster.ts';
-import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
+import { questionOf } from '../../../src/cli/monitoring/what-if-command.ts';
+import { systemClock } from '../../../src/lib/time/clock.ts';
+import type { Client } from '../../../src/machinery/client/client.ts';
+import { type Exemption, exemptionPatch } from '../../../src/machinery/pods/lease-loss.ts';
+import * as r from '../../../src/machinery/resources/resources.ts';
+import { isReason } from '../../../src/machinery/values/status.ts';
+import { bindCompleted } from '../../../src/machinery/volumes/binding.ts';
+import { whatIf } from '../../../src/what-if/what-if.ts';
+import { test } from '../../support/uvu.ts';
+import { type TestClient, testClient } from '../api/test-client.ts';
+import { nodeNamed } from '../controllers/cluster.ts';
+import { replicatedVolume } from '../machinery/volumes/replicated-volume.ts';
 import { whatIfOptions } from './options.ts';
 
 /** `allowed`: whether the caller may read the objects that answers name. */

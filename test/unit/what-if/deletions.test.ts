@@ -1,13 +1,13 @@
 /** What `what-if` predicts for deletions. test/system/clients/page-operations.test.ts has Nodes and ConfigMaps. */
 import * as assert from 'uvu/assert';
-import { systemClock } from '../../../../src/lib/time/clock.ts';
-import * as r from '../../../../src/machinery/resources/resources.ts';
-import { failure } from '../../../../src/machinery/values/status.ts';
-import { trashRetentionAnnotation } from '../../../../src/machinery/volumes/trash.ts';
-import { whatIf } from '../../../../src/why/what-if/what-if.ts';
-import { test } from '../../../support/uvu.ts';
-import { type TestClient, testClient } from '../../api/test-client.ts';
-import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
+import { systemClock } from '../../../src/lib/time/clock.ts';
+import * as r from '../../../src/machinery/resources/resources.ts';
+import { failure } from '../../../src/machinery/values/status.ts';
+import { trashRetentionAnnotation } from '../../../src/machinery/volumes/trash.ts';
+import { whatIf } from '../../../src/what-if/what-if.ts';
+import { test } from '../../support/uvu.ts';
+import { type TestClient, testClient } from '../api/test-client.ts';
+import { replicatedVolume } from '../machinery/volumes/replicated-volume.ts';
 import { whatIfOptions } from './options.ts';
 
 const namespace = 'shop';

@@ -1,16 +1,16 @@
 /** Answers `kontiki what-if`: simulates a change with the real scheduler logic on a copy of the cluster. Writes nothing. */
-import type { Client } from '../../machinery/client/client.ts';
-import type { KubeObject, Pod } from '../../machinery/kinds/types.ts';
-import { isUnreachable } from '../../machinery/objects/conditions.ts';
-import { mayRunUnfenced, needsLease } from '../../machinery/pods/lease-loss.ts';
-import { toleratedSeconds, unreachableTaint } from '../../machinery/pods/tolerations.ts';
-import * as r from '../../machinery/resources/resources.ts';
-import { badRequest, notFound } from '../../machinery/values/status.ts';
-import { counted } from '../../machinery/values/words.ts';
-import type { OutsideWrite } from '../../machinery/volumes/outside-writers.ts';
-import { placementMessage } from '../../scheduler/placement-messages.ts';
-import { SchedulingSimulation } from '../../scheduler/simulation.ts';
-import { limitConcurrency, type Question } from '../concurrency-limit.ts';
+import type { Client } from '../machinery/client/client.ts';
+import type { KubeObject, Pod } from '../machinery/kinds/types.ts';
+import { isUnreachable } from '../machinery/objects/conditions.ts';
+import { mayRunUnfenced, needsLease } from '../machinery/pods/lease-loss.ts';
+import { toleratedSeconds, unreachableTaint } from '../machinery/pods/tolerations.ts';
+import * as r from '../machinery/resources/resources.ts';
+import { badRequest, notFound } from '../machinery/values/status.ts';
+import { counted } from '../machinery/values/words.ts';
+import type { OutsideWrite } from '../machinery/volumes/outside-writers.ts';
+import { placementMessage } from '../scheduler/placement-messages.ts';
+import { SchedulingSimulation } from '../scheduler/simulation.ts';
+import { limitConcurrency, type Question } from '../why/concurrency-limit.ts';
 import {
   forLaterOutages,
   optInFixes,
@@ -18,9 +18,9 @@ import {
   risksSecondWriter,
   secondsUntilReleased,
   secondWriterFix,
-} from '../pods/outside-storage.ts';
-import { objectAsked } from '../question.ts';
-import { requireNodeImpactAccess } from '../rights.ts';
+} from '../why/pods/outside-storage.ts';
+import { objectAsked } from '../why/question.ts';
+import { requireNodeImpactAccess } from '../why/rights.ts';
 import { type DeletionOptions, deleting } from './deletions.ts';
 import { newPods } from './new-pods.ts';
 import {

@@ -1,14 +1,14 @@
 /** Finds the nodes on which a PVC's pods could run, if its volume moved there. */
-import { TimeSlicer } from '../../lib/async/time-slicer.ts';
-import type { Node } from '../../machinery/kinds/types.ts';
-import { isReady } from '../../machinery/objects/conditions.ts';
-import * as r from '../../machinery/resources/resources.ts';
-import { badRequest } from '../../machinery/values/status.ts';
-import { listed } from '../../machinery/values/words.ts';
-import { localVolumeOf } from '../../machinery/volumes/local.ts';
-import { SchedulingSimulation } from '../../scheduler/simulation.ts';
-import { controllerOf } from '../../scheduler/trial.ts';
-import type { Question } from '../concurrency-limit.ts';
+import { TimeSlicer } from '../lib/async/time-slicer.ts';
+import type { Node } from '../machinery/kinds/types.ts';
+import { isReady } from '../machinery/objects/conditions.ts';
+import * as r from '../machinery/resources/resources.ts';
+import { badRequest } from '../machinery/values/status.ts';
+import { listed } from '../machinery/values/words.ts';
+import { localVolumeOf } from '../machinery/volumes/local.ts';
+import { SchedulingSimulation } from '../scheduler/simulation.ts';
+import { controllerOf } from '../scheduler/trial.ts';
+import type { Question } from '../why/concurrency-limit.ts';
 import type { NodesOptions } from './node-effects.ts';
 import { plainAnswer, type WhatIfAnswer } from './what-if-answer.ts';
 

@@ -1,17 +1,13 @@
 /** Describes the impact of each node's failure, by simulating the scheduler. */
 
-import { linesText } from '../../lib/text/printable.ts';
-import { isReady } from '../../machinery/objects/conditions.ts';
-import { listed } from '../../machinery/values/words.ts';
-import type { NodeFailure } from '../explanation.ts';
+import { isReady } from '../machinery/objects/conditions.ts';
+import type { NodeFailure } from '../why/explanation.ts';
 import { type Effects, effectsOf, failing, type NodesOptions, readCluster } from './node-effects.ts';
 
 /** Minimum cache time; longer for slow results, so that computing them takes at most 2 % of the time. */
 const freshMs = 5_000;
 const freshTimes = 50;
 const computeMsMax = 60_000;
-const namedMax = 4;
-const linesMax = 8;
 
 export class NodeFailures {
   readonly #options: NodesOptions;
@@ -50,15 +46,4 @@ export class NodeFailures {
       .sort((a, b) => b.weight - a.weight || a.node.localeCompare(b.node, 'en', { numeric: true }))
       .map(({ node, effects, harm }) => ({ node, effects, harm }));
   }
-}
-
-/** Groups nodes with the same effects, worst first. */
-export function failuresText(failures: readonly NodeFailure[]): string {
-  const together = [...Map.groupBy(failures, ({ effects }) => effects.join('; '))];
-  const lines = together.slice(0, linesMax).map(([effects, nodes]) => {
-    const names = nodes.map(({ node }) => node);
-    return `  ${listed(names, 'or', namedMax)}: ${effects}`;
-  });
-  if (together.length > linesMax) lines.push(`  and ${together.length - linesMax} more with less impact`);
-  return lines.length > 0 ? linesText(['If a node failed now:', ...lines]) : '';
 }

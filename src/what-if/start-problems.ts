@@ -1,18 +1,18 @@
 /** Finds the new pods that would be scheduled but fail to start. */
 
-import { errorMessage } from '../../lib/errors.ts';
-import type { Client } from '../../machinery/client/client.ts';
-import type { PersistentVolumeClaim } from '../../machinery/kinds/kind-types.ts';
-import type { ConfigMap, KubeObject, Node, Pod, PodSpec } from '../../machinery/kinds/types.ts';
-import { storageClassOf } from '../../machinery/objects/storage-classes.ts';
-import { forbiddenSysctl } from '../../machinery/pods/sysctls.ts';
-import * as r from '../../machinery/resources/resources.ts';
-import { quantityValue } from '../../machinery/values/quantity.ts';
-import { ifFound } from '../../machinery/values/status.ts';
-import { counted } from '../../machinery/values/words.ts';
-import { localProvisioner } from '../../machinery/volumes/local.ts';
-import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
-import type { Outcome } from '../../scheduler/trial.ts';
+import { errorMessage } from '../lib/errors.ts';
+import type { Client } from '../machinery/client/client.ts';
+import type { PersistentVolumeClaim } from '../machinery/kinds/kind-types.ts';
+import type { ConfigMap, KubeObject, Node, Pod, PodSpec } from '../machinery/kinds/types.ts';
+import { storageClassOf } from '../machinery/objects/storage-classes.ts';
+import { forbiddenSysctl } from '../machinery/pods/sysctls.ts';
+import * as r from '../machinery/resources/resources.ts';
+import { quantityValue } from '../machinery/values/quantity.ts';
+import { ifFound } from '../machinery/values/status.ts';
+import { counted } from '../machinery/values/words.ts';
+import { localProvisioner } from '../machinery/volumes/local.ts';
+import { claimNamesOf } from '../machinery/volumes/pod-claims.ts';
+import type { Outcome } from '../scheduler/trial.ts';
 import type { PodOutcome } from './what-if-answer.ts';
 
 export interface StartOptions {

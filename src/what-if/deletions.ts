@@ -1,19 +1,19 @@
 /** Describes what the deletion of an object does to others. Reads with the caller's permissions. */
 
-import { isFinished } from '../../controllers/pod-state.ts';
-import type { Client } from '../../machinery/client/client.ts';
-import { isReady } from '../../machinery/objects/conditions.ts';
-import type { DataObject, DataResource, UsedBy } from '../../machinery/objects/data-reports.ts';
-import * as r from '../../machinery/resources/resources.ts';
-import { badRequest, ifFound, unless } from '../../machinery/values/status.ts';
-import { counted, listed } from '../../machinery/values/words.ts';
-import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
-import { localVolumeOf } from '../../machinery/volumes/local.ts';
-import { lossOf } from '../../machinery/volumes/lost.ts';
-import { claimsOf } from '../../machinery/volumes/set-claims.ts';
-import { trashRetentionOf } from '../../machinery/volumes/trash.ts';
-import { belongsToNode, controllerOf } from '../../scheduler/trial.ts';
-import type { Question } from '../concurrency-limit.ts';
+import { isFinished } from '../controllers/pod-state.ts';
+import type { Client } from '../machinery/client/client.ts';
+import { isReady } from '../machinery/objects/conditions.ts';
+import type { DataObject, DataResource, UsedBy } from '../machinery/objects/data-reports.ts';
+import * as r from '../machinery/resources/resources.ts';
+import { badRequest, ifFound, unless } from '../machinery/values/status.ts';
+import { counted, listed } from '../machinery/values/words.ts';
+import { claimKeyOf } from '../machinery/volumes/last-replica.ts';
+import { localVolumeOf } from '../machinery/volumes/local.ts';
+import { lossOf } from '../machinery/volumes/lost.ts';
+import { claimsOf } from '../machinery/volumes/set-claims.ts';
+import { trashRetentionOf } from '../machinery/volumes/trash.ts';
+import { belongsToNode, controllerOf } from '../scheduler/trial.ts';
+import type { Question } from '../why/concurrency-limit.ts';
 import { describePods } from './node-effects.ts';
 import { plainAnswer, type WhatIfAnswer } from './what-if-answer.ts';
 

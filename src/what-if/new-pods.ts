@@ -1,17 +1,17 @@
 /** Computes the pods that scaling up a workload would add, as its controller creates and admission mutates them. Writes nothing. */
-import { sameTemplate } from '../../controllers/deployment/template.ts';
-import { podFromTemplate } from '../../controllers/owned-pods.ts';
-import { claimsOf, podOf } from '../../controllers/statefulset/identity.ts';
-import type { Client, NewObject } from '../../machinery/client/client.ts';
-import type { PersistentVolumeClaim, ResourceQuota, StatefulSet } from '../../machinery/kinds/kind-types.ts';
-import type { Deployment, KubeObject, Pod, ReplicaSet } from '../../machinery/kinds/types.ts';
-import { addAmounts } from '../../machinery/pods/pod-resources.ts';
-import { inScopes, maskAmounts } from '../../machinery/pods/quota.ts';
-import { usageOf } from '../../machinery/pods/quota-usage.ts';
-import * as r from '../../machinery/resources/resources.ts';
-import { compareQuantities } from '../../machinery/values/quantity.ts';
-import { badRequest, isReason } from '../../machinery/values/status.ts';
-import { withoutPeriod } from '../../machinery/values/words.ts';
+import { sameTemplate } from '../controllers/deployment/template.ts';
+import { podFromTemplate } from '../controllers/owned-pods.ts';
+import { claimsOf, podOf } from '../controllers/statefulset/identity.ts';
+import type { Client, NewObject } from '../machinery/client/client.ts';
+import type { PersistentVolumeClaim, ResourceQuota, StatefulSet } from '../machinery/kinds/kind-types.ts';
+import type { Deployment, KubeObject, Pod, ReplicaSet } from '../machinery/kinds/types.ts';
+import { addAmounts } from '../machinery/pods/pod-resources.ts';
+import { inScopes, maskAmounts } from '../machinery/pods/quota.ts';
+import { usageOf } from '../machinery/pods/quota-usage.ts';
+import * as r from '../machinery/resources/resources.ts';
+import { compareQuantities } from '../machinery/values/quantity.ts';
+import { badRequest, isReason } from '../machinery/values/status.ts';
+import { withoutPeriod } from '../machinery/values/words.ts';
 
 export interface NewPods {
   pods: Pod[];

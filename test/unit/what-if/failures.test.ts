@@ -1,18 +1,19 @@
 /** The impact of a node failure in a small cluster, by the scheduler's own decisions. */
 
 import * as assert from 'uvu/assert';
-import { silentLogger } from '../../../../src/lib/logging/logger.ts';
-import { seededRandom } from '../../../../src/lib/random.ts';
-import { systemClock } from '../../../../src/lib/time/clock.ts';
-import * as r from '../../../../src/machinery/resources/resources.ts';
-import { bindCompleted } from '../../../../src/machinery/volumes/binding.ts';
-import { localSize, localSource, onNode } from '../../../../src/machinery/volumes/local.ts';
-import { replicaRecordAnnotation, replicaRecordText } from '../../../../src/machinery/volumes/replica-record.ts';
-import { failuresText, NodeFailures } from '../../../../src/why/what-if/failures.ts';
-import type { Voter } from '../../../../src/why/what-if/node-effects.ts';
-import { test } from '../../../support/uvu.ts';
-import { testClient } from '../../api/test-client.ts';
-import { nodeNamed } from '../../controllers/cluster.ts';
+import { silentLogger } from '../../../src/lib/logging/logger.ts';
+import { seededRandom } from '../../../src/lib/random.ts';
+import { systemClock } from '../../../src/lib/time/clock.ts';
+import * as r from '../../../src/machinery/resources/resources.ts';
+import { bindCompleted } from '../../../src/machinery/volumes/binding.ts';
+import { localSize, localSource, onNode } from '../../../src/machinery/volumes/local.ts';
+import { replicaRecordAnnotation, replicaRecordText } from '../../../src/machinery/volumes/replica-record.ts';
+import { NodeFailures } from '../../../src/what-if/failures.ts';
+import type { Voter } from '../../../src/what-if/node-effects.ts';
+import { failuresText } from '../../../src/why/failures-text.ts';
+import { test } from '../../support/uvu.ts';
+import { testClient } from '../api/test-client.ts';
+import { nodeNamed } from '../controllers/cluster.ts';
 
 type Given = [resource: r.Resource, object: object];
 

@@ -1,16 +1,16 @@
 /** What `kontiki what-if` predicts for a random cluster is what its controllers and scheduler then do. */
 
 import * as assert from 'uvu/assert';
-import { silentLogger } from '../../../../src/lib/logging/logger.ts';
-import { seededRandom } from '../../../../src/lib/random.ts';
-import type { KubeObject, Pod, PodSpec } from '../../../../src/machinery/kinds/types.ts';
-import * as r from '../../../../src/machinery/resources/resources.ts';
-import { isReason } from '../../../../src/machinery/values/status.ts';
-import { whatIf } from '../../../../src/why/what-if/what-if.ts';
-import type { PodOutcome } from '../../../../src/why/what-if/what-if-answer.ts';
-import { whatIfApplied } from '../../../../src/why/what-if/what-if-applied.ts';
-import { test } from '../../../support/uvu.ts';
-import { type WholeCluster, withWholeCluster } from '../../controllers/whole-cluster.ts';
+import { silentLogger } from '../../../src/lib/logging/logger.ts';
+import { seededRandom } from '../../../src/lib/random.ts';
+import type { KubeObject, Pod, PodSpec } from '../../../src/machinery/kinds/types.ts';
+import * as r from '../../../src/machinery/resources/resources.ts';
+import { isReason } from '../../../src/machinery/values/status.ts';
+import { whatIf } from '../../../src/what-if/what-if.ts';
+import type { PodOutcome } from '../../../src/what-if/what-if-answer.ts';
+import { whatIfApplied } from '../../../src/what-if/what-if-applied.ts';
+import { test } from '../../support/uvu.ts';
+import { type WholeCluster, withWholeCluster } from '../controllers/whole-cluster.ts';
 import { whatIfOptions } from './options.ts';
 
 const seeds = [5, 6, 7, 8];
