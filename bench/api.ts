@@ -1,13 +1,13 @@
 /**
  * `npm run bench -- api`: one peer's Kubernetes API over TLS, in isolation; then the cost of the state history per create. Prints
  * Markdown rows. Clients run in the cluster's network, as remote ones would: access from outside passes through another process
- * (src/cli/lab/balancer.ts).
+ * (src/local-cluster/balancer.ts).
  * `--tool FILE` also runs that load tool and prints its output, for comparison with other servers. It must support `latency`,
  * `throughput` and `watch` with `--kubeconfig`.
  * `--objects N` (50,000), `--pods N` (10,000), `--watchers N` (1,000).
  */
 import { spawnSync } from 'node:child_process';
-import { LabNetwork } from '../src/cli/lab/network.ts';
+import { LabNetwork } from '../src/local-cluster/network.ts';
 import { Lab } from '../test/support/lab.ts';
 import { reportHistoryCost } from './history-cost.ts';
 

@@ -7,9 +7,9 @@
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { LabNetwork } from '../src/cli/lab/network.ts';
-import { pidOf } from '../src/cli/lab-state/state.ts';
 import { delay, systemClock } from '../src/lib/time/clock.ts';
+import { LabNetwork } from '../src/local-cluster/network.ts';
+import { pidOf } from '../src/local-cluster/state/state.ts';
 import { createHttpClient } from '../src/machinery/client/http-client.ts';
 import { configMaps, deployments, pods } from '../src/machinery/resources/resources.ts';
 import { Lab } from '../test/support/lab.ts';

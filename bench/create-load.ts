@@ -4,8 +4,8 @@
  * `--turn N`: only N creates by 32 clients, as one of several rounds. `--fill N`: finally fills the cluster to N of them.
  */
 import { parseArgs } from 'node:util';
-import { LabNetwork } from '../src/cli/lab/network.ts';
-import { peerApiPort, pidOf, readLab } from '../src/cli/lab-state/state.ts';
+import { LabNetwork } from '../src/local-cluster/network.ts';
+import { peerApiPort, pidOf, readLab } from '../src/local-cluster/state/state.ts';
 import { credentialsOf } from './credentials.ts';
 import { LeanClient } from './lean-client.ts';
 import { closedLoop, runConcurrently } from './measure.ts';

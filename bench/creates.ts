@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { LabNetwork } from '../src/cli/lab/network.ts';
+import { LabNetwork } from '../src/local-cluster/network.ts';
 import type { Lab } from '../test/support/lab.ts';
 import type { CreateFigures } from './create-load.ts';
 

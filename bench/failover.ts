@@ -4,8 +4,8 @@
  * to return. bench/README.md has the method.
  */
 import { parseArgs } from 'node:util';
-import { peerOf } from '../src/cli/lab-state/state.ts';
 import { delay, systemClock } from '../src/lib/time/clock.ts';
+import { peerOf } from '../src/local-cluster/state/state.ts';
 import { Writer } from '../test/long/postgres/writer.ts';
 import { imageOrigins, sharedHost } from '../test/support/image-origins.ts';
 import { execute, Lab } from '../test/support/lab.ts';

@@ -3,8 +3,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
-import { bridgeAddress, LabNetwork } from '../src/cli/lab/network.ts';
-import { peerPort } from '../src/cli/lab-state/state.ts';
+import { bridgeAddress, LabNetwork } from '../src/local-cluster/network.ts';
+import { peerPort } from '../src/local-cluster/state/state.ts';
 import type { Lab } from '../test/support/lab.ts';
 
 /** With more nodes, a process pauses for seconds during garbage collection. */

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
-import { type LabPeer, pidOf } from '../src/cli/lab-state/state.ts';
+import { type LabPeer, pidOf } from '../src/local-cluster/state/state.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import { regroupMs } from '../src/machinery/client/watch-bundles.ts';
 import type { Event } from '../src/machinery/kinds/types.ts';

@@ -10,8 +10,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { Pool } from 'undici';
-import { LabNetwork } from '../src/cli/lab/network.ts';
-import { peerApiPort, pidOf, readLab } from '../src/cli/lab-state/state.ts';
+import { LabNetwork } from '../src/local-cluster/network.ts';
+import { peerApiPort, pidOf, readLab } from '../src/local-cluster/state/state.ts';
 import { credentialsOf } from './credentials.ts';
 import { closedLoop, percentile } from './measure.ts';
 

@@ -4,7 +4,7 @@
  * greedy-load.ts.
  */
 import { spawnSync } from 'node:child_process';
-import { LabNetwork } from '../src/cli/lab/network.ts';
+import { LabNetwork } from '../src/local-cluster/network.ts';
 import { Lab } from '../test/support/lab.ts';
 import { builds, startProgram } from './release-program.ts';
 

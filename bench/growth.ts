@@ -3,7 +3,7 @@
  * thousands. Prints a Markdown row per case. Pods are on simulated nodes, and report Running as soon as they are bound.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { pidOf } from '../src/cli/lab-state/state.ts';
+import { pidOf } from '../src/local-cluster/state/state.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import type { Pod } from '../src/machinery/kinds/types.ts';
 import { namespaces, pods } from '../src/machinery/resources/resources.ts';

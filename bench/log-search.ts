@@ -9,7 +9,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
 import { rotatedNameOf } from '../src/agent/pod-facts/linux/log-rotation.ts';
-import { pidOf } from '../src/cli/lab-state/state.ts';
+import { pidOf } from '../src/local-cluster/state/state.ts';
 import type { LogSearchResult } from '../src/machinery/pods/log-search.ts';
 import type { Lab } from '../test/support/lab.ts';
 import { copyBuilds, withCluster } from './builds.ts';

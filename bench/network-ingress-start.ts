@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { busyboxImage, writeImageArchive } from '../scripts/image-archive.ts';
-import { LabNetwork } from '../src/cli/lab/network.ts';
+import { LabNetwork } from '../src/local-cluster/network.ts';
 import { Lab } from '../test/support/lab.ts';
 import { percentile } from './measure.ts';
 

@@ -1,7 +1,7 @@
 /** The CPU time and memory of all processes on the nodes of a local cluster. */
 import { readFileSync } from 'node:fs';
-import { LabNetwork } from '../src/cli/lab/network.ts';
 import { errorCode } from '../src/lib/errors.ts';
+import { LabNetwork } from '../src/local-cluster/network.ts';
 import { execute, type Lab } from '../test/support/lab.ts';
 import { cpuNs, treeOf } from './process-usage.ts';
 

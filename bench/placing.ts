@@ -6,11 +6,11 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { Pool } from 'undici';
-import { LabNetwork } from '../src/cli/lab/network.ts';
-import { peerApiPort, pidOf, readLab } from '../src/cli/lab-state/state.ts';
 import { createLogger } from '../src/lib/logging/logger.ts';
 import { systemRandom as random } from '../src/lib/random.ts';
 import { systemClock as clock } from '../src/lib/time/clock.ts';
+import { LabNetwork } from '../src/local-cluster/network.ts';
+import { peerApiPort, pidOf, readLab } from '../src/local-cluster/state/state.ts';
 import { createHttpClient } from '../src/machinery/client/http-client.ts';
 import { Informer } from '../src/machinery/client/informer.ts';
 import type { Pod } from '../src/machinery/kinds/types.ts';

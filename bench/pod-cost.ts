@@ -5,7 +5,7 @@
 import { text } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { pidOf } from '../src/cli/lab-state/state.ts';
+import { pidOf } from '../src/local-cluster/state/state.ts';
 import type { HttpClient } from '../src/machinery/client/http-client.ts';
 import { deployments, events } from '../src/machinery/resources/resources.ts';
 import type { Lab } from '../test/support/lab.ts';

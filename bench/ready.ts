@@ -4,7 +4,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { pidOf } from '../src/cli/lab-state/state.ts';
+import { pidOf } from '../src/local-cluster/state/state.ts';
 import { codeCacheWrittenMs, copyBuilds, withCluster } from './builds.ts';
 import { ageMs, familyMs } from './process-usage.ts';
 

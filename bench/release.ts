@@ -5,8 +5,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { pidOf } from '../src/cli/lab-state/state.ts';
 import { delay, systemClock } from '../src/lib/time/clock.ts';
+import { pidOf } from '../src/local-cluster/state/state.ts';
 import { Lab } from '../test/support/lab.ts';
 import { measureCreates } from './creates.ts';
 import { median } from './measure.ts';

@@ -3,7 +3,7 @@
  * to schedule a new pod. The pods belong to ReplicaSets and are bound to simulated nodes. Prints Markdown rows.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { pidOf } from '../src/cli/lab-state/state.ts';
+import { pidOf } from '../src/local-cluster/state/state.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import { pods, replicaSets } from '../src/machinery/resources/resources.ts';
 import { Lab } from '../test/support/lab.ts';

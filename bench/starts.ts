@@ -4,8 +4,8 @@
  * row is wall time, compared with kind's from https://github.com/kubernetes-sigs/kind/issues/2893.
  */
 import { parseArgs } from 'node:util';
-import { pidOf } from '../src/cli/lab-state/state.ts';
 import { delay, systemClock } from '../src/lib/time/clock.ts';
+import { pidOf } from '../src/local-cluster/state/state.ts';
 import { execute, Lab } from '../test/support/lab.ts';
 import { median } from './measure.ts';
 import { ageMs, familyMs } from './process-usage.ts';

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
-import { pidOf } from '../src/cli/lab-state/state.ts';
+import { pidOf } from '../src/local-cluster/state/state.ts';
 import type { Client } from '../src/machinery/client/client.ts';
 import type { Pod } from '../src/machinery/kinds/types.ts';
 import { pods } from '../src/machinery/resources/resources.ts';

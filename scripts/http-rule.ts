@@ -13,7 +13,7 @@ const ownClients = [
   'src/api/relay/',
   'src/api/streams/agent-link.ts',
   'src/cli/client/control-client.ts',
-  'src/cli/lab/stall.ts',
+  'src/local-cluster/stall.ts',
   'src/cluster/backup/linux/agent-images.ts',
   'src/cluster/membership/workers/cluster-relay.ts',
   'src/doctor/peers.ts',

@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, statSync } from 'node:fs';
 import type { Browser, Page } from 'playwright-core';
-import { peerOf } from '../src/cli/lab-state/state.ts';
+import { peerOf } from '../src/local-cluster/state/state.ts';
 import { type VolumeReport, volumesPath } from '../src/machinery/volumes/volume-report.ts';
 import { openBrowser, signInLink } from '../test/support/browser.ts';
 import { execute, Lab } from '../test/support/lab.ts';

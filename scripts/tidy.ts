@@ -67,7 +67,9 @@ const allowedImports: Record<string, string[]> = {
   'restore-engine': ['lib', 'machinery', 'backup', 'history', 'scheduler', 'controllers', 'cluster'],
   doctor: [...belowCluster, 'cluster'],
   daemon: [...belowCluster, 'cluster'],
+  'local-cluster': ['lib', 'host', 'machinery', 'config', 'records', 'data-dir', 'rpc', 'cluster', 'daemon'],
   cli: [
+    'local-cluster',
     'lib',
     'scheduler',
     'network',
@@ -103,6 +105,7 @@ const typeOnly: Record<string, string[]> = {
 
 /** The CLI imports only their cli.ts files. An index.ts would load the daemon's parts, and slow down every command. */
 const daemonModules = ['cluster', 'daemon', 'peer', 'records', 'data-dir'];
+const commandModules = ['cli', 'local-cluster'];
 
 /** Only the CLI, the witness and helper processes may use node:child_process. The daemon and the agent have descriptors that children would inherit. */
 const spawnModule = 'src/host/linux/processes/spawn.ts';
@@ -111,6 +114,7 @@ const plainSpawners = [
   // Its child closes the inherited files itself.
   'src/lib/net/lookup-process.ts',
   'src/cli/',
+  'src/local-cluster/',
   'src/doctor/',
   'src/daemon/witness/',
   'src/storage/local/disk-guard.ts',
@@ -165,7 +169,7 @@ function checkImports(file: string, text: string): void {
       problems.push(`${file}: export what it needs of ${path} from src/${other}/index.ts, and import that`);
     // `kontiki up` starts the daemon by a dynamic import of its entry point.
     const isEntry = basename(path) === 'cli.ts' || (other === 'daemon' && target === undefined);
-    if (moduleName === 'cli' && daemonModules.includes(other) && !isEntry)
+    if (commandModules.includes(moduleName) && daemonModules.includes(other) && !isEntry)
       problems.push(`${file}: export what the CLI needs of ${path} from the cli.ts of its module or feature, and import that`);
   }
 }

@@ -1,9 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { peerRows } from '../../src/cli/dev/dev-commands.ts';
-import { LabNetwork } from '../../src/cli/lab/network.ts';
-import { startPeer, statusWhenReady } from '../../src/cli/lab/peers.ts';
-import { peerApiPort, pidOf, readLab } from '../../src/cli/lab-state/state.ts';
 import { assert } from '../../src/lib/assert.ts';
+import { LabNetwork } from '../../src/local-cluster/network.ts';
+import { startPeer, statusWhenReady } from '../../src/local-cluster/peers.ts';
+import { peerApiPort, pidOf, readLab } from '../../src/local-cluster/state/state.ts';
 import { credentialsOf } from '../credentials.ts';
 import type { ControlPlane } from './types.ts';
 

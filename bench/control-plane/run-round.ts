@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { LabNetwork } from '../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../src/local-cluster/network.ts';
 import { execute, Lab } from '../../test/support/lab.ts';
 
 /** Runs a command that prints figures as JSON. */

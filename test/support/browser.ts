@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
-import { LabNetwork } from '../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../src/local-cluster/network.ts';
 import { execute, type Lab } from './lab.ts';
 
 /** Keeps Chromium from contacting its vendor's hosts. */

@@ -1,6 +1,6 @@
 /** Registries for image sharing between a lab's nodes, and where an image came from. */
 import { busyboxImage, writeImageArchive } from '../../scripts/image-archive.ts';
-import { bridgeAddress, LabNetwork } from '../../src/cli/lab/network.ts';
+import { bridgeAddress, LabNetwork } from '../../src/local-cluster/network.ts';
 import type { Event } from '../../src/machinery/kinds/types.ts';
 import { events } from '../../src/machinery/resources/resources.ts';
 import type { Lab } from './lab.ts';

@@ -1,13 +1,13 @@
 /** A whole node of the local cluster: it fails together with its containers and everything that outlives its daemon. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { signalPeer, trySignal } from '../../src/cli/lab/peers.ts';
-import { healSyncs, slowSyncs } from '../../src/cli/lab/slow-disk.ts';
-import { peerOf } from '../../src/cli/lab-state/state.ts';
 import { clearNode } from '../../src/cluster/membership/linux/reset.ts';
 import { pathsOf } from '../../src/config/config.ts';
 import { loadConfig } from '../../src/config/linux/load.ts';
 import { errorCode } from '../../src/lib/errors.ts';
+import { signalPeer, trySignal } from '../../src/local-cluster/peers.ts';
+import { healSyncs, slowSyncs } from '../../src/local-cluster/slow-disk.ts';
+import { peerOf } from '../../src/local-cluster/state/state.ts';
 import { mirrorPort } from '../../src/machinery/volumes/replica-status.ts';
 import { hasIoUring } from './io-uring.ts';
 import type { Lab } from './lab.ts';

@@ -13,13 +13,21 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { requestJson } from '../../src/cli/client/control-client.ts';
-import { listenLocally, portOf } from '../../src/cli/lab/balancer.ts';
-import { writePeerConfig } from '../../src/cli/lab/peers.ts';
-import type { Setting } from '../../src/cli/lab/settings.ts';
-import { run } from '../../src/cli/lab-state/commands.ts';
-import { kubeconfigOf, type LabPeer, labId, peerApiPort, peerOf, peerPort, saveLab } from '../../src/cli/lab-state/state.ts';
 import { pathsOf } from '../../src/config/config.ts';
 import { writeDurably } from '../../src/host/linux/durable-file.ts';
+import { listenLocally, portOf } from '../../src/local-cluster/balancer.ts';
+import { writePeerConfig } from '../../src/local-cluster/peers.ts';
+import type { Setting } from '../../src/local-cluster/settings.ts';
+import { run } from '../../src/local-cluster/state/commands.ts';
+import {
+  kubeconfigOf,
+  type LabPeer,
+  labId,
+  peerApiPort,
+  peerOf,
+  peerPort,
+  saveLab,
+} from '../../src/local-cluster/state/state.ts';
 import { Lab } from './lab.ts';
 
 export interface SiteNode {

@@ -5,9 +5,9 @@
 
 import { existsSync } from 'node:fs';
 import { errorCode } from '../../lib/errors.ts';
+import { kubeconfigOf } from '../../local-cluster/state/state.ts';
 import { decodeCallResponse } from '../../rpc/codecs.ts';
 import type { ResponseOf } from '../../rpc/table.ts';
-import { kubeconfigOf } from '../lab-state/state.ts';
 import { CliError } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
 import { type AccessOptions, isRemote, selectsIdentity, sourceOfUser, withApi } from './api-access.ts';

@@ -11,9 +11,9 @@ import type { Command } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { tolerating } from '../../lib/errors.ts';
-import { isOfCluster } from '../lab-state/leak-guard.ts';
-import { type OpenPort, readPorts } from '../lab-state/ports.ts';
-import { type LabPeer, type LabState, labDirDefault, labExists, readLab } from '../lab-state/state.ts';
+import { isOfCluster } from '../../local-cluster/state/leak-guard.ts';
+import { type OpenPort, readPorts } from '../../local-cluster/state/ports.ts';
+import { type LabPeer, type LabState, labDirDefault, labExists, readLab } from '../../local-cluster/state/state.ts';
 import { stderr } from '../terminal/streams.ts';
 import { hasOnlyKubeconfig, noClusterText } from './this-host.ts';
 

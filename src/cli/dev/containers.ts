@@ -6,10 +6,10 @@ import { join, resolve } from 'node:path';
 import { readIfExists } from '../../host/linux/durable-file.ts';
 import { poll } from '../../lib/async/poll.ts';
 import { systemClock } from '../../lib/time/clock.ts';
+import { refuseExisting } from '../../local-cluster/state/ownership.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { withApi } from '../client/api-access.ts';
-import { refuseExisting } from '../lab-state/ownership.ts';
 import { CliError, commandFailed } from '../terminal/errors.ts';
 
 const image = 'kontiki';

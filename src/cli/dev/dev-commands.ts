@@ -8,16 +8,34 @@ import { readGivenToken } from '../../cluster/membership/cli.ts';
 import { pathsOf } from '../../config/config.ts';
 import { configVariable } from '../../config/linux/load.ts';
 import { daemonTree } from '../../daemon/cli.ts';
+import { fillDisk, freeDisk } from '../../local-cluster/disk.ts';
+import { LabNetwork } from '../../local-cluster/network.ts';
+import {
+  movePeer,
+  onPeer,
+  signalPeer,
+  startPeer,
+  statusOf,
+  statusWhenReady,
+  stopPeer,
+  trySignal,
+} from '../../local-cluster/peers.ts';
+import { healDisk, slowDisk, slowDiskMsMax } from '../../local-cluster/slow-disk.ts';
+import { run } from '../../local-cluster/state/commands.ts';
+import { readOwnLab } from '../../local-cluster/state/ownership.ts';
+import { readPorts } from '../../local-cluster/state/ports.ts';
+import {
+  isAlive,
+  type LabPeer,
+  type LabState,
+  labDirDefault,
+  labExists,
+  peerOf,
+  pidOf,
+  readLab,
+} from '../../local-cluster/state/state.ts';
 import { startedAgent } from '../client/agent-start.ts';
 import { nameHelp } from '../images/image-text.ts';
-import { fillDisk, freeDisk } from '../lab/disk.ts';
-import { LabNetwork } from '../lab/network.ts';
-import { movePeer, onPeer, signalPeer, startPeer, statusOf, statusWhenReady, stopPeer, trySignal } from '../lab/peers.ts';
-import { healDisk, slowDisk, slowDiskMsMax } from '../lab/slow-disk.ts';
-import { run } from '../lab-state/commands.ts';
-import { readOwnLab } from '../lab-state/ownership.ts';
-import { readPorts } from '../lab-state/ports.ts';
-import { isAlive, type LabPeer, type LabState, labDirDefault, labExists, peerOf, pidOf, readLab } from '../lab-state/state.ts';
 import { type GivenToken, joiningOf } from '../nodes/joining.ts';
 import { roleText } from '../nodes/status-text.ts';
 import { usageError } from '../terminal/errors.ts';
@@ -64,7 +82,7 @@ export function addDevCommands(program: Command): void {
       cluster?.down();
       return say(cluster ? 'removed' : `there is no local cluster in ${resolve(dir)}`);
     }
-    const [{ withLabLock }, { destroyLab }] = await Promise.all([import('./dev-up.ts'), import('../lab/lab.ts')]);
+    const [{ withLabLock }, { destroyLab }] = await Promise.all([import('./dev-up.ts'), import('../../local-cluster/lab.ts')]);
     const destroying = withLabLock(dir, () => destroyLab(readOwnLab(dir)));
     await withProgress('stopping the local cluster', destroying);
     say('removed');
@@ -74,7 +92,7 @@ export function addDevCommands(program: Command): void {
     .command('forward', { hidden: true })
     .requiredOption('--dir <directory>')
     .action(async ({ dir }: DirOption) => {
-      const { forwardPorts } = await import('../lab/forwarder.ts');
+      const { forwardPorts } = await import('../../local-cluster/forwarder.ts');
       const stopping = new AbortController();
       process.once('SIGTERM', () => stopping.abort(new Error('the cluster is stopping')));
       return forwardPorts(readLab(dir), stopping.signal);
@@ -143,7 +161,7 @@ export function addDevCommands(program: Command): void {
       say(`imported into ${alive.map((peer) => peer.name).join(', ')}`);
     });
   dev.command('stall-here <pid> <ms>', { hidden: true }).action(async (pid: string, ms: string) => {
-    const { stallMainThread } = await import('../lab/stall.ts');
+    const { stallMainThread } = await import('../../local-cluster/stall.ts');
     await stallMainThread(Number(pid), Number(ms));
   });
 }

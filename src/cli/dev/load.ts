@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathsOf } from '../../config/config.ts';
 import { removeScratchSync } from '../../lib/removal.ts';
+import { isAlive, labExists, readLab } from '../../local-cluster/state/state.ts';
 import { startedAgent } from '../client/agent-start.ts';
 import { importImage } from '../images/image-commands.ts';
-import { isAlive, labExists, readLab } from '../lab-state/state.ts';
 import { CliError, commandFailed } from '../terminal/errors.ts';
 import { ContainerCluster, containerEngine } from './containers.ts';
 

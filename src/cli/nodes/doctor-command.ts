@@ -24,6 +24,8 @@ import { linuxFiles } from '../../host/linux/index.ts';
 import { ownAddresses } from '../../host/linux/network.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { printableLine } from '../../lib/text/printable.ts';
+import { LabNetwork } from '../../local-cluster/network.ts';
+import { isAlive, type LabPeer, type LabState } from '../../local-cluster/state/state.ts';
 import { connectionTestPath } from '../../machinery/network/network-probe.ts';
 import type { TrashedVolume } from '../../machinery/volumes/deleted-volumes.ts';
 import { agentTrashPath } from '../../machinery/volumes/trash.ts';
@@ -43,8 +45,6 @@ import { nearbyCluster, peerWith, ranInNetwork } from '../client/local-cluster.t
 import { isStarting, type LocalState, readLocalState } from '../client/local-state.ts';
 import { readProblems } from '../client/problems.ts';
 import { hostState, noClusterText } from '../client/this-host.ts';
-import { LabNetwork } from '../lab/network.ts';
-import { isAlive, type LabPeer, type LabState } from '../lab-state/state.ts';
 import { targetOfDaemon } from '../recovery/target-relay.ts';
 import { writeSupportBundle } from '../support/support-bundle.ts';
 import { CliError, usageError } from '../terminal/errors.ts';

@@ -7,7 +7,7 @@ import { finished } from 'node:stream/promises';
 import * as assert from 'uvu/assert';
 import { runConcurrently } from '../../../bench/measure.ts';
 import { inDefault, until } from '../../../bench/one-node/waiting.ts';
-import type { labAccess } from '../../../src/cli/lab/api.ts';
+import type { labAccess } from '../../../src/local-cluster/api.ts';
 import type { NewObject } from '../../../src/machinery/client/client.ts';
 import type { HttpClient } from '../../../src/machinery/client/http-client.ts';
 import type { CustomResourceDefinition } from '../../../src/machinery/custom/definition.ts';

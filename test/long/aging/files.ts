@@ -4,10 +4,10 @@ import { appendFileSync, existsSync, globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { logFilesMax } from '../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { UsageLog } from '../../../src/agent/usage-history/usage-log.ts';
-import type { LabPeer } from '../../../src/cli/lab-state/state.ts';
 import { ClusterKeyFile, clusterKeyBytes, clusterKeysMax } from '../../../src/data-dir/cluster-key-file.ts';
 import { linuxFiles } from '../../../src/host/linux/index.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
+import type { LabPeer } from '../../../src/local-cluster/state/state.ts';
 import { until } from '../../support/until.ts';
 import type { Level } from './structures.ts';
 

@@ -10,9 +10,9 @@ import { createHelmSecrets, fill, usualSecrets } from '../../../bench/lived-in/f
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { retentionLimits } from '../../../src/agent/layout/retention.ts';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
-import { labAccess } from '../../../src/cli/lab/api.ts';
 import { pathsOf } from '../../../src/config/config.ts';
 import { eventsMax } from '../../../src/daemon/leader/event-expiry.ts';
+import { labAccess } from '../../../src/local-cluster/api.ts';
 import { clusterSettings } from '../../../src/machinery/resources/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { failureOf } from '../../unit/api/widgets.ts';

@@ -1,7 +1,7 @@
 /** Describes an application under test: its images and manifests, how a client uses it, and the data expected at the end. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import { pods } from '../../../src/machinery/resources/resources.ts';
 import { execute, type Lab } from '../../support/lab.ts';

@@ -3,9 +3,10 @@
  * leader changes, nodes declared dead, terminated pods and alerts. Writes are checked every few minutes, since the check slows
  * down as they accumulate.
  */
-import { statusOf } from '../../../src/cli/lab/peers.ts';
+
 import { seededRandom } from '../../../src/lib/random.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
+import { statusOf } from '../../../src/local-cluster/peers.ts';
 import { deployments, pods } from '../../../src/machinery/resources/resources.ts';
 import { isReason } from '../../../src/machinery/values/status.ts';
 import type { AlertRecord } from '../../../src/rpc/messages/alerts.ts';

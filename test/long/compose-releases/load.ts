@@ -1,7 +1,7 @@
 /** Sends steady requests to the published port of each node in turn, and judges every response. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import type { Response } from './client.ts';
 import { parts, type Version } from './plan.ts';
 import { publishedPort } from './project.ts';

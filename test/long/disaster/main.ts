@@ -7,7 +7,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { bridgeAddress, LabNetwork } from '../../../src/cli/lab/network.ts';
+import { bridgeAddress, LabNetwork } from '../../../src/local-cluster/network.ts';
 import { isReady } from '../../../src/machinery/objects/conditions.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { claimNamesOf } from '../../../src/machinery/volumes/pod-claims.ts';

@@ -1,12 +1,12 @@
 /** Switches the target's hosts off and on. They keep their disks, and lose their processes, mounts and network state. */
 
 import { basename, resolve } from 'node:path';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
-import { signalPeer } from '../../../src/cli/lab/peers.ts';
-import { run } from '../../../src/cli/lab-state/commands.ts';
-import { isAlive, type LabPeer } from '../../../src/cli/lab-state/state.ts';
 import { clearNode } from '../../../src/cluster/membership/linux/reset.ts';
 import { loadConfig } from '../../../src/config/linux/load.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
+import { signalPeer } from '../../../src/local-cluster/peers.ts';
+import { run } from '../../../src/local-cluster/state/commands.ts';
+import { isAlive, type LabPeer } from '../../../src/local-cluster/state/state.ts';
 import type { Lab } from '../../support/lab.ts';
 import { until } from '../../support/until.ts';
 

@@ -2,8 +2,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import type { planSummary } from '../../../src/cli/migrate/plan-text.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import { nodesServing } from '../../../src/machinery/network/served-addresses.ts';
 import { isConditionTrue } from '../../../src/machinery/objects/conditions.ts';
 import { nodes, pods } from '../../../src/machinery/resources/resources.ts';

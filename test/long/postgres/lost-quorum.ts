@@ -8,7 +8,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as passed } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { writeImageArchive } from '../../../scripts/image-archive.ts';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import { mirroredClassName } from '../../../src/machinery/volumes/mirrored.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { Node } from '../../support/lab-node.ts';

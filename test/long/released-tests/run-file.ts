@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { patternOfFiles, uvuSuite } from '../../../scripts/suites.ts';
 import { type Outcome, runSuite } from '../../../scripts/test-process.ts';
-import { labExists } from '../../../src/cli/lab-state/state.ts';
 import { removeScratchSync } from '../../../src/lib/removal.ts';
+import { labExists } from '../../../src/local-cluster/state/state.ts';
 
 export async function runFile(tree: string, file: string): Promise<Outcome> {
   const paths = [`test/system/${file}.test.ts`];

@@ -8,9 +8,9 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { nginxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import { Lab } from '../../support/lab.ts';
 
 const { values } = parseArgs({

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import type { LabPeer } from '../../../src/cli/lab-state/state.ts';
+import type { LabPeer } from '../../../src/local-cluster/state/state.ts';
 import { configMaps, pods } from '../../../src/machinery/resources/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { unpackPreviousRelease } from '../../support/programs.ts';

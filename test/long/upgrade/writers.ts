@@ -6,9 +6,9 @@ import { once } from 'node:events';
 import http2, { type ClientHttp2Session, type ClientHttp2Stream } from 'node:http2';
 import { text } from 'node:stream/consumers';
 import { connect, type TLSSocket } from 'node:tls';
-import type { LabPeer, LabState } from '../../../src/cli/lab-state/state.ts';
 import { errorMessage } from '../../../src/lib/errors.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
+import type { LabPeer, LabState } from '../../../src/local-cluster/state/state.ts';
 import { type Identity, identityOf } from '../../system/chaos/http.ts';
 
 const path = '/api/v1/namespaces/default/configmaps';

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { peerOf } from '../../../src/cli/lab-state/state.ts';
+import { peerOf } from '../../../src/local-cluster/state/state.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources/resources.ts';
 import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';
 import { podsReady } from '../../support/api-objects.ts';

@@ -8,10 +8,10 @@ import { mkdirSync, readdirSync, watch } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { type LabPeer, pidOf } from '../../../src/cli/lab-state/state.ts';
 import { daemonTree } from '../../../src/daemon/linux/process-tree.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
+import { type LabPeer, pidOf } from '../../../src/local-cluster/state/state.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { suite } from '../../support/uvu.ts';
 

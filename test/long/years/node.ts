@@ -1,12 +1,12 @@
 /** A node as its administrator sees it: it can be powered off, and has a `kontiki` command and a service manager. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { parse, stringify } from 'yaml';
-import { onPeer } from '../../../src/cli/lab/peers.ts';
-import { isAlive, type LabPeer, peerOf } from '../../../src/cli/lab-state/state.ts';
 import { clearNode } from '../../../src/cluster/membership/linux/reset.ts';
 import { type NodeConfig, pathsOf } from '../../../src/config/config.ts';
 import { loadConfig } from '../../../src/config/linux/load.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
+import { onPeer } from '../../../src/local-cluster/peers.ts';
+import { isAlive, type LabPeer, peerOf } from '../../../src/local-cluster/state/state.ts';
 import { execute, type Lab, type Outcome } from '../../support/lab.ts';
 
 /** The restart delay of the systemd unit. */

@@ -1,8 +1,8 @@
 /** The administrator of a five-node cluster with applications: backs them up and checks their health. */
 import { copyFileSync, mkdirSync } from 'node:fs';
-import { bridgeAddress, LabNetwork } from '../../../src/cli/lab/network.ts';
 import type { ListedVolume } from '../../../src/cli/volumes/left-volumes.ts';
 import { pathsOf } from '../../../src/config/config.ts';
+import { bridgeAddress, LabNetwork } from '../../../src/local-cluster/network.ts';
 import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { type LabRegistry, startRegistry } from '../../support/registry.ts';

@@ -1,6 +1,6 @@
 /** Cluster invariants: one leader per term, one state, and no peer dead that was not killed. */
-import { statusOf } from '../../../src/cli/lab/peers.ts';
-import { isAlive } from '../../../src/cli/lab-state/state.ts';
+import { statusOf } from '../../../src/local-cluster/peers.ts';
+import { isAlive } from '../../../src/local-cluster/state/state.ts';
 import type { Lab } from '../../support/lab.ts';
 import { readLog } from '../../support/log-lines.ts';
 

@@ -1,9 +1,9 @@
 /** Degraded network and disk conditions for a local cluster. Each lasts until it is stopped. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
-import { run } from '../../../src/cli/lab-state/commands.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
+import { run } from '../../../src/local-cluster/state/commands.ts';
 import type { Lab } from '../../support/lab.ts';
 
 export const conditionNames = ['none', 'loss', 'delay', 'one-way loss', 'one-way', 'flapping', 'slow disk', 'swapping'] as const;

@@ -1,9 +1,9 @@
 /** Injects and repairs the planned faults on a real local cluster, with `kontiki dev`. */
 
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
-import { type Joining, statusOf } from '../../../src/cli/lab/peers.ts';
-import { isAlive, type LabPeer } from '../../../src/cli/lab-state/state.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
+import { type Joining, statusOf } from '../../../src/local-cluster/peers.ts';
+import { isAlive, type LabPeer } from '../../../src/local-cluster/state/state.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { type PlannedFault, partitionOf } from './plan.ts';
 

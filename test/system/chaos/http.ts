@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
 import { createSecureContext } from 'node:tls';
-import type { LabState } from '../../../src/cli/lab-state/state.ts';
-import { kubeconfigOf } from '../../../src/cli/lab-state/state.ts';
+import type { LabState } from '../../../src/local-cluster/state/state.ts';
+import { kubeconfigOf } from '../../../src/local-cluster/state/state.ts';
 
 export interface Answer {
   code: number;

@@ -5,9 +5,9 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as assert from 'uvu/assert';
-import { bridgeAddress, LabNetwork } from '../../../src/cli/lab/network.ts';
-import { peerOf, peerPort } from '../../../src/cli/lab-state/state.ts';
 import { pathsOf } from '../../../src/config/config.ts';
+import { bridgeAddress, LabNetwork } from '../../../src/local-cluster/network.ts';
+import { peerOf, peerPort } from '../../../src/local-cluster/state/state.ts';
 import type { KubeObject, Pod } from '../../../src/machinery/kinds/types.ts';
 import { daemonSets, deployments, nodes, pods } from '../../../src/machinery/resources/resources.ts';
 import type { Member } from '../../../src/peer/peer-protocol.ts';

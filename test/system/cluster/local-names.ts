@@ -1,8 +1,8 @@
 /** An Ingress host under .local, as a desktop in the nodes' network resolves it. */
 import * as assert from 'uvu/assert';
 import { callDaemon } from '../../../src/cli/client/control-client.ts';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { pathsOf } from '../../../src/config/config.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import type { Lab } from '../../support/lab.ts';
 import { AvahiNode, unpackAvahi } from '../network/avahi-host.ts';
 import type { AddTest } from './lanes.ts';

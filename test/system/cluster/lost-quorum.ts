@@ -1,6 +1,6 @@
 /** The data path of the one surviving node, as a client in the nodes' network sees it. */
 import * as assert from 'uvu/assert';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';
 

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
-import { isAlive } from '../../../src/cli/lab-state/state.ts';
+import { isAlive } from '../../../src/local-cluster/state/state.ts';
 import type { ManifestStatus } from '../../../src/rpc/messages/gitops.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import type { AddTest } from './lanes.ts';

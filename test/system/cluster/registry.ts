@@ -1,7 +1,7 @@
 /** A node is reconfigured, and then pulls an image from a real registry (Debian's docker-registry). */
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import type { KubeObject } from '../../../src/machinery/kinds/types.ts';
 import { configMaps, deployments, pods } from '../../../src/machinery/resources/resources.ts';
 import { create, endPods, podsReady, when } from '../../support/api-objects.ts';

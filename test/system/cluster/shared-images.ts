@@ -1,5 +1,5 @@
 /** Nodes pull images from each other, so they tolerate a registry outage. */
-import { bridgeAddress } from '../../../src/cli/lab/network.ts';
+import { bridgeAddress } from '../../../src/local-cluster/network.ts';
 import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import { pods } from '../../../src/machinery/resources/resources.ts';
 import { create, endPods, podsReady, when } from '../../support/api-objects.ts';

@@ -1,6 +1,6 @@
 /** `kontiki why` for the most common questions, and on another peer after the leader has died. */
 import * as assert from 'uvu/assert';
-import { isAlive } from '../../../src/cli/lab-state/state.ts';
+import { isAlive } from '../../../src/local-cluster/state/state.ts';
 import type { Answer } from '../../../src/why/index.ts';
 import { create, rolledOut } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';

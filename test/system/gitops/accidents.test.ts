@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { statusOf } from '../../../src/cli/lab/peers.ts';
+import { statusOf } from '../../../src/local-cluster/peers.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { ifFound } from '../../../src/machinery/values/status.ts';
 import type { ManifestStatus } from '../../../src/rpc/messages/gitops.ts';

@@ -5,7 +5,7 @@ import { dirname, join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
-import { onPeer, statusOf } from '../../../src/cli/lab/peers.ts';
+import { onPeer, statusOf } from '../../../src/local-cluster/peers.ts';
 import { helmCharts } from '../../../src/machinery/helm/helm-charts.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { ifFound } from '../../../src/machinery/values/status.ts';

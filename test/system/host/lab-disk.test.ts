@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { isMounted, mountDisk, unmountDisk } from '../../../src/cli/lab/disk.ts';
+import { isMounted, mountDisk, unmountDisk } from '../../../src/local-cluster/disk.ts';
 import { test } from '../../support/uvu.ts';
 
 test("a local cluster's disk is unmounted while a file on it is still open, as by a loop device", async () => {

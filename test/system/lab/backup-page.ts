@@ -1,7 +1,7 @@
 /** The dashboard's page of backups in a real browser. */
 
 import { join, resolve } from 'node:path';
-import { peerOf } from '../../../src/cli/lab-state/state.ts';
+import { peerOf } from '../../../src/local-cluster/state/state.ts';
 import { openBrowser, signInLink } from '../../support/browser.ts';
 import { execute, type Lab, type Outcome } from '../../support/lab.ts';
 

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import { Firewalls } from '../../support/firewalls.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { suite } from '../../support/uvu.ts';

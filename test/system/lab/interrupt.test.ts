@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import * as assert from 'uvu/assert';
-import { isAlive, readLab } from '../../../src/cli/lab-state/state.ts';
+import { isAlive, readLab } from '../../../src/local-cluster/state/state.ts';
 import { test } from '../../support/uvu.ts';
 
 const longTest = `import { Lab } from './test/support/lab.ts';

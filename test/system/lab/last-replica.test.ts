@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { peerOf } from '../../../src/cli/lab-state/state.ts';
+import { peerOf } from '../../../src/local-cluster/state/state.ts';
 import { persistentVolumes, pods } from '../../../src/machinery/resources/resources.ts';
 import { localVolumeOf } from '../../../src/machinery/volumes/local.ts';
 import { replicaNodesOf, replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import * as assert from 'uvu/assert';
 import { test } from '../../support/uvu.ts';
 
-const source = new URL('../../../src/cli/lab-state/leak-guard.ts', import.meta.url).href;
+const source = new URL('../../../src/local-cluster/state/leak-guard.ts', import.meta.url).href;
 
 /** Runs the steps on a host with a default route and its own /run. `refuse` and `allow` print what the functions return. */
 function onHost(steps: string): string[] {

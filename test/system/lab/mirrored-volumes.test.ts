@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:f
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { mountsBelow } from '../../../src/host/linux/file-systems/mounts.ts';
+import { peerOf } from '../../../src/local-cluster/state/state.ts';
 import { persistentVolumeClaims, persistentVolumes, pods } from '../../../src/machinery/resources/resources.ts';
 import { isReason } from '../../../src/machinery/values/status.ts';
 import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';

@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
-import { LabNetwork, type LabPeerNetwork } from '../../../src/cli/lab/network.ts';
+import { LabNetwork, type LabPeerNetwork } from '../../../src/local-cluster/network.ts';
 import { test } from '../../support/uvu.ts';
 
 const name = `t${process.pid}`;
@@ -107,7 +107,7 @@ test('a cut of one way: the one no longer hears the other, but is heard', async 
 });
 
 test('the last namespace can be removed while others use the namespace directory', () => {
-  const source = new URL('../../../src/cli/lab/network.ts', import.meta.url).href;
+  const source = new URL('../../../src/local-cluster/network.ts', import.meta.url).href;
   const program = `
     const { LabNetwork } = await import(${JSON.stringify(source)});
     const lab = new LabNetwork('busy');

@@ -3,7 +3,7 @@ import { globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } fr
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { peerOf } from '../../../src/cli/lab-state/state.ts';
+import { peerOf } from '../../../src/local-cluster/state/state.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources/resources.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { test } from '../../support/uvu.ts';

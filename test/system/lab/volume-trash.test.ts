@@ -5,8 +5,8 @@ import { appendFileSync, existsSync, readdirSync, rmSync, statfsSync, writeFileS
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { peerOf } from '../../../src/cli/lab-state/state.ts';
 import { withDiskDefaults } from '../../../src/config/eviction-settings.ts';
+import { peerOf } from '../../../src/local-cluster/state/state.ts';
 import type { Node } from '../../../src/machinery/kinds/types.ts';
 import { fullDiskOf } from '../../../src/machinery/nodes/full-disk.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../src/machinery/resources/resources.ts';

@@ -3,7 +3,7 @@ import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { labExists } from '../../../src/cli/lab-state/state.ts';
+import { labExists } from '../../../src/local-cluster/state/state.ts';
 import { untilWith } from '../../support/until.ts';
 import { suite } from '../../support/uvu.ts';
 import { commandsOf, linkCheckout, Terminal } from './reader.ts';

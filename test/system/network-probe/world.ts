@@ -1,8 +1,8 @@
 /** Three nodes with a pod and a Service each, whose traffic a test measures itself, independently of the probe. */
 import { join } from 'node:path';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
 import { pathsOf } from '../../../src/config/config.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import type { Node } from '../../../src/machinery/kinds/types.ts';
 import { probeCondition } from '../../../src/machinery/network/network-probe.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { LabNetwork } from '../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../src/local-cluster/network.ts';
 import type { RestoreReport } from '../../../src/restore-engine/full/data.ts';
 import { destroyNodes, joinOffer, onFirstNode, startRestore, untilVolumesBackedUp } from '../../support/disaster.ts';
 import { execute, Lab } from '../../support/lab.ts';

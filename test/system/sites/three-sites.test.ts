@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { peerOf } from '../../../src/cli/lab-state/state.ts';
+import { peerOf } from '../../../src/local-cluster/state/state.ts';
 import { podPath } from '../../../src/machinery/network/pod-paths.ts';
 import { nodes, persistentVolumes, pods } from '../../../src/machinery/resources/resources.ts';
 import { replicaRecordOf } from '../../../src/machinery/volumes/replica-record.ts';

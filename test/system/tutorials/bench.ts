@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as assert from 'uvu/assert';
 import WebSocket from 'ws';
-import { labAccess } from '../../../src/cli/lab/api.ts';
+import { labAccess } from '../../../src/local-cluster/api.ts';
 import type { Client, ListOptions } from '../../../src/machinery/client/client.ts';
 import type { KubeObject, Pod } from '../../../src/machinery/kinds/types.ts';
 import { events, namespaces, pods, type Resource, serviceAccounts } from '../../../src/machinery/resources/resources.ts';

@@ -3,7 +3,7 @@
  * Each image does only what its tutorial shows: tomcat responds on 8080, geektime/sample holds a file to copy.
  */
 import { busyboxImage, type ImageArchive, nginxImage, programFiles, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { bridgeAddress, LabNetwork } from '../../../src/cli/lab/network.ts';
+import { bridgeAddress, LabNetwork } from '../../../src/local-cluster/network.ts';
 import type { Lab } from '../../support/lab.ts';
 import { type LabRegistry, startRegistry } from '../../support/registry.ts';
 import { privateHost } from './cases/private-images.ts';

@@ -5,7 +5,7 @@ import { get } from 'node:https';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { busyboxImage, type ImageArchive, programFiles, writeImageArchive } from '../../../scripts/image-archive.ts';
-import { labAccess } from '../../../src/cli/lab/api.ts';
+import { labAccess } from '../../../src/local-cluster/api.ts';
 import { whyCodec } from '../../../src/machinery/codecs.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import type { Answer } from '../../../src/why/index.ts';

@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { readSettings } from '../../../src/cli/lab/settings.ts';
 import { guardReplicas } from '../../../src/cli/nodes/reset-command.ts';
 import { loadConfig, loadDaemonConfig } from '../../../src/config/linux/load.ts';
 import { examineRequiredFiles } from '../../../src/doctor/settings.ts';
+import { readSettings } from '../../../src/local-cluster/settings.ts';
 import { execute } from '../../support/lab.ts';
 import { suite } from '../../support/uvu.ts';
 

@@ -1,4 +1,4 @@
-import { fillDisk, freeDisk } from '../../../../src/cli/lab/disk.ts';
+import { fillDisk, freeDisk } from '../../../../src/local-cluster/disk.ts';
 import type { YearEvent } from '../event.ts';
 
 const fullMs = 30_000;

@@ -1,4 +1,4 @@
-import { LabNetwork } from '../../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../../src/local-cluster/network.ts';
 import type { YearEvent } from '../event.ts';
 
 const looseMs = 30_000;

@@ -1,4 +1,4 @@
-import { peerPort } from '../../../../src/cli/lab-state/state.ts';
+import { peerPort } from '../../../../src/local-cluster/state/state.ts';
 import type { YearEvent } from '../event.ts';
 
 export const newAddresses: YearEvent = {

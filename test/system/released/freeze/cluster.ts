@@ -2,8 +2,8 @@
 import { globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeImageArchive } from '../../../../scripts/image-archive.ts';
-import { podCidr, serviceCidr } from '../../../../src/cli/lab/network.ts';
-import { stopPeer } from '../../../../src/cli/lab/peers.ts';
+import { podCidr, serviceCidr } from '../../../../src/local-cluster/network.ts';
+import { stopPeer } from '../../../../src/local-cluster/peers.ts';
 import { onFirstNode } from '../../../support/disaster.ts';
 import { Lab } from '../../../support/lab.ts';
 import { type Frozen, imageOf, listing, nodeImage, podSpec, provideBusybox } from '../workload.ts';

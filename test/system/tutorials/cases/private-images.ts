@@ -1,6 +1,6 @@
 /** An image from a registry that requires a user name and password: Debian's docker-registry on peer-2. */
 import { busyboxImage, writeImageArchive } from '../../../../scripts/image-archive.ts';
-import { LabNetwork } from '../../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../../src/local-cluster/network.ts';
 import { pods } from '../../../../src/machinery/resources/resources.ts';
 import { exampleAccount, startRegistry } from '../../../support/registry.ts';
 import { type SeedCase, shows } from '../bench.ts';

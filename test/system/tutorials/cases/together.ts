@@ -1,7 +1,7 @@
 /** What the containers of a pod share with each other, and with the host. */
 import { existsSync, readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
-import { LabNetwork } from '../../../../src/cli/lab/network.ts';
+import { LabNetwork } from '../../../../src/local-cluster/network.ts';
 import { execute } from '../../../support/lab.ts';
 import { type SeedCase, shows } from '../bench.ts';
 

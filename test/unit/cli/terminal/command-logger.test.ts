@@ -32,7 +32,7 @@ test('only long-running processes create a JSON logger', () => {
   const creators = globSync('src/**/*.ts').filter((file) => readFileSync(file, 'utf8').includes("createLogger('"));
   assert.equal(creators.sort(), [
     'src/agent/main.ts',
-    'src/cli/lab/forwarder.ts',
+    'src/local-cluster/forwarder.ts',
     // `kontiki up`
     'src/cli/nodes/node-commands.ts',
     'src/daemon/linux/controller-thread.ts',

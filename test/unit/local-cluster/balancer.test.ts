@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
-import { endApiBalancer, updateKubeconfigPort } from '../../../../src/cli/lab/balancer.ts';
-import type { LabState } from '../../../../src/cli/lab-state/state.ts';
-import { test } from '../../../support/uvu.ts';
+import { endApiBalancer, updateKubeconfigPort } from '../../../src/local-cluster/balancer.ts';
+import type { LabState } from '../../../src/local-cluster/state/state.ts';
+import { test } from '../../support/uvu.ts';
 
-const program = fileURLToPath(new URL('../../../../src/host/linux/perl/balancer.pl', import.meta.url));
+const program = fileURLToPath(new URL('../../../src/host/linux/perl/balancer.pl', import.meta.url));
 const dir = mkdtempSync(join(tmpdir(), 'balancer-'));
 const closing: (() => void)[] = [];
 let count = 0;

@@ -2,14 +2,14 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
-import { pathsOf } from '../../config/config.ts';
-import { writeDurably } from '../../host/linux/durable-file.ts';
-import { perlProgram } from '../../host/linux/perl/programs.ts';
-import { poll } from '../../lib/async/poll.ts';
-import { errorCode } from '../../lib/errors.ts';
-import { systemClock } from '../../lib/time/clock.ts';
-import { commandOf, kubeconfigOf, type LabState, peerApiPort, saveLab } from '../lab-state/state.ts';
+import { pathsOf } from '../config/config.ts';
+import { writeDurably } from '../host/linux/durable-file.ts';
+import { perlProgram } from '../host/linux/perl/programs.ts';
+import { poll } from '../lib/async/poll.ts';
+import { errorCode } from '../lib/errors.ts';
+import { systemClock } from '../lib/time/clock.ts';
 import { LabNetwork } from './network.ts';
+import { commandOf, kubeconfigOf, type LabState, peerApiPort, saveLab } from './state/state.ts';
 
 const pollMs = 20;
 const program = perlProgram('balancer.pl');

@@ -1,8 +1,9 @@
 /** The local cluster's API, as its administrator. */
-import { createHttpClient } from '../../machinery/client/http-client.ts';
-import { readKubeconfig } from '../client/kubeconfig/file.ts';
-import { partsOf, serverOf } from '../client/kubeconfig/login.ts';
-import { kubeconfigOf, type LabState } from '../lab-state/state.ts';
+
+import { readKubeconfig } from '../cli/client/kubeconfig/file.ts';
+import { partsOf, serverOf } from '../cli/client/kubeconfig/login.ts';
+import { createHttpClient } from '../machinery/client/http-client.ts';
+import { kubeconfigOf, type LabState } from './state/state.ts';
 
 /** Access by the kubeconfig that `dev up` has written. */
 export function labAccess(state: LabState) {

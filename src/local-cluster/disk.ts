@@ -1,10 +1,10 @@
 /** Fillable disks for the local cluster: a tmpfs per peer. Its content survives kill -9, like a real disk's, but not a host reboot. */
 
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
-import { errorCode } from '../../lib/errors.ts';
-import { run } from '../lab-state/commands.ts';
-import type { LabPeer } from '../lab-state/state.ts';
-import { usageError } from '../terminal/errors.ts';
+import { errorCode } from '../lib/errors.ts';
+import { usageError } from '../machinery/commands/errors.ts';
+import { run } from './state/commands.ts';
+import type { LabPeer } from './state/state.ts';
 
 /** A smaller disk has hardly any space for a daemon with its agent. */
 export const diskMiBMin = 64;

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { type LabPeer, pidOf } from '../../../../src/cli/lab-state/state.ts';
+import { type LabPeer, pidOf } from '../../../../src/local-cluster/state/state.ts';
 import { test } from '../../../support/uvu.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-lab-state-'));

@@ -1,7 +1,7 @@
 /** Runs host commands for the local cluster. The command line is short-lived and small, so it spawns them itself. */
 
 import { spawn } from 'node:child_process';
-import { commandFailed } from '../terminal/errors.ts';
+import { commandFailed } from '../../machinery/commands/errors.ts';
 
 const outputBytesMax = 1024 * 1024;
 

@@ -2,7 +2,7 @@
 
 import { existsSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { usageError } from '../terminal/errors.ts';
+import { usageError } from '../../machinery/commands/errors.ts';
 import { type LabState, labExists, readLab } from './state.ts';
 
 /** A new cluster would overwrite these names, and `dev down` would delete them. Throws CliError 'Usage'. */

@@ -1,6 +1,6 @@
 import * as assert from 'uvu/assert';
 import { addressNote } from '../../../../src/cli/client/local-cluster.ts';
-import { localPorts, servedPorts } from '../../../../src/cli/lab-state/ports.ts';
+import { localPorts, servedPorts } from '../../../../src/local-cluster/state/ports.ts';
 import type { Node, Service } from '../../../../src/machinery/kinds/types.ts';
 import { test } from '../../../support/uvu.ts';
 

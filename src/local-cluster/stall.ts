@@ -6,9 +6,9 @@
 import { get } from 'node:http';
 import { json } from 'node:stream/consumers';
 import WebSocket from 'ws';
-import { poll } from '../../lib/async/poll.ts';
-import { systemClock } from '../../lib/time/clock.ts';
-import { CliError, commandFailed } from '../terminal/errors.ts';
+import { poll } from '../lib/async/poll.ts';
+import { systemClock } from '../lib/time/clock.ts';
+import { CliError, commandFailed } from '../machinery/commands/errors.ts';
 
 const inspectorPort = 9229;
 const openTimeoutMs = 60_000;

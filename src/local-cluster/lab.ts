@@ -2,23 +2,20 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { loadReset } from '../../cluster/membership/cli.ts';
-import { pathsOf } from '../../config/config.ts';
-import { loadConfig } from '../../config/linux/load.ts';
-import { readIdentity } from '../../data-dir/cli.ts';
-import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
-import { linuxFiles } from '../../host/linux/index.ts';
-import { errorMessage } from '../../lib/errors.ts';
-import { silentLogger } from '../../lib/logging/logger.ts';
-import { destroy, removeScratchSync } from '../../lib/removal.ts';
-import { namespaces } from '../../machinery/resources/resources.ts';
-import { isReason } from '../../machinery/values/status.ts';
-import { callDaemon } from '../client/control-client.ts';
-import { blockLeakedTraffic, unblockLeakedTraffic } from '../lab-state/leak-guard.ts';
-import { refuseExisting } from '../lab-state/ownership.ts';
-import { isAlive, kubeconfigOf, type LabPeer, type LabState, labId, peerPort, saveLab } from '../lab-state/state.ts';
-import { commandLogger } from '../terminal/command-logger.ts';
-import { CliError, commandFailed } from '../terminal/errors.ts';
+import { callDaemon } from '../cli/client/control-client.ts';
+import { commandLogger } from '../cli/terminal/command-logger.ts';
+import { loadReset } from '../cluster/membership/cli.ts';
+import { pathsOf } from '../config/config.ts';
+import { loadConfig } from '../config/linux/load.ts';
+import { readIdentity } from '../data-dir/cli.ts';
+import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
+import { linuxFiles } from '../host/linux/index.ts';
+import { errorMessage } from '../lib/errors.ts';
+import { silentLogger } from '../lib/logging/logger.ts';
+import { destroy, removeScratchSync } from '../lib/removal.ts';
+import { CliError, commandFailed } from '../machinery/commands/errors.ts';
+import { namespaces } from '../machinery/resources/resources.ts';
+import { isReason } from '../machinery/values/status.ts';
 import { labClient } from './api.ts';
 import { endApiBalancer, isBalancing, startApiBalancer } from './balancer.ts';
 import { isMounted, mountDisk, unmountDisk } from './disk.ts';
@@ -27,6 +24,9 @@ import { LabNetwork } from './network.ts';
 import { signalPeer, startPeer, statusWhenReady, stopPeer, writePeerConfig } from './peers.ts';
 import type { Setting } from './settings.ts';
 import { healDisk } from './slow-disk.ts';
+import { blockLeakedTraffic, unblockLeakedTraffic } from './state/leak-guard.ts';
+import { refuseExisting } from './state/ownership.ts';
+import { isAlive, kubeconfigOf, type LabPeer, type LabState, labId, peerPort, saveLab } from './state/state.ts';
 
 type Report = (line: string) => void;
 

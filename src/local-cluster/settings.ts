@@ -2,11 +2,11 @@
 
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import schema from '../../../cluster-config/schema.json' with { type: 'json' };
-import { loadConfig, loadStartableConfig } from '../../config/linux/load.ts';
-import { keysOf, setValueAt, valueAt } from '../../config/reference.ts';
-import { readYaml } from '../../machinery/bodies/yaml-text.ts';
-import { usageError } from '../terminal/errors.ts';
+import schema from '../../cluster-config/schema.json' with { type: 'json' };
+import { loadConfig, loadStartableConfig } from '../config/linux/load.ts';
+import { keysOf, setValueAt, valueAt } from '../config/reference.ts';
+import { readYaml } from '../machinery/bodies/yaml-text.ts';
+import { usageError } from '../machinery/commands/errors.ts';
 
 /** One key of the configuration that the file names. */
 export interface Setting {

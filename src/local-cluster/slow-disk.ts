@@ -5,11 +5,11 @@
 
 import { spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { poll } from '../../lib/async/poll.ts';
-import { tolerating } from '../../lib/errors.ts';
-import { systemClock } from '../../lib/time/clock.ts';
-import { commandOf, type LabPeer, pidOf } from '../lab-state/state.ts';
-import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
+import { poll } from '../lib/async/poll.ts';
+import { tolerating } from '../lib/errors.ts';
+import { systemClock } from '../lib/time/clock.ts';
+import { CliError, commandFailed, usageError } from '../machinery/commands/errors.ts';
+import { commandOf, type LabPeer, pidOf } from './state/state.ts';
 
 /** The longest delay of one sync. More is refused. */
 export const slowDiskMsMax = 60_000;

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { readIfExists, writeDurably } from '../../host/linux/durable-file.ts';
 import * as shape from '../../lib/files/shape.ts';
 import { type FileFormat, parseStored } from '../../lib/files/stored-file.ts';
-import { CliError, usageError } from '../terminal/errors.ts';
+import { CliError, usageError } from '../../machinery/commands/errors.ts';
 
 export interface LabPeer {
   number: number;

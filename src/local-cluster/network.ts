@@ -3,9 +3,9 @@
  * here touches the root namespace. Peers are cut off by rules on the bridge, so their own network looks healthy to them.
  */
 
-import { run } from '../lab-state/commands.ts';
-import { usageError } from '../terminal/errors.ts';
+import { usageError } from '../machinery/commands/errors.ts';
 import { isMounted } from './disk.ts';
+import { run } from './state/commands.ts';
 
 export interface LabPeerNetwork {
   /** The file for `nsenter --net=FILE`. */

@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import * as assert from 'uvu/assert';
-import { statusWhenReady } from '../../../../src/cli/lab/peers.ts';
-import { errorMessage } from '../../../../src/lib/errors.ts';
-import { parseLog } from '../../../support/log-lines.ts';
-import { test } from '../../../support/uvu.ts';
+import { errorMessage } from '../../../src/lib/errors.ts';
+import { statusWhenReady } from '../../../src/local-cluster/peers.ts';
+import { parseLog } from '../../support/log-lines.ts';
+import { test } from '../../support/uvu.ts';
 
 test('the log of a daemon that has exited is quoted as text', async () => {
   const dir = mkdtempSync(`${tmpdir()}/kontiki-peer-`);

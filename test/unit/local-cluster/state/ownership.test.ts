@@ -2,9 +2,9 @@ import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeF
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { readOwnLab, refuseExisting } from '../../../../src/cli/lab-state/ownership.ts';
-import { saveLab } from '../../../../src/cli/lab-state/state.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
+import { readOwnLab, refuseExisting } from '../../../../src/local-cluster/state/ownership.ts';
+import { saveLab } from '../../../../src/local-cluster/state/state.ts';
 import { test } from '../../../support/uvu.ts';
 
 let base: string;

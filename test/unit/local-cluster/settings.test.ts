@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { stringify } from 'yaml';
-import { areSet, readSettings, withSettings } from '../../../../src/cli/lab/settings.ts';
-import { test } from '../../../support/uvu.ts';
+import { areSet, readSettings, withSettings } from '../../../src/local-cluster/settings.ts';
+import { test } from '../../support/uvu.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'kontiki-lab-settings-'));
 test.after(() => rmSync(dir, { recursive: true }));

@@ -6,12 +6,15 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import type { Server } from 'node:net';
-import { poll } from '../../lib/async/poll.ts';
-import { createLogger } from '../../lib/logging/logger.ts';
-import { systemRandom } from '../../lib/random.ts';
-import { systemClock } from '../../lib/time/clock.ts';
-import { Informer } from '../../machinery/client/informer.ts';
-import { nodes as nodeResource, services as serviceResource } from '../../machinery/resources/resources.ts';
+import { poll } from '../lib/async/poll.ts';
+import { createLogger } from '../lib/logging/logger.ts';
+import { systemRandom } from '../lib/random.ts';
+import { systemClock } from '../lib/time/clock.ts';
+import { Informer } from '../machinery/client/informer.ts';
+import { CliError } from '../machinery/commands/errors.ts';
+import { nodes as nodeResource, services as serviceResource } from '../machinery/resources/resources.ts';
+import { labClient } from './api.ts';
+import { balance, listenLocally, portOf } from './balancer.ts';
 import {
   endpointKey,
   localPorts,
@@ -21,11 +24,8 @@ import {
   type ServedPort,
   savePorts,
   servedPorts,
-} from '../lab-state/ports.ts';
-import { commandOf, type LabState } from '../lab-state/state.ts';
-import { CliError } from '../terminal/errors.ts';
-import { labClient } from './api.ts';
-import { balance, listenLocally, portOf } from './balancer.ts';
+} from './state/ports.ts';
+import { commandOf, type LabState } from './state/state.ts';
 
 const pollMs = 50;
 const timeoutMs = 60_000;
