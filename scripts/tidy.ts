@@ -68,7 +68,9 @@ const allowedImports: Record<string, string[]> = {
   doctor: [...belowCluster, 'cluster'],
   daemon: [...belowCluster, 'cluster'],
   'local-cluster': ['lib', 'host', 'machinery', 'config', 'records', 'data-dir', 'rpc', 'cluster', 'daemon'],
+  'migrate-engine': ['lib', 'machinery', 'routing', 'backup', 'history', 'storage', 'restore-engine'],
   cli: [
+    'migrate-engine',
     'local-cluster',
     'lib',
     'scheduler',
@@ -100,6 +102,7 @@ const typeOnly: Record<string, string[]> = {
   rpc: ['consensus', 'backup', 'history', 'store', 'config', 'data-dir', 'why', 'what-if'],
   cli: ['consensus', 'why', 'what-if'],
   'restore-engine': ['storage'],
+  'migrate-engine': ['what-if'],
   config: ['images'],
 };
 
@@ -115,6 +118,7 @@ const plainSpawners = [
   'src/lib/net/lookup-process.ts',
   'src/cli/',
   'src/local-cluster/',
+  'src/migrate-engine/',
   'src/doctor/',
   'src/daemon/witness/',
   'src/storage/local/disk-guard.ts',

@@ -1,14 +1,13 @@
 /** API access for commands: as administrator on a cluster node, or as the user of a kubeconfig. */
 
 import { accessSync, constants, existsSync } from 'node:fs';
-import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { isUnknownCaError } from '../../lib/net/system-trust.ts';
 import { readWhole } from '../../lib/streams/read-all.ts';
-import type { Client } from '../../machinery/client/client.ts';
 import { createHttpClient, type RemoteServer } from '../../machinery/client/http-client.ts';
+import type { Api, Method } from '../../machinery/commands/api.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { failureText } from '../terminal/failure-text.ts';
@@ -24,6 +23,8 @@ import {
 import { type LoginOptions, partsOf, serverOf } from './kubeconfig/login.ts';
 import { isInside, peerWith } from './local-cluster.ts';
 import { canBeNode, hasOnlyKubeconfig, noClusterText, noteClusterChoice } from './this-host.ts';
+
+export type { Api };
 
 /** The identity that a command uses. */
 export interface Caller {
@@ -68,24 +69,6 @@ export const namespaceDefault = "default: the context's namespace";
 
 export const withNamespace = (command: Command, of: string): Command =>
   command.option('-n, --namespace <namespace>', `namespace of the ${of}; ${namespaceDefault}`);
-
-type Method = 'GET' | 'POST' | 'DELETE';
-
-export interface Api {
-  url: string;
-  /** From the options, else the context, else `default`. */
-  namespace: string;
-  client: Client;
-  /** For connections that `client` cannot make, such as WebSockets. */
-  server: RemoteServer;
-  /**
-   * Sends a request and returns the response stream. A `body` that is no stream or Buffer is sent as JSON. Throws CliError
-   * with the server's message.
-   */
-  stream(method: Method, path: string, body?: object, signal?: AbortSignal): Promise<Readable>;
-  /** Like `stream`, but parses a JSON response. Without `timeoutMs`, or with 0, it waits for any time. */
-  ask<T>(method: Method, path: string, body?: object, timeoutMs?: number): Promise<T>;
-}
 
 const answerBytesMax = 512 << 20;
 

@@ -1,8 +1,10 @@
 /** Connects this process to a container, as `kubectl exec` and `kubectl attach` do. */
+
 import { text } from 'node:stream/consumers';
 import type WebSocket from 'ws';
 import { tryParse } from '../../lib/collections/json.ts';
 import { errorMessage } from '../../lib/errors.ts';
+import { channels, exitCodeOf, openSocket } from '../../machinery/commands/exec-socket.ts';
 import type { Status } from '../../machinery/values/status.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import type { Api } from './api-access.ts';
@@ -18,10 +20,6 @@ export interface SessionRequest {
   /** Ends the session without an error. */
   signal?: AbortSignal;
 }
-
-/** The first byte of each message of the protocol v5.channel.k8s.io. */
-export const channels = { stdin: 0, stdout: 1, stderr: 2, status: 3, resize: 4, close: 255 };
-const handshakeMsMax = 60_000;
 
 /** Returns the command's exit code. Throws CliError if it cannot start, or the connection is lost. */
 export async function runSession(api: Api, request: SessionRequest): Promise<number> {
@@ -70,13 +68,6 @@ function connect({ server, namespace }: Api, { pod, container, command, tty }: S
   return openSocket(server, path, ['v5.channel.k8s.io']);
 }
 
-export async function openSocket(server: Api['server'], path: string, protocols: string[]): Promise<WebSocket> {
-  const { url, credentials, ...tls } = server;
-  const options = { ...tls, ...(await credentials?.()), handshakeTimeout: handshakeMsMax, perMessageDeflate: false };
-  const { default: Client } = await import('ws');
-  return new Client(`${url.replace(/\/$/, '')}${path}`, protocols, options);
-}
-
 function forwardOutput(socket: WebSocket, to: NodeJS.WriteStream, payload: Buffer): void {
   if (to.write(payload) || socket.isPaused) return;
   socket.pause();
@@ -106,13 +97,4 @@ function forwardInput(socket: WebSocket, tty: boolean): () => void {
     stdout.off('resize', sendSize);
     stdin.destroy();
   };
-}
-
-export function exitCodeOf(status: Status | undefined): number {
-  if (!status) throw new Error('the connection to the container was lost');
-  if (status.status === 'Success') return 0;
-
-  const cause = status.details?.causes?.find(({ reason }) => reason === 'ExitCode');
-  if (!cause) throw new Error(status.message);
-  return Number(cause.message);
 }

@@ -5,9 +5,9 @@ import type { NodeConfig } from '../../config/config.ts';
 import { evictionSettings } from '../../config/eviction-settings.ts';
 import { shareDisk } from '../../machinery/nodes/disk-shares.ts';
 import { quantityValue } from '../../machinery/values/quantity.ts';
+import { readableBytes } from '../../machinery/values/words.ts';
 import { imagesOf, type PlannedVolume, type RestorePlan, titleOf } from '../../restore-engine/full/plan.ts';
 import { initialAllocation } from '../../storage/index.ts';
-import { readableBytes } from '../images/image-text.ts';
 
 /** What volumes may use of a disk. */
 export interface VolumeDisk {

@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { type LeftOut, whyLeftOut } from '../../backup/choice/left-out.ts';
 import { isBlobId } from '../../machinery/pods/imported-images.ts';
 import { humanDuration } from '../../machinery/values/duration.ts';
-import { counted } from '../../machinery/values/words.ts';
+import { counted, readableBytes } from '../../machinery/values/words.ts';
 import type { RestoreReport } from '../../restore-engine/full/data.ts';
 import { type Choices, choiceFor, type ExistingFile, filesOf } from '../../restore-engine/full/existing-files.ts';
 import {
@@ -16,7 +16,6 @@ import {
   titleOf,
 } from '../../restore-engine/full/plan.ts';
 import type { VolumeResult } from '../../restore-engine/full/volumes.ts';
-import { readableBytes } from '../images/image-text.ts';
 import { textTable } from '../terminal/output.ts';
 
 const ageOf = (savedAt: string, { startedMs }: RestorePlan) => humanDuration(startedMs - Date.parse(savedAt));

@@ -2,7 +2,7 @@
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { type BlobDescriptor, chunkBytesMax, importPaths, type MissingBlob } from '../../machinery/pods/imported-images.ts';
-import { readableBytes } from './image-text.ts';
+import { readableBytes } from '../../machinery/values/words.ts';
 import { askImages, type ImagesTarget } from './images-api.ts';
 
 export interface LocalBlob extends BlobDescriptor {

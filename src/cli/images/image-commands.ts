@@ -3,6 +3,7 @@
 import { type Command, Option } from 'commander';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { isStandardOutput } from '../../lib/files/output.ts';
+import { readableBytes } from '../../machinery/values/words.ts';
 import { agentSocketOf } from '../client/agent-start.ts';
 import { withAccess, withNamespace } from '../client/api-access.ts';
 import { requestJson, requestStream } from '../client/control-client.ts';
@@ -11,7 +12,7 @@ import { CliError, commandFailed } from '../terminal/errors.ts';
 import { print, say, wantsJson, withConfig, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
-import { formatImages, type ListedImage, nameHelp, readableBytes } from './image-text.ts';
+import { formatImages, type ListedImage, nameHelp } from './image-text.ts';
 import { engines, openArchive } from './local-archive.ts';
 import {
   type ImageOptions,

@@ -1,6 +1,7 @@
 /** Formats images. Pure. */
 
 import { type ImageVersion, importedRepository } from '../../machinery/pods/imported-images.ts';
+import { readableBytes } from '../../machinery/values/words.ts';
 import { textTable } from '../terminal/output.ts';
 
 export const nameHelp = 'name for the image: a repository (keeps the tags in the archive) or a repository with a tag';
@@ -43,16 +44,4 @@ export function formatVersions(versions: readonly ImageVersion[]): string {
 
 function usersText([first = '-', ...others]: readonly string[]): string {
   return others.length > 0 ? `${first} and ${others.length} more` : first;
-}
-
-/** A size such as 1.23 MB: decimal, three digits, as registries show sizes. */
-export function readableBytes(bytes: number): string {
-  const units = ['B', 'kB', 'MB', 'GB', 'TB'];
-  let value = bytes;
-  let unit = 0;
-  while (value >= 999.5 && unit < units.length - 1) {
-    value /= 1_000;
-    unit++;
-  }
-  return `${unit === 0 ? value : Number(value.toPrecision(3))} ${units[unit]}`;
 }

@@ -3,12 +3,13 @@ import { existsSync, statSync } from 'node:fs';
 import { pathsOf } from '../../config/config.ts';
 import { configVariable, loadConfig } from '../../config/linux/load.ts';
 import { type ImageVersion, importPaths } from '../../machinery/pods/imported-images.ts';
+import { readableBytes } from '../../machinery/values/words.ts';
 import { type AccessOptions, selectsIdentity, sourceOfUser, withApi } from '../client/api-access.ts';
 import { hostState } from '../client/this-host.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
 import { importAll } from './cluster-import.ts';
-import { formatVersions, readableBytes } from './image-text.ts';
+import { formatVersions } from './image-text.ts';
 import { askImages, importedName, requireNamespace } from './images-api.ts';
 import { type Engine, type ImageSource, isOciLayout } from './local-archive.ts';
 

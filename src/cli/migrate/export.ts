@@ -1,39 +1,25 @@
 /** `kontiki migrate export`: reads the objects and volumes of another cluster. */
+
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { newRecoveryKey } from '../../backup/encryption.ts';
 import { errorMessage } from '../../lib/errors.ts';
-import { storageVersionOf } from '../../machinery/custom/definition.ts';
-import { customResourceDefinitions } from '../../machinery/resources/resources.ts';
-import { counted } from '../../machinery/values/words.ts';
+import { counted, readableBytes } from '../../machinery/values/words.ts';
+import { type Archive, archiveFormat, keyFileOf, saveArchive } from '../../migrate-engine/archive.ts';
+import { type CopyContext, readObjects, saveVolume } from '../../migrate-engine/export.ts';
+import { VolumeAccess, type VolumeOptions } from '../../migrate-engine/source/volume-access.ts';
+import type { SourceVolume } from '../../migrate-engine/source-volumes.ts';
 import { type AccessOptions, type Api, sourceOfUser, withApi } from '../client/api-access.ts';
-import { readableBytes } from '../images/image-text.ts';
 import type { RecoveryKeyOptions } from '../recovery/recovery-key.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
-import { type Archive, archiveFormat, type Entry, keyFileOf, openArchive, saveArchive, typeOf } from './archive.ts';
-import { discover, type Reader } from './discovery.ts';
-import { partFileOf, removeSupersededParts } from './parts.ts';
+import { openArchive } from './open-archive.ts';
 import { CopyProgress } from './progress.ts';
-import { copyVolume } from './source/copy.ts';
-import { isReader } from './source/reader-pod.ts';
-import { VolumeAccess, type VolumeOptions } from './source/volume-access.ts';
-import { isBlock, type SourceVolume } from './source-volumes.ts';
 
 export interface ExportOptions extends AccessOptions, RecoveryKeyOptions, VolumeOptions {
   dataOnly?: boolean;
-}
-
-type Objects = Pick<Archive, 'entries' | 'unreadApis'>;
-
-interface CopyContext {
-  dir: string;
-  archive: Archive;
-  volumes: VolumeAccess;
-  /** Undefined unless pods are allowed. */
-  api?: Api;
 }
 
 export async function exportCluster(dir: string, options: ExportOptions): Promise<void> {
@@ -63,24 +49,6 @@ export async function exportCluster(dir: string, options: ExportOptions): Promis
   say('The export is complete. Next, run kontiki migrate import for the Kontiki cluster: it shows a plan first');
 }
 
-async function readObjects(api: Reader): Promise<Objects> {
-  const { resources, aggregated, isKontiki } = await discover(api);
-  if (isKontiki) throw usageError('the source is a Kontiki cluster: name the other one with --kubeconfig, or use kontiki backup');
-
-  // In any other version, the import would need a conversion webhook that does not run yet.
-  const { items: definitions } = await api.client.list(customResourceDefinitions);
-  const storageVersions = new Map(definitions.map((one) => [one.metadata.name, storageVersionOf(one)?.name]));
-
-  const entries: Entry[] = [];
-  for (const [type, versions] of Map.groupBy(resources, typeOf)) {
-    if (type === 'events' || type === 'events.events.k8s.io') continue;
-    const resource = versions.find(({ version }) => version === storageVersions.get(type)) ?? versions[0]!;
-    for (const object of (await api.client.list(resource)).items) entries.push({ resource, object });
-  }
-  // The pod of a killed export may not have ended yet.
-  return { entries: entries.filter(({ object }) => !isReader(object)), unreadApis: aggregated };
-}
-
 /** Returns the public key. The secret one is outside the directory, so that a copy of that alone reveals nothing. */
 async function createDirectory(dir: string): Promise<string> {
   const { secret, recipient } = await newRecoveryKey();
@@ -94,7 +62,7 @@ async function copyVolumes(context: CopyContext): Promise<void> {
   const failed: string[] = [];
   for (const source of context.volumes.copied) {
     try {
-      say(`Copied and verified ${source.key}: ${readableBytes(await saveVolume(source, context))}`);
+      say(`Copied and verified ${source.key}: ${readableBytes(await saveWithProgress(source, context))}`);
     } catch (error) {
       failed.push(`  ${source.key}: ${errorMessage(error)}`);
     }
@@ -107,21 +75,7 @@ async function copyVolumes(context: CopyContext): Promise<void> {
   throw commandFailed(`cannot copy ${counted(failed.length, 'volume')}:\n${failed.join('\n')}\n${fixes.join(' ')}`);
 }
 
-/** Returns the size of its data. */
-async function saveVolume(source: SourceVolume, context: CopyContext): Promise<number> {
-  const { dir, archive, volumes, api } = context;
-  const { name } = source.volume.metadata;
+async function saveWithProgress(source: SourceVolume, context: CopyContext): Promise<number> {
   using progress = new CopyProgress(source.key);
-  const copy = await copyVolume({
-    open: () => volumes.open(source, api, progress),
-    isDevice: isBlock(source.volume),
-    fileOf: (part) => partFileOf(context, name, part),
-    recipient: archive.recipient,
-    progress,
-  });
-
-  archive.copies[name] = { ...copy, exportId: archive.id };
-  await saveArchive(dir, archive);
-  await removeSupersededParts(context, name);
-  return copy.bytes;
+  return await saveVolume(source, context, progress);
 }

@@ -1,5 +1,11 @@
 /** `kontiki migrate import`: shows a plan, and runs it once it is confirmed. */
+
 import { counted } from '../../machinery/values/words.ts';
+import type { OpenArchive } from '../../migrate-engine/archive.ts';
+import { creationsOf, type Plan, type PlanOptions } from '../../migrate-engine/plan-types.ts';
+import { checkedPlan } from '../../migrate-engine/preflight.ts';
+import { importVolume } from '../../migrate-engine/volume-import.ts';
+import { writePlan } from '../../migrate-engine/write.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import type { RecoveryKeyOptions } from '../recovery/recovery-key.ts';
 import { confirmed } from '../terminal/confirmation.ts';
@@ -7,12 +13,9 @@ import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { print, say, wantsJson } from '../terminal/output.ts';
 import { showProgress, withProgress } from '../terminal/progress.ts';
 import { stdout } from '../terminal/streams.ts';
-import { type OpenArchive, openArchive } from './archive.ts';
+import { openArchive } from './open-archive.ts';
 import { planSummary, planText } from './plan-text.ts';
-import { creationsOf, type Plan, type PlanOptions } from './plan-types.ts';
-import { checkedPlan } from './preflight.ts';
-import { importVolume } from './volume-import.ts';
-import { writePlan } from './write.ts';
+import { CopyProgress } from './progress.ts';
 
 export interface ImportOptions extends AccessOptions, RecoveryKeyOptions, PlanOptions {
   dryRun?: boolean;
@@ -49,7 +52,7 @@ async function run(api: Api, opened: OpenArchive, plan: Plan): Promise<void> {
   await writePlan(plan, {
     client: api.client,
     archive: opened.archive,
-    importVolume: (volume) => importVolume(api, opened, volume),
+    importVolume: (volume) => importVolume(api, opened, volume, (subject) => new CopyProgress(subject)),
     onStep: (title) => showProgress(`Importing ${title}`.slice(0, process.stderr.columns - 1)),
   }).finally(() => showProgress(''));
 

@@ -2,8 +2,8 @@
 import { skipTexts } from '../../history/client/restore-text.ts';
 import { linesText } from '../../lib/text/printable.ts';
 import { formatBytes } from '../../machinery/values/quantity.ts';
-import { creationsOf, type Plan, type Remark } from './plan-types.ts';
-import type { Omission } from './selection.ts';
+import { creationsOf, type Plan, type Remark } from '../../migrate-engine/plan-types.ts';
+import type { Omission } from '../../migrate-engine/selection.ts';
 
 const omissionTexts: Record<Omission, string> = {
   ...skipTexts,

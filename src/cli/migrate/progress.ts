@@ -1,9 +1,11 @@
 /** Shows the progress of a copy on standard error: in one line on a terminal, else in a new line every 10 s. */
-import { readableBytes } from '../images/image-text.ts';
+
+import { readableBytes } from '../../machinery/values/words.ts';
+import type { Progress } from '../../migrate-engine/progress.ts';
 import { showProgress } from '../terminal/progress.ts';
 import { stderr } from '../terminal/streams.ts';
 
-export class CopyProgress implements Disposable {
+export class CopyProgress implements Progress, Disposable {
   readonly #subject: string;
   readonly #timer = setInterval(() => this.#show(), process.stderr.isTTY ? 1_000 : 10_000).unref();
   #stage = { activity: 'starting', total: 0, skipped: 0, startMs: 0 };
@@ -13,7 +15,6 @@ export class CopyProgress implements Disposable {
     this.#subject = subject;
   }
 
-  /** `total` is 0 if unknown. An earlier attempt has done `skipped` bytes of it. */
   begin(activity: string, total = 0, skipped = 0): void {
     this.#stage = { activity, total, skipped, startMs: performance.now() };
     this.#bytes = 0;
@@ -22,6 +23,10 @@ export class CopyProgress implements Disposable {
 
   add(bytes: number): void {
     this.#bytes += bytes;
+  }
+
+  warn(text: string): void {
+    stderr.write(`\n${text}\n`);
   }
 
   #show(): void {
@@ -45,5 +50,3 @@ export class CopyProgress implements Disposable {
     showProgress('');
   }
 }
-
-export type Progress = Pick<CopyProgress, 'begin' | 'add'>;

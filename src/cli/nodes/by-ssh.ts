@@ -4,6 +4,7 @@ import { poll } from '../../lib/async/poll.ts';
 import { Semaphore } from '../../lib/async/semaphore.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { systemClock } from '../../lib/time/clock.ts';
+import { lastLines } from '../../machinery/commands/ssh.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { type AccessOptions, type Api, sourceOfCalls, withApi } from '../client/api-access.ts';
@@ -15,7 +16,6 @@ import { wantsOpened } from './host-ports.ts';
 import { nodeArguments } from './node-options.ts';
 import { connect } from './remote-install.ts';
 import { passwordSource } from './root-session.ts';
-import { lastLines } from './ssh-session.ts';
 
 /** Limits concurrency, since all uploads share this host's uplink. */
 const concurrencyMax = 4;

@@ -8,10 +8,11 @@ import * as shape from '../../lib/files/shape.ts';
 import { parseDisposable } from '../../lib/files/stored-file.ts';
 import { systemClock } from '../../lib/time/clock.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
+import { lastLines } from '../../machinery/commands/ssh.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import type { HostFacts } from './host-checks.ts';
 import { type AskPassword, openRootSession } from './root-session.ts';
-import { lastLines, type SshSession } from './ssh-session.ts';
+import type { SshSession } from './ssh-session.ts';
 
 const statusTriesMax = 180;
 /** The host is given up after these times. The installation includes the rest of the upload, and the first start. */

@@ -11,26 +11,15 @@ import { promisify } from 'node:util';
 import { deferred } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { systemClock } from '../../lib/time/clock.ts';
-import { usageError } from '../terminal/errors.ts';
+import { lastLines, quoted, sshDestination } from '../../machinery/commands/ssh.ts';
 
 /** Only the end of a longer output is kept. */
 const outputMax = 2 ** 20;
-/** The number of lines, from the end, that an error quotes. */
-const quotedLinesMax = 10;
 const configLookupMs = 10_000;
 
 export interface Message {
   kind: string;
   text: string;
-}
-
-/** The arguments of ssh for a destination. Besides what ssh takes, that may be `[user@]host:port` or `[user@][IPv6]:port`. Pure. */
-export function sshDestination(target: string): string[] {
-  const [, user = '', ipv6, host = ipv6, port] = /^(?!ssh:\/\/)(.*@)?(?:\[([^\]]+)\]|([^:@]+))(?::([^:]*))?$/.exec(target) ?? [];
-  if (host === undefined) return ['--', target];
-  if (port !== undefined && !(/^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535))
-    throw usageError(`${target}: the SSH port must be a number from 1 to 65535`);
-  return [...(port === undefined ? [] : ['-p', port]), '--', `${user}${host}`];
 }
 
 /** The hostname or address behind a destination, which may be an alias in ssh's configuration. Undefined if ssh does not report it. */
@@ -40,18 +29,6 @@ export async function sshHostname(target: string): Promise<string | undefined> {
   // The session reports what is wrong with ssh or its configuration.
   const answer = await asked.catch(() => undefined);
   return /^hostname (\S+)$/m.exec(answer?.stdout ?? '')?.[1];
-}
-
-/** One word for sh, fish and csh alike. Inside single quotes fish still interprets backslashes, and csh exclamation marks. */
-export function quoted(word: string): string {
-  if (/\p{Cc}/u.test(word)) throw usageError(`${JSON.stringify(word)} contains a control character`);
-  return `'${word.replaceAll(/['\\!]/g, "'\\$&'")}'`;
-}
-
-/** The end of a remote text, without empty lines. */
-export function lastLines(text: string): string {
-  const lines = text.split('\n').map((line) => line.trim());
-  return lines.filter(Boolean).slice(-quotedLinesMax).join('\n');
 }
 
 export class SshSession {

@@ -5,8 +5,8 @@ import { recordPath } from '../../backup/points/record-file.ts';
 import { faultText } from '../../backup/points/text.ts';
 import { backupOf } from '../../backup/state-names.ts';
 import type { Stored } from '../../backup/target.ts';
+import { readableBytes } from '../../machinery/values/words.ts';
 import { lacksFix, lacksText } from '../../machinery/volumes/backup-report.ts';
-import { readableBytes } from '../images/image-text.ts';
 import { textTable } from '../terminal/output.ts';
 
 /** A file that was named by hand has neither a time nor a cluster. */

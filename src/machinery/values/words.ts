@@ -48,3 +48,15 @@ export function sinceText(time: string | number | null | undefined, nowMs: numbe
 
 /** Strips the trailing period from a third-party message. */
 export const withoutPeriod = (text: string) => text.trim().replace(/\.$/, '');
+
+/** A size such as 1.23 MB: decimal, three digits, as registries show sizes. */
+export function readableBytes(bytes: number): string {
+  const units = ['B', 'kB', 'MB', 'GB', 'TB'];
+  let value = bytes;
+  let unit = 0;
+  while (value >= 999.5 && unit < units.length - 1) {
+    value /= 1_000;
+    unit++;
+  }
+  return `${unit === 0 ? value : Number(value.toPrecision(3))} ${units[unit]}`;
+}

@@ -10,7 +10,6 @@ import type { Command } from 'commander';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
-import { keyFileOf, saveArchive } from '../../../src/cli/migrate/archive.ts';
 import { kontikiProgram } from '../../../src/cli/program.ts';
 import { commandAt, pathOf } from '../../../src/cli/tree/command.ts';
 import { examples } from '../../../src/cli/tree/examples.ts';
@@ -19,11 +18,12 @@ import { loadConfig } from '../../../src/config/linux/load.ts';
 import type { Finding } from '../../../src/doctor/finding.ts';
 import { errorCode, errorMessage } from '../../../src/lib/errors.ts';
 import { configMaps } from '../../../src/machinery/resources/resources.ts';
+import { keyFileOf, saveArchive } from '../../../src/migrate-engine/archive.ts';
 import { withoutKontiki } from '../../support/isolation.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { runOnOtherSystem } from '../../support/other-system.ts';
-import { archiveOf, entry } from '../../unit/cli/migrate/fixtures.ts';
 import { printedBy } from '../../unit/cli/printed.ts';
+import { archiveOf, entry } from '../../unit/migrate-engine/fixtures.ts';
 import type { AddTest } from './lanes.ts';
 
 /**

@@ -1,4 +1,5 @@
 /** The data path of `kontiki migrate`. One node is both clusters: pods read its PVCs, and they arrive in another namespace. */
+
 import { fork } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -11,14 +12,15 @@ import { programFiles, writeImageArchive } from '../../../scripts/image-archive.
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { extentFrame } from '../../../src/backup/volumes/extent-stream.ts';
 import { type Api, openApi } from '../../../src/cli/client/api-access.ts';
-import { type Archive, archiveFormat, keyFileOf, saveArchive } from '../../../src/cli/migrate/archive.ts';
-import { partFileOf } from '../../../src/cli/migrate/parts.ts';
-import { checkedPlan } from '../../../src/cli/migrate/preflight.ts';
-import { copyVolume } from '../../../src/cli/migrate/source/copy.ts';
-import { podShell } from '../../../src/cli/migrate/source/reader-pod.ts';
-import { isBlock } from '../../../src/cli/migrate/source-volumes.ts';
-import { importVolume } from '../../../src/cli/migrate/volume-import.ts';
+import { CopyProgress } from '../../../src/cli/migrate/progress.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
+import { type Archive, archiveFormat, keyFileOf, saveArchive } from '../../../src/migrate-engine/archive.ts';
+import { partFileOf } from '../../../src/migrate-engine/parts.ts';
+import { checkedPlan } from '../../../src/migrate-engine/preflight.ts';
+import { copyVolume } from '../../../src/migrate-engine/source/copy.ts';
+import { podShell } from '../../../src/migrate-engine/source/reader-pod.ts';
+import { isBlock } from '../../../src/migrate-engine/source-volumes.ts';
+import { importVolume } from '../../../src/migrate-engine/volume-import.ts';
 import { execute, Lab } from '../../support/lab.ts';
 import { test } from '../../support/uvu.ts';
 
@@ -27,7 +29,7 @@ const kubeconfig = lab.asAdministrator.KUBECONFIG;
 const namespace = 'old';
 const image = 'tools:1';
 const programs = 'sh tar find split sha256sum cksum wc tee cut cat head sleep sync'.split(' ');
-const progress = { begin: () => undefined, add: () => undefined };
+const progress = { begin: () => undefined, add: () => undefined, warn: () => undefined };
 const { secret, recipient } = await newRecoveryKey();
 const archive: Archive = { format: archiveFormat, id: randomUUID(), recipient, entries: [], unreadApis: [], copies: {} };
 const opened = { dir: join(lab.dir, 'export'), keys: [secret], archive };
@@ -161,7 +163,9 @@ test('an interrupted upload resumes, and data that differs on the node is not ac
       sent.push(whole.length);
       return api.stream(method, path, Readable.from([change(whole)]));
     };
-    return importVolume({ ...api, stream }, opened, planned!).catch((error: unknown) => error);
+    return importVolume({ ...api, stream }, opened, planned!, (subject) => new CopyProgress(subject)).catch(
+      (error: unknown) => error,
+    );
   };
 
   assert.instance(await attempt((whole) => whole.subarray(0, 6 << 20)), Error);

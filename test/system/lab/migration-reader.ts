@@ -1,8 +1,8 @@
 /** Starts the temporary pod of a migration for a PersistentVolume, and keeps it until this process is ended. */
 import { openApi } from '../../../src/cli/client/api-access.ts';
 import { CopyProgress } from '../../../src/cli/migrate/progress.ts';
-import { podShell } from '../../../src/cli/migrate/source/reader-pod.ts';
 import { persistentVolumes } from '../../../src/machinery/resources/resources.ts';
+import { podShell } from '../../../src/migrate-engine/source/reader-pod.ts';
 
 const [kubeconfig, name = '', image = ''] = process.argv.slice(2);
 const api = openApi({ kubeconfig });

@@ -8,7 +8,7 @@ import { isReady } from '../../../machinery/objects/conditions.ts';
 import { isAllowedOn, storageClassOf } from '../../../machinery/objects/storage-classes.ts';
 import type { Placement } from '../../../machinery/pods/standby-images.ts';
 import { quantityValue } from '../../../machinery/values/quantity.ts';
-import { listed } from '../../../machinery/values/words.ts';
+import { listed, readableBytes } from '../../../machinery/values/words.ts';
 import { usingClaimOf } from '../../../machinery/volumes/by-claim.ts';
 import { claimKeyOf } from '../../../machinery/volumes/last-replica.ts';
 import { isProvisioned, localVolumeOf, usedSize } from '../../../machinery/volumes/local.ts';
@@ -20,7 +20,6 @@ import { takes } from '../../../machinery/volumes/suitable-nodes.ts';
 import type { SchedulingSimulation } from '../../../scheduler/simulation.ts';
 import { belongsToNode, controllerOf, isReplaced } from '../../../scheduler/trial.ts';
 import { initialAllocation } from '../../../storage/index.ts';
-import { readableBytes } from '../../images/image-text.ts';
 import { hasReplicaOn } from '../../volumes/evacuate.ts';
 
 export interface ClusterFacts {

@@ -32,13 +32,13 @@ test('only long-running processes create a JSON logger', () => {
   const creators = globSync('src/**/*.ts').filter((file) => readFileSync(file, 'utf8').includes("createLogger('"));
   assert.equal(creators.sort(), [
     'src/agent/main.ts',
-    'src/local-cluster/forwarder.ts',
     // `kontiki up`
     'src/cli/nodes/node-commands.ts',
     'src/daemon/linux/controller-thread.ts',
     'src/daemon/linux/daemon.ts',
     'src/daemon/witness/linux/enter.ts',
     'src/daemon/witness/linux/main.ts',
+    'src/local-cluster/forwarder.ts',
     'src/network/dns/main.ts',
     'src/peer/linux/peer-thread.ts',
     'src/peer/linux/thread-runner.ts',
