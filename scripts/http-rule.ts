@@ -12,15 +12,15 @@ const ownClients = [
   'src/api/clients/caller-client.ts',
   'src/api/relay/',
   'src/api/streams/agent-link.ts',
-  'src/cli/client/control-client.ts',
-  'src/local-cluster/stall.ts',
   'src/cluster/backup/linux/agent-images.ts',
   'src/cluster/membership/workers/cluster-relay.ts',
   'src/doctor/peers.ts',
+  'src/local-cluster/stall.ts',
   'src/machinery/client/socket-get.ts',
   'src/network/dns/cluster-dns.ts',
   'src/network/ingress/haproxy.ts',
   'src/peer/endpoint-sync-barrier.ts',
+  'src/rpc/control-client.ts',
 ];
 
 const clientUses = [

@@ -119,6 +119,7 @@ const plainSpawners = [
   'src/cli/',
   'src/local-cluster/',
   'src/migrate-engine/',
+  'src/machinery/commands/',
   'src/doctor/',
   'src/daemon/witness/',
   'src/storage/local/disk-guard.ts',

@@ -1,8 +1,8 @@
 /** The local cluster's API, as its administrator. */
 
-import { readKubeconfig } from '../cli/client/kubeconfig/file.ts';
-import { partsOf, serverOf } from '../cli/client/kubeconfig/login.ts';
 import { createHttpClient } from '../machinery/client/http-client.ts';
+import { readKubeconfig } from '../machinery/commands/kubeconfig/file.ts';
+import { partsOf, serverOf } from '../machinery/commands/kubeconfig/login.ts';
 import { kubeconfigOf, type LabState } from './state/state.ts';
 
 /** Access by the kubeconfig that `dev up` has written. */

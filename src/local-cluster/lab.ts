@@ -2,8 +2,6 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { callDaemon } from '../cli/client/control-client.ts';
-import { commandLogger } from '../cli/terminal/command-logger.ts';
 import { loadReset } from '../cluster/membership/cli.ts';
 import { pathsOf } from '../config/config.ts';
 import { loadConfig } from '../config/linux/load.ts';
@@ -11,11 +9,13 @@ import { readIdentity } from '../data-dir/cli.ts';
 import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
 import { linuxFiles } from '../host/linux/index.ts';
 import { errorMessage } from '../lib/errors.ts';
+import type { Logger } from '../lib/logging/logger.ts';
 import { silentLogger } from '../lib/logging/logger.ts';
 import { destroy, removeScratchSync } from '../lib/removal.ts';
 import { CliError, commandFailed } from '../machinery/commands/errors.ts';
 import { namespaces } from '../machinery/resources/resources.ts';
 import { isReason } from '../machinery/values/status.ts';
+import { controlClient } from '../rpc/control-client.ts';
 import { labClient } from './api.ts';
 import { endApiBalancer, isBalancing, startApiBalancer } from './balancer.ts';
 import { isMounted, mountDisk, unmountDisk } from './disk.ts';
@@ -87,7 +87,7 @@ async function makeNetwork(state: LabState, report: Report): Promise<void> {
 async function joinPeers(state: LabState, peers: readonly LabPeer[], through: LabPeer, report: Report): Promise<void> {
   const { controlSocket } = pathsOf(through.dataDir);
   const offer = { ttlMs: 600_000, nodes: peers.length };
-  const { token } = await callDaemon(controlSocket, 'POST /tokens', offer);
+  const { token } = await controlClient().callDaemon(controlSocket, 'POST /tokens', offer);
   const address = `${loadConfig(through.configFile).nodeIp}:${peerPort}`;
   for (const peer of peers) startPeer(state, peer, { address, token });
   report(`joining ${peers.map((peer) => peer.name).join(' and ')}`);
@@ -97,7 +97,7 @@ async function joinPeers(state: LabState, peers: readonly LabPeer[], through: La
 async function writeKubeconfig(state: LabState, peer: LabPeer): Promise<void> {
   const server = `https://127.0.0.1:${state.port}`;
   const { controlSocket } = pathsOf(peer.dataDir);
-  const { kubeconfig } = await callDaemon(controlSocket, 'POST /kubeconfig', { server });
+  const { kubeconfig } = await controlClient().callDaemon(controlSocket, 'POST /kubeconfig', { server });
   writeDurably(kubeconfigOf(state), kubeconfig);
 }
 
@@ -177,8 +177,8 @@ function newPeer(state: LabState, number: number, ownDisk: boolean): LabPeer {
 }
 
 /** Stops everything and removes what was created. Continues after failures and reports them all at the end. */
-export function destroyLab(state: LabState): Promise<void> {
-  const removal = { reason: { type: 'command', command: 'kontiki dev down' }, logger: commandLogger() } as const;
+export function destroyLab(state: LabState, logger: Logger): Promise<void> {
+  const removal = { reason: { type: 'command', command: 'kontiki dev down' }, logger } as const;
   return destroy(state.dir, removal, () => removeLab(state));
 }
 

@@ -4,7 +4,6 @@ import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { stringify } from 'yaml';
-import { callDaemon } from '../cli/client/control-client.ts';
 import { pathsOf } from '../config/config.ts';
 import { daemonTree } from '../daemon/cli.ts';
 import { readIfExists, writeDurably } from '../host/linux/durable-file.ts';
@@ -15,6 +14,7 @@ import { delay, systemClock } from '../lib/time/clock.ts';
 import { readYaml } from '../machinery/bodies/yaml-text.ts';
 import { CliError, commandFailed, usageError } from '../machinery/commands/errors.ts';
 import { tokenVariable } from '../records/cli.ts';
+import { controlClient } from '../rpc/control-client.ts';
 import type { DaemonStatus } from '../rpc/messages/status.ts';
 import { renewApiBalancer } from './balancer.ts';
 import { LabNetwork, podCidr, serviceCidr } from './network.ts';
@@ -93,7 +93,7 @@ export function startPeer(state: LabState, peer: LabPeer, join: Partial<Joining>
 /** Undefined when the daemon does not answer. */
 export async function statusOf(peer: LabPeer, timeoutMs = 1_000): Promise<DaemonStatus | undefined> {
   try {
-    return await callDaemon(pathsOf(peer.dataDir).controlSocket, 'GET /status', undefined, timeoutMs);
+    return await controlClient().callDaemon(pathsOf(peer.dataDir).controlSocket, 'GET /status', undefined, timeoutMs);
   } catch (error) {
     if (error instanceof CliError) return undefined;
     throw error;

@@ -8,10 +8,6 @@ import { isUnknownCaError } from '../../lib/net/system-trust.ts';
 import { readWhole } from '../../lib/streams/read-all.ts';
 import { createHttpClient, type RemoteServer } from '../../machinery/client/http-client.ts';
 import type { Api, Method } from '../../machinery/commands/api.ts';
-import { isReason } from '../../machinery/values/status.ts';
-import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
-import { failureText } from '../terminal/failure-text.ts';
-import { withConfig } from '../terminal/output.ts';
 import {
   type Cluster,
   type Context,
@@ -19,8 +15,12 @@ import {
   missingKubeconfigText,
   readKubeconfig,
   userKubeconfig,
-} from './kubeconfig/file.ts';
-import { type LoginOptions, partsOf, serverOf } from './kubeconfig/login.ts';
+} from '../../machinery/commands/kubeconfig/file.ts';
+import { type LoginOptions, partsOf, serverOf } from '../../machinery/commands/kubeconfig/login.ts';
+import { isReason } from '../../machinery/values/status.ts';
+import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
+import { failureText } from '../terminal/failure-text.ts';
+import { withConfig } from '../terminal/output.ts';
 import { isInside, peerWith } from './local-cluster.ts';
 import { canBeNode, hasOnlyKubeconfig, noClusterText, noteClusterChoice } from './this-host.ts';
 

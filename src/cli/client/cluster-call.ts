@@ -4,15 +4,16 @@ import { existsSync } from 'node:fs';
 import { pathsOf } from '../../config/config.ts';
 import { loadConfig } from '../../config/linux/load.ts';
 import { errorCode } from '../../lib/errors.ts';
+import { missingKubeconfigText } from '../../machinery/commands/kubeconfig/file.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import { decodeCallResponse, encodeCallRequest, needsControlPlaneCodec } from '../../rpc/codecs.ts';
+import type { CallArguments } from '../../rpc/control-client.ts';
 import type { ByteStream, JsonCall, ResponseOf, StreamCall } from '../../rpc/table.ts';
 import { CliError, commandFailed } from '../terminal/errors.ts';
 import { socketOf } from '../terminal/output.ts';
 import { type AccessOptions, type Api, accessError, openApi, selectsIdentity, sourceOfUser, withApi } from './api-access.ts';
 import { needsAdministrator } from './cluster-rights.ts';
-import { type CallArguments, callDaemon, requestStream } from './control-client.ts';
-import { missingKubeconfigText } from './kubeconfig/file.ts';
+import { callDaemon, requestStream } from './control-client.ts';
 import { noteClusterChoice } from './this-host.ts';
 
 export const controlPath = '/kontiki/control';

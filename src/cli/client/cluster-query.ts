@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import { errorCode } from '../../lib/errors.ts';
 import { kubeconfigOf } from '../../local-cluster/state/state.ts';
+import { missingKubeconfigText } from '../../machinery/commands/kubeconfig/file.ts';
 import { decodeCallResponse } from '../../rpc/codecs.ts';
 import type { ResponseOf } from '../../rpc/table.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -13,7 +14,6 @@ import { socketOf } from '../terminal/output.ts';
 import { type AccessOptions, isRemote, selectsIdentity, sourceOfUser, withApi } from './api-access.ts';
 import { withFix } from './cluster-call.ts';
 import { requestJson } from './control-client.ts';
-import { missingKubeconfigText } from './kubeconfig/file.ts';
 import { nearbyCluster } from './local-cluster.ts';
 import { localStateFor } from './local-state.ts';
 import { noClusterText, noteClusterChoice } from './this-host.ts';

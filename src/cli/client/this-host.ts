@@ -8,9 +8,15 @@ import { linuxFiles } from '../../host/linux/index.ts';
 import { errorCode, tolerating } from '../../lib/errors.ts';
 import { printableLine } from '../../lib/text/printable.ts';
 import { certificatesIn } from '../../machinery/access/pem.ts';
+import {
+  type Cluster,
+  type Kubeconfig,
+  missingKubeconfigText,
+  readKubeconfig,
+  userKubeconfig,
+} from '../../machinery/commands/kubeconfig/file.ts';
+import { caOf, partsOf } from '../../machinery/commands/kubeconfig/login.ts';
 import { stderr } from '../terminal/streams.ts';
-import { type Cluster, type Kubeconfig, missingKubeconfigText, readKubeconfig, userKubeconfig } from './kubeconfig/file.ts';
-import { caOf, partsOf } from './kubeconfig/login.ts';
 
 export const canBeNode = process.platform === 'linux';
 

@@ -38,6 +38,7 @@ import { startedAgent } from '../client/agent-start.ts';
 import { nameHelp } from '../images/image-text.ts';
 import { type GivenToken, joiningOf } from '../nodes/joining.ts';
 import { roleText } from '../nodes/status-text.ts';
+import { commandLogger } from '../terminal/command-logger.ts';
 import { usageError } from '../terminal/errors.ts';
 import { print, say, textTable, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
@@ -83,7 +84,7 @@ export function addDevCommands(program: Command): void {
       return say(cluster ? 'removed' : `there is no local cluster in ${resolve(dir)}`);
     }
     const [{ withLabLock }, { destroyLab }] = await Promise.all([import('./dev-up.ts'), import('../../local-cluster/lab.ts')]);
-    const destroying = withLabLock(dir, () => destroyLab(readOwnLab(dir)));
+    const destroying = withLabLock(dir, () => destroyLab(readOwnLab(dir), commandLogger()));
     await withProgress('stopping the local cluster', destroying);
     say('removed');
   });

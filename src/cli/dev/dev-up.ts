@@ -17,6 +17,7 @@ import type { Client } from '../../machinery/client/client.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
 import { isReady } from '../../machinery/objects/conditions.ts';
 import { nodes } from '../../machinery/resources/resources.ts';
+import { commandLogger } from '../terminal/command-logger.ts';
 import { CliError, usageError } from '../terminal/errors.ts';
 import { say } from '../terminal/output.ts';
 import { stderr } from '../terminal/streams.ts';
@@ -67,7 +68,7 @@ export async function devUp({ dir, ports, ...options }: UpOptions): Promise<void
     }
     if (found) {
       report('cleaning up after an interrupted command');
-      await destroyLab(found);
+      await destroyLab(found, commandLogger());
     }
     const made = await prepareLab(dir, count, report, settings, diskMiB, options.witness);
     await startLab(made, report);

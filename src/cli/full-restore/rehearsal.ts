@@ -21,6 +21,7 @@ import { kubeconfigOf, type LabState, labExists, saveLab } from '../../local-clu
 import { type RestoreReport, restoreData } from '../../restore-engine/full/data.ts';
 import { sourceOfNode, withApi } from '../client/api-access.ts';
 import { withLabLock } from '../dev/dev-up.ts';
+import { commandLogger } from '../terminal/command-logger.ts';
 import { commandFailed } from '../terminal/errors.ts';
 import { openRegistryTunnel } from './registry-tunnel.ts';
 import { type HostRestore, untilNodesJoined } from './this-host.ts';
@@ -47,7 +48,7 @@ export function rehearse(restore: HostRestore, options: RehearsalOptions): Promi
   return withLabLock(dir, async () => {
     if (labExists(dir)) {
       restore.progress('removing the previous rehearsal');
-      await destroyLab(readOwnLab(dir));
+      await destroyLab(readOwnLab(dir), commandLogger());
     }
 
     const lab = await prepareLab(dir, options.nodeCount, restore.progress, []);
@@ -58,7 +59,7 @@ export function rehearse(restore: HostRestore, options: RehearsalOptions): Promi
         restore.progress(`to inspect the rehearsal: kubectl --kubeconfig ${kubeconfigOf(lab)} get pods -A`);
         restore.progress(`to remove it: kontiki dev down --dir ${dir}`);
       } else {
-        await destroyLab(lab);
+        await destroyLab(lab, commandLogger());
         tolerating(['ENOTEMPTY', 'EBUSY', 'ENOTDIR'], () => rmdirSync(dir));
       }
     }

@@ -11,8 +11,8 @@ import {
   gapText,
   objectText,
 } from '../../machinery/access/audit-report.ts';
+import { presentOf } from '../../machinery/commands/kubeconfig/point-in-time.ts';
 import { type Caller, sourceOf, withApi, withCaller } from '../client/api-access.ts';
-import { presentOf } from '../client/kubeconfig/point-in-time.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { sinceOf } from '../terminal/moment.ts';
 import { objectName } from '../terminal/object-name.ts';

@@ -13,6 +13,7 @@ import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { bypassProxy, serviceDomains } from '../../lib/http/bypass.ts';
 import { formatVariable } from '../../lib/logging/log-format.ts';
 import { readYaml } from '../../machinery/bodies/yaml-text.ts';
+import { textAtRevision } from '../../machinery/commands/kubeconfig/point-in-time.ts';
 import { loadAhead } from '../../peer/cli.ts';
 import { tokenVariable } from '../../records/cli.ts';
 import { decodeCallResponse } from '../../rpc/codecs.ts';
@@ -30,7 +31,6 @@ import {
 } from '../client/api-access.ts';
 import { type ClusterCall, callApi, callCluster, callClusterAt } from '../client/cluster-call.ts';
 import { callDaemon } from '../client/control-client.ts';
-import { textAtRevision } from '../client/kubeconfig/point-in-time.ts';
 import { peerWith } from '../client/local-cluster.ts';
 import { isStarting, type LocalState, readLocalState } from '../client/local-state.ts';
 import { problemsTimeoutMs, readProblems } from '../client/problems.ts';

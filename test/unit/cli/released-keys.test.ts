@@ -6,7 +6,7 @@ import { findingCodec } from '../../../src/doctor/codecs.ts';
 import { problem } from '../../../src/doctor/finding.ts';
 import { releasedLogFields } from '../../../src/lib/logging/codecs.ts';
 import { test } from '../../support/uvu.ts';
-import { kubeconfigOf, withMockApi } from './client/kubeconfig/mock-api.ts';
+import { kubeconfigOf, withMockApi } from '../machinery/commands/kubeconfig/mock-api.ts';
 import { printed } from './printed.ts';
 
 async function outputOf(command: string, response: object): Promise<string> {

@@ -13,9 +13,9 @@ import { pendingChoices } from '../../../src/machinery/volumes/restoring.ts';
 import type { BackupStatus } from '../../../src/rpc/messages/backup.ts';
 import type { StoreImage } from '../../../src/store/index.ts';
 import { test } from '../../support/uvu.ts';
-import { outputAgainst } from '../cli/client/kubeconfig/mock-output.ts';
 import { inShop } from '../cluster/problems/cases.ts';
 import { problemCluster } from '../cluster/problems/cluster.ts';
+import { outputAgainst } from '../machinery/commands/kubeconfig/mock-output.ts';
 
 const saved = {
   apiVersion: 'v1',

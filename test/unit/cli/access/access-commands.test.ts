@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { download } from '../../../../src/cli/terminal/download.ts';
 import { errorMessage } from '../../../../src/lib/errors.ts';
 import { test } from '../../../support/uvu.ts';
-import { kubeconfigOf, type World, withMockApi } from '../client/kubeconfig/mock-api.ts';
+import { kubeconfigOf, type World, withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 import { printed } from '../printed.ts';
 
 const issued = { kubeconfig: 'kind: Config\n' };

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { test } from '../../../support/uvu.ts';
+import { kubeconfigOf, type World, withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 import { printed } from '../printed.ts';
-import { kubeconfigOf, type World, withMockApi } from './kubeconfig/mock-api.ts';
 
 const refusal = { kind: 'Status', apiVersion: 'v1', status: 'Failure', code: 403, reason: 'Forbidden', message: 'not for you' };
 

@@ -9,8 +9,8 @@ import { pathsOf } from '../../../../src/config/config.ts';
 import { loadConfig } from '../../../../src/config/linux/load.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import { test } from '../../../support/uvu.ts';
+import { kubeconfigOf, type World, withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 import { printed, printedBy } from '../printed.ts';
-import { kubeconfigOf, type World, withMockApi } from './kubeconfig/mock-api.ts';
 
 const addresses = [
   { type: 'InternalIP', address: '10.0.0.1' },

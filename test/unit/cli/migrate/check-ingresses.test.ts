@@ -1,7 +1,7 @@
 import * as assert from 'uvu/assert';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import { test } from '../../../support/uvu.ts';
-import { withMockApi } from '../client/kubeconfig/mock-api.ts';
+import { withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 import { printed } from '../printed.ts';
 
 const ofKind = (kind: string) => ({ apiVersion: 'networking.k8s.io/v1', kind, metadata: { name: 'web' }, spec: {} });

@@ -4,7 +4,7 @@ import { hostSummary } from '../../../../src/cli/nodes/remote-doctor.ts';
 import { type Finding, good, problem, warning } from '../../../../src/doctor/finding.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
 import { test } from '../../../support/uvu.ts';
-import { kubeconfigOf, withMockApi } from '../client/kubeconfig/mock-api.ts';
+import { kubeconfigOf, withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 import { printed } from '../printed.ts';
 
 const failure = (code: number, reason: string) => ({

@@ -10,7 +10,7 @@ import { errorCode } from '../../../../src/lib/errors.ts';
 import { version } from '../../../../src/lib/version.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
-import { kubeconfigOf, type World, withMockApi } from '../client/kubeconfig/mock-api.ts';
+import { kubeconfigOf, type World, withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 
 const main = resolve('src/cli/main.ts');
 

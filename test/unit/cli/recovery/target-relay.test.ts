@@ -30,7 +30,7 @@ import { accessKey, startS3Server } from '../../../support/s3-server.ts';
 import { test } from '../../../support/uvu.ts';
 import { backUpImage, restoredImage } from '../../../support/volume-backups.ts';
 import { listeningApi } from '../../api/listening.ts';
-import { kubeconfigOf, withMockApi } from '../client/kubeconfig/mock-api.ts';
+import { kubeconfigOf, withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 import { printed } from '../printed.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'kontiki-relay-'));

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { endFrame, streamMagic } from '../../../../src/backup/volumes/extent-stream.ts';
 import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import { test } from '../../../support/uvu.ts';
-import { kubeconfigOf, withMockApi } from '../client/kubeconfig/mock-api.ts';
+import { kubeconfigOf, withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 
 /** Runs Node with one stream closed. Returns the exit code and what the other stream received. */
 async function withClosed(closed: 'stdout' | 'stderr', ...args: string[]): Promise<[code: number, other: string]> {

@@ -3,7 +3,7 @@ import { whyQuestion } from '../../../../src/cli/monitoring/why-command.ts';
 import { objectName } from '../../../../src/cli/terminal/object-name.ts';
 import { errorMessage } from '../../../../src/lib/errors.ts';
 import { test } from '../../../support/uvu.ts';
-import { kubeconfigOf, withMockApi } from '../client/kubeconfig/mock-api.ts';
+import { kubeconfigOf, withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 import { printed } from '../printed.ts';
 
 const refusal = { kind: 'Status', apiVersion: 'v1', status: 'Failure', code: 403, reason: 'Forbidden', message: 'forbidden' };

@@ -10,7 +10,7 @@ import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import { test } from '../../../support/uvu.ts';
 import { backUpImage } from '../../../support/volume-backups.ts';
 import { withDir } from '../../cluster/backup/recovery/cluster-files.ts';
-import { outputAgainst } from '../client/kubeconfig/mock-output.ts';
+import { outputAgainst } from '../../machinery/commands/kubeconfig/mock-output.ts';
 import { printed } from '../printed.ts';
 
 const forbidden = { kind: 'Status', status: 'Failure', code: 403, reason: 'Forbidden', message: 'forbidden' };

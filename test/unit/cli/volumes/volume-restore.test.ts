@@ -4,7 +4,7 @@ import { nodes, persistentVolumeClaims, persistentVolumes } from '../../../../sr
 import { conflict, notFound } from '../../../../src/machinery/values/status.ts';
 import { localSize, localSource } from '../../../../src/machinery/volumes/local.ts';
 import { test } from '../../../support/uvu.ts';
-import { kubeconfigOf, withMockApi } from '../client/kubeconfig/mock-api.ts';
+import { kubeconfigOf, withMockApi } from '../../machinery/commands/kubeconfig/mock-api.ts';
 
 test('a file is resent until the node knows that the volume is lost', async () => {
   const claim = { metadata: { name: 'db', namespace: 'shop-space' }, spec: { volumeName: 'pv' } };

@@ -2,12 +2,12 @@
 import { AgentError } from '../../../../src/agent/errors.ts';
 import { containerEnvironment } from '../../../../src/agent/runtime/env.ts';
 import { parseEnvFile } from '../../../../src/agent/runtime/env-file.ts';
-import { kubeconfigIn } from '../../../../src/cli/client/kubeconfig/file.ts';
 import { gitFailureText } from '../../../../src/cluster/gitops/linux/git-failure.ts';
 import { parseSchedule } from '../../../../src/controllers/cronjob/schedule.ts';
 import { ImageError } from '../../../../src/images/errors.ts';
 import { parseReference } from '../../../../src/images/reference.ts';
 import { parseRegistries } from '../../../../src/images/registry/registries-file.ts';
+import { kubeconfigIn } from '../../../../src/machinery/commands/kubeconfig/file.ts';
 import type { Container } from '../../../../src/machinery/kinds/types.ts';
 import { parseFieldSelector, parseLabelSelector } from '../../../../src/machinery/objects/selectors.ts';
 import { durationMs, parseGoDuration } from '../../../../src/machinery/values/duration.ts';

@@ -3,8 +3,8 @@
 import { spawn } from 'node:child_process';
 import { tryParse } from '../../../lib/collections/json.ts';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
-import type { Credentials } from '../../../machinery/client/http-client.ts';
-import { commandFailed } from '../../terminal/errors.ts';
+import type { Credentials } from '../../client/http-client.ts';
+import { commandFailed } from '../errors.ts';
 import type { Cluster, ExecPlugin } from './file.ts';
 
 /** The user may have to sign in through a browser. */

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
-import type { Cluster, User } from '../../../../../src/cli/client/kubeconfig/file.ts';
+import type { Cluster, User } from '../../../../../src/machinery/commands/kubeconfig/file.ts';
 import { withoutKontiki } from '../../../../support/isolation.ts';
 import { testCa } from '../../../api/certificates.ts';
 

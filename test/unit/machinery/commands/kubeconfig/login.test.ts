@@ -5,10 +5,10 @@ import http from 'node:http';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import * as assert from 'uvu/assert';
 import { type AccessOptions, withApi } from '../../../../../src/cli/client/api-access.ts';
-import type { Cluster, User } from '../../../../../src/cli/client/kubeconfig/file.ts';
-import { serverOf } from '../../../../../src/cli/client/kubeconfig/login.ts';
 import { errorMessage } from '../../../../../src/lib/errors.ts';
 import { openSocket } from '../../../../../src/machinery/commands/exec-socket.ts';
+import type { Cluster, User } from '../../../../../src/machinery/commands/kubeconfig/file.ts';
+import { serverOf } from '../../../../../src/machinery/commands/kubeconfig/login.ts';
 import { test } from '../../../../support/uvu.ts';
 import { kubeconfigOf, type World, withMockApi } from './mock-api.ts';
 

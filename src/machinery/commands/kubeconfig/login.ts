@@ -8,8 +8,8 @@ import { errorMessage } from '../../../lib/errors.ts';
 import { agentThrough } from '../../../lib/http/agent.ts';
 import { proxyFor } from '../../../lib/net/proxy.ts';
 import { trustSystemCas } from '../../../lib/net/system-trust.ts';
-import type { Credentials, RemoteServer } from '../../../machinery/client/http-client.ts';
-import { CliError, commandFailed, usageError } from '../../terminal/errors.ts';
+import type { Credentials, RemoteServer } from '../../client/http-client.ts';
+import { CliError, commandFailed, usageError } from '../errors.ts';
 import { credentialsBy } from './exec-plugin.ts';
 import type { Cluster, Context, Kubeconfig, User } from './file.ts';
 

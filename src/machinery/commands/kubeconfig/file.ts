@@ -4,8 +4,8 @@ import { accessSync, existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, dirname, join, resolve, sep } from 'node:path';
 import { errorCode, errorMessage } from '../../../lib/errors.ts';
-import { readYaml } from '../../../machinery/bodies/yaml-text.ts';
-import { usageError } from '../../terminal/errors.ts';
+import { readYaml } from '../../bodies/yaml-text.ts';
+import { usageError } from '../errors.ts';
 
 export interface Cluster {
   server?: string;

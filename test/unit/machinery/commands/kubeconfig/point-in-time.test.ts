@@ -1,10 +1,10 @@
 /** `kontiki kubeconfig --at`: its output reads a point in time, however the kubeconfig is written. */
 
 import * as assert from 'uvu/assert';
-import type { Kubeconfig } from '../../../../../src/cli/client/kubeconfig/file.ts';
 import { readYaml } from '../../../../../src/machinery/bodies/yaml-text.ts';
+import type { Kubeconfig } from '../../../../../src/machinery/commands/kubeconfig/file.ts';
 import { test } from '../../../../support/uvu.ts';
-import { printed } from '../../printed.ts';
+import { printed } from '../../../cli/printed.ts';
 import { kubeconfigOf, withMockApi } from './mock-api.ts';
 
 test('in YAML with and without quotes, and in JSON', () =>
