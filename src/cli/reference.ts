@@ -8,7 +8,7 @@ import { metricsPage } from './metrics-reference.ts';
 import { kontikiProgram } from './program.ts';
 import { closedPipeExitCode } from './terminal/closed-pipe.ts';
 import { pathOf } from './tree/command.ts';
-import { descriptionOf, examplesOf, operandsOf, topics } from './tree/help.ts';
+import { commandsByTopic, descriptionOf, examplesOf, operandsOf } from './tree/help.ts';
 
 /** Their texts by path. */
 export function references(): Record<string, string> {
@@ -27,8 +27,7 @@ const isCommon = (option: Option) =>
 
 function commandsPage(program: Command): string {
   const recurring = recurringRows(leavesOf(program));
-  const sections = Object.entries(topics).map(([topic, names]) => {
-    const commands = names.flatMap((name) => program.commands.filter((command) => command.name() === name));
+  const sections = commandsByTopic(program).map(([topic, commands]) => {
     const links = commands
       .flatMap(leavesOf)
       .map(pathOf)

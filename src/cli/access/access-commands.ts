@@ -40,23 +40,33 @@ const lockOutWarning =
   'WARNING: the users of these certificates lose access. To replace one first, run as root on a control-plane node: kontiki access renew NAME\n';
 
 export function addAccessCommands(program: Command): void {
-  const access = program.command('access').description('issue, list and revoke user kubeconfigs');
+  const access = program.command('access').topic('Cluster management', 5).description('issue, list and revoke user kubeconfigs');
   withNew(access.command('add <name>').description('grant a user an RBAC role and print a kubeconfig for them'))
     .option('--role <role>', 'role to grant: view, edit, admin, cluster-admin or a custom role')
     .option('-n, --namespace <name>', 'grant the role in this namespace')
     .option('--cluster', 'grant the role cluster-wide; the default without -n')
     .option('--group <name>', 'add the user to this group; can be repeated', collected)
     .addHelpText('after', addHelp)
+    .runs('anywhere')
+    .examples(
+      'kontiki access add ann --role edit -n shop -o ann.kubeconfig',
+      'kontiki access add bob --role view --cluster --for 30d > bob.kubeconfig',
+    )
     .action(add);
   withNew(
     access.command('renew <name>').description('issue a new kubeconfig for a user. The current one stays valid until it expires'),
-  ).action((name: string, options: NewOptions) => deliver('POST /access/renew', { name }, options));
+  )
+    .runs('anywhere')
+    .examples('kontiki access renew ann -o ann.kubeconfig')
+    .action((name: string, options: NewOptions) => deliver('POST /access/renew', { name }, options));
   withOutput(
     withCaller(
       access.command('list').description('list client certificates with their roles, and the tokens that users have made'),
     ),
   )
     .option('--issued', 'list only the tokens and certificates that users have made')
+    .runs('anywhere')
+    .examples('kontiki access list')
     .action(list);
   withCaller(
     access
@@ -65,6 +75,8 @@ export function addAccessCommands(program: Command): void {
   )
     .option('--issued', 'also revoke the tokens and certificates that the user has made')
     .option('--yes', 'do not ask')
+    .runs('anywhere')
+    .examples('kontiki access revoke ann', 'kontiki access revoke ann --issued')
     .action(revoke);
 }
 

@@ -86,7 +86,11 @@ const processAction =
 
 export function addComposeCommands(program: Command): void {
   // With positional options, `-f` after `logs` can mean --follow.
-  const compose = program.command('compose').description('deploy Docker Compose projects').enablePositionalOptions();
+  const compose = program
+    .command('compose')
+    .topic('Workloads and storage', 1)
+    .description('deploy Docker Compose projects')
+    .enablePositionalOptions();
   withNamespace(withProject(compose), 'project');
   const command = (name: string, description: string, fileFlags?: string) =>
     withProject(compose.command(`${name} [services...]`).description(description), fileFlags);
@@ -97,10 +101,15 @@ export function addComposeCommands(program: Command): void {
     .option('--services', 'print only the names of the services')
     .option('--volumes', 'print only the names of the volumes')
     .option('--images', 'print only the names of the images')
+    .runs('anywhere')
+    .examples('kontiki compose config --services')
     .action(action(config));
   withSize(
     command('convert', "convert a Compose file to Kubernetes manifests. Differences from Docker's behavior go to standard error"),
-  ).action(action(print));
+  )
+    .runs('anywhere')
+    .examples('kontiki compose convert -f compose.yaml > manifests.yaml')
+    .action(action(print));
 
   withTimeout(
     withImages(inCluster(withSize(command('up', 'deploy a Compose project, or some of its services; roll back if one fails')))),
@@ -112,15 +121,21 @@ export function addComposeCommands(program: Command): void {
     .option('--remove-orphans', 'remove services that are no longer in the file')
     .option('--force-recreate', 'replace the pods even if nothing has changed')
     .option('--isolate', 'give a project that runs without its own network one, and serve its Traefik labels')
+    .runs('anywhere')
+    .examples('kontiki compose up --build', 'kontiki compose -f production.yaml up web -n shop')
     .action(action(up));
   inCluster(withSize(command('down', 'remove a Compose project, or some of its services, except volumes')))
     .option(
       '-v, --volumes',
       'also remove the volumes that the files use, with their data; with -p and no files, all volumes of the project',
     )
+    .runs('anywhere')
+    .examples('kontiki compose down', 'kontiki compose down -p shop --volumes')
     .action(action(downCommand));
   withOutput(inCluster(command('ps', 'list the containers of a Compose project')))
     .option('-a, --all', 'also list containers that have exited')
+    .runs('anywhere')
+    .examples('kontiki compose ps --all')
     .action(action(ps));
   inCluster(command('logs', 'show the output of the containers of a Compose project', '--file <file>'))
     .option('-f, --follow', 'stream new lines')
@@ -128,13 +143,27 @@ export function addComposeCommands(program: Command): void {
     .option('--since <duration>', 'show only lines newer than this, such as 10m')
     .option('-t, --timestamps', 'show the time of each line')
     .option('--no-log-prefix', 'leave out the names of the services')
+    .runs('anywhere')
+    .examples('kontiki compose logs -f --tail 20 web')
     .action(action(logs));
 
   const waiting = (name: string, description: string) => withTimeout(inCluster(command(name, description)));
-  waiting('pull', 'pull the images of a Compose project. The next up runs them').action(action(pullCommand));
-  waiting('stop', 'stop services, and keep their volumes').action(action(onDeployed(stop)));
-  waiting('start', 'start services that are stopped or have exited').action(action(onDeployed(start)));
-  waiting('restart', 'stop and start services. Changes of the files need up').action(action(onDeployed(restart)));
+  waiting('pull', 'pull the images of a Compose project. The next up runs them')
+    .runs('anywhere')
+    .examples('kontiki compose pull db')
+    .action(action(pullCommand));
+  waiting('stop', 'stop services, and keep their volumes')
+    .runs('anywhere')
+    .examples('kontiki compose stop web')
+    .action(action(onDeployed(stop)));
+  waiting('start', 'start services that are stopped or have exited')
+    .runs('anywhere')
+    .examples('kontiki compose start web')
+    .action(action(onDeployed(start)));
+  waiting('restart', 'stop and start services. Changes of the files need up')
+    .runs('anywhere')
+    .examples('kontiki compose restart web')
+    .action(action(onDeployed(restart)));
   addProcessCommands(compose);
   addReleaseCommands(compose);
 }
@@ -160,10 +189,14 @@ function downCommand(request: Request, { volumes = false, ...options }: AccessOp
 function addReleaseCommands(compose: Command): void {
   withOutput(inCluster(withProject(compose.command('releases'))))
     .description('list the releases of a Compose project')
+    .runs('anywhere')
+    .examples('kontiki compose releases -p shop')
     .action((own: unknown, command: Command) => action(releases)([], own, command));
   withTimeout(inCluster(withProject(compose.command('rollback [release]'))))
     .description('return to the images and configuration of a release; default: the previous one. Data is not rolled back')
     .option('--force', "restore with your own rights, not with those of the release's author")
+    .runs('anywhere')
+    .examples('kontiki compose rollback', 'kontiki compose rollback 4 -p shop')
     .action((number: string | undefined, _own: unknown, command: Command) => {
       const options = optionsOf<{ timeout: string }>(command);
       return rollback(requestOf([], options), number, options);
@@ -174,6 +207,8 @@ function addProcessCommands(compose: Command): void {
   withProcess(compose.command('exec <service> <command...>'))
     .description('run a command in a running container of a service')
     .option('--index <number>', 'which of several replicas to use', '1')
+    .runs('anywhere')
+    .examples('kontiki compose exec db psql')
     .action(processAction(exec));
   withTimeout(withImages(withSize(withProcess(compose.command('run <service> [command...]')))))
     .description('run a command in a new container of a service')
@@ -181,6 +216,8 @@ function addProcessCommands(compose: Command): void {
     .option('-d, --detach', "print the pod's name, and do not wait")
     .option('--no-deps', 'do not start the services that it depends on')
     .option('--entrypoint <command>', "replace the image's entrypoint")
+    .runs('anywhere')
+    .examples('kontiki compose run --rm web ./migrate')
     .action(processAction(run));
 }
 

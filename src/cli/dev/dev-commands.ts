@@ -56,11 +56,16 @@ interface DirOption {
 export function addDevCommands(program: Command): void {
   // This is for "shell"; the groups below inherit it.
   program.enablePositionalOptions();
-  const dev = program.command('dev').description('run a local multi-node cluster on this Linux host, and inject faults');
+  const dev = program
+    .command('dev')
+    .topic('Development', 1)
+    .description('run a local multi-node cluster on this Linux host, and inject faults');
   const command = (usage: string, description: string) =>
     dev.command(usage).description(description).option('--dir <directory>', 'directory of the local cluster', labDirDefault);
   const nodeCommand = (verb: string, description: string, action: (name: string, dir: string) => Promise<void> | void) =>
-    command(`${verb} <node>`, description).action((name: string, { dir }: DirOption) => action(name, dir));
+    command(`${verb} <node>`, description)
+      .runs('linux')
+      .action((name: string, { dir }: DirOption) => action(name, dir));
 
   command('up', 'start or repair the local cluster. Waits until its nodes are Ready')
     .option('--nodes <number>', 'number of nodes; default: 3')
@@ -69,6 +74,8 @@ export function addDevCommands(program: Command): void {
     .option('--config <file>', 'extra configuration for all nodes of a new cluster')
     .option('--no-ports', "do not forward the nodes' ports to 127.0.0.1")
     .option('--docker', 'run the nodes as Docker or Podman containers; needs no root')
+    .runs('linux')
+    .examples('kontiki dev up', 'kontiki dev up --nodes 5')
     .action(async ({ nodes, ...others }: UpOptions & { nodes?: string; docker?: boolean }) => {
       const options = { ...others, peers: nodes };
       if (!options.docker) return (await import('./dev-up.ts')).devUp(options);
@@ -76,19 +83,25 @@ export function addDevCommands(program: Command): void {
       const made = new ContainerCluster(containerEngine(), options.dir).up(peersOf(options.peers));
       say(`export KUBECONFIG=${await withProgress('starting containers', made)}`);
     });
-  command('down', 'stop the local cluster and delete all its data').action(async ({ dir }: DirOption) => {
-    if (!labExists(dir)) {
-      const { ContainerCluster } = await import('./containers.ts');
-      const cluster = ContainerCluster.in(dir);
-      cluster?.down();
-      return say(cluster ? 'removed' : `there is no local cluster in ${resolve(dir)}`);
-    }
-    const [{ withLabLock }, { destroyLab }] = await Promise.all([import('./dev-up.ts'), import('../../local-cluster/lab.ts')]);
-    const destroying = withLabLock(dir, () => destroyLab(readOwnLab(dir), commandLogger()));
-    await withProgress('stopping the local cluster', destroying);
-    say('removed');
-  });
-  withOutput(command('ports', 'list the ports on 127.0.0.1 that are forwarded to the cluster')).action(ports);
+  command('down', 'stop the local cluster and delete all its data')
+    .runs('linux')
+    .examples('kontiki dev down')
+    .action(async ({ dir }: DirOption) => {
+      if (!labExists(dir)) {
+        const { ContainerCluster } = await import('./containers.ts');
+        const cluster = ContainerCluster.in(dir);
+        cluster?.down();
+        return say(cluster ? 'removed' : `there is no local cluster in ${resolve(dir)}`);
+      }
+      const [{ withLabLock }, { destroyLab }] = await Promise.all([import('./dev-up.ts'), import('../../local-cluster/lab.ts')]);
+      const destroying = withLabLock(dir, () => destroyLab(readOwnLab(dir), commandLogger()));
+      await withProgress('stopping the local cluster', destroying);
+      say('removed');
+    });
+  withOutput(command('ports', 'list the ports on 127.0.0.1 that are forwarded to the cluster'))
+    .runs('linux')
+    .examples('kontiki dev ports')
+    .action(ports);
   dev
     .command('forward', { hidden: true })
     .requiredOption('--dir <directory>')
@@ -98,15 +111,20 @@ export function addDevCommands(program: Command): void {
       process.once('SIGTERM', () => stopping.abort(new Error('the cluster is stopping')));
       return forwardPorts(readLab(dir), stopping.signal);
     });
-  withOutput(command('status', 'list the nodes of the local cluster')).action(status);
-  nodeCommand('kill', "kill a node's daemon and agent with SIGKILL", kill);
+  withOutput(command('status', 'list the nodes of the local cluster'))
+    .runs('linux')
+    .examples('kontiki dev status')
+    .action(status);
+  nodeCommand('kill', "kill a node's daemon and agent with SIGKILL", kill).examples('kontiki dev kill 1');
   nodeCommand('stop', 'stop a node gracefully. Its containers keep running', (name, dir) =>
     withProgress(`stopping ${name}`, stopPeer(peerIn(name, dir), 'SIGTERM')),
-  );
+  ).examples('kontiki dev stop 2');
   command('start <node>', 'start a node that was stopped or killed')
     .option('--join <address>', 'as for kontiki up')
     .option('--token-file <file>', 'as for kontiki up')
     .option('--token <token>', 'as for kontiki up')
+    .runs('linux')
+    .examples('kontiki dev start 2')
     .action(async (name: string, { dir, ...options }: DirOption & GivenToken & { join?: string }) => {
       const state = readLab(dir);
       const peer = peerOf(state, name);
@@ -115,45 +133,66 @@ export function addDevCommands(program: Command): void {
       startPeer(state, peer, { address, token: tokenFile === undefined ? token : await readGivenToken(tokenFile) });
       await withProgress(`starting ${peer.name}`, statusWhenReady(peer));
     });
-  command('move <node> <address>', 'give a stopped node another IP address in 10.77.0.0/24').action(
-    async (name: string, address: string, { dir }: DirOption) => {
+  command('move <node> <address>', 'give a stopped node another IP address in 10.77.0.0/24')
+    .runs('linux')
+    .examples('kontiki dev move 2 10.77.0.42')
+    .action(async (name: string, address: string, { dir }: DirOption) => {
       const state = readLab(dir);
       await movePeer(state, peerOf(state, name), address);
-    },
+    });
+  nodeCommand('pause', "freeze a node's daemon and agent", (name, dir) => signalPeer(runningPeer(name, dir), 'SIGSTOP')).examples(
+    'kontiki dev pause 1',
   );
-  nodeCommand('pause', "freeze a node's daemon and agent", (name, dir) => signalPeer(runningPeer(name, dir), 'SIGSTOP'));
-  nodeCommand('resume', 'resume a paused node', (name, dir) => signalPeer(runningPeer(name, dir), 'SIGCONT'));
-  command('stall <node> <ms>', "block the main thread of a node's daemon, but not its peer thread").action(stall);
-  nodeCommand('fill', "fill a node's disk. Requires a cluster started with --disk", (name, dir) => fillDisk(peerIn(name, dir)));
-  nodeCommand('free', 'free the disk space taken by fill', (name, dir) => freeDisk(peerIn(name, dir)));
+  nodeCommand('resume', 'resume a paused node', (name, dir) => signalPeer(runningPeer(name, dir), 'SIGCONT')).examples(
+    'kontiki dev resume 1',
+  );
+  command('stall <node> <ms>', "block the main thread of a node's daemon, but not its peer thread")
+    .runs('linux')
+    .examples('kontiki dev stall 1 5000')
+    .action(stall);
+  nodeCommand('fill', "fill a node's disk. Requires a cluster started with --disk", (name, dir) =>
+    fillDisk(peerIn(name, dir)),
+  ).examples('kontiki dev fill 2');
+  nodeCommand('free', 'free the disk space taken by fill', (name, dir) => freeDisk(peerIn(name, dir))).examples(
+    'kontiki dev free 2',
+  );
   command('cut <nodes>', 'partition the network. 1,2 isolates these nodes from all others; 1:2 only from each other')
     .option('--one-way', 'drop only packets that these nodes send (with 1:2, from 1 to 2)')
+    .runs('linux')
+    .examples('kontiki dev cut 1', 'kontiki dev cut 1:2 --one-way')
     .action(cut);
   command('slow-disk <node>', "delay every fsync of a node's daemon. Requires strace")
     .requiredOption('--ms <number>', 'delay of each fsync, in milliseconds')
+    .runs('linux')
+    .examples('kontiki dev slow-disk 1 --ms 200')
     .action(async (name: string, { dir, ms }: DirOption & { ms: string }) => {
       if (!(Number(ms) > 0 && Number(ms) <= slowDiskMsMax)) throw usageError(`--ms must be a number from 1 to ${slowDiskMsMax}`);
       const lab = readLab(dir);
       await slowDisk(peerOf(lab, name), Number(ms), lab.peers.length === 1);
     });
-  command('heal', 'undo all network partitions and slow disks').action(heal);
+  command('heal', 'undo all network partitions and slow disks').runs('linux').examples('kontiki dev heal').action(heal);
   // The arguments after the node belong to the inner command.
   command('shell <node> [command...]', 'run a shell or a command on a node')
     .passThroughOptions()
+    .runs('linux')
+    .examples('kontiki dev shell 1', 'kontiki dev shell 2 df -h')
     .action((peer: string, words: string[], { dir }: DirOption) => shell(peer, innerCommand(words, dir)));
-  command('load <image>', 'load an image from Docker, Podman or an archive into every node').action(
-    async (image: string, { dir }: DirOption) => {
+  command('load <image>', 'load an image from Docker, Podman or an archive into every node')
+    .runs('linux')
+    .examples('kontiki dev load web:1.0')
+    .action(async (image: string, { dir }: DirOption) => {
       const { loadImage } = await import('./load.ts');
       const peers = await withProgress(`loading ${image}`, loadImage(image, dir));
       say(`${image} is on ${peers.join(', ')}`);
-    },
-  );
+    });
   const image = dev.command('image').description('manage the container images on all nodes');
   image
     .command('import <file>')
     .description('import an OCI or Docker archive into every node. - is standard input')
     .option('--name <name>', nameHelp)
     .option('--dir <directory>', 'directory of the local cluster', labDirDefault)
+    .runs('linux')
+    .examples('kontiki dev image import web.tar --name web:1.0')
     .action(async (file: string, { dir, name }: DirOption & { name?: string }) => {
       const { importImage } = await import('../images/image-commands.ts');
       const alive = readLab(dir).peers.filter((peer) => isAlive(peer) && !peer.isWitness);

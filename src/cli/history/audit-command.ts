@@ -36,6 +36,9 @@ export function addAuditCommand(program: Command): void {
     .option('-n, --namespace <namespace>', "only this namespace; default: all, and for an object the context's")
     .option('--since <time>', 'only since this time, such as 2d or "yesterday 14:00"')
     .option('--limit <count>', 'maximum number of entries to show', '200')
+    .topic('Object history', 4)
+    .runs('anywhere')
+    .examples('kontiki audit --user ann --since 7d', 'kontiki audit secret/db -n shop')
     .action(audit);
 }
 

@@ -40,9 +40,15 @@ export function addHistoryCommands(program: Command): void {
     .option('--since <time>', 'only changes since this time, such as 2d or "yesterday 14:00"')
     .option('--limit <count>', 'maximum number of changes to show', '50')
     .option('--status', 'include status changes')
+    .topic('Object history', 1)
+    .runs('anywhere')
+    .examples('kontiki history deploy/web', 'kontiki history configmap settings --since 2d')
     .action(history);
   withOutput(command('diff <object> [name]', `compare an object with its state at an earlier time. ${objectHelp}`))
     .requiredOption(...atOption)
+    .topic('Object history', 2)
+    .runs('anywhere')
+    .examples('kontiki diff deploy/web --at 1h')
     .action(diff);
   command(
     'restore [object] [name]',
@@ -54,6 +60,13 @@ export function addHistoryCommands(program: Command): void {
     .option('--new-ports', 'assign new node ports to Services whose ports are now in use')
     .option('--full', 'list every object instead of a count')
     .option('--yes', 'do not ask')
+    .topic('Object history', 3)
+    .runs('anywhere')
+    .examples(
+      'kontiki restore deploy/web --at 1h',
+      'kontiki restore pvc data',
+      'kontiki restore namespace/shop --at "yesterday 14:00" --dry-run',
+    )
     .action(restore);
 }
 

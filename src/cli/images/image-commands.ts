@@ -31,13 +31,18 @@ const scopeHelp = `
 With a kubeconfig, this manages the images of a namespace. As root on a node it manages that node's images, unless you pass -n or --kubeconfig.`;
 
 export function addImageCommands(program: Command): void {
-  const image = program.command('image').description('manage the container images of a namespace, or of this node');
+  const image = program
+    .command('image')
+    .topic('Workloads and storage', 3)
+    .description('manage the container images of a namespace, or of this node');
   const command = (usage: string, description: string) => withConfig(image.command(usage).description(description));
   const scoped = (usage: string, description: string) =>
     withNamespace(withAccess(image.command(usage).description(description)), 'images').addHelpText('after', scopeHelp);
 
   withOutput(scoped('list', 'list images and the pods that use them'))
     .option('-A, --all-namespaces', 'list the images of all namespaces')
+    .runs('anywhere')
+    .examples('kontiki image list')
     .action(list);
   withOutput(
     scoped(
@@ -47,6 +52,8 @@ export function addImageCommands(program: Command): void {
   )
     .option('--name <name>', nameHelp)
     .addOption(new Option('--from <program>', 'where the local image is; default: the first that has it').choices(engines))
+    .runs('anywhere')
+    .examples('kontiki image import web:1.0 -n shop', 'kontiki image import web.tar --name web:1.0')
     .action(async (file: string, options: ImageOptions) => {
       if (meansNamespace(options)) return importIntoNamespace(file, options);
 
@@ -57,12 +64,19 @@ export function addImageCommands(program: Command): void {
         say(`imported ${references.join(', ') || 'without a name'} (${id}, ${readableBytes(sizeBytes)})`);
       }
     });
-  command('export <name> <file>', 'export an image as an OCI archive. - is standard output').action(exportImage);
+  command('export <name> <file>', 'export an image as an OCI archive. - is standard output')
+    .runs('node')
+    .examples('kontiki image export web:1.0 web.tar')
+    .action(exportImage);
   withOutput(scoped('remove <name...>', 'untag an image, and delete it with its last tag. Fails while the image is in use'))
     .option('--force', 'also remove pinned images; in a namespace, images in use')
+    .runs('anywhere')
+    .examples('kontiki image remove web:1.0')
     .action(remove);
   withOutput(scoped('prune', 'remove unused, untagged images'))
     .option('--all', 'also remove unused tagged images')
+    .runs('anywhere')
+    .examples('kontiki image prune --all')
     .action(async (options: ImageOptions) => {
       const isJson = wantsJson(options);
       const pruned = meansNamespace(options) ? pruneNamespace(options) : pruneNode(options);
@@ -75,10 +89,13 @@ export function addImageCommands(program: Command): void {
       verb === 'pin'
         ? 'protect an image from garbage collection, even when the disk is full'
         : 'allow garbage collection of an image again';
-    command(`${verb} <name>`, description).action(async (name: string, options: ImageOptions) => {
-      await requestJson(await agentSocketOf(options), `POST /images/${verb}?name=${encodeURIComponent(name)}`);
-      say(`${verb}ned ${name}`);
-    });
+    command(`${verb} <name>`, description)
+      .runs('node')
+      .examples(`kontiki image ${verb} web:1.0`)
+      .action(async (name: string, options: ImageOptions) => {
+        await requestJson(await agentSocketOf(options), `POST /images/${verb}?name=${encodeURIComponent(name)}`);
+        say(`${verb}ned ${name}`);
+      });
   }
 }
 

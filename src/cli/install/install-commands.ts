@@ -85,6 +85,9 @@ export function addInstallCommands(program: Command): void {
     .option('--token-file <file>', 'file with the join token; - for standard input; or set KONTIKI_TOKEN')
     .option('--open-ports', "open the node's ports in ufw or firewalld, to any source, without asking")
     .option('--check-ports', 'install nothing, and print the ports that the firewall closes as JSON')
+    .topic('This host', 1)
+    .runs('linux')
+    .examples('kontiki install --open-ports', 'kontiki install --join 10.0.0.1:7420 --token-file token.txt')
     .action(async (options: InstallOptions) => {
       const joining = joiningOf(options, process.env);
       if (options.witness && !joining) throw usageError('--witness requires --join: a witness cannot bootstrap a cluster');
@@ -107,6 +110,9 @@ export function addInstallCommands(program: Command): void {
     .description('stop and remove Kontiki and its containers. PVC volumes are kept')
     .option('--yes', 'do not ask')
     .option('--abandon-replicas', 'continue even if this node has the last in-sync replica of a volume')
+    .topic('This host', 2)
+    .runs('host')
+    .examples('kontiki uninstall')
     .action(async ({ yes, abandonReplicas }: { yes?: boolean; abandonReplicas?: boolean }) => {
       // It would remove this host's service, but another daemon's data.
       if (process.env[configVariable])

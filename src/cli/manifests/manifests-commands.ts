@@ -21,9 +21,14 @@ interface PruneOptions extends AccessOptions {
 }
 
 export function addManifestsCommands(program: Command): void {
-  const group = program.command('manifests').description('manage GitOps sources: the manifests directory and Git repositories');
+  const group = program
+    .command('manifests')
+    .topic('Workloads and storage', 2)
+    .description('manage GitOps sources: the manifests directory and Git repositories');
   withAccess(group.command('prune').description('confirm and prune objects that were removed from their source'))
     .option('--yes', 'do not ask')
+    .runs('anywhere')
+    .examples('kontiki manifests prune')
     .action(prune);
 }
 

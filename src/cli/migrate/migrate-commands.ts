@@ -7,10 +7,15 @@ import type { ExportOptions } from './export.ts';
 import type { ImportOptions } from './import.ts';
 
 export function addMigrateCommands(program: Command): void {
-  const migrate = program.command('migrate').description('move workloads and their data from k3s or Kubernetes');
+  const migrate = program
+    .command('migrate')
+    .topic('Workloads and storage', 5)
+    .description('move workloads and their data from k3s or Kubernetes');
 
   withOutput(migrate.command('check-ingresses <files...>'))
     .description('show what Kontiki would ignore or close in these Ingresses, without a cluster. Takes files, directories or -')
+    .runs('anywhere')
+    .examples('kontiki migrate check-ingresses ingresses.yaml')
     .action(async (files: string[], options: { output?: string }) =>
       (await import('./check-ingresses.ts')).checkIngresses(files, options),
     );
@@ -26,6 +31,11 @@ export function addMigrateCommands(program: Command): void {
     .option('--skip <namespace/pvc>', 'do not copy this PVC; repeatable', collected)
     .option('--ssh <node=destination>', "read this node's volumes over SSH; repeatable", collected)
     .option('--data-only', 'resume or update the volumes of an existing export; only --with-pods needs the API server')
+    .runs('anywhere')
+    .examples(
+      'kontiki migrate export move --with-pods',
+      'kontiki migrate export move --kubeconfig /etc/rancher/k3s/k3s.yaml --ssh agent-1=root@192.0.2.11',
+    )
     .action(async (dir: string, options: ExportOptions) => (await import('./export.ts')).exportCluster(dir, options));
 
   withOutput(withRecoveryKey(withAccess(migrate.command('import <directory>'))))
@@ -43,5 +53,7 @@ export function addMigrateCommands(program: Command): void {
     .option('--time-zone <zone>', "the source's time zone, such as Europe/Berlin, for CronJobs that name none")
     .option('--allow-pending', 'import volumes even if their pods cannot run yet')
     .option('--yes', 'do not ask')
+    .runs('anywhere')
+    .examples('kontiki migrate import move --dry-run', 'kontiki migrate import move --except namespaces/staging')
     .action(async (dir: string, options: ImportOptions) => (await import('./import.ts')).importCluster(dir, options));
 }

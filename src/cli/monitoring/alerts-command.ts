@@ -16,16 +16,19 @@ import { stdout } from '../terminal/streams.ts';
 import { problemLines } from './problem-lines.ts';
 
 export function addAlertsCommand(program: Command): void {
-  const alert = program.command('alert').description('list active alerts');
+  const alert = program.command('alert').topic('Monitoring and troubleshooting', 2).description('list active alerts');
   const command = alert.command('list').description('list active alerts, their fixes and their notification status');
-  withOutput(withAccess(command)).action(async (options: AccessOptions & { output?: string }) => {
-    const isJson = wantsJson(options);
-    const record = await readAlerts(options);
-    if (isJson) return print(alertRecordCodec.encode(record));
+  withOutput(withAccess(command))
+    .runs('anywhere')
+    .examples('kontiki alert list')
+    .action(async (options: AccessOptions & { output?: string }) => {
+      const isJson = wantsJson(options);
+      const record = await readAlerts(options);
+      if (isJson) return print(alertRecordCodec.encode(record));
 
-    const ask = () => callCluster(options, 'GET /problems', undefined, problemsTimeoutMs);
-    stdout.write(alertsText(record, Date.now(), await readProblems(localStateFor(options), ask)));
-  });
+      const ask = () => callCluster(options, 'GET /problems', undefined, problemsTimeoutMs);
+      stdout.write(alertsText(record, Date.now(), await readProblems(localStateFor(options), ask)));
+    });
 }
 
 const timeOf = (ms: number) => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;

@@ -41,6 +41,18 @@ export function addLogCommands(program: Command): void {
     .option('-c, --container <name>', 'show only this container')
     .option('-f, --follow', 'stream new lines')
     .option('--tail <lines>', `number of recent lines to show; default: ${defaultTail}, in a search ${searchLimits.lines}`)
+    .topic('This host', 6)
+    .runs({
+      text: 'The last need a node.',
+      of: ({ list, grep, since, until }, operands) =>
+        (list ?? grep ?? since ?? until ?? operands[0]) === undefined ? 'node' : 'anywhere',
+    })
+    .examples(
+      'kontiki logs -n shop --since 1d --grep timeout',
+      'kontiki logs --follow --tail 20',
+      'kontiki logs deployment/web -n shop',
+      'kontiki logs --list -n shop',
+    )
     .action(show);
 }
 

@@ -30,7 +30,11 @@ export function addTopCommand(program: Command): void {
     .option('-A, --all-namespaces', 'show pods or volumes in all namespaces')
     .option('--since <time>', 'start of the time range, at most 31d ago, such as 30min, 6h or "yesterday 14:00"', '1d')
     .addHelpText('after', help);
-  withAccess(withOutput(withNamespace(command, 'pods or volumes'))).action(top);
+  withAccess(withOutput(withNamespace(command, 'pods or volumes')))
+    .topic('Monitoring and troubleshooting', 3)
+    .runs('anywhere')
+    .examples('kontiki top pods -A', 'kontiki top pod web-1 --since 6h', 'kontiki top volumes --since 30d')
+    .action(top);
 }
 
 /** The width when the output is not a terminal. */

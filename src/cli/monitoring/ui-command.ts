@@ -21,6 +21,9 @@ export function addUiCommand(program: Command): void {
     .option('--no-open', 'only print the link')
     .option('--sign-out', 'sign out of all your sessions, on all devices')
     .addHelpText('after', help)
+    .topic('Monitoring and troubleshooting', 1)
+    .runs('anywhere')
+    .examples('kontiki ui', 'kontiki ui --no-open')
     .action(ui);
 }
 

@@ -30,7 +30,16 @@ export function addWhatIfCommand(program: Command): void {
       'after',
       '\nForms: NODE fails; drain NODE; scale TYPE/NAME COUNT; apply -f FILE. TYPE NAME works like TYPE/NAME.',
     );
-  withAccess(withNamespace(command, 'object')).action(whatIf);
+  withAccess(withNamespace(command, 'object'))
+    .topic('Monitoring and troubleshooting', 5)
+    .runs('anywhere')
+    .examples(
+      'kontiki what-if node-2 fails',
+      'kontiki what-if drain node-2',
+      'kontiki what-if scale deploy/web 20 -n shop',
+      'kontiki what-if apply -f shop.yaml',
+    )
+    .action(whatIf);
 }
 
 /** Parses the query from the arguments; undefined if they are not one. */

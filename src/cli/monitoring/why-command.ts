@@ -24,7 +24,16 @@ export function addWhyCommand(program: Command): void {
     .description('explain the state of an object, the cluster or a connection')
     .option('-o, --output <format>', 'json')
     .addHelpText('after', help);
-  withAccess(withNamespace(command, 'object')).action(why);
+  withAccess(withNamespace(command, 'object'))
+    .topic('Monitoring and troubleshooting', 4)
+    .runs('anywhere')
+    .examples(
+      'kontiki why pod/web-1',
+      'kontiki why deployment web -n shop',
+      'kontiki why cluster',
+      'kontiki why connection web-1 db:5432',
+    )
+    .action(why);
 }
 
 const help = `

@@ -20,25 +20,27 @@ import { print, socketOf, textTable, wantsJson, withOutput } from '../terminal/o
 import { stderr, stdout } from '../terminal/streams.ts';
 
 export function addConfigCommands(program: Command): void {
-  const config = program.command('config').description('validate and show the node configuration');
-  withOutput(config.command('check <file>').description('validate a configuration file. Needs no running daemon')).action(
-    (file: string, output: { output?: string }) => {
+  const config = program.command('config').topic('This host', 7).description('validate and show the node configuration');
+  withOutput(config.command('check <file>').description('validate a configuration file. Needs no running daemon'))
+    .runs('linux')
+    .examples('kontiki config check /etc/kontiki/config.yaml')
+    .action((file: string, output: { output?: string }) => {
       const isJson = wantsJson(output);
       const { warnings } = loadStartableConfig(file);
       if (isJson) return print({ file, warnings });
       for (const warning of warnings) stderr.write(`warning: ${warning}\n`);
       stdout.write(`${file} is valid\n`);
-    },
-  );
+    });
   const showing = "show each effective value and its source. On a workstation, the cluster's";
-  withOutput(withAccess(config.command('show').description(showing))).action(
-    async (options: AccessOptions & { output?: string }) => {
+  withOutput(withAccess(config.command('show').description(showing)))
+    .runs('anywhere')
+    .examples('kontiki config show')
+    .action(async (options: AccessOptions & { output?: string }) => {
       const isJson = wantsJson(options);
       const settings = await settingsFor(options);
       if (isJson) return print(settings);
       stdout.write(textTable([['KEY', 'VALUE', 'SOURCE'], ...settings.map(rowOf)]));
-    },
-  );
+    });
 }
 
 async function settingsFor(options: AccessOptions): Promise<ShownSetting[]> {

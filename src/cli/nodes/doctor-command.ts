@@ -68,6 +68,13 @@ export function addDoctorCommand(program: Command): void {
       '--bundle [file]',
       'write a support bundle (tar.gz) instead: versions, findings, logs and cluster state, without secrets',
     )
+    .topic('Monitoring and troubleshooting', 6)
+    .runs({
+      text: '--bundle acts on this host.',
+      // Root may want the bundle of a host that has failed to become a node.
+      of: ({ bundle, host }) => (bundle ? (process.getuid?.() === 0 ? 'host' : 'node') : host ? 'linux' : 'anywhere'),
+    })
+    .examples('kontiki doctor', 'kontiki doctor --bundle support.tar.gz')
     .action(doctor);
 }
 

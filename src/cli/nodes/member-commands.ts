@@ -68,11 +68,19 @@ interface TokenOptions extends ShowOptions {
 const workerHelp = "join as worker nodes, which never vote or store the cluster's state and keys unless promoted";
 
 export function addMemberCommands(program: Command): void {
-  const member = program.command('member').description('list, add, remove, reboot, promote and demote nodes');
-  withOutput(withAccess(member.command('list').description('list the nodes with their roles and health'))).action(listMembers);
-  withOutput(withAccess(program.command('version').description('show the version of this binary and of each node'))).action(
-    showVersions,
-  );
+  const member = program
+    .command('member')
+    .topic('Cluster management', 1)
+    .description('list, add, remove, reboot, promote and demote nodes');
+  withOutput(withAccess(member.command('list').description('list the nodes with their roles and health')))
+    .runs('anywhere')
+    .examples('kontiki member list')
+    .action(listMembers);
+  withOutput(withAccess(program.command('version').description('show the version of this binary and of each node')))
+    .topic('This host', 9)
+    .runs('anywhere')
+    .examples('kontiki version')
+    .action(showVersions);
 
   const adding =
     'add nodes over SSH, or, without HOSTS, print a join command for the new node. HOSTS are SSH destinations, [user@]host[:port]';
@@ -86,6 +94,8 @@ export function addMemberCommands(program: Command): void {
     )
     .option('--file <file>', 'release binary to install, for hosts of another architecture; default: this binary')
     .option('--open-ports', 'open the ports of this node and of the new ones in ufw or firewalld, to any source, without asking')
+    .runs('anywhere')
+    .examples('kontiki member add root@10.0.0.2 root@10.0.0.3', 'kontiki member add --worker --nodes 5')
     .action(async (targets: string[], { nodes, file, witness, worker, dial, ...options }: AddOptions) => {
       const isJson = wantsJson(options);
       if (witness && worker) throw usageError('--witness and --worker are mutually exclusive');
@@ -120,23 +130,30 @@ export function addMemberCommands(program: Command): void {
     .option('--abandon-local-volumes', 'remove a running node even if it has local volumes, which the cluster then loses')
     .option('--stolen', 'the node or its disk is compromised: also rotate all keys that it had')
     .option('--since <time>', 'with --stolen: when it was lost, such as 3h or "yesterday 14:00"; default: its last heartbeat')
+    .runs('anywhere')
+    .examples('kontiki member remove node-3 --evacuate', 'kontiki member remove node-3 --stolen --since 3h')
     .action(remove);
   const roleCommand = (verb: 'promote' | 'demote' | 'auto', description: string) =>
-    withAccess(member.command(`${verb} <name>`).description(description)).action((name, options) => change(verb, name, options));
-  roleCommand('promote', 'promote a node to the control plane');
-  roleCommand('demote', 'demote a node to a worker. It loses its vote and its copy of the cluster state').option(
-    '--force',
-    force,
+    withAccess(member.command(`${verb} <name>`).description(description))
+      .runs('anywhere')
+      .action((name, options) => change(verb, name, options));
+  roleCommand('promote', 'promote a node to the control plane').examples('kontiki member promote node-4');
+  roleCommand('demote', 'demote a node to a worker. It loses its vote and its copy of the cluster state')
+    .examples('kontiki member demote node-2')
+    .option('--force', force);
+  roleCommand('auto', "let the leader choose a node's role again. Undoes promote or demote").examples(
+    'kontiki member auto node-2',
   );
-  roleCommand('auto', "let the leader choose a node's role again. Undoes promote or demote");
 
   addRebootCommand(member);
 
-  const token = program.command('token').description('create, list and revoke join tokens');
+  const token = program.command('token').topic('Cluster management', 3).description('create, list and revoke join tokens');
   withOutput(withAccess(token.command('create').description('create a join token and print it')))
     .option('--ttl <minutes>', 'how long the token is valid', '60')
     .option('--nodes <number>', 'how many nodes may join with it; default: unlimited')
     .option('--worker', workerHelp)
+    .runs('anywhere')
+    .examples('kontiki token create --ttl 30 --nodes 2')
     .action(async ({ ttl, nodes, worker, ...options }: TokenOptions) => {
       const isJson = wantsJson(options);
       const minutes = Number(ttl);
@@ -150,18 +167,20 @@ export function addMemberCommands(program: Command): void {
       if (isJson) print(answer);
       else stdout.write(`${answer.token}\n`);
     });
-  withOutput(withAccess(token.command('list').description('list join tokens. Their secrets are not stored'))).action(
-    async (options: ShowOptions) => {
+  withOutput(withAccess(token.command('list').description('list join tokens. Their secrets are not stored')))
+    .runs('anywhere')
+    .examples('kontiki token list')
+    .action(async (options: ShowOptions) => {
       const tokens = await callCluster(options, 'GET /tokens');
       show(options, tokens, ['ID', 'EXPIRES', 'STATE', 'USES LEFT'], tokenRow, tokenCodec);
-    },
-  );
-  withAccess(token.command('revoke <id>').description('revoke a join token')).action(
-    async (id: string, options: AccessOptions) => {
+    });
+  withAccess(token.command('revoke <id>').description('revoke a join token'))
+    .runs('anywhere')
+    .examples('kontiki token revoke ID')
+    .action(async (id: string, options: AccessOptions) => {
       await callCluster(options, 'POST /tokens/revoke', { id });
       stdout.write(`revoked ${id}\n`);
-    },
-  );
+    });
 }
 
 async function listMembers(options: ShowOptions): Promise<void> {

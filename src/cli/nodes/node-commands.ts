@@ -76,6 +76,9 @@ export function addNodeCommands(program: Command): void {
       '--new-cluster',
       'bootstrap a new cluster even if this host appears to belong to an earlier one; ignored on a node that has joined',
     )
+    .topic('This host', 3)
+    .runs('linux')
+    .examples('kontiki up', 'kontiki up --join 10.0.0.1:7420 --token-file token.txt')
     .action((options: UpOptions) => recordingFailure(() => up(options)));
 
   withAccess(
@@ -84,6 +87,9 @@ export function addNodeCommands(program: Command): void {
       .description('show the status of the cluster, and of this node or the one that answers. Prints JSON when piped'),
   )
     .option('-o, --output <format>', 'text or json; default: text on a terminal, else json')
+    .topic('This host', 5)
+    .runs('anywhere')
+    .examples('kontiki status', 'kontiki status -o json')
     .action(async ({ output = process.stdout.isTTY ? 'text' : 'json', ...options }: AccessOptions & { output?: string }) => {
       if (output !== 'text' && output !== 'json') throw usageError('-o must be text or json');
       const config = loadConfig(options.config);
@@ -100,6 +106,9 @@ export function addNodeCommands(program: Command): void {
     .option('--at <time>', 'read-only access to the cluster at a point in time: 1h, "yesterday 14:00", or a revision')
     .option('--kubeconfig <file>', 'kubeconfig to use; with --at, the new one keeps its user')
     .addOption(new Option('--context <name>', contextHelp).conflicts('at'))
+    .topic('This host', 8)
+    .runs('anywhere')
+    .examples('kontiki kubeconfig --file admin.kubeconfig', 'kontiki kubeconfig --at 1h > past.kubeconfig')
     .action(async ({ config, server: named, at, kubeconfig, context, file, ...output }) => {
       const isJson = wantsJson(output);
       if (file !== undefined && isJson) throw usageError('--file writes YAML: leave out -o json');
@@ -125,11 +134,13 @@ export function addNodeCommands(program: Command): void {
       if (answer.unusedVip) stderr.write(`${unusedVipNote(answer.unusedVip)}\n`);
       if (answer.only) stderr.write(`${oneNodeNote(answer.only)}\n`);
     });
-  const key = program.command('key').description("rotate the cluster's keys and CA");
+  const key = program.command('key').topic('Cluster management', 6).description("rotate the cluster's keys and CA");
   const rotating = 'rotate the service account signing key. Tokens signed by the last three keys stay valid';
   withAccess(key.command('rotate').description(rotating))
     .option('--secrets', 'instead, re-encrypt all Secrets with a new key and delete the old keys')
     .option('--ca', 'instead, rotate all keys of the cluster, including the CA and cluster.key')
+    .runs('anywhere')
+    .examples('kontiki key rotate', 'kontiki key rotate --secrets', 'kontiki key rotate --ca')
     .action(async ({ secrets, ca, ...access }) => {
       if (secrets && ca) throw usageError('--ca includes --secrets: pass only one of them');
       if (ca) return replaceAllKeys(access);

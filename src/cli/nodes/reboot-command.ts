@@ -36,6 +36,8 @@ export function addRebootCommand(member: Command): void {
     .option('--pause', 'pause before the next node')
     .option('--resume', 'continue after a pause, or after a node has stopped the reboots')
     .option('--cancel', 'reboot no further node, and uncordon the current one')
+    .runs('anywhere')
+    .examples('kontiki member reboot --all', 'kontiki member reboot --status')
     .action(run);
 }
 

@@ -35,6 +35,13 @@ export function addResetCommand(program: Command): void {
     .option('--keep-data', 'only stop all containers; keep images, volumes and the cluster state for the next start')
     .option('--delete-volumes', 'also delete PVC volumes; this cannot be undone')
     .option('--abandon-replicas', 'continue even if this node has, or may have, the last in-sync replica of a volume')
+    .topic('This host', 4)
+    .runs({
+      text: 'Needs a node.',
+      // Scripts run it before they install.
+      of: ({ yes }) => (yes ? 'host' : 'node'),
+    })
+    .examples('kontiki reset', 'kontiki reset --keep-data')
     .action(async (options: ResetOptions) => {
       await guardReplicas(options);
       await reset(options);

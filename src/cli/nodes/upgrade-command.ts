@@ -23,26 +23,45 @@ const rewindsMax = 3;
 const checksTimeoutMs = 90_000;
 
 export function addUpgradeCommand(program: Command): void {
-  const upgrade = program.command('upgrade').description('run, pause and roll back rolling upgrades');
+  const upgrade = program
+    .command('upgrade')
+    .topic('Cluster management', 4)
+    .description('run, pause and roll back rolling upgrades');
   const command = (usage: string, description: string) => withAccess(upgrade.command(usage).description(description));
   withOutput(
     command(
       'check',
       'show what an upgrade to this binary would affect. Run it with the new binary; it exits with 1 if the upgrade is refused, or needs a confirmation or disk space',
     ),
-  ).action(check);
+  )
+    .runs('anywhere')
+    .examples('kontiki upgrade check')
+    .action(check);
   command(
     'start <files...>',
     'start a rolling upgrade from a release binary. Pass one binary per architecture. The upgrade rolls back if a node fails its health check',
   )
     .option('--yes', 'upgrade even if the check finds affected objects')
     .option('--force', "install an older version even if it cannot use the settings; ignore the check's disk space")
+    .runs('anywhere')
+    .examples('kontiki upgrade start ./kontiki', 'kontiki upgrade start kontiki-x64 kontiki-arm64')
     .action(start);
-  withOutput(command('status', "show each node's version and the progress of the upgrade")).action(status);
-  command('pause', 'pause the upgrade before the next node').action((access: AccessOptions) => change(access, { paused: true }));
-  command('resume', 'resume a paused upgrade').action((access: AccessOptions) => change(access, { paused: false }));
+  withOutput(command('status', "show each node's version and the progress of the upgrade"))
+    .runs('anywhere')
+    .examples('kontiki upgrade status')
+    .action(status);
+  command('pause', 'pause the upgrade before the next node')
+    .runs('anywhere')
+    .examples('kontiki upgrade pause')
+    .action((access: AccessOptions) => change(access, { paused: true }));
+  command('resume', 'resume a paused upgrade')
+    .runs('anywhere')
+    .examples('kontiki upgrade resume')
+    .action((access: AccessOptions) => change(access, { paused: false }));
   command('rollback', 'roll all nodes back to the previous version. It is refused if that version would not work')
     .option('--force', 'skip the check. A node whose previous version refuses its configuration file still does not roll back')
+    .runs('anywhere')
+    .examples('kontiki upgrade rollback')
     .action((options: AccessOptions & { force?: boolean }) => change(options, { undo: true, force: options.force }));
 }
 

@@ -69,7 +69,10 @@ export function addRecoveryCommands(program: Command): { restore: Command } {
     'cluster.key from the data directory of a control-plane node of that cluster',
   ] as const;
   const discardSecrets = ['--discard-secrets', 'continue without cluster.key; encrypted objects are lost'] as const;
-  const backup = program.command('backup').description('back up and restore the whole cluster state');
+  const backup = program
+    .command('backup')
+    .topic('Backup and disaster recovery', 1)
+    .description('back up and restore the whole cluster state');
   const command = (usage: string, description: string) => backup.command(usage).description(description);
   const saving =
     'back up the state of the running cluster. Writes to FILE (- is standard output), or else to the backup target (backup.to). Without a recovery key the backup is not encrypted: keep it safe. For the data of PVCs, add --volumes';
@@ -79,15 +82,27 @@ export function addRecoveryCommands(program: Command): { restore: Command } {
       'first back up all PVCs that have scheduled backups, to the backup target. Fails if the new recovery point lacks a PVC',
     )
     .option('--pvc <names...>', 'back up only these PVCs to the backup target, and not the state')
+    .runs('anywhere')
+    .examples(
+      'kontiki backup create',
+      'kontiki backup create cluster.snapshot',
+      'kontiki backup create --volumes',
+      'kontiki backup create --pvc data wal -n shop',
+    )
     .action(create);
   const listing =
     'list the recovery points, and whether each is complete. TARGET is a directory or s3://BUCKET/PREFIX; the default is backup.to';
-  withOutput(withAccess(command('list [target]', listing))).action(list);
+  withOutput(withAccess(command('list [target]', listing)))
+    .runs('anywhere')
+    .examples('kontiki backup list', 'kontiki backup list s3://backups/kontiki')
+    .action(list);
   const verifying =
     'verify a cluster backup, or the whole backup target. With FILE it shows the contents of that cluster backup; - is standard input. Without FILE it reads all recovery points and volume backups, and reports what is missing. Needs no cluster';
   withRecoveryKey(withOutput(withAccess(command('verify [file]', verifying))))
     .option('--volumes', 'verify all recovery points and volume backups in FILE, a directory or s3://BUCKET/PREFIX')
     .addHelpText('after', sourceHelp)
+    .runs('anywhere')
+    .examples('kontiki backup verify latest', 'kontiki backup verify')
     .action(verify);
   const restoring = `restore the whole cluster from a backup. Bootstraps a new cluster on this node; the other nodes join it afterwards. Without --full, only the state is restored. - is standard input. ${otherRestores('backup restore')}`;
   const restore = withRecoveryKey(withOutput(withConfig(command('restore <file>', restoring))))
@@ -97,20 +112,32 @@ export function addRecoveryCommands(program: Command): { restore: Command } {
     .addHelpText('after', sourceHelp);
   const resuming =
     'resume scheduled backups after a restore, or their pruning after an alert. Run it only if this cluster replaces the original, or owns the target';
-  withAccess(command('resume', resuming)).action(resume);
+  withAccess(command('resume', resuming)).runs('anywhere').examples('kontiki backup resume').action(resume);
   const initializing =
     'accept an empty backup target in place of an earlier one, such as a new disk. TARGET is a directory or s3://BUCKET/PREFIX; the default is backup.to';
-  withAccess(command('init [target]', initializing)).action(async (named: string | undefined, options: SnapshotOptions) =>
-    (await import('./backup-init.ts')).initRepository(named, options),
-  );
+  withAccess(command('init [target]', initializing))
+    .runs('anywhere')
+    .examples('kontiki backup init')
+    .action(async (named: string | undefined, options: SnapshotOptions) =>
+      (await import('./backup-init.ts')).initRepository(named, options),
+    );
   addBackupKeyCommands(backup);
-  const quorum = program.command('quorum').description('recover a cluster that has lost quorum');
+  const quorum = program
+    .command('quorum')
+    .topic('Backup and disaster recovery', 2)
+    .description('recover a cluster that has lost quorum');
   const recovering = `recover from permanent loss of quorum, without a backup. Makes this node a single-node cluster, from the most recent Raft log available. Stop the daemon first. ${otherRestores('quorum recover')}`;
   withOutput(withConfig(quorum.command('recover').description(recovering)))
     .option('--from <directories...>', 'data directories of other nodes, such as copies of their disks')
     .option(...clusterKey)
     .option(...discardSecrets)
     .option('--yes', 'do not ask')
+    .runs({
+      text: 'Needs a node.',
+      // Other nodes' disks can be recovered on any host, and with -o json the command reports its own failure.
+      of: ({ from, output }) => (from || output ? 'host' : 'node'),
+    })
+    .examples('kontiki quorum recover', 'kontiki quorum recover --from /mnt/node-2/var/lib/kontiki')
     .action(recoverHere);
   return { restore };
 }

@@ -1,5 +1,49 @@
-/** Commander's command, extended by suggestions for the words of other programs and for a command without its group. */
+/** Commander's command, extended by a topic, a place and examples, and by suggestions for unknown commands. */
 import { Command } from 'commander';
+
+/** The headings of `kontiki -h`, in order. */
+export const topics = [
+  'This host',
+  'Cluster management',
+  'Workloads and storage',
+  'Monitoring and troubleshooting',
+  'Object history',
+  'Backup and disaster recovery',
+  'Development',
+] as const;
+export type Topic = (typeof topics)[number];
+
+/**
+ * - `anywhere`: it needs only a kubeconfig, or nothing. Only these run on macOS and Windows.
+ * - `linux`: it needs Linux, but no node. Its name says what it does to this host.
+ * - `host`: it acts on this host, also on one that is no node. A user who has only a kubeconfig gets a note first.
+ * - `node`: it needs a node's daemon or files. A user who has only a kubeconfig is refused.
+ */
+export type Place = 'anywhere' | 'linux' | 'host' | 'node';
+
+export interface Varying {
+  /** For help. */
+  text: string;
+  of(options: Record<string, unknown>, operands: readonly string[]): Place;
+}
+
+interface Declared {
+  topic?: { name: Topic; position: number };
+  place?: Place | Varying;
+  examples: readonly string[];
+}
+
+// Commander's methods return its own type. Every command is a KontikiCommand, since its root is one.
+declare module 'commander' {
+  interface Command {
+    readonly declared: Declared;
+    /** Where help lists a top-level command. Positions start at 1. */
+    topic(name: Topic, position: number): this;
+    runs(place: Place | Varying): this;
+    /** For its help, the manual page and the reference. A test parses them. */
+    examples(...lines: string[]): this;
+  }
+}
 
 /** Other tools' names for Kontiki's commands. The first candidate that the group has is suggested. */
 const synonyms: Record<string, readonly string[]> = {
@@ -24,6 +68,23 @@ const synonyms: Record<string, readonly string[]> = {
 };
 
 export class KontikiCommand extends Command {
+  override readonly declared: Declared = { examples: [] };
+
+  override topic(name: Topic, position: number): this {
+    this.declared.topic = { name, position };
+    return this;
+  }
+
+  override runs(place: Place | Varying): this {
+    this.declared.place = place;
+    return this;
+  }
+
+  override examples(...lines: string[]): this {
+    this.declared.examples = lines;
+    return this;
+  }
+
   override createCommand(name?: string): KontikiCommand {
     return new KontikiCommand(name);
   }

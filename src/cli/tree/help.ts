@@ -1,23 +1,18 @@
 /** The layout of help: commands by topic, then examples. */
 import type { Command, Help, HelpConfiguration } from 'commander';
-import { pathOf } from './command.ts';
-import { examples } from './examples.ts';
+import { type Topic, topics } from './command.ts';
 import { placeText } from './places.ts';
 
-/** The commands of `kontiki -h`, in order. */
-export const topics: Record<string, readonly string[]> = {
-  'This host': ['install', 'uninstall', 'up', 'reset', 'status', 'logs', 'config', 'kubeconfig', 'version'],
-  'Cluster management': ['member', 'setup', 'token', 'upgrade', 'access', 'key'],
-  'Workloads and storage': ['compose', 'manifests', 'image', 'volume', 'migrate'],
-  'Monitoring and troubleshooting': ['ui', 'alert', 'top', 'why', 'what-if', 'doctor'],
-  'Object history': ['history', 'diff', 'restore', 'audit'],
-  'Backup and disaster recovery': ['backup', 'quorum'],
-  Development: ['dev'],
-};
+/** The top-level commands of each topic, in order. */
+export function commandsByTopic({ commands }: Command): [Topic, Command[]][] {
+  const position = ({ declared }: Command) => declared.topic?.position ?? 0;
+  const sorted = commands.toSorted((a, b) => position(a) - position(b));
+  return topics.map((topic) => [topic, sorted.filter(({ declared }) => declared.topic?.name === topic)]);
+}
 
 const capitalized = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
 
-export const examplesOf = (command: Command): readonly string[] => examples[pathOf(command)] ?? [];
+export const examplesOf = (command: Command): readonly string[] => command.declared.examples;
 
 /** The arguments of a command, such as `<pvc> <file>`. */
 export const operandsOf = (command: Command): string => command.usage().replace(/^(\[options\] ?)?(\[command\] ?)?/, '');
@@ -36,11 +31,9 @@ function commandBlocks(command: Command, help: Help): Block[] {
   const visible = help.visibleCommands(command);
   const item = (one: Command): Item => [one.name(), summaryOf(one)];
   if (command.parent) return [['', visible.map(item)]];
-  const named = (name: string) => visible.filter((one) => one.name() === name).map(item);
-  const listed = Object.values(topics).flat();
   return [
-    ...Object.entries(topics).map(([topic, names]): Block => [topic, names.flatMap(named)]),
-    ['Other', visible.filter((one) => !listed.includes(one.name())).map(item)],
+    ...commandsByTopic(command).map(([topic, commands]): Block => [topic, commands.map(item)]),
+    ['Other', visible.filter((one) => !one.declared.topic).map(item)],
   ];
 }
 

@@ -33,6 +33,8 @@ export function addEvacuateCommand(volume: Command): void {
   withAccess(volume.command('evacuate <node>').description('move all volume replicas off a node. Waits until they have moved'))
     .option('--timeout <seconds>', 'stop waiting after this long without progress', '300')
     .addHelpText('after', help)
+    .runs('anywhere')
+    .examples('kontiki volume evacuate node-2')
     .action(async (node: string, { timeout, ...options }: AccessOptions & { timeout: string }) => {
       const timeoutMs = Number(timeout) * 1_000;
       if (!(timeoutMs > 0)) throw usageError(`--timeout must be a number of seconds, not "${timeout}"`);

@@ -17,18 +17,26 @@ export function addReplicaCommands(command: (usage: string, description: string)
     .option('--replicas <number>', 'number of replicas; 1 deletes the others', '2')
     .option('--restart', 'restart its pods now, so that replication starts; they are down for a few seconds')
     .addHelpText('after', mirrorHelp)
+    .runs('anywhere')
+    .examples('kontiki volume mirror data --replicas 2')
     .action(mirror);
   command(
     'accept-loss <pvc>',
     'continue from an out-of-sync replica, losing the latest writes. Use it when all nodes with an in-sync replica are lost',
   )
     .option('--yes', 'do not ask for confirmation')
+    .runs('anywhere')
+    .examples('kontiki volume accept-loss data')
     .action(acceptLoss);
   withOutput(command('verify <pvc>', 'compare the replicas of a volume. Exits with 1 if they differ'))
     .addHelpText('after', verifyHelp)
+    .runs('anywhere')
+    .examples('kontiki volume verify data')
     .action(verify);
   command('resolve <pvc>', 'choose the replica to keep when replicas differ or have diverged')
     .requiredOption('--keep <node>', 'node whose replica to keep')
     .option('--yes', 'do not ask for confirmation')
+    .runs('anywhere')
+    .examples('kontiki volume resolve data --keep node-1')
     .action(resolve);
 }

@@ -45,7 +45,10 @@ import { downloadVolume } from './volume-transfer.ts';
 import { listDeleted, purge } from './volume-trash.ts';
 
 export function addVolumeCommands(program: Command): void {
-  const volume = program.command('volume').description('manage local and replicated volumes and their backups');
+  const volume = program
+    .command('volume')
+    .topic('Workloads and storage', 4)
+    .description('manage local and replicated volumes and their backups');
   const command = (usage: string, description: string, group = volume) =>
     withAccess(withNamespace(group.command(usage).description(description), 'PVC'));
   const listing = (description: string, group: Command) =>
@@ -55,23 +58,33 @@ export function addVolumeCommands(program: Command): void {
     );
   listing('list volumes with their nodes and usage', volume)
     .option('--deleted', 'show the trash: the volumes of deleted PVCs that can still be restored')
+    .runs('anywhere')
+    .examples('kontiki volume list', 'kontiki volume list --deleted')
     .action((options: Options & { deleted?: true }) => (options.deleted ? listDeleted(options) : list(options)));
   command('purge [name]', 'permanently erase a deleted or left-behind volume')
     .option('--all', 'empty the trash of all nodes and namespaces')
     .option('--yes', 'do not ask')
     .addHelpText('after', purgeHelp)
+    .runs('anywhere')
+    .examples('kontiki volume purge data -n shop')
     .action(purge);
   command('move <pvc>', 'move the volume of a PVC, and its pods, to another node')
     .requiredOption('--to <node>', 'destination node; to cancel a move, pass the current node')
     .option('--force', 'do not check whether its pods fit on that node')
     .addHelpText('after', moveHelp)
+    .runs('anywhere')
+    .examples('kontiki volume move data --to node-2')
     .action(move);
   addReplicaCommands(command);
   addEvacuateCommand(volume);
   const backups = volume.command('backup').description('back up and restore the data of one PVC');
   const saving = 'back up the data of a PVC to a file. Pods keep running; - is standard output';
-  command('create <pvc> <file>', saving, backups).addHelpText('after', backupHelp).action(backup);
-  listing('list scheduled volume backups', backups).action(listBackups);
+  command('create <pvc> <file>', saving, backups)
+    .addHelpText('after', backupHelp)
+    .runs('anywhere')
+    .examples('kontiki volume backup create data data.backup -n shop')
+    .action(backup);
+  listing('list scheduled volume backups', backups).runs('anywhere').examples('kontiki volume backup list').action(listBackups);
   const of = ['--of <pvc>', 'PVC whose scheduled backup to use; default: the same name'] as const;
   const inClass = [
     '--class <name>',
@@ -84,6 +97,11 @@ export function addVolumeCommands(program: Command): void {
     .option('--to <node>', 'node for the volume; default: where its pods fit, preferably this node')
     .option(...inClass)
     .option('--block', 'the backup is of a raw block volume (volumeMode: Block)')
+    .runs('anywhere')
+    .examples(
+      'kontiki volume backup restore data data.backup -n shop',
+      'kontiki volume backup restore data-copy latest --of data',
+    )
     .action(restore);
   addBackupFileCommands((usage, description) => command(usage, description, backups));
   const importing = `import a volume file into a PVC. Use it after the volume's node or its PVC was lost. ${otherRestores('volume import')}`;
@@ -93,6 +111,8 @@ export function addVolumeCommands(program: Command): void {
     .option('--block', 'the file is a raw block volume (volumeMode: Block)')
     .option(...of)
     .addHelpText('after', importHelp + scheduledHelp)
+    .runs('anywhere')
+    .examples('kontiki volume import data /mnt/old-disk/volume-file --to node-2')
     .action(importFile);
 }
 

@@ -1,4 +1,5 @@
 /** `kontiki image` against a running agent with pods that use images, and the images in the Node's status. */
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -7,10 +8,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { Command } from 'commander';
 import * as assert from 'uvu/assert';
 import { addImageCommands } from '../../../src/cli/images/image-commands.ts';
 import { CliError } from '../../../src/cli/terminal/errors.ts';
+import { KontikiCommand } from '../../../src/cli/tree/command.ts';
 import { nodes } from '../../../src/machinery/resources/resources.ts';
 import { test } from '../../support/uvu.ts';
 import { dockerArchive, entry, image as imageOf, layer } from '../images/image-fixtures.ts';
@@ -40,7 +41,7 @@ const withConfig = (words: string[]) => ['image', ...words, '--config', join(dir
 
 /** Runs the command in this process and returns its output. */
 async function kontikiImage(...words: string[]): Promise<string> {
-  const program = new Command().exitOverride();
+  const program = new KontikiCommand().exitOverride();
   addImageCommands(program);
   const { write } = process.stdout;
   let out = '';

@@ -12,7 +12,6 @@ import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.
 import { newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { kontikiProgram } from '../../../src/cli/program.ts';
 import { commandAt, pathOf } from '../../../src/cli/tree/command.ts';
-import { examples } from '../../../src/cli/tree/examples.ts';
 import { placeOf } from '../../../src/cli/tree/places.ts';
 import { loadConfig } from '../../../src/config/linux/load.ts';
 import type { Finding } from '../../../src/doctor/finding.ts';
@@ -245,7 +244,9 @@ export function addEveryCommandTests(test: AddTest, lab: Lab, platform: 'linux' 
   test('every command is listed for the test with only a kubeconfig', async () => {
     const paths = [...ofAdministrator, ...cleanUp, ...ofHost].map((step) => pathOf(commandOf(partsOf(step).line)));
     // test/unit/cli/tree.test.ts demands an example for each command.
-    assert.equal([...new Set(paths)].sort(), Object.keys(examples).sort());
+    const documented = (command: Command): string[] =>
+      command.declared.examples.length > 0 ? [pathOf(command)] : command.commands.flatMap(documented);
+    assert.equal([...new Set(paths)].sort(), documented(kontikiProgram()).sort());
   });
 
   test("whatever concerns the cluster works with an administrator's kubeconfig", async () => {

@@ -1,13 +1,12 @@
 /** The command tree: its help and its examples. */
+
 import type { Command } from 'commander';
 import * as assert from 'uvu/assert';
 import { frequentWords, programFor } from '../../../src/cli/frequent.ts';
 import { kontikiProgram } from '../../../src/cli/program.ts';
 import { isGroup } from '../../../src/cli/reference.ts';
 import { commandAt, pathOf } from '../../../src/cli/tree/command.ts';
-import { examples } from '../../../src/cli/tree/examples.ts';
-import { topics } from '../../../src/cli/tree/help.ts';
-import { places } from '../../../src/cli/tree/places.ts';
+import { commandsByTopic } from '../../../src/cli/tree/help.ts';
 import { test } from '../../support/uvu.ts';
 
 const all = (command: Command): Command[] => [command, ...command.commands.flatMap(all)];
@@ -53,11 +52,18 @@ function parse(line: string, program = kontikiProgram()): Parsed {
 
 test('every visible command has a topic, a place and an example, and every example runs its command', () => {
   const program = kontikiProgram();
-  const names = shown(program).map((command) => command.name());
-  assert.equal(Object.values(topics).flat().sort(), names.sort());
-  assert.equal(Object.keys(examples).sort(), runnable(program).map(pathOf).sort());
-  assert.equal(Object.keys(places).sort(), runnable(program).map(pathOf).sort());
-  for (const [path, lines] of Object.entries(examples)) {
+  for (const command of shown(program)) assert.ok(command.declared.topic, command.name());
+  for (const [topic, commands] of commandsByTopic(program))
+    assert.equal(
+      commands.map(({ declared }) => declared.topic?.position),
+      commands.map((_, index) => index + 1),
+      topic,
+    );
+
+  for (const command of runnable(program)) {
+    const path = pathOf(command);
+    const { place, examples: lines } = command.declared;
+    assert.ok(place, path);
     assert.ok(lines.length > 0, path);
     for (const line of lines) {
       const { call, text } = parse(line.replace(/^kontiki /, ''));
@@ -69,7 +75,7 @@ test('every visible command has a topic, a place and an example, and every examp
 
 test('a frequent command parses as in the whole program', async () => {
   for (const word of frequentWords) {
-    for (const example of Object.entries(examples).flatMap(([path, lines]) => (path.split(' ')[0] === word ? lines : []))) {
+    for (const example of runnable(commandAt(kontikiProgram(), [word])!).flatMap(({ declared }) => declared.examples)) {
       const line = example.replace(/^kontiki /, '');
       assert.equal(parse(line, await programFor(word)).call, parse(line).call, line);
     }

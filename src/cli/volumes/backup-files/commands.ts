@@ -13,6 +13,7 @@ import { CliError, usageError } from '../../terminal/errors.ts';
 import { print, say, wantsJson, withOutput } from '../../terminal/output.ts';
 import { withProgress } from '../../terminal/progress.ts';
 import { stdout } from '../../terminal/streams.ts';
+import type { Varying } from '../../tree/command.ts';
 import type { VolumeOptions } from '../volume-access.ts';
 import { volumeContent } from '../volume-backups.ts';
 import { copyFiles } from './copy.ts';
@@ -28,6 +29,9 @@ const copyHelp = `
 DESTINATION is a new name, or a directory to copy into. Nothing is overwritten. Owners, modes, times and links are kept.
 For a raw block volume, the path / copies its image.`;
 
+/** These commands mount a backup, and refuse other users themselves. */
+const mounting: Varying = { text: 'Needs root on Linux.', of: () => 'linux' };
+
 export function addBackupFileCommands(command: (usage: string, description: string) => Command): void {
   const reading = (usage: string, description: string) =>
     withRecoveryKey(command(usage, description)).option('--of <pvc>', 'PVC whose scheduled backup to use');
@@ -35,10 +39,14 @@ export function addBackupFileCommands(command: (usage: string, description: stri
   withOutput(reading('list-files <backup> [path]', 'list the files in a volume backup'))
     .option('-R, --recursive', 'also list subdirectories')
     .addHelpText('after', backupHelp)
+    .runs(mounting)
+    .examples('kontiki volume backup list-files latest /uploads --of data -n shop')
     .action(list);
   reading('copy-files <backup> <path> <destination>', 'copy a file or directory out of a volume backup')
     .option('--block', 'the backup file is of a raw block volume (volumeMode: Block)')
     .addHelpText('after', backupHelp + copyHelp)
+    .runs(mounting)
+    .examples('kontiki volume backup copy-files latest /uploads/logo.png . --of data -n shop')
     .action(copy);
 }
 

@@ -1,11 +1,12 @@
 /** `kontiki uninstall` acts on the installed service, whatever configuration other commands use. */
-import { Command } from 'commander';
+
 import * as assert from 'uvu/assert';
 import { addInstallCommands } from '../../../../src/cli/install/install-commands.ts';
+import { KontikiCommand } from '../../../../src/cli/tree/command.ts';
 import { test } from '../../../support/uvu.ts';
 
 test('uninstall does not reset the daemon that KONTIKI_CONFIG names', async () => {
-  const program = new Command();
+  const program = new KontikiCommand();
   addInstallCommands(program);
   process.env.KONTIKI_CONFIG = 'other.yaml';
   try {
