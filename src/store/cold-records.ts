@@ -86,6 +86,7 @@ export class ColdRecord extends LazyRecord {
   readonly start: Uint8Array;
   readonly #size: number;
   readonly #source: ColdRecords;
+  /** Invariant: it is dropped only after it was written, and is back before its key is overwritten or deleted. */
   #value: Uint8Array | undefined;
   #isReplaced = false;
 

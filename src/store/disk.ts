@@ -7,9 +7,11 @@
  * `<generation>!q!<sequence>` → the requests that were written together, from that sequence number on. Of the oldest group, those
  * before `firstRequest` have left the window. Generations and sequences are hexadecimal of fixed width.
  */
+
 import { mkdir } from 'node:fs/promises';
 import type { Level } from 'level';
 import { Packr, Unpackr } from 'msgpackr';
+import { assert } from '../lib/assert.ts';
 import { StoreError } from './errors.ts';
 import { packRequest, type RecordedRequest, unpackRequest } from './request-window.ts';
 import type { AppliedState } from './state.ts';
@@ -78,6 +80,7 @@ type BatchOperation = { type: 'put'; key: string; value: Buffer } | { type: 'del
 
 export class StoreDisk {
   readonly #db: Level<string, Buffer>;
+  /** Invariant: it is the generation that the `state` key names, and is never cleared. */
   #generation = 1;
   /** The groups on disk, oldest first. */
   #groups: RequestGroup[] = [];
@@ -226,9 +229,10 @@ export class StoreDisk {
     await this.#db.clear({ gte: generationName(generation + 1), lt: 'h' });
   }
 
-  #clear(generation: number): Promise<void> {
+  async #clear(generation: number): Promise<void> {
+    assert(generation !== this.#generation, 'the current generation is never cleared');
     const prefix = `${generationName(generation)}!`;
-    return this.#db.clear({ gte: prefix, lt: after(prefix) });
+    await this.#db.clear({ gte: prefix, lt: after(prefix) });
   }
 }
 

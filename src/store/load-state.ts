@@ -64,7 +64,10 @@ export async function stateFromSnapshot(
       }
       await generation?.write(batch);
     },
-    onRequest: ({ requestId, result }) => requests.record(requestId, result),
+    onRequest: ({ requestId, result }) => {
+      if (requests.get(requestId)) throw new StoreError('SnapshotInvalid', 'invalid snapshot: it repeats a request');
+      requests.record(requestId, result);
+    },
   });
 
   assert(applied, 'a snapshot that was read has a header');

@@ -3,7 +3,7 @@
  * start. Only for backup and recovery. The whole state is in memory, cold values too.
  */
 import { StoreError } from './errors.ts';
-import { compareKeys, OrderedRecords } from './ordered-records.ts';
+import { OrderedRecords } from './ordered-records.ts';
 import type { RecordedRequest } from './request-window.ts';
 import { readSnapshot, type SnapshotHeader, type SnapshotImage, writeSnapshot } from './snapshot.ts';
 import { Store } from './store.ts';
@@ -19,17 +19,12 @@ export async function surveySnapshot(
   onRecord: (record: StoreRecord) => void,
 ): Promise<SnapshotHeader> {
   let header: SnapshotHeader | undefined;
-  let previous: string | undefined;
   await readSnapshot(chunks, {
     onHeader: (read) => {
       header = read;
     },
     onRecords: async (records) => {
-      for (const record of records) {
-        checkOrder(previous, record.key);
-        previous = record.key;
-        onRecord(record);
-      }
+      for (const record of records) onRecord(record);
     },
     onRequest: () => undefined,
   });
@@ -47,11 +42,6 @@ export async function readImage(chunks: AsyncIterable<Uint8Array>): Promise<Stor
       header = read;
     },
     onRecords: async (batch) => {
-      let previous = records.at(-1)?.at(-1)?.key;
-      for (const { key } of batch) {
-        checkOrder(previous, key);
-        previous = key;
-      }
       records.push(batch);
     },
     onRequest: (request) => requests.push(request),
@@ -99,9 +89,4 @@ export async function writeImage(dir: string, image: StoreImage): Promise<void> 
     await store.close();
   }
   if (failure) throw failure;
-}
-
-function checkOrder(previous: string | undefined, key: string): void {
-  if (previous === undefined || compareKeys(previous, key) < 0) return;
-  throw new StoreError('SnapshotInvalid', 'invalid snapshot: its records are not in order');
 }

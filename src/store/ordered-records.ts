@@ -40,6 +40,7 @@ interface RecordPosition {
 export class OrderedRecords {
   readonly hash = new SetHash();
   readonly #byKey = new LargeMap<StoreRecord>();
+  /** Invariant: they have exactly the records of `#byKey`, in byte order. `hash` and `#valueBytes` cover the same. */
   readonly #chunks: StoreRecord[][] = [];
   /** Whether some key ever had a character for which plain string comparison is not byte order. */
   #wide = false;

@@ -25,6 +25,7 @@ export interface RecordedRequest {
 export class RequestWindow {
   readonly hash = new SetHash();
   readonly #capacity: number;
+  /** Invariant: it has exactly the requests of `#recorded` from `#head` on, at most `#capacity`. `hash` covers the same. */
   readonly #results = new Map<string, TransactionResult>();
   /** The requests in order of arrival. The one at index i has the sequence number #base + i. */
   #recorded: RecordedRequest[] = [];

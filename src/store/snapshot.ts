@@ -8,6 +8,7 @@ import { crc32 } from 'node:zlib';
 import { Packr, Unpackr } from 'msgpackr';
 import { asBuffer } from '../lib/text/bytes.ts';
 import { StoreError } from './errors.ts';
+import { compareKeys } from './ordered-records.ts';
 import { packRequest, type RecordedRequest, unpackRequest } from './request-window.ts';
 import type { StoreRecord } from './types.ts';
 
@@ -159,6 +160,7 @@ class ItemParser {
   /** The rest of the last payload, and where its first unread item starts. */
   #rest: Buffer = Buffer.alloc(0);
   #at: number | undefined;
+  #lastKey: string | undefined;
   #recordCount = 0;
   #requestCount = 0;
   #started = false;
@@ -226,9 +228,13 @@ class ItemParser {
 
   #record(item: Buffer): void {
     const keyEnd = 1 + recordHeaderBytes + item.readUInt16BE(1);
+    const key = item.toString('utf8', 1 + recordHeaderBytes, keyEnd);
+    // A repeated or misplaced block has a valid checksum, and the one at the end comes too late for the visitor.
+    if (this.#lastKey !== undefined && compareKeys(this.#lastKey, key) >= 0) throw invalid('its records are not in order');
+    this.#lastKey = key;
     this.#recordCount++;
     this.records.push({
-      key: item.toString('utf8', 1 + recordHeaderBytes, keyEnd),
+      key,
       // Copied, because a view would keep the whole chunk in memory as long as the record.
       value: Buffer.from(item.subarray(keyEnd)),
       createRevision: item.readUIntBE(7, 6),

@@ -43,7 +43,9 @@ export class State {
   readonly requests: RequestWindow;
   /** Undefined without a disk. */
   readonly cold: ColdRecords | undefined;
+  /** Invariant: the index grows by one with each entry, and the revision by one with each transaction that has events. */
   #applied: AppliedState;
+  #isWithinEntry = false;
   #invalidEntries = 0;
 
   constructor(applied: AppliedState, records: OrderedRecords, requests: RequestWindow, cold?: ColdRecords) {
@@ -65,6 +67,11 @@ export class State {
     return this.#applied.revision;
   }
 
+  /** Whether an entry is applied only in part. It stays true if `apply` throws then. */
+  get isWithinEntry(): boolean {
+    return this.#isWithinEntry;
+  }
+
   /** How many entries could not be decoded since the process started. */
   get invalidEntries(): number {
     return this.#invalidEntries;
@@ -77,6 +84,7 @@ export class State {
   apply(entry: LogEntry, onEffect: (effect: Effect | undefined) => void): void {
     const { index, term, kind, data } = entry;
     assert(index === this.#applied.index + 1, `entry ${index} does not follow ${this.#applied.index}`);
+    this.#isWithinEntry = true;
     if (kind === 'normal') {
       for (const bytes of splitTransactions(data)) {
         const transaction = this.#decode(bytes);
@@ -86,6 +94,7 @@ export class State {
       }
     }
     this.#applied = { index, term, revision: this.revision };
+    this.#isWithinEntry = false;
   }
 
   /**

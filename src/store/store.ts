@@ -43,6 +43,7 @@ export class Store implements StoreReader {
   readonly #watches = new WatchIndex();
   readonly #durableListeners: ((durable: LogPosition) => void)[] = [];
   #state: State;
+  /** Invariant: between transactions, it ends at the state's revision. */
   #window: WatchWindow;
   #retainUntilMs = Number.NEGATIVE_INFINITY;
   #hashes: readonly StateHash[] = [];
@@ -51,6 +52,7 @@ export class Store implements StoreReader {
   #applying = false;
   #restoring = false;
   #closed = false;
+  /** Invariant: once it is set, nothing more is applied, and no further batch starts. */
   #failure: StoreError | undefined;
   /** The removal of the state that a restore has replaced. */
   #clearing: Promise<void> = Promise.resolve();
@@ -139,6 +141,10 @@ export class Store implements StoreReader {
       const results: (TransactionResult | undefined)[] = [];
       for (const entry of entries) this.#applyEntry(entry, results, onResult);
       return results;
+    } catch (cause) {
+      // The disk must not get a part of an entry.
+      if (this.#state.isWithinEntry) this.#fail(new StoreError('StorageFailed', 'the store failed within an entry', {}, cause));
+      throw cause;
     } finally {
       this.#applying = false;
       this.#window.expire();
@@ -200,6 +206,8 @@ export class Store implements StoreReader {
     this.#restoring = true;
     try {
       await this.#recorder?.beforeRestore();
+      // A later batch, such as that of `close`, could follow the commit and switch the disk back to the cleared generation.
+      await this.#writer?.flush();
       await this.#writer?.pause();
       await this.#clearing;
       this.#check();
@@ -320,6 +328,7 @@ export class Store implements StoreReader {
   async #commit(generation: NewGeneration | undefined, state: State): Promise<void> {
     const { applied, requests } = state;
     try {
+      assert(!this.#writer?.pendingBytes, 'no batch is pending when a restore is committed');
       await generation?.commit({ ...applied, hash: state.hash() }, requests.from(0), requests.first);
     } catch (cause) {
       throw this.#fail(cause);

@@ -63,6 +63,7 @@ export class WatchWindow {
   #batches: (Batch | undefined)[] = [];
   #head = 0;
   #bytes = 0;
+  /** Invariant: it only grows, and #compacted + revisions is the latest revision. */
   #compacted: number;
   /** The revision from which changes are known. */
   readonly #first: number;

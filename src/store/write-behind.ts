@@ -3,6 +3,7 @@
  * as many changes have gathered. A key that changes several times in between is written once.
  */
 
+import { assert } from '../lib/assert.ts';
 import { abortable } from '../lib/async/deferred.ts';
 import type { Clock, Timer } from '../lib/time/clock.ts';
 import { ColdRecord } from './cold-records.ts';
@@ -34,8 +35,10 @@ export interface WriteBehindOptions {
 
 export class WriteBehind {
   readonly #options: WriteBehindOptions;
+  /** Invariant: #durable.index <= #applied.index, and only a restore lowers it. The log is compacted no further. */
   #durable: AppliedState;
   #applied: AppliedState;
+  /** Invariant: with the batch in flight, it has each key that has changed since `#durable`. */
   #dirty = new Map<string, StoreRecord | undefined>();
   #dirtyBytes = 0;
   /** Since the last batch, including values that were replaced again. */
@@ -45,6 +48,7 @@ export class WriteBehind {
   /** Requests before this sequence number are on disk. */
   #requestsNext: number;
   #timer: Timer | undefined;
+  /** Invariant: at most one batch is in flight, and none while a restore is committed. */
   #writing: Promise<void> | undefined;
   #failure: StoreError | undefined;
 
@@ -158,6 +162,7 @@ export class WriteBehind {
     this.#cancelTimer();
     if (this.#writing || this.#failure || this.#applied === this.#durable) return;
     const applied = this.#applied;
+    assert(applied.index > this.#durable.index, 'a batch ends with a later entry than the one before');
     const dirty = this.#take(applied);
     this.#writingBytes = this.#dirtyBytes;
     this.#dirtyBytes = 0;

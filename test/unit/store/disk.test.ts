@@ -2,9 +2,11 @@ import { spawn } from 'node:child_process';
 import * as assert from 'uvu/assert';
 import { StoreDisk } from '../../../src/store/disk.ts';
 import { Store } from '../../../src/store/store.ts';
+import { joinTransactions } from '../../../src/store/transaction.ts';
 import { countSynced } from '../../support/database-writes.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
-import { bytes, put, randomEntries, text, withDir, write } from './entries.ts';
+import { bytes, entry, put, randomEntries, text, withDir, write } from './entries.ts';
 
 test('what was flushed is there after reopening, with the request ids', async () => {
   await withDir(async (dir) => {
@@ -182,6 +184,57 @@ test('killed amid a restore, the disk holds the old state', async () => {
     const reopened = await Store.open({ dir });
     assert.is(reopened.stateHash(), before);
     await reopened.close();
+  });
+});
+
+test('after an error within an entry, the store fails and the disk gets no part of that entry', async () => {
+  await withDir(async (dir) => {
+    const failures: string[] = [];
+    const store = await Store.open({ dir, onFailure: ({ code }) => failures.push(code) });
+    write(store, [put('/a', '1')]);
+    await store.flush();
+    const hash = store.stateHash();
+
+    write(store, [put('/b', '1')]);
+    const data = joinTransactions([entry(3, [put('/c', '1')]).data, entry(4, [put('/d', '1')]).data]);
+    const bug = () => {
+      throw new Error('a bug');
+    };
+    assert.throws(() => store.apply([{ index: 3, term: 1, kind: 'normal', data }], bug), /a bug/);
+    await store.close();
+
+    await using reopened = await Store.open({ dir });
+    assert.equal([reopened.applied.index, reopened.stateHash(), reopened.damage], [1, hash, undefined]);
+    assert.equal(failures, ['StorageFailed']);
+  });
+});
+
+test('a flush during a restore does not switch the disk back to the replaced state', async () => {
+  await withDir(async (dir) => {
+    const source = await Store.open();
+    source.apply(randomEntries(5, 50));
+    const { chunks, ...position } = source.snapshot();
+    const store = await Store.open({ dir, clock: new ManualClock() });
+    write(store, [put('/old', '1')]);
+
+    const { write: original } = StoreDisk.prototype;
+    let flushed: Promise<void> | undefined;
+    const restored: Promise<void> = store.restore(position, chunksThenFlush());
+    async function* chunksThenFlush() {
+      yield* chunks;
+      // A batch that starts now lands after the commit.
+      StoreDisk.prototype.write = function (dirty) {
+        return restored.then(() => original.call(this, dirty));
+      };
+      flushed = store.flush();
+    }
+    await restored;
+    await flushed;
+    StoreDisk.prototype.write = original;
+    await store.close();
+
+    await using reopened = await Store.open({ dir });
+    assert.equal([reopened.stateHash(), reopened.damage], [source.stateHash(), undefined]);
   });
 });
 

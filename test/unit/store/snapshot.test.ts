@@ -1,6 +1,6 @@
 import * as assert from 'uvu/assert';
 import { seededRandom } from '../../../src/lib/random.ts';
-import { snapshotChunkBytesMax } from '../../../src/store/snapshot.ts';
+import { snapshotChunkBytesMax, writeSnapshot } from '../../../src/store/snapshot.ts';
 import { Store } from '../../../src/store/store.ts';
 import { countSynced } from '../../support/database-writes.ts';
 import { test } from '../../support/uvu.ts';
@@ -175,6 +175,16 @@ test('a restore is on disk when it resolves, and a rejected one leaves nothing t
     assert.is(again.stateHash(), source.stateHash());
     await again.close();
   });
+});
+
+test('a snapshot that repeats a record or a request is invalid, and breaks no invariant', async () => {
+  const record = { key: '/a', value: Buffer.from('1'), createRevision: 1, modRevision: 1 };
+  const request = { requestId: 'r', result: { ok: true, revision: 1 } } as const;
+  const image = { index: 1, term: 1, revision: 1, records: [[record]], requests: [request] };
+  const store = await Store.open();
+  for (const repeated of [{ records: [[record, record]] }, { requests: [request, request] }]) {
+    assert.is(await rejectionCode(store.restore(image, writeSnapshot({ ...image, ...repeated }))), 'SnapshotInvalid');
+  }
 });
 
 test.run();
