@@ -5,7 +5,7 @@ import { type CheckedPoint, hasLoss } from './point.ts';
 export interface PruneState {
   /** Newest first, with the faults that a listing shows. */
   points: readonly CheckedPoint[];
-  /** The names that retention does not keep, oldest first. */
+  /** The names that retention does not keep, oldest first. Invariant: the newest stored point is not among them. */
   old: readonly string[];
   /** The points whose state was read, and whose sizes were checked. By name. */
   sized: Map<string, CheckedPoint>;
@@ -13,7 +13,10 @@ export interface PruneState {
   read: Map<string, CheckedPoint>;
   /** The expired points for which an earlier round has begun to read. */
   waiting?: readonly string[];
-  /** This round may read no more, so a point in `read` may still be damaged. */
+  /**
+   * This round may read no more, so a point in `read` may still be damaged.
+   * Invariant: then only points that have lost files are deleted.
+   */
   isUnfinished: boolean;
 }
 

@@ -21,7 +21,10 @@ export class Audit {
   readonly newer = new Set<string>();
   /** The paths of the backups that this release can restore. */
   readonly intact = new Set<string>();
-  /** The paths of the backups with an unreadable manifest or index page. They may need more files. */
+  /**
+   * The paths of the backups with an unreadable manifest or index page. They may need more files.
+   * Invariant: it includes `newer`.
+   */
   readonly unreadable = new Set<string>();
   /** True when blocks could be checked only for their existence. */
   needsKey = false;

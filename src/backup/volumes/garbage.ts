@@ -2,8 +2,10 @@
  * Removes the blobs of failed and expired backups. That no manifest names a blob is not enough, since a manifest may only be
  * missing, as during a copy of the target. So checkpoints and garbage lists name the candidates. They survive a crash.
  */
+
 import { randomUUID } from 'node:crypto';
 import { dirname } from 'node:path';
+import { assert } from '../../lib/assert.ts';
 import * as shape from '../../lib/files/shape.ts';
 import { parseDisposable } from '../../lib/files/stored-file.ts';
 import { type BackupTarget, TargetError } from '../target.ts';
@@ -18,6 +20,7 @@ const isOurs = (name: string) => [blobName, listName, checkpointName, markerName
 
 /** Knows files by their paths: those that the scan found, and this backup's own. Others may be those of the volume's next node. */
 export class Garbage {
+  /** Invariant: a blob is removed only if it is here, and the audit of the kept backups lacks it. */
   readonly blobs = new Set<string>();
   readonly lists = new Set<string>();
   readonly checkpoints = new Set<string>();
@@ -27,7 +30,7 @@ export class Garbage {
   readonly #target: BackupTarget;
   /** The directories of the blobs. */
   readonly #dirs: readonly string[];
-  /** A removal that has failed may still have happened. */
+  /** A removal that has failed may still have happened. Invariant: a path is here before its removal begins, and stays. */
   readonly #condemned = new Set<string>();
 
   constructor(target: BackupTarget, dirs: readonly string[]) {
@@ -69,6 +72,7 @@ export class Garbage {
 
   /** Removes the garbage lists and these checkpoints, with the blobs that they name and the audited backups do not need. */
   async sweep(kept: Audit, checkpoints: readonly string[] = []): Promise<void> {
+    assert(kept.isComplete, 'garbage is swept only when all data of the kept backups is known');
     for (const list of this.lists) {
       const content = await readAll(this.#target.read(list)).catch(ignoreDamage);
       const listed = parseDisposable<string[]>(content?.toString(), shape.list(shape.string));

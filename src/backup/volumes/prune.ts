@@ -1,6 +1,7 @@
 /** Removes the expired backups of one volume, and their data. It needs neither a new backup nor free space. */
 
 import { basename } from 'node:path';
+import { assert } from '../../lib/assert.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Retention } from '../retention.ts';
 import { type BackupTarget, TargetError } from '../target.ts';
@@ -33,8 +34,9 @@ export interface PruneOptions {
 
 /** Backups by their names. */
 interface Plan {
+  /** Oldest first. Invariant: each is either kept or expired, and not all are expired. */
   listed: string[];
-  /** These two include backups that have only a pending manifest. */
+  /** These two include backups that have only a pending manifest. Invariant: a name only moves from `expired` to `kept`. */
   kept: string[];
   expired: string[];
   /** What the latest manifest retains. */
@@ -133,12 +135,23 @@ export class Pruner {
     const [newer] = needed.newer;
     if (newer) throw new TargetError('NewerFormat', `${newer} has a newer format, and may need their data: upgrade this node`);
 
+    this.#assertRemovable(plan, needed);
     if (needed.isComplete) return this.#removeWithData(plan, needed, options);
 
     // An unreadable backup may need any blob that existed when it was made.
     if (options.isFull) await this.#removeLaterUploads(plan, needed, options);
     await this.#removeOnlyManifests(plan, needed);
     if (options.isFull) throw blockedBy(needed);
+  }
+
+  /** States the invariants apart from the plan, so that a bug in it deletes nothing. */
+  #assertRemovable(plan: Plan, needed: Audit): void {
+    const remaining = plan.listed.filter((name) => !plan.expired.includes(name));
+    assert(remaining.length > 0 || plan.listed.length === 0, 'a backup of the volume stays');
+    for (const name of [...remaining, ...plan.kept]) {
+      assert(!plan.expired.includes(name), `${name} is not both kept and expired`);
+      assert(needed.files.has(this.#pathOf(plan, name)), `the data of ${name} is known before any is removed`);
+    }
   }
 
   /** What was uploaded since the latest backup. Only a pending manifest can name it. */

@@ -5,10 +5,11 @@ import * as assert from 'uvu/assert';
 import { DirectoryTarget } from '../../../../src/backup/targets/directory.ts';
 import type { Audit } from '../../../../src/backup/volumes/audit.ts';
 import { Garbage } from '../../../../src/backup/volumes/garbage.ts';
+import { BrokenInvariant } from '../../../../src/lib/assert.ts';
 import { test } from '../../../support/uvu.ts';
 
 const blob = `series/${'a'.repeat(64)}`;
-const needsNothing = { files: new Map() } as Audit;
+const needsNothing = { files: new Map(), isComplete: true } as Audit;
 let root: string;
 
 async function scanned(): Promise<Garbage> {
@@ -45,6 +46,12 @@ test('a blob that was uploaded after the scan stays', async () => {
   const garbage = await scanned();
   upload();
   assert.ok(await survives(garbage));
+});
+
+test('nothing is swept while a kept backup is unreadable', async () => {
+  upload();
+  assert.instance(await survives(await scanned(), { isComplete: false }).catch((error) => error), BrokenInvariant);
+  assert.ok(existsSync(join(root, blob)));
 });
 
 test.run();
