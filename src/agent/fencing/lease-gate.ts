@@ -3,7 +3,6 @@
  * nodes may start them as soon as this one counts as fenced.
  */
 
-import { assert } from '../../lib/assert.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
 
 export interface LeaseGateOptions {
@@ -31,9 +30,11 @@ export const noLease = { reason: 'LeaseLost', message: 'this node has lost conta
 
 export class LeaseGate {
   readonly #options: LeaseGateOptions;
+  /** Invariant: `#held` and `#over` are never both true. It is not asserted, since an error would prevent the fencing. */
   #held: boolean;
   #over = false;
   #timer: Timer | undefined;
+  /** Invariant: the gate opens only after a catch-up that began after the last loss. */
   #losses = 0;
   #pods: GatedPods | undefined;
 
@@ -90,7 +91,7 @@ export class LeaseGate {
   #endAfter(ms: number): void {
     this.#timer?.cancel();
     const end = () => {
-      assert(!this.#held, 'pods are never fenced while they may start');
+      this.#held = false;
       this.#over = true;
       this.#pods?.leaseChanged();
     };

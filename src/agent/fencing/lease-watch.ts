@@ -56,6 +56,7 @@ export interface LeaseWatchOptions {
 export class LeaseWatch {
   readonly #options: LeaseWatchOptions;
   readonly #task: RepeatingTask;
+  /** Invariant: it never decreases. A response counts from its request, so a slow one does not lengthen the lease. */
   #untilMs = Number.NEGATIVE_INFINITY;
   /** Undefined before the first lease: a node that has just started has not lost one. */
   #held: boolean | undefined;

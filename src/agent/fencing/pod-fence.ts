@@ -1,5 +1,6 @@
 /** The fencing of one pod: whether it needs the node's lease, its entry for the lease guard, and the end of its exemption. */
 
+import { assert } from '../../lib/assert.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
@@ -39,7 +40,10 @@ export class PodFence {
   readonly #context: PodContext;
   readonly #parts: FenceParts;
   readonly #cgroupDir: () => Promise<string>;
-  /** The policy that the lease guard and the pod's record have. Undefined: unknown. */
+  /**
+   * The policy that the lease guard and the pod's record have. Undefined: unknown.
+   * Invariant: a revocation is confirmed only once it is applied.
+   */
   #applied: string | undefined;
   /** Whether this agent has last applied an exemption. */
   #wasExempt = false;
@@ -150,6 +154,8 @@ export class PodFence {
     const { name, namespace } = pod.metadata;
     this.#isConfirming = true;
     try {
+      // Inside the `try`, since an unhandled error would end the agent, which fences.
+      assert(this.#applied === policyOf(pod), 'a revocation is applied before it is confirmed');
       await ifFound(
         client.patch(pods, name, 'merge', exemptionPatch(pod, undefined), { namespace, subresource: 'status', signal }),
       );

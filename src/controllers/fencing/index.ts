@@ -1,4 +1,5 @@
 /** Exempts pods from fencing while no other node could or may take them over, or while fencing is disabled. */
+import { assert } from '../../lib/assert.ts';
 import { keyOf } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
@@ -38,6 +39,7 @@ export function fencingController(context: ControllerContext): Controller {
       writesOutside: () => (outside.writeOf(pod)?.storage ?? 'unknown') !== 'unknown',
     });
     if (exemption === exemptionOf(pod)) return;
+    assert(exemption !== undefined, "only a pod's node removes its exemption");
 
     const { name, namespace = '' } = pod.metadata;
     await ifFound(
