@@ -9,6 +9,7 @@
  * After a restore, the record or a disk may be older than the rest. So the disks keep their own history, and each term begins by
  * comparing both: see src/storage/replication/agent/start-plan.ts.
  */
+import { assert } from '../../lib/assert.ts';
 import type { PersistentVolume } from '../kinds/kind-types.ts';
 import { sameJson } from '../values/same-json.ts';
 
@@ -19,16 +20,23 @@ export interface ReplicaRecord {
   wanted: number;
   /** The record's version, incremented by each change. */
   step: number;
+  /** Invariant: no change lowers it. A restored record may have a lower one than the disks. */
   term: number;
-  /** The writer node. Missing while the volume is not in use. */
+  /** The writer node. Missing while the volume is not in use. Invariant: it is `current[0]`, and the record is not on hold. */
   writer?: string;
-  /** The in-sync set: nodes with every acknowledged write, the writer first. Never empty. */
+  /** The in-sync set: nodes with every acknowledged write. Invariant: it is never empty. */
   current: readonly string[];
-  /** Nodes that lack acknowledged writes. */
+  /** Nodes that lack acknowledged writes. Invariant: none of them is in `current`. */
   behind: Readonly<Record<string, OutOfSyncReplica>>;
-  /** The replicas in `current` are byte-identical, because the last writer shut down cleanly. */
+  /**
+   * The replicas in `current` are byte-identical, because the last writer shut down cleanly.
+   * Invariant: it is unset while there is a writer.
+   */
   equal?: boolean;
-  /** The lineage, incremented when data loss is accepted. Replicas of different lineages have nothing in common. */
+  /**
+   * The lineage, incremented when data loss is accepted. Replicas of different lineages have nothing in common.
+   * Invariant: no change lowers it.
+   */
   line: number;
   /** The record comes from a restore and may be outdated. No term begins until the disks of these nodes were compared with it. */
   unverified?: readonly string[];
@@ -102,7 +110,19 @@ export type ReplicaRecordChange =
 /** The record after a change. Undefined when the change is not possible now, or changes nothing. */
 export function changedReplicaRecord(record: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord | undefined {
   const next = nextRecord(record, change);
-  return next && !sameJson(next, record) ? { ...next, step: record.step + 1 } : undefined;
+  if (!next || sameJson(next, record)) return undefined;
+
+  // A stored record may be inconsistent already, and must stay repairable.
+  assert(isConsistent(next) || !isConsistent(record), `${change.type} leaves a replica record consistent`);
+  const isLowered = next.term < record.term || next.line < record.line;
+  assert(!isLowered, `${change.type} lowers neither the term nor the lineage`);
+  return { ...next, step: record.step + 1 };
+}
+
+function isConsistent(record: ReplicaRecord): boolean {
+  const { writer, current, behind, equal } = record;
+  if (current.length === 0 || current.some((node) => Object.hasOwn(behind, node))) return false;
+  return writer === undefined || (writer === current[0] && !equal && !isOnHold(record));
 }
 
 function nextRecord(record: ReplicaRecord, change: ReplicaRecordChange): ReplicaRecord | undefined {

@@ -1,4 +1,5 @@
 /** Updates a volume's record by compare-and-swap, despite concurrent writers and lost requests. */
+import { BrokenInvariant } from '../../../lib/assert.ts';
 import { changedReplicaRecord, type ReplicaRecord, type ReplicaRecordChange } from '../../../machinery/volumes/replica-record.ts';
 
 export interface RecordAccess {
@@ -22,6 +23,7 @@ export async function changeRecord({ read, replace, pause }: RecordAccess, chang
       if (!after) return before;
       if (await replace(before, after)) return after;
     } catch (error) {
+      if (error instanceof BrokenInvariant) throw error;
       await pause(error);
     }
   }

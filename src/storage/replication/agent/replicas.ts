@@ -1,6 +1,7 @@
 /** This node's replica files: reads their state, and disposes of those that their volume no longer uses. */
 
 import { join } from 'node:path';
+import { assert } from '../../../lib/assert.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../../machinery/kinds/kind-types.ts';
@@ -171,6 +172,8 @@ export class Replicas {
     const next = planUnlisted(own, record, survey);
     if (next.step === 'orphan') return this.orphan(volume, unnamed);
     if (next.step === 'delete') {
+      const successor = survey.get(next.supersededBy);
+      assert(successor && isUsable(successor) && covers(successor, own), 'a replica is deleted only if another one covers it');
       await this.remove(file, (path) => files.remove(path, { reason: { type: 'superseded', by: next.supersededBy }, logger }));
     }
   }

@@ -13,8 +13,10 @@ export class ConcurrentWrites {
   readonly #replica: VolumeReplica;
   readonly #writeback: Writeback;
   readonly #onError: (error: unknown) => void;
+  /** The writes in flight. Invariant: they do not overlap, so their order does not matter. */
   readonly #ranges: { from: number; to: number }[] = [];
   #bytes = 0;
+  /** Invariant: it is set exactly while a write is in flight. */
   #idle: PromiseWithResolvers<void> | undefined;
 
   constructor(replica: VolumeReplica, writeback: Writeback, onError: (error: unknown) => void) {

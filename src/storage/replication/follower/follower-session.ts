@@ -35,8 +35,12 @@ export class FollowerSession {
   readonly #options: FollowerSessionOptions;
   readonly #writeback: Writeback;
   readonly #writes: ConcurrentWrites;
+  /** The highest checkpoint that this session has begun to store. Invariant: it never decreases. */
   #checkpoint = 0;
-  /** The disk may have lost writes. Later messages may be queued already, and would mark the replica complete. */
+  /**
+   * The disk may have lost writes. Later messages may be queued already, and would mark the replica complete.
+   * Invariant: once it is set, no sync counts as successful.
+   */
   #hasFailed = false;
 
   constructor(options: FollowerSessionOptions) {
@@ -78,10 +82,12 @@ export class FollowerSession {
           void this.heartbeat.track(this.#grant(message));
           break;
         case 'flush':
+          assert(!this.#writes.pending, 'a flush follows all earlier writes');
           // Later messages need not wait: the flush may or may not cover them.
           void this.heartbeat.track(load.during(this.#flush(message)).catch((error) => this.fail(error)));
           break;
         default:
+          assert(!this.#writes.pending, 'only writes and pings overtake a write');
           await this.heartbeat.track(this.#apply(message));
       }
     }

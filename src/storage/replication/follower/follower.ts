@@ -27,7 +27,9 @@ export class Follower {
   readonly #hasQuorum: () => Promise<boolean>;
   readonly #load: ApplicationLoad;
   readonly #disk: DiskProgress;
+  /** Invariant: sessions and takeovers run one at a time, so a fenced writer has nothing in flight. */
   readonly #serial = new KeyedMutex();
+  /** Invariant: this node stores a term of its own only after its last grant has expired. */
   readonly #lease: GrantedLease;
   #channel: WriterChannel | undefined;
   /** This node's own terms leave allocated space that a follower does not need. */

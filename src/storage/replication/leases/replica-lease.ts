@@ -33,6 +33,7 @@ export class WriterLease {
   /** When the last request that each node has granted was sent. A grant outlasts its connection. */
   readonly #grantedMs = new Map<string, number>();
   #renewedMs = Number.NEGATIVE_INFINITY;
+  /** Invariant: it is 0, or at most `replicaLeaseMs` after the last request that each needed node has granted. */
   #untilMs = 0;
   #timer: Timer | undefined;
   #isPinging = false;
@@ -108,6 +109,7 @@ export class WriterLease {
 /** A follower's side of the lease. */
 export class GrantedLease {
   readonly #clock: Clock;
+  /** Invariant: it is `takeoverAfterMs` after the last grant, unless the writer has released the lease. */
   #takeoverMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {

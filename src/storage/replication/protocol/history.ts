@@ -17,7 +17,7 @@ export interface Timeline {
 }
 
 export interface History {
-  /** Oldest first, never empty. */
+  /** Oldest first. Invariant: it is never empty, and a writer changes only its own timeline, the last one. */
   timelines: readonly Timeline[];
   /** For each node with a replica, the id of the last timeline that was sent to it. A stored history may lack this. */
   lastSent?: Readonly<Record<string, string>>;
@@ -27,7 +27,7 @@ export interface History {
 
 /** A replica's on-disk metadata, always written as a whole. */
 export interface ReplicaState {
-  /** The highest term whose writer was accepted. */
+  /** The highest term whose writer was accepted. Invariant: `Regions.setState` never lowers it. */
   term: number;
   /** The lineage. Replicas of different lineages share no data. */
   line: number;
@@ -40,7 +40,10 @@ export interface ReplicaState {
    * marks, and drop it.
    */
   baseline?: string | undefined;
-  /** A resync is in progress: some parts are older than others. */
+  /**
+   * A resync is in progress: some parts are older than others.
+   * Invariant: after a `hello` with `isBehind`, it is on disk before any write. A follower clears it only after a sync.
+   */
   partial?: boolean | undefined;
   /** Another node writes in this term, and may hold a lease from this replica. */
   isFollower?: boolean | undefined;

@@ -12,6 +12,7 @@ export interface RangeLock {
 }
 
 export class RangeLocks {
+  /** Held and waiting locks. Invariant: of those that overlap, only the oldest is granted. */
   readonly #locks: RangeLock[] = [];
 
   /** Await `granted` before the work, and call `release` after it. */

@@ -24,12 +24,16 @@ export class Regions {
   readonly #store: RegionStore;
   /** The mark in which each region was changed last. 0: never, so it holds zeros. */
   #marks: Uint32Array;
+  /** Invariant: it never decreases, and no entry of `#marks` is above it. */
   #mark: number;
   #hasChanges = false;
+  /** Invariant: it changes only once the new state is on disk. */
   #state: ReplicaState;
   /** Regions whose mark is neither on disk nor being written. */
   #unwritten = new Set<number>();
+  /** Invariant: a mark is on disk unless its region is here or in `#unwritten`. */
   #inFlight: ReadonlySet<number> = new Set();
+  /** Invariant: at most one write of marks is in flight, so an older page never overwrites a newer one. */
   #writing: Promise<void> | undefined;
   #next: Promise<void> | undefined;
   #lastState: Promise<void> = Promise.resolve();

@@ -57,9 +57,12 @@ export class ReplicaLink {
   #id = 0;
   #ended: LinkEnded | undefined;
   readonly #closed = deferred<LinkEnded>();
-  /** The replica has all data: what was sent to it, and everything before. */
+  /** The replica has all data: what was sent to it, and everything before. Invariant: it implies `isWelcomed` and `isOpen`. */
   isWhole = false;
-  /** The sequence number of the last flush that the replica has acknowledged. */
+  /**
+   * The sequence number of the last flush that the replica has acknowledged.
+   * Invariant: it never decreases, and is at most `Flushes.order`.
+   */
   flushed = 0;
   /** The last history that was sent, and the last checkpoint that the replica has stored. */
   history: History | undefined;

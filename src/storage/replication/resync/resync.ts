@@ -1,4 +1,5 @@
 /** Makes a remote replica equal to the writer's while the volume is in use. All new writes must be sent to it meanwhile. */
+import { assert } from '../../../lib/assert.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { MarkedState } from '../protocol/messages.ts';
 import { blockBytes, piecesIn, piecesOfRegion, regionsOfSpan, runsIn } from '../protocol/pieces.ts';
@@ -37,8 +38,10 @@ export class Resync {
   readonly #pieceBytes: number;
   /** The flags of each piece; 0 if it is skipped. */
   readonly #pieces: Uint8Array;
-  /** Where the next step begins. */
+  /** Where the next step begins. Invariant: it only grows, so no byte is in two steps. */
   #at = 0;
+  /** The bytes of the steps that the follower has received. Invariant: they are at most `bytes`. */
+  #doneBytes = 0;
 
   private constructor(options: ResyncOptions) {
     this.#options = options;
@@ -47,9 +50,14 @@ export class Resync {
     this.#pieces = new Uint8Array(Math.ceil(this.#size / this.#pieceBytes));
   }
 
+  get isComplete(): boolean {
+    return this.#doneBytes === this.bytes;
+  }
+
   /** Finds the pieces that can differ. Writes that began before the link was in use must have finished. */
   static async plan(options: ResyncOptions): Promise<Resync> {
     const { replica, link, theirs, isFull } = options;
+    assert(link.isWelcomed, 'a replica gets all new writes before its resync is planned');
     const resync = new Resync(options);
     const dirty = dirtyRegions(replica.regions, theirs);
     // Also those that turn out to be equal, such as zeroed ones: this follower may later resync a replica in which they are not.
@@ -73,7 +81,12 @@ export class Resync {
     const at = Math.max(this.#at, piece * this.#pieceBytes);
     // A piece is kept as a whole.
     this.#at = flags & unmarked ? this.#endOf(piece) : Math.min(this.#endOf(piece), at + bytesMax);
-    return { bytes: this.#at - at, done: this.#equalize(at, this.#at - at, flags) };
+
+    const bytes = this.#at - at;
+    const done = this.#equalize(at, bytes, flags).then(() => {
+      this.#doneBytes += bytes;
+    });
+    return { bytes, done };
   }
 
   /** A hole in both needs no lock: whatever is written there later reaches both. */

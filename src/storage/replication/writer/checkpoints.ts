@@ -1,5 +1,6 @@
 /** Issues the checkpoints of one term. history.ts says what they prove. */
 
+import { assert, BrokenInvariant } from '../../../lib/assert.ts';
 import { KeyedMutex } from '../../../lib/async/keyed-mutex.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { type Clock, delay } from '../../../lib/time/clock.ts';
@@ -27,8 +28,12 @@ const proof = 2;
 export class Checkpoints {
   readonly #options: CheckpointsOptions;
   readonly #serial = new KeyedMutex();
+  /** Invariant: no replica is sent a checkpoint that is more than one above this. */
   #history: History;
-  /** A checkpoint that only some replicas may have: one that has failed, or the last one of the previous term. */
+  /**
+   * A checkpoint that only some replicas may have: one that has failed, or the last one of the previous term.
+   * Invariant: no other checkpoint is issued while it is set.
+   */
   #unfinished: History | undefined;
   /** The members at the last `seal`. */
   #sealedFor: string | undefined;
@@ -90,7 +95,8 @@ export class Checkpoints {
         await delay(clock, intervalMs, signal);
         this.#owed--;
         await this.#serial.run('next', () => this.#issue());
-      } catch {
+      } catch (error) {
+        if (error instanceof BrokenInvariant) throw error;
         // Either the disk is full and the checkpoint is retried, or the writer has stopped and logged why.
         this.#owed = proof;
       }
@@ -105,6 +111,7 @@ export class Checkpoints {
   }
 
   async #store(checkpoint: History): Promise<void> {
+    assert((this.#unfinished ?? checkpoint) === checkpoint, 'a checkpoint is completed before the next one');
     const history = sentTo(checkpoint, this.#options.nodes?.() ?? []);
     this.#unfinished = history;
     await this.#options.store(history);

@@ -14,10 +14,10 @@ interface Waiting {
 export class Flushes {
   readonly #links: ReadonlyMap<string, ReplicaLink>;
   readonly #needed: () => readonly string[];
-  /** The sequence number of flushes. */
+  /** The sequence number of flushes. Invariant: it only grows, so an earlier acknowledgement never counts. */
   #order = 0;
   #waiting: Waiting[] = [];
-  /** The last checkpoint that was issued. */
+  /** The last checkpoint that was issued. Invariant: its number never decreases. */
   #history: History | undefined;
 
   /** `needed`: the nodes that must flush before anything is acknowledged. */

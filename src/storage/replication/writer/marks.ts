@@ -19,6 +19,7 @@ export interface MarksOptions {
 export class Marks {
   readonly #options: MarksOptions;
   #begunMs: number;
+  /** Invariant: one mark is started at a time. It becomes `common` only after all earlier writes were flushed. */
   #marking: Promise<void> | undefined;
 
   constructor(options: MarksOptions) {

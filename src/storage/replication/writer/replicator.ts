@@ -230,6 +230,7 @@ export class Replicator {
       this.#resync = undefined;
     }
 
+    assert(resync.isComplete, 'a replica counts as whole only after all steps of its resync');
     if (isFull) link.send({ type: 'baseline', baseline });
   }
 }

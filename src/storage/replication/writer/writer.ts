@@ -5,7 +5,7 @@
  */
 
 import { setMaxListeners } from 'node:events';
-import { assert } from '../../../lib/assert.ts';
+import { assert, BrokenInvariant } from '../../../lib/assert.ts';
 import { KeyedMutex } from '../../../lib/async/keyed-mutex.ts';
 import { retry } from '../../../lib/async/retry.ts';
 import { errorCode } from '../../../lib/errors.ts';
@@ -80,6 +80,7 @@ export class Writer {
   /** Rejects each request in flight. A listener on the signal would cost a search of all others. */
   readonly #rejections: ((error: Error) => void)[] = [];
   readonly #changes = new KeyedMutex();
+  /** Invariant: a node has at most one link, which gets every write from its welcome on. */
   readonly #links = new Map<string, ReplicaLink>();
   readonly #replicators = new Map<string, Replicator>();
   /** Joining nodes. Nothing is acknowledged without them, as the record may already list them as in sync. */
@@ -90,14 +91,18 @@ export class Writer {
   readonly #stopping = new AbortController();
   readonly #health: ReplicaHealth;
   readonly #lease: WriterLease;
+  /** Invariant: its step only grows. The writer has stopped unless it names this node and `#term`. */
   #record: ReplicaRecord;
-  /** The nodes without which nothing is acknowledged. Each flush reads this and `#members` several times. */
+  /**
+   * The nodes without which nothing is acknowledged. Each flush reads this and `#members` several times.
+   * Invariant: they are the other nodes of `#record.current`, and `#joining`.
+   */
   #needed: readonly string[] = [];
   /** See CheckpointsOptions. */
   #members = '';
   /** Counts changes. Starts at 1 for those of earlier terms, which may not be on disk. */
   #made = 1;
-  /** The number of changes that all required replicas have persisted. */
+  /** The number of changes that all required replicas have persisted. Invariant: 0 <= #safe <= #made. */
   #safe = 0;
   /** A failed join leaves the in-sync set as it was, but its replica has received checkpoints. */
   #joinAttempts = 0;
@@ -381,8 +386,11 @@ export class Writer {
     const isHanging = this.#replica.busySeconds > 1 && this.#replica.busySeconds <= diskTimeoutSeconds + 1;
     if (late.length > 0 && !isHanging)
       void this.#markOutOfSync(late).catch((error) => logger.debug({ error }, 'failed to remove a replica from the in-sync set'));
-    // The next check tries again.
-    if (this.#marks.isOlderThan(this.#options.markEveryMs ?? markEveryMs)) void this.#marks.begin().catch(() => undefined);
+    if (!this.#marks.isOlderThan(this.#options.markEveryMs ?? markEveryMs)) return;
+    void this.#marks.begin().catch((error) => {
+      // The next check tries again.
+      if (error instanceof BrokenInvariant) throw error;
+    });
   }
 
   async #markOutOfSync(nodes: readonly string[]): Promise<void> {
@@ -455,6 +463,7 @@ export class Writer {
       const known = this.#marks.beginNow().then(() => this.#flushAll());
       await Promise.race([known, link.ended.then((error) => Promise.reject(error))]);
       assert(link.flushed > 0, 'a replica has flushed before it joins the in-sync set');
+      assert(this.#needed.includes(node), 'flushes wait for a replica before it joins the in-sync set');
       await this.#joined(node, since);
       if (!this.#record.current.includes(node)) return;
       this.#health.noteInSync(node);

@@ -123,4 +123,9 @@ test('no replica is dropped from a restored record, since it may have the newest
   assert.is(changedReplicaRecord(restored, { type: 'drop', node: 'b' }), undefined);
 });
 
+test('a stored record that is inconsistent can still be changed', () => {
+  const stored = { ...initialReplicaRecord('a', 2), behind: { a: { since: at } } };
+  assert.is(changedReplicaRecord(stored, { type: 'begin', node: 'a', at })?.writer, 'a');
+});
+
 test.run();
