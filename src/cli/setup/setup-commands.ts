@@ -4,7 +4,8 @@ import { type ChecklistId, checklistIds, dismissalPatch } from '../../machinery/
 import { type ReceiverType, receiverTypes } from '../../machinery/settings/alert-receivers.ts';
 import { selectsIdentity, sourceHere, sourceOfUser, withAccess, withApi } from '../client/api-access.ts';
 import { say } from '../terminal/output.ts';
-import { type AddressOptions, setUpAddresses } from './addresses.ts';
+import type { AddressOptions } from './address-plan.ts';
+import { setUpAddresses } from './addresses.ts';
 import { setUpHeartbeat, setUpReceiver } from './alerts.ts';
 import { withAnswers } from './answers.ts';
 import type { BackupOptions } from './backups.ts';

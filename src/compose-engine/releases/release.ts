@@ -348,12 +348,12 @@ async function finishFailed(turn: Turn, description: string, left: string[] | un
 /** A failure does not change the release's result: the next release prunes again. */
 async function tidy(
   { api, project, lock }: ReleaseOptions & Partial<Turn>,
-  ending: Release | undefined,
+  finished: Release | undefined,
   wanted: readonly KubeObject[],
 ) {
   try {
     await lock?.renew();
-    await prune(api, project, ending, await readProject(api, project), wanted);
+    await prune(api, project, finished, await readProject(api, project), wanted);
   } catch (error) {
     api.reporter.warn(`old releases were not removed: ${errorMessage(error)}`);
   }

@@ -2,7 +2,9 @@
 import * as assert from 'uvu/assert';
 import { parseAllDocuments } from 'yaml';
 import type { Api } from '../../../../src/cli/client/api-access.ts';
-import { type AddressIo, type AddressOptions, setUpAddresses } from '../../../../src/cli/setup/addresses.ts';
+import type { AddressOptions } from '../../../../src/cli/setup/address-plan.ts';
+import type { AddressIo } from '../../../../src/cli/setup/address-verification.ts';
+import { setUpAddresses } from '../../../../src/cli/setup/addresses.ts';
 import { setUpHeartbeat, setUpReceiver } from '../../../../src/cli/setup/alerts.ts';
 import { setUpBackups } from '../../../../src/cli/setup/backups.ts';
 import { readSettings } from '../../../../src/cli/setup/changes.ts';
