@@ -1,7 +1,9 @@
 /** Finds the data of deleted PVCs in the nodes' trash. See src/machinery/volumes/trash.ts. */
+
 import { timedName } from '../../backup/timed-name.ts';
 import type { HistorySource } from '../../history/source.ts';
 import { poll } from '../../lib/async/poll.ts';
+import { forEachConcurrently } from '../../lib/async/promises.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../machinery/kinds/kind-types.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
@@ -64,17 +66,14 @@ export async function deletedVolumes(
   readTrash: ReadTrash,
   mayRead: (volume: TrashedVolume) => Promise<boolean>,
 ): Promise<DeletedVolumes> {
-  const waiting = present.list(nodePrefix).records.map(({ key }) => key.slice(nodePrefix.length));
+  const nodeNames = present.list(nodePrefix).records.map(({ key }) => key.slice(nodePrefix.length));
   const found: DeletedVolumes = { items: [], unreachable: [] };
   const all: DeletedVolumes['items'] = [];
-  const ask = async () => {
-    for (let node = waiting.shift(); node !== undefined; node = waiting.shift()) {
-      const trash = await readTrash(node);
-      if (!trash) found.unreachable.push(node);
-      for (const volume of trash ?? []) all.push({ ...volume, node });
-    }
-  };
-  await Promise.all(Array.from({ length: nodesAtOnce }, ask));
+  await forEachConcurrently(nodeNames, nodesAtOnce, async (node) => {
+    const trash = await readTrash(node);
+    if (!trash) found.unreachable.push(node);
+    for (const volume of trash ?? []) all.push({ ...volume, node });
+  });
 
   // One at a time, since each may search the history.
   for (const volume of all) if (await mayRead(volume)) found.items.push(volume);

@@ -2,6 +2,7 @@
  * Deletes an object: at once, after a grace period, or when its finalizers are gone. A repeated request can only shorten the grace period.
  */
 
+import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { consumed } from '../../lib/collections/consumed.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { KindDefinition } from '../../machinery/resources/kind.ts';
@@ -142,23 +143,17 @@ export async function deleteCollection(
   options: DeletionOptions,
 ): Promise<{ resourceVersion: string; items: KubeObject[] }> {
   const { entries, revision } = await listEntries(context, target, request);
-  // The entries are consumed, since a record holds its value in memory once it is deleted.
-  const waiting = consumed(entries);
   let bytes = 0;
   const items: KubeObject[] = [];
-  const work = async () => {
-    for (let entry = waiting.next().value; entry; entry = waiting.next().value) {
-      bytes += entry.record ? sizeOf(entry.record) : 0;
-      const object = bytes > returnedBytesMax ? entry.outline : entry.object;
-      items.push(fromStorage(target.resolved, object));
-      const { name, namespace, uid } = object.metadata;
-      const preconditions = { ...options.preconditions, uid };
-      await unless(
-        ['NotFound', 'Conflict'],
-        deleteObject(context, { ...target, namespace, name }, { ...options, preconditions }),
-      );
-    }
+  const remove = async (entry: (typeof entries)[number]) => {
+    bytes += entry.record ? sizeOf(entry.record) : 0;
+    const object = bytes > returnedBytesMax ? entry.outline : entry.object;
+    items.push(fromStorage(target.resolved, object));
+    const { name, namespace, uid } = object.metadata;
+    const preconditions = { ...options.preconditions, uid };
+    await unless(['NotFound', 'Conflict'], deleteObject(context, { ...target, namespace, name }, { ...options, preconditions }));
   };
-  await Promise.all(Array.from({ length: parallelDeletions }, work));
+  // The entries are consumed, since a record holds its value in memory once it is deleted.
+  await forEachConcurrently(consumed(entries), parallelDeletions, remove, 'stop-worker');
   return { resourceVersion: String(revision), items };
 }

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { access, constants, mkdir, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { errorCode, ignoring } from '../../lib/errors.ts';
 import { writeAll } from '../../lib/files/file-bytes.ts';
 import { replaceFile } from '../../lib/files/output.ts';
@@ -55,14 +56,11 @@ export class DirectoryTarget implements BackupTarget {
     const files = (entries ?? []).filter((entry) => entry.isFile() && !unfinished.test(entry.name));
 
     const found: Stored[] = [];
-    const measure = async () => {
-      for (let file = files.pop(); file; file = files.pop()) {
-        const about = await stat(join(path, file.name)).catch(ignoring('ENOENT'));
-        if (about) found.push({ name: file.name, bytes: about.size });
-        onProgress?.();
-      }
-    };
-    await Promise.all(Array.from({ length: statsAtOnce }, measure));
+    await forEachConcurrently(files, statsAtOnce, async (file) => {
+      const about = await stat(join(path, file.name)).catch(ignoring('ENOENT'));
+      if (about) found.push({ name: file.name, bytes: about.size });
+      onProgress?.();
+    });
     return found.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 

@@ -1,5 +1,5 @@
 /** Extends S3 object locks. A bucket's default retention counts from an object's upload, but later backups reuse the object. */
-import { allOrFirstError } from '../../lib/async/promises.ts';
+import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { errorMessage, ignoring } from '../../lib/errors.ts';
 import { TargetError } from '../target.ts';
 import { ignoreRefusal, type S3Client, xmlHeaders } from './s3-client.ts';
@@ -18,20 +18,16 @@ export async function extendLocks(client: S3Client, keys: readonly string[], lik
   const wanted = await lockOf(client, likeKey);
   if (!wanted) return requireVisibleLocks(client, likeKey);
 
-  const left = [...keys];
-  const work = async () => {
-    for (let key = left.pop(); key !== undefined; key = left.pop()) {
-      try {
-        // Verification reports a missing object.
-        await extend(client, key, wanted).catch(ignoring('NoSuchBackup'));
-      } catch (error) {
-        const fix =
-          error instanceof TargetError && error.fields.status === 403 ? '; the account needs s3:PutObjectRetention' : '';
-        throw new TargetError('Server', `failed to extend an object lock: ${errorMessage(error)}${fix}`, {}, error);
-      }
+  const extendOne = async (key: string) => {
+    try {
+      // Verification reports a missing object.
+      await extend(client, key, wanted).catch(ignoring('NoSuchBackup'));
+    } catch (error) {
+      const fix = error instanceof TargetError && error.fields.status === 403 ? '; the account needs s3:PutObjectRetention' : '';
+      throw new TargetError('Server', `failed to extend an object lock: ${errorMessage(error)}${fix}`, {}, error);
     }
   };
-  await allOrFirstError(Array.from({ length: requestsAtOnce }, work));
+  await forEachConcurrently(keys.toReversed(), requestsAtOnce, extendOne, 'stop-worker');
 }
 
 /** A hidden lock looks like none. Only the bucket's configuration tells them apart, if the account may read it. */

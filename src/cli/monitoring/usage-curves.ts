@@ -1,4 +1,5 @@
 /** Draws usage over time as text sparklines. Pure. */
+import { sizeText } from '../../lib/text/size-text.ts';
 import type { UsageColumns, UsageField } from '../../machinery/metrics/usage.ts';
 
 /** The marks from lowest to highest. The second set is for terminals without Unicode. */
@@ -39,17 +40,6 @@ export function curve(
     .join('');
 }
 
-const binary = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
-
-export function bytesText(bytes: number): string {
-  let [value, unit] = [bytes, 0];
-  while (value >= 1_000 && unit < binary.length - 1) {
-    value /= 1_024;
-    unit++;
-  }
-  return `${rounded(value)} ${binary[unit]}`;
-}
-
 /** Three digits at most. */
 const rounded = (value: number) => (value >= 100 ? value.toFixed(0) : String(Number(value.toPrecision(2))));
 
@@ -79,3 +69,5 @@ export function fullness({ disk, size }: UsageColumns): string {
   const [used, all] = [lastOf(disk), lastOf(size)];
   return used !== undefined && all ? `${Math.round((used / all) * 100)} % of ${bytesText(all)}` : '';
 }
+
+export const bytesText = (bytes: number): string => sizeText(bytes, 'column');

@@ -20,18 +20,22 @@ export function waitAtMost<T>(clock: Clock, timeoutMs: number, work: Promise<T>)
   return Promise.race([work, late.promise]).finally(() => timer.cancel());
 }
 
-/** Works on at most `count` items at once. After a failure it starts no more, and waits for those that have started. */
+/**
+ * Works on at most `count` items at once, and rejects only when no work is running. After a failure it starts no more items; with
+ * 'stop-worker', the other workers go on.
+ */
 export async function forEachConcurrently<T>(
   items: Iterable<T>,
   count: number,
   work: (item: T) => Promise<unknown>,
+  onFailure: 'stop-all' | 'stop-worker' = 'stop-all',
 ): Promise<void> {
   const left = [...items].reverse();
   const worker = async () => {
     try {
       while (left.length > 0) await work(left.pop()!);
     } finally {
-      left.length = 0;
+      if (onFailure === 'stop-all') left.length = 0;
     }
   };
   await allOrFirstError(Array.from({ length: count }, worker));

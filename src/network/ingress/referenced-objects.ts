@@ -2,8 +2,9 @@
  * Caches the Secrets and ConfigMaps that Ingresses and Gateways need, each read by name. The most recent are watched. With
  * thousands, the older ones are polled instead.
  */
+
 import { once } from 'node:events';
-import { succeeds } from '../../lib/async/promises.ts';
+import { forEachConcurrently, succeeds } from '../../lib/async/promises.ts';
 import type { Held, ObjectWatches } from '../../machinery/client/held-objects.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';
@@ -73,11 +74,7 @@ export class ReferencedObjects<T extends KubeObject> {
   }
 
   async #readAll(keys: readonly string[]): Promise<void> {
-    const waiting = keys.values();
-    const work = async () => {
-      for (const key of waiting) await this.#read(key);
-    };
-    await Promise.all(Array.from({ length: Math.min(readsAtOnce, keys.length) }, work));
+    await forEachConcurrently(keys, readsAtOnce, (key) => this.#read(key));
   }
 
   /** Never rejects: an object that cannot be read yet is watched until it can. */

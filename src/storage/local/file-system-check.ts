@@ -12,6 +12,7 @@ import { sparedName } from '../../host/linux/processes/orphans.ts';
 import { ignoring } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { guidePath } from '../../lib/manual.ts';
+import { commandLine } from '../../lib/text/command-line.ts';
 import { StorageError } from '../errors.ts';
 import { fullDisk } from './volume-files.ts';
 
@@ -103,10 +104,8 @@ export const needsRepair = (file: string): StorageError =>
   new StorageError(
     'Volume',
     'its file system has errors that e2fsck does not repair automatically. Back it up with "kontiki volume backup create", then run on this node: ' +
-      `flock ${quoted(file)} e2fsck -f ${quoted(file)} (see ${guidePath('repair-volume.md')})`,
+      `flock ${commandLine(file)} e2fsck -f ${commandLine(file)} (see ${guidePath('repair-volume.md')})`,
   );
-
-const quoted = (path: string): string => (/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`);
 
 const deviceOf = (file: string) => readLoopDevices(dirname(file)).find((device) => device.file === basename(file));
 

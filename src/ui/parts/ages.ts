@@ -1,25 +1,10 @@
 /** Ages in the format of the server's tables, `2m5s`, which advance while the page is open. Pure. */
+import { humanDuration } from '../../machinery/values/duration.ts';
+
 const sizes = { s: 1, m: 60, h: 3_600, d: 86_400, y: 365 * 86_400 };
 type Unit = keyof typeof sizes;
 
-/** Which units an age has, as kubectl writes it. */
-const forms: readonly [below: number, unit: Unit, smaller?: Unit][] = [
-  [2 * sizes.m, 's'],
-  [10 * sizes.m, 'm', 's'],
-  [3 * sizes.h, 'm'],
-  [8 * sizes.h, 'h', 'm'],
-  [2 * sizes.d, 'h'],
-  [8 * sizes.d, 'd', 'h'],
-  [2 * sizes.y, 'd'],
-  [8 * sizes.y, 'y', 'd'],
-  [Number.POSITIVE_INFINITY, 'y'],
-];
-
-export function ageText(seconds: number): string {
-  const [, unit, smaller] = forms.find(([below]) => seconds < below) ?? [0, 's' as const];
-  const rest = smaller ? Math.floor((seconds % sizes[unit]) / sizes[smaller]) : 0;
-  return `${Math.max(0, Math.floor(seconds / sizes[unit]))}${unit}${rest > 0 ? `${rest}${smaller}` : ''}`;
-}
+export const ageText = (seconds: number): string => humanDuration(Math.max(0, seconds) * 1_000);
 
 export function secondsIn(text: string): number | undefined {
   if (!/^(\d+[smhdy]){1,2}$/.test(text)) return undefined;

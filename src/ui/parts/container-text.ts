@@ -1,4 +1,5 @@
 /** A container's states, probes, ports and resources in words. Pure. */
+import { singleQuoted } from '../../lib/text/command-line.ts';
 import type { Container, ContainerState, PodContainer, Probe, Resources } from '../client/pod-spec.ts';
 import { stateKind } from './state-codes.ts';
 
@@ -36,7 +37,7 @@ export function currentState({ role, status }: PodContainer): StateSummary {
 
 /** Quotes where needed, so that the arguments can be told apart. */
 export const argumentsText = (words: readonly string[]): string =>
-  words.map((word) => (/^[^\s'"\\]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(' ');
+  words.map((word) => (/^[^\s'"\\]+$/.test(word) ? word : singleQuoted(word))).join(' ');
 
 export function probeAction({ exec, httpGet, tcpSocket, grpc }: Probe): string {
   if (httpGet)

@@ -1,4 +1,4 @@
-import { durationText } from './times.tsx';
+import { durationText } from '../../machinery/values/words.ts';
 
 export const dateText = (ms: number): string => new Date(ms).toLocaleDateString(undefined, { dateStyle: 'medium' });
 

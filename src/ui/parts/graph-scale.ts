@@ -1,11 +1,7 @@
 /** The amounts, scales and lines of usage graphs. Pure. */
+import { sizeText } from '../../lib/text/size-text.ts';
 
-const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
-
-export function bytesText(bytes: number): string {
-  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return `${Number((bytes / 1_024 ** power).toFixed(power > 2 ? 1 : 0))} ${units[power]}`;
-}
+export const bytesText = (bytes: number): string => sizeText(bytes, 'graph');
 
 /** In Kubernetes' notation: `250m` is a quarter of a core. */
 export const cpuText = (millicores: number): string => `${Math.round(millicores)}m`;

@@ -1,4 +1,5 @@
 /** The commands that restore backups, for a POSIX shell. Pure. */
+import { commandLine } from '../../lib/text/command-line.ts';
 import type { ReportedPoint } from '../../machinery/volumes/backup-report.ts';
 
 const nameLengthMax = 253;
@@ -20,7 +21,5 @@ export function volumeRestoreCommand(
 }
 
 function commandOf(words: readonly string[], isEncrypted: boolean): string {
-  return ['kontiki', ...words, ...(isEncrypted ? ['--recovery-key', 'recovery.key'] : [])].map(quoted).join(' ');
+  return commandLine('kontiki', ...words, ...(isEncrypted ? ['--recovery-key', 'recovery.key'] : []));
 }
-
-const quoted = (word: string) => (/^[\w./:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);

@@ -1,7 +1,9 @@
 /** The health, replicas, usage and last backup of a volume, for the list and for the PVC's page. */
+
+import { durationText } from '../../machinery/values/words.ts';
 import type { ReplicaReport, VolumeBackupReport, VolumeHealth, VolumeReport } from '../../machinery/volumes/volume-report.ts';
 import { bytesText } from './graph-scale.ts';
-import { Ago, durationText } from './times.tsx';
+import { Ago } from './times.tsx';
 
 export const healthStyles: Record<VolumeHealth, string> = {
   Healthy: 'good',

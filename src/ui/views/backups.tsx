@@ -1,4 +1,6 @@
 /** The cluster's backups: the last and the next, their problems, and the recovery points. */
+
+import { durationText } from '../../machinery/values/words.ts';
 import { type BackupSchedule, backupsPath, lacksText } from '../../machinery/volumes/backup-report.ts';
 import { backUpAll } from '../client/backups.ts';
 import { useAllPermissions } from '../client/permissions.ts';
@@ -7,7 +9,7 @@ import { useVolumes } from '../client/volumes.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
 import { Command } from '../parts/command.tsx';
 import { sentence } from '../parts/plain-text.ts';
-import { Ago, durationText, now } from '../parts/times.tsx';
+import { Ago, now } from '../parts/times.tsx';
 import { LastBackup } from '../parts/volume-state.tsx';
 import { linkTo } from '../router.ts';
 import { useChecklist } from './checklist.tsx';

@@ -4,10 +4,10 @@ import { useState } from 'preact/hooks';
 import { whyCodec } from '../../machinery/codecs.ts';
 import { adviceLines } from '../../machinery/diagnosis/advice.ts';
 import { fixText } from '../../machinery/diagnosis/hints.ts';
+import { durationText } from '../../machinery/values/words.ts';
 import { useLiveQuery } from '../client/live-query.ts';
 import { isCritical, type Problem, type ProblemList } from '../parts/health.ts';
 import { LogTail } from '../parts/log-tail.tsx';
-import { durationText } from '../parts/times.tsx';
 import { linkTo } from '../router.ts';
 
 /** Further cards appear on request, and without a log, since each log takes requests of its own. */
