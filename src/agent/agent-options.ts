@@ -135,7 +135,7 @@ export type DaemonMessage =
 export const podsEnded = 'my pods have ended';
 
 /** The agent's reply to the daemon's health check. */
-export interface AgentAnswer {
+export interface AgentResponse {
   /** How long the executor has been unresponsive. */
   executorSilentMs: number;
   /** A debugger is attached and may pause the agent. */
@@ -144,4 +144,4 @@ export interface AgentAnswer {
   failures?: RecentFailure[];
 }
 
-export type AgentMessage = AgentAnswer | typeof podsEnded | { trialPod: { problem?: string } };
+export type AgentMessage = AgentResponse | typeof podsEnded | { trialPod: { problem?: string } };

@@ -13,7 +13,7 @@ import { succeedAgent, succeedExecutor } from '../host/linux/processes/orphans.t
 import { FailingLoops } from '../lib/async/loop-health.ts';
 import { createLogger } from '../lib/logging/logger.ts';
 import { memoryReleaser } from '../lib/process/memory-releaser.ts';
-import { threadPoolAnswers } from '../lib/process/thread-pool.ts';
+import { threadPoolResponds } from '../lib/process/thread-pool.ts';
 import { systemRandom } from '../lib/random.ts';
 import { daemonClock } from '../lib/time/aligned-clock.ts';
 import { delay, systemClock } from '../lib/time/clock.ts';
@@ -89,7 +89,7 @@ async function main(): Promise<void> {
     // The daemon's check wakes this process anyway, so this needs no timer.
     releaseMemory().catch((error) => logger.warn({ error }, 'failed to release unused memory'));
     const failures = [...lastingFailures(failingLoops), ...readDnsFailures(options.apiSocket, clock.wallMs())];
-    void threadPoolAnswers().then(() =>
+    void threadPoolResponds().then(() =>
       sendToDaemon({ executorSilentMs: executor?.silentMs ?? 0, debugged: debuggerUrl() !== undefined, failures }),
     );
   });

@@ -107,12 +107,12 @@ export function whyPart(node: PartContext & Needs) {
     }),
     whatIf: whatIf(options),
     whatIfApplied: (asked: unknown, signal: AbortSignal, user: User) =>
-      applied({ ...manifestsAsked(asked), copy: (until) => later.api.openSandbox(until, user), userName: user.name, signal }),
+      applied({ ...requestedManifests(asked), copy: (until) => later.api.openSandbox(until, user), userName: user.name, signal }),
   };
 }
 
 /** Parses the request body. StatusError 400 if it is invalid. */
-function manifestsAsked(asked: unknown): { namespace: string; manifests: readonly Manifest[]; isImport: boolean } {
+function requestedManifests(asked: unknown): { namespace: string; manifests: readonly Manifest[]; isImport: boolean } {
   const { namespace = 'default', manifests, isImport } = (asked ?? {}) as Record<string, unknown>;
   const isManifest = (one: Partial<Manifest> | null) =>
     typeof one?.file === 'string' &&

@@ -39,8 +39,8 @@ export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Tas
   return { clusterSettings: () => settings };
 
   async function serve(): Promise<void> {
-    await untilAnswered("updating this node's member record", () => relay.putRecord(self, signal));
-    settings = (await untilAnswered('reading the cluster settings', () => relay.facts(signal))).settings;
+    await untilResponse("updating this node's member record", () => relay.putRecord(self, signal));
+    settings = (await untilResponse('reading the cluster settings', () => relay.facts(signal))).settings;
     node.certificate.start();
     const names = servedNames(config, settings, node.host.network);
     listener = await node.listenTcp(config.api, (client, address) => void proxy.accept(client, address, names));
@@ -51,7 +51,7 @@ export function apiProxyPart(node: Node & { self: MemberRecord; certificate: Tas
   }
 
   /** Retries until the daemon stops: the control plane may be down for long. */
-  function untilAnswered<T>(what: string, call: () => Promise<T>): Promise<T> {
+  function untilResponse<T>(what: string, call: () => Promise<T>): Promise<T> {
     const onRetry = (error: unknown) =>
       logger.warn({ what, error: errorMessage(error) }, 'no control-plane node is reachable yet');
     return retry({ clock, delayMs: retryMs, onRetry, signal }, call);

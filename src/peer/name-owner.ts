@@ -3,7 +3,7 @@ import { RepeatingTask } from '../lib/async/repeating-task.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import { type Clock, timeoutSignal } from '../lib/time/clock.ts';
-import { encodeQuestion } from '../rpc/questions.ts';
+import { encodePeerRequest } from '../rpc/peer-requests.ts';
 import type { Transport } from '../transport/types.ts';
 import type { LearnedAddresses } from './learned-addresses.ts';
 
@@ -24,7 +24,7 @@ export function nameOwnerSearch({ learned, transport, onFound, clock, logger }: 
     // Without any link, the name may lead to another member by now.
     if (name === undefined || (nameOwner !== undefined && transport.connected().length > 0)) return;
 
-    const { from } = await transport.ask(name, encodeQuestion({ type: 'hello' }), timeoutSignal(clock, askTimeoutMs, signal));
+    const { from } = await transport.ask(name, encodePeerRequest({ type: 'hello' }), timeoutSignal(clock, askTimeoutMs, signal));
     learned.nameOwner = from;
     onFound();
   }

@@ -30,7 +30,7 @@ import { nameOwnerSearch } from './name-owner.ts';
 import type { StartOptions } from './peer-protocol.ts';
 import { ResumableServices } from './resumable-services.ts';
 import { isAlone, markAlone, type SoleLeader } from './sole-leader.ts';
-import { holdsAnswer, holdsQuestion, StateHolders } from './state-holders.ts';
+import { holdsRequest, holdsResponse, StateHolders } from './state-holders.ts';
 import { VoterRelay } from './voter-relay.ts';
 
 /** An election starts after ten to twenty ticks without a leader, so the cluster has a new leader within a second. */
@@ -96,7 +96,7 @@ export function createPeer(host: Host, options: PeerOptions) {
   const holders = new StateHolders({
     connected: () => transport.connected(),
     ask: async (peer, about) =>
-      holdsAnswer(await transport.askMember(peer, holdsQuestion(about), timeoutSignal(host.clock, askMemberTimeoutMs))),
+      holdsResponse(await transport.askMember(peer, holdsRequest(about), timeoutSignal(host.clock, askMemberTimeoutMs))),
     clock,
   });
 

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../lib/time/clock.ts';
 import { holdsState, isWitness } from '../records/cluster-records.ts';
-import { decodeAnswer, encodeQuestion } from '../rpc/questions.ts';
+import { decodePeerResponse, encodePeerRequest } from '../rpc/peer-requests.ts';
 import type { Member } from './peer-protocol.ts';
 
 /** How long a response is cached. */
@@ -75,6 +75,6 @@ export class StateHolders {
   }
 }
 
-export const holdsQuestion = (peer: string): Uint8Array => encodeQuestion({ type: 'holds', peer });
+export const holdsRequest = (peer: string): Uint8Array => encodePeerRequest({ type: 'holds', peer });
 
-export const holdsAnswer = (bytes: Uint8Array): boolean => decodeAnswer('holds', bytes)?.holds === true;
+export const holdsResponse = (bytes: Uint8Array): boolean => decodePeerResponse('holds', bytes)?.holds === true;

@@ -11,7 +11,7 @@ const loopback = ['localhost', '127.0.0.1', '::1'];
 /** The names by which pods know the API. A node may have such a name, and must not be able to impersonate the API. */
 const namesOfApi = /^kubernetes(\.|$)/;
 
-export interface CertificateQuestion {
+export interface NodeCertificateRequest {
   /** PKCS #10, PEM. */
   request: string;
   /** The node's addresses, besides loopback. */
@@ -23,7 +23,7 @@ export async function askedCertificate(
   nodeName: string,
   addresses: string[],
   { keys }: Pick<PkiHost, 'keys'>,
-): Promise<{ key: string; question: CertificateQuestion }> {
+): Promise<{ key: string; question: NodeCertificateRequest }> {
   const { publicKey, privateKey } = keys.ecdsa();
   const request = certificateRequest(subjectName([['CN', nodeName]]), publicKey, privateKey);
   return { key: keyToPem(privateKey), question: { request, addresses } };
@@ -35,7 +35,7 @@ export async function askedCertificate(
  */
 export async function signNodeCertificate(
   ca: CaRecord,
-  { request, addresses }: CertificateQuestion,
+  { request, addresses }: NodeCertificateRequest,
   node: Pick<MemberRecord, 'id' | 'nodeName'>,
   members: readonly MemberRecord[],
   host: PkiHost,

@@ -12,7 +12,7 @@ import type { ProblemList } from '../machinery/diagnosis/problems.ts';
 import type { UsageAnswer } from '../machinery/metrics/usage.ts';
 import type { UpgradeReport } from '../machinery/nodes/upgrade-report.ts';
 import type { LogRole, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
-import type { CertificateQuestion } from '../records/node-certificate.ts';
+import type { NodeCertificateRequest } from '../records/node-certificate.ts';
 import type { WhatIfAnswer } from '../what-if/what-if-answer.ts';
 import type { Answer, FailuresAnswer } from '../why/index.ts';
 import type { Alert, AlertReport, AlertTest, LoopFailureReport } from './messages/alerts.ts';
@@ -28,7 +28,7 @@ import type {
 import type { PruneReport, PruneResult } from './messages/gitops.ts';
 import type { HistoryReach } from './messages/history.ts';
 import type {
-  ForwardedQuestion,
+  ForwardedRequest,
   JoinOffer,
   MemberView,
   RemovalCheck,
@@ -116,7 +116,7 @@ export const calls = {
 
   // What nodes without the state need
   'GET /cluster/facts': call<undefined, WorkerFacts>(nodesOnly),
-  'POST /cluster/certificate': call<CertificateQuestion, SignedCertificate>(nodesOnly),
+  'POST /cluster/certificate': call<NodeCertificateRequest, SignedCertificate>(nodesOnly),
   /** One MemberUpdate per line, with the members that `worker` has links to. A demoted node keeps reading it as a worker. */
   'GET /cluster/members': call<{ worker: string } | undefined, ByteStream>({
     ...nodesOnly,
@@ -137,7 +137,7 @@ export const calls = {
     worker: aboutItself,
   }),
   'POST /cluster/serves': call<{ nodeName: string }, Empty>({ ...controlPlane, worker: aboutItself }),
-  'POST /cluster/ask': call<ForwardedQuestion, { answer: string }>({ ...controlPlane, worker: mayForward, witness: mayForward }),
+  'POST /cluster/ask': call<ForwardedRequest, { answer: string }>({ ...controlPlane, worker: mayForward, witness: mayForward }),
   'POST /cluster/program': call<{ id?: string; program: ProgramFacts }, { order?: UpgradeSpec }>({
     ...controlPlane,
     witness: (request, { id }) => ({ ...request, id }),
@@ -252,7 +252,7 @@ function ownBackups(request: BackupRecordRequest, { nodeName }: CallingNode): Ba
 }
 
 /** Other requests must come directly, because only the transport authenticates the sender. */
-function mayForward(question: ForwardedQuestion, { id }: CallingNode): ForwardedQuestion | false {
+function mayForward(question: ForwardedRequest, { id }: CallingNode): ForwardedRequest | false {
   return question.asked === id && ['standing', 'hello', 'join', 'members'].includes(typeOf(question.request)) && question;
 }
 

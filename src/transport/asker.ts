@@ -6,9 +6,9 @@ import type { Connection } from '@libp2p/interface';
 import { errorCode, errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../lib/time/clock.ts';
-import { askOver, askTimeoutMs } from './asking.ts';
 import { abortConnection, type Connections } from './connections.ts';
 import { TransportError } from './errors.ts';
+import { askOver, askTimeoutMs } from './requests.ts';
 import type { Answer, PeerId } from './types.ts';
 
 /** A member redials a lost one within this time (link.ts). A peer that has not connected by then is unreachable. */

@@ -10,10 +10,10 @@ import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import { decodeJson } from '../lib/text/bytes.ts';
 import type { Clock } from '../lib/time/clock.ts';
-import { Answerer, askOver } from './asking.ts';
 import { abortConnection } from './connections.ts';
 import { TransportError } from './errors.ts';
 import type { Handshake } from './native-tls.ts';
+import { askOver, Responder } from './requests.ts';
 import type { CloneSighting, PeerId } from './types.ts';
 
 export const cloneProtocol = '/kontiki/clone/1';
@@ -47,7 +47,7 @@ const signedText = (fingerprint: string, ip: string) => encode([cloneProtocol, f
 export class CloneGuard {
   readonly #options: CloneGuardOptions;
   readonly #fingerprint: string;
-  readonly #answerer: Answerer;
+  readonly #responder: Responder;
   /** The certificate fingerprint of each member's admitted instance. */
   readonly #admitted = new Map<PeerId, string>();
   #last: { sighting: CloneSighting; atMs: number } | undefined;
@@ -55,8 +55,8 @@ export class CloneGuard {
   constructor(options: CloneGuardOptions) {
     this.#options = options;
     this.#fingerprint = new X509Certificate(options.cert).fingerprint256;
-    this.#answerer = new Answerer(options.logger);
-    this.#answerer.handle((from, request) => this.#object(from, request));
+    this.#responder = new Responder(options.logger);
+    this.#responder.handle((from, request) => this.#object(from, request));
   }
 
   /** The last clone of this peer, if it was recent. */
@@ -94,7 +94,7 @@ export class CloneGuard {
 
   /** The libp2p handler of cloneProtocol. */
   accept(stream: Stream, connection: Connection): Promise<void> {
-    return this.#answerer.accept(stream, connection);
+    return this.#responder.accept(stream, connection);
   }
 
   /** Call with the objection with which another peer has refused this one. Never rejects. */

@@ -12,7 +12,6 @@ import { canonical, peerAddress } from '../lib/net/addresses.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { type Clock, systemClock } from '../lib/time/clock.ts';
 import { ask } from './asker.ts';
-import { Answerer, askOver, askProtocol, askTimeoutMs } from './asking.ts';
 import { identityCertificate } from './certificate.ts';
 import { CloneGuard, cloneProtocol } from './clones.ts';
 import { Connections, withoutPeer } from './connections.ts';
@@ -30,6 +29,7 @@ import type { Handshake } from './native-tls.ts';
 import { Paths } from './paths.ts';
 import { relaysOf } from './relayed-connection.ts';
 import { ReleaseCheck } from './release-check.ts';
+import { askOver, askProtocol, askTimeoutMs, Responder } from './requests.ts';
 import { Services, serviceProtocol, serviceStreamsMax } from './services.ts';
 import type {
   Answer,
@@ -91,7 +91,7 @@ class Libp2pTransport implements Transport {
   readonly #paths: Paths;
   readonly #announced: readonly string[];
   readonly #servicesForGuests = new Set<string>();
-  readonly #answerer: Answerer;
+  readonly #responder: Responder;
   readonly #envelopes: EnvelopeWriter;
   readonly #frameHandlers = new Map<Purpose, FrameHandler>();
   /** The keepalive senders for each member's inbound frame streams. */
@@ -154,7 +154,7 @@ class Libp2pTransport implements Transport {
       random,
       logger,
     });
-    this.#answerer = new Answerer(logger);
+    this.#responder = new Responder(logger);
     this.#envelopes = new EnvelopeWriter(this.id, clock.wallMs());
     this.#ticker = new RepeatingTask({
       health: undefined,
@@ -371,7 +371,7 @@ class Libp2pTransport implements Transport {
   }
 
   onAsk(handler: AskHandler): void {
-    this.#answerer.handle(handler);
+    this.#responder.handle(handler);
   }
 
   async close(): Promise<void> {
@@ -510,7 +510,7 @@ class Libp2pTransport implements Transport {
   async #acceptAsk(stream: Stream, connection: Connection): Promise<void> {
     this.#connections.askStarted(connection);
     try {
-      await this.#answerer.accept(stream, connection);
+      await this.#responder.accept(stream, connection);
     } finally {
       this.#connections.askEnded(connection);
     }

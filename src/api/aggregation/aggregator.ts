@@ -32,7 +32,7 @@ const checkEveryMs = 30_000;
 const retryMs = 5_000;
 /** Timeout for internal requests. An autoscaler without its metric does not scale down. */
 const readTimeoutMs = 10_000;
-const answerBytesMax = 16 * 1024 * 1024;
+const responseBytesMax = 16 * 1024 * 1024;
 /** Minimum interval between check rounds, however often objects change. */
 const roundMsMin = 250;
 const watchedPrefixes = [apiServicePrefix, '/registry/core/services/', '/registry/discovery.k8s.io/endpointslices/'];
@@ -108,7 +108,14 @@ export class Aggregator {
     const content = body && Buffer.from(JSON.stringify(body));
     const described = content && { 'content-type': 'application/json', 'content-length': content.length };
     const headers = { ...forwarding.headers, accept: 'application/json', ...described };
-    const asked = { method, path, headers, body: content, bytesMax: answerBytesMax, signal: AbortSignal.timeout(readTimeoutMs) };
+    const asked = {
+      method,
+      path,
+      headers,
+      body: content,
+      bytesMax: responseBytesMax,
+      signal: AbortSignal.timeout(readTimeoutMs),
+    };
     const response = await this.#options.upstreams.ask(forwarding.server, asked);
     return { code: response.code, text: response.body.toString('utf8') };
   }

@@ -15,7 +15,7 @@ import type { RemoteService } from './api-services.ts';
 import { type ExtensionServerDeps, extensionServer, remoteUserHeaders } from './extension-servers.ts';
 
 /** A larger or slower response counts as unavailable. */
-const answerBytesMax = 1024 * 1024;
+const responseBytesMax = 1024 * 1024;
 const checkMs = 5_000;
 /** Maximum number of endpoints probed per check. */
 const probedMax = 5;
@@ -81,7 +81,7 @@ async function answerOf({ spec }: RemoteService, server: Server, { upstreams, si
       method: 'GET',
       path,
       headers: { host: `${reference.name}.${reference.namespace}.svc`, ...remoteUserHeaders(systemUser) },
-      bytesMax: answerBytesMax,
+      bytesMax: responseBytesMax,
       signal: AbortSignal.any([signal, late]),
     });
     if (code >= 200 && code < 300) return { status: 'True', reason: 'Passed', message: 'all checks passed' };

@@ -14,7 +14,7 @@ import { type ExtensionServerDeps, extensionServer, remoteUserHeaders } from './
 /** Cache TTL. If a refresh fails, the last documents are served as stale. */
 const cacheTtlMs = 10_000;
 const askMs = 5_000;
-const answerBytesMax = 4 * 1024 * 1024;
+const responseBytesMax = 4 * 1024 * 1024;
 
 interface Listed {
   name: string;
@@ -135,7 +135,7 @@ export class RemoteDiscovery {
       method: 'GET',
       path,
       headers: { accept: 'application/json', ...remoteUserHeaders(systemUser) },
-      bytesMax: answerBytesMax,
+      bytesMax: responseBytesMax,
       signal: AbortSignal.timeout(askMs),
     });
     if (code !== 200) throw new RangeError(`${path} returned status ${code}`);

@@ -7,7 +7,7 @@ import type { Upstreams } from '../upstream/upstream.ts';
 
 /** An agent whose response is slower or larger is missing from `kubectl top`. */
 const requestTimeoutMs = 5_000;
-const answerBytesMax = 4 * 1024 * 1024;
+const responseBytesMax = 4 * 1024 * 1024;
 /** The agent itself caches a sample for this long. */
 export const cacheTtlMs = 3_000;
 /** A slow response is cached for this multiple of its duration, so that one hung agent does not stall all autoscalers. */
@@ -70,7 +70,7 @@ export class AgentSummaries {
       method: 'GET',
       path: '/stats/summary?only_cpu_and_memory=true',
       headers: { host: 'agent' },
-      bytesMax: answerBytesMax,
+      bytesMax: responseBytesMax,
       signal: AbortSignal.timeout(requestTimeoutMs),
     };
     const answer = await this.#upstreams.ask(server, asked).catch(() => undefined);

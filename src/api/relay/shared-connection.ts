@@ -8,8 +8,8 @@ import type { Duplex, Readable } from 'node:stream';
 import type { Clock } from '../../lib/time/clock.ts';
 
 /** Limits on unread bytes per response and in total, so that one stalled client blocks no others. */
-const answerBytesMax = 1024 * 1024;
-const allBytesMax = 256 * answerBytesMax;
+const responseBytesMax = 1024 * 1024;
+const allBytesMax = 256 * responseBytesMax;
 /** Timeout for connecting, and then for the other node's first frame. */
 const openMs = 20_000;
 
@@ -61,7 +61,7 @@ export class SharedConnection {
       const socket = await this.connect(AbortSignal.timeout(openMs));
       const session = http2.connect('http://kontiki', {
         createConnection: () => socket,
-        settings: { enablePush: false, initialWindowSize: answerBytesMax },
+        settings: { enablePush: false, initialWindowSize: responseBytesMax },
       });
       // It accepts no more requests; `close` follows when the running ones have ended.
       session.once('goaway', forget);

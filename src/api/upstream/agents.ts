@@ -4,7 +4,7 @@ import { StatusError, serviceUnavailable } from '../../machinery/values/status.t
 import { parseStatus } from '../streams/agent-link.ts';
 import type { Upstreams } from './upstream.ts';
 
-const answerBytesMax = 16 * 1024 * 1024;
+const responseBytesMax = 16 * 1024 * 1024;
 
 export interface AgentQuery {
   nodeName: string;
@@ -25,7 +25,7 @@ export async function askAgent(upstreams: Upstreams, asked: AgentQuery): Promise
     path,
     headers: { host: 'agent', 'content-length': body?.length ?? 0 },
     body: Buffer.from(body ?? []),
-    bytesMax: answerBytesMax,
+    bytesMax: responseBytesMax,
     signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
   };
   const answer = await upstreams.ask(server, request).catch((error: unknown) => {

@@ -15,7 +15,7 @@ import { failureText } from '../upstream/failure-text.ts';
 import type { Server, Upstreams } from '../upstream/upstream.ts';
 
 /** A larger response counts as a webhook failure. */
-const answerBytesMax = 16 * 1024 * 1024;
+const responseBytesMax = 16 * 1024 * 1024;
 const shownBytesMax = 1_024;
 const httpsPort = 443;
 
@@ -58,7 +58,7 @@ export class HookClient {
         path: `${url.pathname}${url.search}`,
         headers,
         body,
-        bytesMax: answerBytesMax,
+        bytesMax: responseBytesMax,
         signal: signal ? AbortSignal.any([late.signal, signal]) : late.signal,
       });
       if (answer.code < 200 || answer.code > 299) throw new ApiError('HookFailed', refusalText(answer));

@@ -48,7 +48,7 @@ const quickAttempts = 5;
 const retryMs = 500;
 const retryMsMax = 5_000;
 const silenceMsMax = 60_000;
-const answerBytesMax = 8 << 20;
+const responseBytesMax = 8 << 20;
 
 type Read<T> = (answer: IncomingMessage, asked: S3Request) => Promise<T>;
 
@@ -284,5 +284,5 @@ function rethrowAsDamage(error: unknown): never {
 
 async function readText(answer: IncomingMessage): Promise<string> {
   const tooLarge = () => new TargetError('Server', 'the response of the S3 server is too large');
-  return (await readWhole(answer, answerBytesMax, tooLarge)).toString();
+  return (await readWhole(answer, responseBytesMax, tooLarge)).toString();
 }

@@ -70,7 +70,7 @@ export const namespaceDefault = "default: the context's namespace";
 export const withNamespace = (command: Command, of: string): Command =>
   command.option('-n, --namespace <namespace>', `namespace of the ${of}; ${namespaceDefault}`);
 
-const answerBytesMax = 512 << 20;
+const responseBytesMax = 512 << 20;
 
 /** Closes its connections after `use`. `source`: see `openApi`. */
 export async function withApi<T>(options: AccessOptions, use: (api: Api) => Promise<T>, source?: Source): Promise<T> {
@@ -100,7 +100,7 @@ export function openApi({ namespace, ...options }: AccessOptions, source = sourc
     const tooLarge = () => commandFailed('the response is too large');
     const signal = timeoutMs ? AbortSignal.timeout(timeoutMs) : undefined;
     try {
-      return JSON.parse((await readWhole(await stream(method, path, body, signal), answerBytesMax, tooLarge)).toString()) as T;
+      return JSON.parse((await readWhole(await stream(method, path, body, signal), responseBytesMax, tooLarge)).toString()) as T;
     } catch (error) {
       throw signal?.aborted
         ? commandFailed(`the API server at ${server.url} did not respond within ${timeoutMs} ms`, error)

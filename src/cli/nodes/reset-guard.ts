@@ -77,10 +77,10 @@ function namesOf(replicas: readonly StoredVolume[]): string {
 export async function askCluster(config: NodeConfig): Promise<ClusterView | string> {
   const asNode = async () => {
     const own = sourceOfNode(pathsOf(config.dataDir).kubeconfig);
-    return firstAnswer([own, ...otherApisOf(config).map((server) => ({ ...own, cluster: { server } }))]);
+    return firstResponse([own, ...otherApisOf(config).map((server) => ({ ...own, cluster: { server } }))]);
   };
   try {
-    return await asNode().catch(() => firstAnswer([sourceOfUser({})]));
+    return await asNode().catch(() => firstResponse([sourceOfUser({})]));
   } catch (error) {
     const cause = error instanceof AggregateError ? error.errors[0] : error;
     return `its cluster could not be reached with this node's credentials or with yours (${errorMessage(cause)})`;
@@ -99,7 +99,7 @@ function otherApisOf(config: NodeConfig): string[] {
   });
 }
 
-async function firstAnswer(sources: readonly Source[]): Promise<ClusterView> {
+async function firstResponse(sources: readonly Source[]): Promise<ClusterView> {
   const done = new AbortController();
   const signal = AbortSignal.any([done.signal, AbortSignal.timeout(timeoutMs)]);
   const ask = async (source: Source): Promise<ClusterView> => {

@@ -17,7 +17,7 @@ import { counted } from '../../machinery/values/words.ts';
 import { isWitness, type MemberRecord, memberKey, memberRecords, type Wanted } from '../../records/cluster-records.ts';
 import { memberNamed, membersIn } from '../../records/recorded-members.ts';
 import type { AcceptedLosses, MemberView, RemovalCheck } from '../../rpc/messages/membership.ts';
-import { decodeAnswer, encodeQuestion } from '../../rpc/questions.ts';
+import { decodePeerResponse, encodePeerRequest } from '../../rpc/peer-requests.ts';
 import type { ClusterStore, Operation } from '../../store/types.ts';
 import { votersMax } from './control-plane-size.ts';
 import { recordedMembers } from './leader.ts';
@@ -254,8 +254,8 @@ export class MemberAdministration {
     if (status.role === 'leader') return { status, known: true };
     if (status.leader === undefined) return { status, known: false };
     // When the leader does not respond, its progress is shown as unknown.
-    const reply = await ask(status.leader, encodeQuestion({ type: 'progress' })).catch(() => undefined);
-    const leader = reply && decodeAnswer('progress', reply)?.leader;
+    const reply = await ask(status.leader, encodePeerRequest({ type: 'progress' })).catch(() => undefined);
+    const leader = reply && decodePeerResponse('progress', reply)?.leader;
     return leader ? { status: { ...status, id: status.leader, ...leader }, known: true } : { status, known: false };
   }
 

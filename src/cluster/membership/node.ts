@@ -12,7 +12,7 @@ import { NodeError } from '../../lib/node-error.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { type MemberRecord, memberPrefix } from '../../records/cluster-records.ts';
 import { caOf } from '../../records/pki.ts';
-import type { AskPeer } from '../../rpc/questions.ts';
+import type { AskPeer } from '../../rpc/peer-requests.ts';
 import type { DaemonContext } from '../context.ts';
 import { records } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
@@ -23,7 +23,7 @@ import { Inviter, Joiner } from './join/reverse-join.ts';
 import { DemotionWatch } from './leave/demotion-watch.ts';
 import { watchForRemoval } from './leave/removal-watch.ts';
 import { memberListPublisher, membersOf } from './member-list.ts';
-import { MemberQuestions } from './member-questions.ts';
+import { MemberResponder } from './member-requests.ts';
 import { multiaddrOf } from './multiaddr.ts';
 import { greetIfMoved } from './rejoin/clone-check.ts';
 import { memberSearch } from './rejoin/member-search.ts';
@@ -53,7 +53,7 @@ export interface OwnMembershipOptions extends DaemonContext {
 export class OwnMembership {
   readonly joinService: JoinService;
   readonly inviter: Inviter;
-  readonly questions: MemberQuestions;
+  readonly questions: MemberResponder;
   /** Sends a request to whichever peer listens at an address. */
   readonly ask: AskPeer;
   readonly #options: OwnMembershipOptions;
@@ -78,7 +78,7 @@ export class OwnMembership {
     const { network } = host;
     this.inviter = new Inviter({ ownId: identity.id, store: decrypted, ask: this.ask, network, clock, logger, signal });
     this.#joiner = new Joiner(clock);
-    this.questions = new MemberQuestions({
+    this.questions = new MemberResponder({
       id: identity.id,
       store: state.cluster,
       clock,
@@ -88,7 +88,7 @@ export class OwnMembership {
       ca: async () => caOf(await decrypted),
       clusterKeys: () => readClusterKeys(host.files, paths.clusterKey),
     });
-    state.onQuestion((from, request) => this.#joiner.answer(from, request) ?? this.questions.answer(from, request));
+    state.onPeerRequest((from, request) => this.#joiner.answer(from, request) ?? this.questions.answer(from, request));
   }
 
   /**

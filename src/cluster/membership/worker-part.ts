@@ -7,7 +7,7 @@ import type { Member, PeerRunner } from '../../peer/peer-protocol.ts';
 import { PeerThread } from '../../peer/peer-thread-handle.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
 import type { MemberUpdate } from '../../rpc/messages/membership.ts';
-import type { AskPeer } from '../../rpc/questions.ts';
+import type { AskPeer } from '../../rpc/peer-requests.ts';
 import type { PartContext } from '../part.ts';
 import { allNodesSynced } from './api-service.ts';
 import { watchForRemoval } from './leave/removal-watch.ts';

@@ -7,7 +7,7 @@ import type { ClusterKeyFile } from '../../data-dir/cluster-key-file.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { AskPeer } from '../../rpc/questions.ts';
+import type { AskPeer } from '../../rpc/peer-requests.ts';
 import { decodeKeys, encryptionKeysKey } from '../../store/index.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { askForClusterKey } from '../membership/index.ts';

@@ -117,7 +117,7 @@ export class StateReplica {
   }
 
   /** `answer` gets other peers' requests outside of consensus, including those received before this call. */
-  onQuestion(answer: PeerThreadEvents['onAsk']): void {
+  onPeerRequest(answer: PeerThreadEvents['onAsk']): void {
     this.#questions.resolve(answer);
   }
 

@@ -6,9 +6,9 @@
 import type { ChildProcess } from 'node:child_process';
 import { isDeepStrictEqual } from 'node:util';
 import {
-  type AgentAnswer,
   type AgentMessage,
   type AgentOptions,
+  type AgentResponse,
   type DaemonMessage,
   podsEnded,
 } from '../../agent/agent-options.ts';
@@ -43,7 +43,7 @@ const agentBuiltIns: readonly BuiltIn[] = [
   'service-proxy',
 ];
 
-const noAnswer: AgentAnswer = { executorSilentMs: 0, debugged: false };
+const noResponse: AgentResponse = { executorSilentMs: 0, debugged: false };
 
 export interface AgentProcesses {
   spawn(options: AgentOptions): ChildProcess;
@@ -88,7 +88,7 @@ export class AgentProcess implements AgentHandle {
   #loop: Promise<void> | undefined;
   #begun = false;
   #watch: Watchdog | undefined;
-  #lastAnswer: AgentAnswer = noAnswer;
+  #lastResponse: AgentResponse = noResponse;
   #tls: TlsFiles | undefined;
   #tokenKey: string | undefined;
   #balancerAddresses: readonly string[] | undefined;
@@ -113,11 +113,11 @@ export class AgentProcess implements AgentHandle {
   }
 
   get executorSilentMs(): number {
-    return this.#lastAnswer.executorSilentMs;
+    return this.#lastResponse.executorSilentMs;
   }
 
-  get failures(): AgentAnswer['failures'] {
-    return this.#lastAnswer.failures;
+  get failures(): AgentResponse['failures'] {
+    return this.#lastResponse.failures;
   }
 
   prepare(): void {
@@ -234,11 +234,11 @@ export class AgentProcess implements AgentHandle {
   #startWatchdog(child: ChildProcess): Watchdog {
     const { clock, logger } = this.#options;
     let answer = deferred<void>();
-    this.#lastAnswer = noAnswer;
+    this.#lastResponse = noResponse;
     child.on('message', (message: AgentMessage) => {
       if (message === podsEnded) return this.#podsEnded?.resolve();
       if ('trialPod' in message) return this.#trialPod?.resolve(message.trialPod.problem);
-      this.#lastAnswer = message;
+      this.#lastResponse = message;
       answer.resolve();
     });
     const watch = new Watchdog({
@@ -250,7 +250,7 @@ export class AgentProcess implements AgentHandle {
       },
       activity: () => activityOf(child.pid),
       onSilent: () => {
-        if (this.#lastAnswer.debugged || child.pid === undefined) return;
+        if (this.#lastResponse.debugged || child.pid === undefined) return;
         const fields = {
           code: 'AgentUnresponsive',
           silentMs: watch.silentMs,

@@ -26,7 +26,7 @@ import { createPeer, type Peer, type RaftOptions } from '../../peer/peer.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { quorumContact } from '../../peer/quorum-contact.ts';
 import { readAck } from '../../peer/voter-relay.ts';
-import { type AskPeer, decodeAnswer, encodeQuestion, helloAnswer, readQuestion } from '../../rpc/questions.ts';
+import { type AskPeer, decodePeerResponse, encodePeerRequest, helloResponse, readPeerMessage } from '../../rpc/peer-requests.ts';
 import type { RpcClient } from '../../rpc/table.ts';
 import type { Transport } from '../../transport/types.ts';
 import type { Scope } from '../role.ts';
@@ -145,14 +145,18 @@ export function memberListPart({ options, paths, identity, transport, peer, host
   const writeNote = membershipFileWriter({ host, clock: host.clock, config: options, identity, logger, signal });
 
   async function askMembers(id: string): Promise<Member[]> {
-    const reply = await transport.askMember(id, encodeQuestion({ type: 'log-members' }), timeoutSignal(host.clock, askTimeoutMs));
-    const members = decodeAnswer('log-members', reply)?.members;
+    const reply = await transport.askMember(
+      id,
+      encodePeerRequest({ type: 'log-members' }),
+      timeoutSignal(host.clock, askTimeoutMs),
+    );
+    const members = decodePeerResponse('log-members', reply)?.members;
     if (!members) throw new Error(`${id} has no member list`);
     return members;
   }
 
   /** A dead node may still count as connected, and waiting for it would keep its replacement out. */
-  function firstAnswer(ids: readonly string[]): Promise<Member[] | undefined> {
+  function firstResponse(ids: readonly string[]): Promise<Member[] | undefined> {
     // Without an answer, the next run asks again.
     return Promise.any(ids.map(askMembers)).catch(() => undefined);
   }
@@ -160,8 +164,8 @@ export function memberListPart({ options, paths, identity, transport, peer, host
   async function reconcile(): Promise<void> {
     // Another node's list may be outdated.
     const { leader } = peer.consensus().status();
-    const ofLeader = await firstAnswer(transport.connected().filter((id) => id === leader));
-    const members = ofLeader ?? (await firstAnswer(transport.connected()));
+    const ofLeader = await firstResponse(transport.connected().filter((id) => id === leader));
+    const members = ofLeader ?? (await firstResponse(transport.connected()));
     if (!members) return;
 
     const text = JSON.stringify(members);
@@ -203,9 +207,9 @@ export function questionsPart({ identity, transport, peer, remote, memberList, h
   }
 
   transport.onAsk(async (from, request) => {
-    switch (readQuestion(request)?.type) {
+    switch (readPeerMessage(request)?.type) {
       case 'hello':
-        return encode(helloAnswer);
+        return encode(helloResponse);
       case 'logged':
         return encode({ type: 'logged', index: peer.gossip.loggedBy(from) });
       case 'progress': {

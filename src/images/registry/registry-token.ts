@@ -48,7 +48,7 @@ export interface TokenRequest {
   connection: Pick<RegistryRequest, 'tls' | 'clock' | 'stallMs' | 'signal'>;
 }
 
-const answerBytesMax = 1024 * 1024;
+const responseBytesMax = 1024 * 1024;
 
 /** The token, or why there is none. `withheld`: why it is an anonymous one. Throws TransientError for temporary failures. */
 export async function requestToken(
@@ -80,7 +80,7 @@ export async function requestToken(
     return { why: `${why}${reason}`, isDenied: !withheld };
   }
 
-  const body = await response.bytes(answerBytesMax);
+  const body = await response.bytes(responseBytesMax);
   const answer = tryParse(String(body)) as { token?: unknown; access_token?: unknown } | null | undefined;
   const token = answer?.access_token || answer?.token;
   if (typeof token === 'string' && token !== '') return { token, ...(withheld && { withheld }) };

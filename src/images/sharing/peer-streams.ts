@@ -12,7 +12,7 @@ export interface Answer<T> {
 }
 
 /** A config and several manifests, in base64 and JSON. */
-const answerBytesMax = 2 * (configBytesMax + 4 * manifestBytesMax);
+const responseBytesMax = 2 * (configBytesMax + 4 * manifestBytesMax);
 
 /** Rejects when there is no answer. The stream ends with the signal. */
 export function askPeer<T>(
@@ -31,7 +31,7 @@ export async function askPeerThread<T>(streamsSocket: string, text: string, sign
   socket.write(`${text}\n`);
 
   const rest = new ByteSource(socket, () => new Error('the response is truncated'));
-  const line = await rest.line(answerBytesMax);
+  const line = await rest.line(responseBytesMax);
   if (!line) throw new Error('empty response');
   return { head: JSON.parse(String(line)) as T | null, rest };
 }

@@ -54,7 +54,7 @@ const watchSilenceMsMax = 180_000;
 /** The longest event; an object has at most 3 MiB. */
 const eventBytesMax = 16 * 1024 * 1024;
 /** The largest response, since lists are read as a whole. */
-const answerBytesMax = 1024 * 1024 * 1024;
+const responseBytesMax = 1024 * 1024 * 1024;
 
 const patchContentTypes: Record<PatchType, string> = {
   json: 'application/json-patch+json',
@@ -260,7 +260,7 @@ function openConnection(options: HttpClientOptions): Connection {
     try {
       for await (const chunk of response as AsyncIterable<Buffer>) {
         size += chunk.length;
-        if (size > answerBytesMax) throw new Error(`the response exceeds ${answerBytesMax} bytes`);
+        if (size > responseBytesMax) throw new Error(`the response exceeds ${responseBytesMax} bytes`);
         chunks.push(chunk);
       }
     } catch (error) {

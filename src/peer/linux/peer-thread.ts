@@ -15,7 +15,7 @@ import { assert } from '../../lib/assert.ts';
 import { createLogger } from '../../lib/logging/logger.ts';
 import { peerAddress } from '../../lib/net/addresses.ts';
 import { activityOf, describeProcess } from '../../lib/process/process-state.ts';
-import { threadPoolAnswers } from '../../lib/process/thread-pool.ts';
+import { threadPoolResponds } from '../../lib/process/thread-pool.ts';
 import { ThreadRpc } from '../../lib/process/thread-rpc.ts';
 import { mainThreadStack } from '../../lib/process/thread-stack.ts';
 import { createTransport } from '../../transport/index.ts';
@@ -67,7 +67,7 @@ void cloned.promise.then(({ message, code }) => port.notify('fatal', { message, 
 
 const mainWatch = watchMainThread({
   ask: () => port.call('alive', null),
-  askThreadPool: threadPoolAnswers,
+  askThreadPool: threadPoolResponds,
   onSpinning: () => recordCrash(pathsOf(options.dataDir).crashFile, logger),
   activity: () => activityOf(process.pid),
   readStack: () => mainThreadStack(host.clock),

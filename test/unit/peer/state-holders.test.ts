@@ -1,6 +1,6 @@
 import * as assert from 'uvu/assert';
 import type { Member } from '../../../src/peer/peer-protocol.ts';
-import { holdsAnswer, holdsQuestion, StateHolders } from '../../../src/peer/state-holders.ts';
+import { holdsRequest, holdsResponse, StateHolders } from '../../../src/peer/state-holders.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
 
@@ -43,11 +43,11 @@ test('a node that joined the control plane after the list was made is admitted, 
 });
 
 test('only a clear answer counts', () => {
-  const answer = (value: object) => holdsAnswer(Buffer.from(JSON.stringify(value)));
+  const answer = (value: object) => holdsResponse(Buffer.from(JSON.stringify(value)));
   assert.not(answer({ type: 'refused', message: 'malformed request' }));
   assert.ok(answer({ type: 'holds', holds: true }));
   assert.not(answer({ type: 'holds', holds: false }));
-  assert.equal(JSON.parse(Buffer.from(holdsQuestion('x')).toString()), { type: 'holds', peer: 'x' });
+  assert.equal(JSON.parse(Buffer.from(holdsRequest('x')).toString()), { type: 'holds', peer: 'x' });
 });
 
 test.run();

@@ -7,10 +7,10 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import * as assert from 'uvu/assert';
 import { encodeFrame } from '../../../src/lib/streams/frames.ts';
-import { askBytesMax, askProtocol } from '../../../src/transport/asking.ts';
 import { Connections } from '../../../src/transport/connections.ts';
 import { toDuplex } from '../../../src/transport/duplex.ts';
 import { readFrame } from '../../../src/transport/duplex-frame.ts';
+import { askBytesMax, askProtocol } from '../../../src/transport/requests.ts';
 import { test } from '../../support/uvu.ts';
 import { errorCodeOf, never, withPeers } from './peers.ts';
 

@@ -12,7 +12,7 @@ const sendMsMax = 15_000;
 const redirectsMax = 5;
 /** The redirects that preserve method and body; after all others a client would send a GET (RFC 9110, 15.4). */
 const sameRequest = [307, 308];
-const answerBytesMax = 16 << 10;
+const responseBytesMax = 16 << 10;
 const reasonMax = 200;
 
 /** Rejects with NodeError 'AlertNotSent' or the connection error. */
@@ -30,7 +30,7 @@ export async function postMessage({ method, url, headers, body }: Message, signa
     const request = { method: method ?? 'POST', headers: { ...sent, connection: 'close' }, body, signal: limited };
     const answer = await client.sendOnce(target, request).catch(rethrowWithFix);
     const { status } = answer;
-    const text = (await readUpTo(answer.message, answerBytesMax)).toString();
+    const text = (await readUpTo(answer.message, responseBytesMax)).toString();
     if (status < 300) return;
 
     const next = redirectTarget(answer);

@@ -12,8 +12,8 @@ import { guidePath } from '../../../lib/manual.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { delay } from '../../../lib/time/clock.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
-import type { AskPeer } from '../../../rpc/questions.ts';
-import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
+import type { AskPeer } from '../../../rpc/peer-requests.ts';
+import { decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-requests.ts';
 import { decodeKeys, encodeKeys, encryptionKeysKey, firstKeys, namedBySecret } from '../../../store/index.ts';
 import type { ClusterStore } from '../../../store/types.ts';
 
@@ -98,9 +98,9 @@ export async function askForClusterKey(
   for (const { id, addresses } of others) {
     for (const address of addresses) {
       try {
-        const { from, answer } = await ask(address, encodeQuestion({ type: 'cluster-key' }), id);
+        const { from, answer } = await ask(address, encodePeerRequest({ type: 'cluster-key' }), id);
         if (from !== id) continue;
-        const { key = '', others: more = [] } = decodeAnswer('cluster-key', answer) ?? {};
+        const { key = '', others: more = [] } = decodePeerResponse('cluster-key', answer) ?? {};
         const keys = [key, ...more].map((text) => Buffer.from(text, 'base64')).filter(({ length }) => length === clusterKeyBytes);
         if (keys.some((each) => namedBySecret(each).id === name)) return keys;
       } catch (error) {

@@ -26,7 +26,7 @@ import { createToken, formatToken, hashOf, hashOfCa, joinProof, parseToken, same
 import { knownAmong } from '../../../records/links.ts';
 import { caOf } from '../../../records/pki.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
-import { type AnswerTo, type AskPeer, helloAnswer } from '../../../rpc/questions.ts';
+import { type AskPeer, helloResponse, type PeerResponse } from '../../../rpc/peer-requests.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { isTooOld, tooOldText, upgradeFix } from '../../../transport/oldest-release.ts';
 import { rangeProblems, routeProblems } from '../cidrs.ts';
@@ -41,7 +41,7 @@ type Newcomer = Omit<MemberRecord, 'id'> & { version?: string; networks?: readon
 type JoinRequest = { type: 'hello' } | { type: 'join'; tokenId: string; nonce: string; member: Newcomer; proof: string };
 
 type JoinAnswer =
-  | AnswerTo<'hello'>
+  | PeerResponse<'hello'>
   | { type: 'admitted'; members: Member[]; caHash: string; proof: string }
   | { type: 'refused'; message: string };
 
@@ -104,7 +104,7 @@ export async function joinCluster({
 
     // A member that names no version shows its release only now that it knows this node. A witness never does.
     const contact = answer.members.find(({ id, log }) => id === from && !isWitness({ log }));
-    if (contact && decodeJson<AnswerTo<'hello'>>(greeting).version === undefined && (await isTooOldAt(multiaddr))) {
+    if (contact && decodeJson<PeerResponse<'hello'>>(greeting).version === undefined && (await isTooOldAt(multiaddr))) {
       const undo = `Then join again, or run on a member: kontiki member remove ${self.nodeName}`;
       throw new NodeError('JoinRefused', `${tooOldText(contact.nodeName)}: ${upgradeFix}. ${undo}`);
     }
@@ -149,7 +149,7 @@ export class JoinService {
     } catch {
       return encode(refused('malformed request'));
     }
-    if (request.type === 'hello') return encode(helloAnswer);
+    if (request.type === 'hello') return encode(helloResponse);
     if (request.type !== 'join' || !isMember(request.member)) return encode(refused('malformed request'));
     return encode(await this.#admit(ownId, from, request));
   }

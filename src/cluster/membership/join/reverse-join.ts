@@ -13,7 +13,7 @@ import { type Clock, delay } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import { memberKey, tokenRecords } from '../../../records/cluster-records.ts';
 import { hashOf, joinProof, parseToken, sameProof } from '../../../records/join-token.ts';
-import { type AskPeer, readQuestion } from '../../../rpc/questions.ts';
+import { type AskPeer, readPeerMessage } from '../../../rpc/peer-requests.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import { type JoinOptions, joinCluster } from './join.ts';
 import { isExpired } from './tokens.ts';
@@ -129,7 +129,7 @@ export class Joiner {
   /** Undefined unless the question is a valid invitation to this node, while it joins. */
   answer(from: string, bytes: Uint8Array): Promise<Uint8Array> | undefined {
     if (this.#secretHash === undefined) return undefined;
-    const { type, address, proof } = (readQuestion(bytes) ?? {}) as Partial<Invitation>;
+    const { type, address, proof } = (readPeerMessage(bytes) ?? {}) as Partial<Invitation>;
     if (type !== 'invite' || typeof address !== 'string') return undefined;
     if (!sameProof(proofOf(this.#secretHash, from, address), String(proof))) return undefined;
     return new Promise((resolve) => {

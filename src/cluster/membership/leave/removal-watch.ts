@@ -9,8 +9,8 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { PeerThread } from '../../../peer/peer-thread-handle.ts';
-import type { AskPeer } from '../../../rpc/questions.ts';
-import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
+import type { AskPeer } from '../../../rpc/peer-requests.ts';
+import { decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-requests.ts';
 import { Reconciler } from '../../part.ts';
 
 const intervalMs = 2_000;
@@ -61,8 +61,8 @@ export class RemovalWatch extends Reconciler {
     const { ask, logger } = this.#options;
     for (const address of addresses.slice(0, addressesMax)) {
       try {
-        const { from, answer } = await ask(address, encodeQuestion({ type: 'standing' }), id);
-        if (from === id) return decodeAnswer('standing', answer)?.member;
+        const { from, answer } = await ask(address, encodePeerRequest({ type: 'standing' }), id);
+        if (from === id) return decodePeerResponse('standing', answer)?.member;
       } catch (error) {
         logger.debug({ nodeName, address, error: errorMessage(error) }, 'a member did not respond to the membership check');
       }

@@ -6,7 +6,7 @@ import type { Client } from '../../../machinery/client/client.ts';
 import { isReady } from '../../../machinery/objects/conditions.ts';
 import { nodes } from '../../../machinery/resources/resources.ts';
 import { memberRecords } from '../../../records/cluster-records.ts';
-import { encodeQuestion } from '../../../rpc/questions.ts';
+import { encodePeerRequest } from '../../../rpc/peer-requests.ts';
 import type { StateReplica } from '../../state/state-replica.ts';
 import type { HealthTable } from '../health-table.ts';
 import { recordedMembers } from '../leader.ts';
@@ -37,7 +37,7 @@ export async function transferSoleVote(options: VoteTransferOptions): Promise<vo
   if (nodeName === undefined || !(await staysUp(nodeName, options, signal))) return;
 
   // A successor that has just died still looks alive, and a change that has begun cannot finish without it.
-  await state.peer.call('askMember', { peer: successor, request: encodeQuestion({ type: 'logged' }) }, signal);
+  await state.peer.call('askMember', { peer: successor, request: encodePeerRequest({ type: 'logged' }) }, signal);
 
   const learners = [status.id, ...status.membership.learners.filter((peer) => peer !== successor)];
   await state.peer.changeMembership({ type: 'set', voters: [successor], learners }, signal);

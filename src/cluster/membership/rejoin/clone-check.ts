@@ -5,7 +5,7 @@ import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
 import { isWorker } from '../../../records/links.ts';
-import { type AskPeer, encodeQuestion } from '../../../rpc/questions.ts';
+import { type AskPeer, encodePeerRequest } from '../../../rpc/peer-requests.ts';
 
 /** After this the node starts. If it is a clone, it is refused at its first contact. */
 const timeoutMs = 2_000;
@@ -20,7 +20,7 @@ export async function greetIfMoved(self: MemberRecord, members: readonly Member[
     .sort((a, b) => Number(isWorker(a)) - Number(isWorker(b)))
     .flatMap(({ addresses }) => addresses)
     .slice(0, addressesMax)
-    .map((address) => ask(address, encodeQuestion({ type: 'hello' })));
+    .map((address) => ask(address, encodePeerRequest({ type: 'hello' })));
   // Unreachable members must not keep a node from starting.
   await abortable(Promise.any(greetings), timeoutSignal(clock, timeoutMs)).catch(() => undefined);
 }

@@ -11,7 +11,7 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import { randomBytes } from '../../../lib/random.ts';
 import type { Member, Neighbors } from '../../../peer/peer-protocol.ts';
 import { holdsState } from '../../../records/cluster-records.ts';
-import { type AskPeer, decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
+import { type AskPeer, decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-requests.ts';
 import type { Stranger } from '../../../transport/types.ts';
 import { Reconciler } from '../../part.ts';
 import { membershipFileWriter } from '../membership-file.ts';
@@ -38,8 +38,8 @@ export async function askStrangers(asking: Asking, strangers: readonly Stranger[
 
   const nonce = randomBytes(host.random, 16).toString('hex');
   const lists = strangers.map(async ({ id, address }) => {
-    const { answer } = await ask(address, encodeQuestion({ type: 'members', nonce }), id);
-    const signed = decodeAnswer('members', answer)?.signed;
+    const { answer } = await ask(address, encodePeerRequest({ type: 'members', nonce }), id);
+    const signed = decodePeerResponse('members', answer)?.signed;
     if (!signed || !isSignedBy(caPublicKey, { from: identity.id, nonce }, signed)) throw new Error(`${address} has no proof`);
     return signed.members;
   });
@@ -68,10 +68,10 @@ export function memberSearch(options: MemberSearchOptions): Reconciler {
   let refreshedMs: number | undefined;
 
   async function refreshKey({ id, addresses: [address = ''] }: Member, signal: AbortSignal): Promise<void> {
-    const { from, answer } = await abortable(ask(address, encodeQuestion({ type: 'ca' }), id), signal);
+    const { from, answer } = await abortable(ask(address, encodePeerRequest({ type: 'ca' }), id), signal);
     if (from !== id) return;
 
-    const caPublicKey = decodeAnswer('ca', answer)?.publicKey;
+    const caPublicKey = decodePeerResponse('ca', answer)?.publicKey;
     if (caPublicKey !== undefined && caPublicKey !== identity.caPublicKey) {
       saveIdentity(host.files, paths, { ...identity, caPublicKey });
       identity.caPublicKey = caPublicKey;

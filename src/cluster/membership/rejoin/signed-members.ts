@@ -2,7 +2,7 @@
 import { createPrivateKey, createPublicKey, sign, verify, X509Certificate } from 'node:crypto';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { CaRecord } from '../../../records/cluster-records.ts';
-import type { SignedMembers } from '../../../rpc/questions.ts';
+import type { SignedMembers } from '../../../rpc/peer-requests.ts';
 
 export interface MembersRequest {
   from: string;

@@ -4,8 +4,8 @@
  */
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
-import type { AskPeer } from '../../../rpc/questions.ts';
-import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
+import type { AskPeer } from '../../../rpc/peer-requests.ts';
+import { decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-requests.ts';
 
 /** Live members respond in milliseconds, or seconds under load. A start waits this long only if all others are unreachable. */
 const timeoutMs = 5_000;
@@ -33,8 +33,8 @@ export async function askConfirmed(
 }
 
 async function indexSeenBy(member: string, address: string, ask: AskPeer): Promise<number> {
-  const { from, answer } = await ask(address, encodeQuestion({ type: 'logged' }), member);
-  const index = from === member ? decodeAnswer('logged', answer)?.index : undefined;
+  const { from, answer } = await ask(address, encodePeerRequest({ type: 'logged' }), member);
+  const index = from === member ? decodePeerResponse('logged', answer)?.index : undefined;
   if (index === undefined) throw new Error('the member did not report a log index');
   return index;
 }

@@ -17,8 +17,8 @@ import { NodeError } from '../../../lib/node-error.ts';
 import { delay } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
-import type { AskPeer } from '../../../rpc/questions.ts';
-import { decodeAnswer, encodeQuestion } from '../../../rpc/questions.ts';
+import type { AskPeer } from '../../../rpc/peer-requests.ts';
+import { decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-requests.ts';
 import { Store, type StoreOptions } from '../../../store/index.ts';
 import type { Stranger } from '../../../transport/types.ts';
 import { askStrangers } from '../rejoin/member-search.ts';
@@ -145,13 +145,13 @@ async function askMembers(options: ReplacementOptions, members: readonly Member[
 async function askMember(options: ReplacementOptions, member: Member, id: string): Promise<Reply> {
   const { self, ask } = options;
   const { nodeName } = member;
-  const question = encodeQuestion({ type: 'replace', member: { ...self, id } });
+  const question = encodePeerRequest({ type: 'replace', member: { ...self, id } });
   let refusal = 'no known address';
   for (const address of member.addresses.slice(0, addressesMax)) {
     try {
       const { from, answer } = await ask(address, question, member.id);
       if (from === member.id) {
-        const outcome = decodeAnswer('replace', answer)?.outcome;
+        const outcome = decodePeerResponse('replace', answer)?.outcome;
         return { nodeName, outcome: outcome ?? 'malformed response', hasTried: outcome !== undefined };
       }
       refusal = 'a peer with another identity has its address';

@@ -22,7 +22,7 @@ import { watchRecords } from '../../../records/watch-records.ts';
 import { required } from '../../../rpc/authorize.ts';
 import type { MemberUpdate } from '../../../rpc/messages/membership.ts';
 import type { SettingsUpdate } from '../../../rpc/messages/settings.ts';
-import type { AnswersQuestions } from '../../../rpc/questions.ts';
+import type { PeerResponder } from '../../../rpc/peer-requests.ts';
 import type { Handlers } from '../../../rpc/table.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { adoptedRecord } from '../../defaults/record.ts';
@@ -39,7 +39,7 @@ export interface ClusterRoutesOptions {
   store: ClusterStore;
   /** The last log entry that the store has applied. */
   applied: () => number;
-  asks: AnswersQuestions;
+  asks: PeerResponder;
   /** Shared by all parts, and updated in place when the CA changes. */
   ca: CaRecord;
   settings: () => SettingsUpdate;
@@ -92,7 +92,7 @@ export function clusterRoutes({ store, applied, asks, ca, settings, client, host
       if (member) await returnToService(client(), member.apiAddress, member.apiPort, signal);
     },
     'POST /cluster/ask': async ({ asked, from, request }) => {
-      const answer = await asks.answerFor(asked, from, Buffer.from(request, 'base64'));
+      const answer = await asks.respondFor(asked, from, Buffer.from(request, 'base64'));
       return { answer: Buffer.from(answer).toString('base64') };
     },
   } satisfies Partial<Handlers>;

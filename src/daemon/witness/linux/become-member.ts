@@ -15,7 +15,7 @@ import { timeoutSignal } from '../../../lib/time/clock.ts';
 import { askMemberTimeoutMs } from '../../../peer/peer.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
-import type { AskPeer } from '../../../rpc/questions.ts';
+import type { AskPeer } from '../../../rpc/peer-requests.ts';
 import { createTransport } from '../../../transport/index.ts';
 import type { Transport } from '../../../transport/types.ts';
 

@@ -9,7 +9,7 @@ import type { Cluster, ExecPlugin } from './file.ts';
 
 /** The user may have to sign in through a browser. */
 const runMsMax = 10 * 60_000;
-const answerBytesMax = 1 << 20;
+const responseBytesMax = 1 << 20;
 const clusterConfig = 'client.authentication.k8s.io/exec';
 
 interface Given {
@@ -77,7 +77,7 @@ function outputOf({ command, args }: ExecPlugin, env: NodeJS.ProcessEnv, interac
     let text = '';
     child.stdout?.setEncoding('utf8').on('data', (piece: string) => {
       text += piece;
-      if (text.length > answerBytesMax) child.kill();
+      if (text.length > responseBytesMax) child.kill();
     });
     child.on('error', reject);
     child.on('close', (code, signal) => (code === 0 ? resolve(text) : reject(new Error(signal ?? `exit code ${code}`))));

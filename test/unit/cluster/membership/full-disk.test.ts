@@ -54,7 +54,7 @@ async function controlPlane() {
   const { store, local } = await storeOfOne();
   const connected: string[] = [];
   const peer = { setMembers: (members: Member[]) => connected.push(members.map(({ id }) => id).join()) };
-  const state = { local, cluster: store, peer, onQuestion: () => {} } as unknown as StateReplica;
+  const state = { local, cluster: store, peer, onPeerRequest: () => {} } as unknown as StateReplica;
   const unused = () => assert.unreachable() as never;
   const membership = new OwnMembership({ ...it.context, state, readToken: unused, onRemoved: unused, onDismissed: unused });
   const add = (id: string) => {

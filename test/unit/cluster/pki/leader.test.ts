@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { signingKeyIds, signingKeysKey, withNewSigningKey } from '../../../../src/api/access/tokens/signing-keys.ts';
 import { openClusterKey } from '../../../../src/cluster/membership/join/cluster-key.ts';
 import type { JoinService } from '../../../../src/cluster/membership/join/join.ts';
-import { MemberQuestions } from '../../../../src/cluster/membership/member-questions.ts';
+import { MemberResponder } from '../../../../src/cluster/membership/member-requests.ts';
 import type { Reconciler } from '../../../../src/cluster/part.ts';
 import { RotationTask, type RotationTaskOptions } from '../../../../src/cluster/pki/leader.ts';
 import { clusterKeySync } from '../../../../src/cluster/pki/node.ts';
@@ -75,7 +75,7 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
   } as unknown as RotationTaskOptions['api'];
   const nodeHealth = { get: (id: string) => ({ verdict: running.has(id) ? 'alive' : 'dead' }) } as never;
   const questions = (id: string) =>
-    new MemberQuestions({
+    new MemberResponder({
       id,
       store,
       clock,

@@ -1,7 +1,7 @@
 /** Two processes in one file: a daemon that supervises an agent on a manual clock, and that agent, which hangs the first time. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { AgentAnswer, AgentOptions } from '../../../../src/agent/agent-options.ts';
+import type { AgentOptions, AgentResponse } from '../../../../src/agent/agent-options.ts';
 import { AgentProcess } from '../../../../src/daemon/linux/agent-process.ts';
 import { createLogger } from '../../../../src/lib/logging/logger.ts';
 import { silenceMsMax, starvedMsMax } from '../../../../src/lib/process/watchdog.ts';
@@ -15,7 +15,7 @@ else await runDaemon(dir);
 function runAgent(stateDir: string): void {
   const [hung, well] = [`${stateDir}/hung`, `${stateDir}/well`];
   process.on('message', () => {
-    const answer: AgentAnswer = { executorSilentMs: 0, debugged: false };
+    const answer: AgentResponse = { executorSilentMs: 0, debugged: false };
     process.send?.(answer);
     if (existsSync(hung)) return writeFileSync(well, '');
     writeFileSync(hung, '');

@@ -52,7 +52,7 @@ async function other() {
   const unused = () => {
     throw new Error('not for a witness');
   };
-  const asks = { answerFor: unused };
+  const asks = { respondFor: unused };
   const cluster = clusterRoutes({
     host: linuxHost(),
     store,

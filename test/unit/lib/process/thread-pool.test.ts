@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { waitAtMost } from '../../../../src/lib/async/promises.ts';
-import { threadPoolAnswers } from '../../../../src/lib/process/thread-pool.ts';
+import { threadPoolResponds } from '../../../../src/lib/process/thread-pool.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
 import { test } from '../../../support/uvu.ts';
 
@@ -15,7 +15,7 @@ test('there is no answer while all I/O threads are blocked', async () => {
   execFileSync('mkfifo', [pipe]);
   const blocked = Array.from({ length: Number(process.env.UV_THREADPOOL_SIZE ?? 4) }, () => open(pipe));
 
-  const answer = threadPoolAnswers().then(() => 'answered');
+  const answer = threadPoolResponds().then(() => 'answered');
   const early = await waitAtMost(systemClock, 50, answer);
 
   const writer = openSync(pipe, 'r+');

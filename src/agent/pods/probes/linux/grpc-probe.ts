@@ -17,7 +17,7 @@ import type { GrpcTarget } from '../network-checks.ts';
 const servingStatuses = ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'];
 const serving = 1;
 /** The response is one small number; a longer one is not from a health service. */
-const answerBytesMax = 4 * 1024;
+const responseBytesMax = 4 * 1024;
 const prefixBytes = 5;
 /** gRPC status codes. */
 const codes = { ok: '0', deadlineExceeded: '4', unimplemented: '12' } as const;
@@ -77,7 +77,7 @@ function call(
   });
   stream.on('data', (chunk: Buffer) => {
     bytes += chunk.length;
-    if (bytes <= answerBytesMax) chunks.push(chunk);
+    if (bytes <= responseBytesMax) chunks.push(chunk);
     else stream.close(http2().constants.NGHTTP2_CANCEL);
   });
   stream.on('error', (error) => end({ ok: false, message: `error: health rpc probe failed: ${errorMessage(error)}` }));
@@ -98,7 +98,7 @@ function judge(headers: IncomingHttpHeaders, body: Buffer, within: string): Prob
       code === undefined ? `no gRPC response (HTTP status ${headers[':status'] ?? 'none'})` : `code ${code}: ${message}`;
     return { ok: false, message: `error: health rpc probe failed: ${why}` };
   }
-  const status = decodeAnswer(body);
+  const status = decodePeerResponse(body);
   if (status === undefined) return { ok: false, message: 'error: health rpc probe failed: malformed response' };
   if (status === serving) return { ok: true, message: '' };
   return { ok: false, message: `service unhealthy (responded with "${servingStatuses[status] ?? status}")` };
@@ -110,7 +110,7 @@ export function encodeRequest(service: string): Buffer {
 }
 
 /** HealthCheckResponse { ServingStatus status = 1; }; undefined when the body is something else. Unknown fields are skipped. */
-export function decodeAnswer(body: Buffer): number | undefined {
+export function decodePeerResponse(body: Buffer): number | undefined {
   if (body.length < prefixBytes || body[0] !== 0) return undefined;
   const message = body.subarray(prefixBytes, prefixBytes + body.readUInt32BE(1));
   if (message.length !== body.readUInt32BE(1)) return undefined;

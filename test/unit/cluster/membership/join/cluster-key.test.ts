@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { openClusterKey } from '../../../../../src/cluster/membership/join/cluster-key.ts';
 import { JoinService } from '../../../../../src/cluster/membership/join/join.ts';
-import { MemberQuestions } from '../../../../../src/cluster/membership/member-questions.ts';
+import { MemberResponder } from '../../../../../src/cluster/membership/member-requests.ts';
 import { Encryption } from '../../../../../src/cluster/state/encryption.ts';
 import {
   ClusterKeyFile,
@@ -18,7 +18,7 @@ import { linuxFiles, linuxHost } from '../../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../../src/lib/logging/logger.ts';
 import { systemClock } from '../../../../../src/lib/time/clock.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
-import { encodeQuestion } from '../../../../../src/rpc/questions.ts';
+import { encodePeerRequest } from '../../../../../src/rpc/peer-requests.ts';
 import { encryptedBy, namedBySecret } from '../../../../../src/store/index.ts';
 import { suite } from '../../../../support/uvu.ts';
 import { storeOfOne } from '../../state/single-node-store.ts';
@@ -42,7 +42,7 @@ async function cluster() {
   for (const id of ['one', 'two']) await put(memberKey(id), encodeRecord(record(id)));
   const asked: string[] = [];
   const files = { one: join(dir, 'one.key'), two: join(dir, 'two.key') };
-  const asks = new MemberQuestions({
+  const asks = new MemberResponder({
     id: 'one',
     store,
     clock: systemClock,
@@ -106,7 +106,7 @@ test('non-members and nodes that are being removed do not get it', async () => {
   await open('one');
   await put(memberKey('leaving'), encodeRecord(record('leaving', { wanted: 'gone' })));
   for (const asker of ['stranger', 'leaving']) {
-    const answer = await asks.answer(asker, encodeQuestion({ type: 'cluster-key' }));
+    const answer = await asks.answer(asker, encodePeerRequest({ type: 'cluster-key' }));
     assert.equal(JSON.parse(Buffer.from(answer).toString()), { type: 'cluster-key' });
   }
 });

@@ -7,7 +7,7 @@ import type { Identity } from '../../../../../src/data-dir/identity.ts';
 import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { silentLogger as logger } from '../../../../../src/lib/logging/logger.ts';
 import { createCa, issueCertificate, renewCa, replaceCa } from '../../../../../src/records/pki.ts';
-import { type AskPeer, readQuestion } from '../../../../../src/rpc/questions.ts';
+import { type AskPeer, readPeerMessage } from '../../../../../src/rpc/peer-requests.ts';
 import { test } from '../../../../support/uvu.ts';
 
 const host = linuxHost();
@@ -17,7 +17,7 @@ const members = [{ id: 'new', nodeName: 'two', addresses: [] }];
 function found(respond: (request: MembersRequest) => unknown, trusted = ca) {
   const identity = { id: 'own', caPublicKey: caPublicKeyOf(trusted) } as Identity;
   const ask: AskPeer = async (_address, request) => {
-    const signed = respond({ from: 'own', nonce: String(readQuestion(request)?.nonce) });
+    const signed = respond({ from: 'own', nonce: String(readPeerMessage(request)?.nonce) });
     return { from: 'new', answer: Buffer.from(JSON.stringify({ type: 'members', signed })) };
   };
   return askStrangers({ identity, ask, host, logger }, [{ id: 'new', address: 'there' }]);

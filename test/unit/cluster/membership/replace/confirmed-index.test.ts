@@ -2,7 +2,7 @@
 
 import * as assert from 'uvu/assert';
 import { askConfirmed } from '../../../../../src/cluster/membership/replace/confirmed-index.ts';
-import type { AskPeer } from '../../../../../src/rpc/questions.ts';
+import type { AskPeer } from '../../../../../src/rpc/peer-requests.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { test } from '../../../../support/uvu.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { JoinService } from '../../../../../src/cluster/membership/join/join.ts';
-import { MemberQuestions } from '../../../../../src/cluster/membership/member-questions.ts';
+import { MemberResponder } from '../../../../../src/cluster/membership/member-requests.ts';
 import { logDamage, noteDamage } from '../../../../../src/cluster/membership/replace/log-damage.ts';
 import { askForReplacement, finishReplacement, openState } from '../../../../../src/cluster/membership/replace/replacement.ts';
 import type { ConsensusStore } from '../../../../../src/cluster/state/consensus-store.ts';
@@ -51,7 +51,7 @@ async function node(more: Partial<Identity> = {}) {
   await put(memberKey('old'), encodeRecord(record('old', 'one', { wanted: 'voter' })));
   await put(memberKey('other'), encodeRecord(record('other', 'two')));
   await put(nodeNameKey('one'), Buffer.from('"old"'));
-  const asks = new MemberQuestions({
+  const asks = new MemberResponder({
     id: 'other',
     clusterKeys: () => [],
     store,
@@ -165,7 +165,7 @@ test('an identity that was removed is not replaced', async () => {
 
 test('no peer can replace another, nor use an invalid record', async () => {
   const { store } = await node();
-  const asks = new MemberQuestions({
+  const asks = new MemberResponder({
     id: 'other',
     clusterKeys: () => [],
     store,

@@ -9,7 +9,7 @@ import { linuxGitops } from '../../../../../src/cluster/gitops/linux/index.ts';
 import { controlPlaneSize } from '../../../../../src/cluster/membership/control-plane-size.ts';
 import { initialLogRole } from '../../../../../src/cluster/membership/join/join.ts';
 import { DemotionWatch } from '../../../../../src/cluster/membership/leave/demotion-watch.ts';
-import type { MemberQuestions } from '../../../../../src/cluster/membership/member-questions.ts';
+import type { MemberResponder } from '../../../../../src/cluster/membership/member-requests.ts';
 import { clusterRoutes } from '../../../../../src/cluster/membership/workers/cluster-routes.ts';
 import { memberFeed } from '../../../../../src/cluster/membership/workers/feed.ts';
 import { KnownMembers } from '../../../../../src/cluster/membership/workers/known-members.ts';
@@ -248,7 +248,7 @@ test('members are watched line by line, starting from a consistent read, and aga
     host: linuxHost(),
     store,
     applied: () => index,
-    asks: {} as MemberQuestions,
+    asks: {} as MemberResponder,
     ca: {} as never,
     settings,
     client,
@@ -293,7 +293,7 @@ test('members can be watched while a diverged state is replaced, and again after
   await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
   const routes = clusterRoutes({
     host: linuxHost(),
-    ...{ store, applied: () => 1, asks: {} as MemberQuestions, ca: {} as never, clock: systemClock },
+    ...{ store, applied: () => 1, asks: {} as MemberResponder, ca: {} as never, clock: systemClock },
     settings: () => noSettings,
     client: (await testRegistry()).clientOf,
   });

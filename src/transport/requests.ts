@@ -16,7 +16,7 @@ export const askTimeoutMs = 10_000;
 /** The limit on concurrent requests; more are refused. */
 const asksMax = 16;
 
-const outcome = { failed: 0, answered: 1 } as const;
+const outcome = { failed: 0, responded: 1 } as const;
 
 /** Asks over an open connection. Rejects with TransportError 'AskFailed', or the signal's reason. */
 export async function askOver(
@@ -33,14 +33,14 @@ export async function askOver(
   try {
     duplex.write(encodeFrame(request));
     const reply = await readFrame(duplex, 1 + askBytesMax, bounded);
-    if (reply[0] !== outcome.answered) throw new TransportError('AskFailed', 'the peer does not support this request');
+    if (reply[0] !== outcome.responded) throw new TransportError('AskFailed', 'the peer does not support this request');
     return reply.subarray(1);
   } finally {
     duplex.destroy();
   }
 }
 
-export class Answerer {
+export class Responder {
   readonly #logger: Logger;
   #handler: AskHandler | undefined;
   #inFlight = 0;
@@ -62,8 +62,8 @@ export class Answerer {
     this.#inFlight++;
     try {
       const request = await readFrame(duplex, askBytesMax, signal);
-      const answer = await this.#answer(from, request, signal);
-      duplex.end(encodeFrame(answer));
+      const response = await this.#respond(from, request, signal);
+      duplex.end(encodeFrame(response));
       duplex.resume();
     } catch (error) {
       this.#logger.debug({ peer: from, error: errorMessage(error) }, 'failed to read a request from a peer');
@@ -73,13 +73,14 @@ export class Answerer {
     }
   }
 
-  async #answer(from: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  async #respond(from: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const failed = Uint8Array.of(outcome.failed);
     if (!this.#handler || this.#inFlight > asksMax) return failed;
     try {
-      const answer = await abortable(this.#handler(from, request), signal);
-      if (answer.length > askBytesMax) throw new TransportError('AskFailed', `a response of ${answer.length} bytes is too large`);
-      return Buffer.concat([Uint8Array.of(outcome.answered), answer]);
+      const response = await abortable(this.#handler(from, request), signal);
+      if (response.length > askBytesMax)
+        throw new TransportError('AskFailed', `a response of ${response.length} bytes is too large`);
+      return Buffer.concat([Uint8Array.of(outcome.responded), response]);
     } catch (error) {
       this.#logger.warn({ peer: from, error }, 'failed to respond to a request from a peer');
       return failed;

@@ -4,15 +4,15 @@ import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { type CaRecord, holdsState, type MemberRecord, memberKey, memberRecords } from '../../records/cluster-records.ts';
 import { isWorker, knownAmong } from '../../records/links.ts';
-import type { AnswerTo } from '../../rpc/questions.ts';
-import { type AnswersQuestions, readQuestion } from '../../rpc/questions.ts';
+import type { PeerResponse } from '../../rpc/peer-requests.ts';
+import { type PeerResponder, readPeerMessage } from '../../rpc/peer-requests.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { isMember, type JoinService } from './join/join.ts';
 import { membersOf } from './member-list.ts';
 import { caPublicKeyOf, signMembers } from './rejoin/signed-members.ts';
 import { replaceMember } from './replace/replace-member.ts';
 
-export interface MemberQuestionsOptions {
+export interface MemberResponderOptions {
   id: string;
   store: ClusterStore;
   clock: Clock;
@@ -25,20 +25,20 @@ export interface MemberQuestionsOptions {
   clusterKeys: () => readonly Buffer[];
 }
 
-export class MemberQuestions implements AnswersQuestions {
-  readonly #options: MemberQuestionsOptions;
+export class MemberResponder implements PeerResponder {
+  readonly #options: MemberResponderOptions;
 
-  constructor(options: MemberQuestionsOptions) {
+  constructor(options: MemberResponderOptions) {
     this.#options = options;
   }
 
   answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
-    return this.answerFor(this.#options.id, from, bytes);
+    return this.respondFor(this.#options.id, from, bytes);
   }
 
-  async answerFor(id: string, from: string, bytes: Uint8Array): Promise<Uint8Array> {
+  async respondFor(id: string, from: string, bytes: Uint8Array): Promise<Uint8Array> {
     const { joinService } = this.#options;
-    const question = readQuestion(bytes);
+    const question = readPeerMessage(bytes);
     switch (question?.type) {
       case 'standing':
         return Buffer.from(JSON.stringify(await this.#standing(from)));
@@ -63,17 +63,17 @@ export class MemberQuestions implements AnswersQuestions {
     }
   }
 
-  async #standing(from: string): Promise<AnswerTo<'standing'>> {
+  async #standing(from: string): Promise<PeerResponse<'standing'>> {
     const { store } = this.#options;
     await store.barrier();
     return { type: 'standing', member: store.get(memberKey(from)) !== undefined };
   }
 
-  async #logged(from: string): Promise<AnswerTo<'logged'>> {
+  async #logged(from: string): Promise<PeerResponse<'logged'>> {
     return { type: 'logged', index: await this.#options.loggedBy(from) };
   }
 
-  async #clusterKey(from: string): Promise<AnswerTo<'cluster-key'>> {
+  async #clusterKey(from: string): Promise<PeerResponse<'cluster-key'>> {
     const { store, clusterKeys } = this.#options;
     await store.barrier();
     const record = memberRecords.at(from).get(store);
@@ -82,14 +82,14 @@ export class MemberQuestions implements AnswersQuestions {
     return { type: 'cluster-key', key, others };
   }
 
-  async #ca(): Promise<AnswerTo<'ca'>> {
+  async #ca(): Promise<PeerResponse<'ca'>> {
     const { store, ca } = this.#options;
     // A replica that is catching up may still have a CA that was rotated out.
     await store.barrier();
     return { type: 'ca', publicKey: caPublicKeyOf(await ca()) };
   }
 
-  async #members(from: string, nonce: string): Promise<AnswerTo<'members'>> {
+  async #members(from: string, nonce: string): Promise<PeerResponse<'members'>> {
     const { store, ca } = this.#options;
     await store.barrier();
     if (!store.get(memberKey(from))) return { type: 'members' };
@@ -99,7 +99,7 @@ export class MemberQuestions implements AnswersQuestions {
     return { type: 'members', signed: signMembers(await ca(), { from, nonce }, members) };
   }
 
-  async #holds(peer: string): Promise<AnswerTo<'holds'>> {
+  async #holds(peer: string): Promise<PeerResponse<'holds'>> {
     const { store } = this.#options;
     await store.barrier();
     const found = memberRecords.at(peer).get(store);
@@ -107,7 +107,7 @@ export class MemberQuestions implements AnswersQuestions {
   }
 
   /** A witness has no state to read this from. */
-  async #logMembers(from: string): Promise<AnswerTo<'log-members'>> {
+  async #logMembers(from: string): Promise<PeerResponse<'log-members'>> {
     const { store } = this.#options;
     await store.barrier();
     if (!store.get(memberKey(from))) return { type: 'log-members' };
@@ -115,7 +115,7 @@ export class MemberQuestions implements AnswersQuestions {
     return { type: 'log-members', members };
   }
 
-  async #replace(from: string, member: unknown): Promise<AnswerTo<'replace'>> {
+  async #replace(from: string, member: unknown): Promise<PeerResponse<'replace'>> {
     const { id } = (member ?? {}) as Partial<MemberRecord>;
     if (!isMember(member) || typeof id !== 'string' || !/^[0-9A-Za-z]{1,128}$/.test(id) || id === from) {
       return { type: 'replace', outcome: 'malformed request' };
@@ -123,7 +123,7 @@ export class MemberQuestions implements AnswersQuestions {
     return { type: 'replace', outcome: await replaceMember(this.#options, from, { ...member, id }) };
   }
 
-  async #progress(from: string): Promise<AnswerTo<'progress'>> {
+  async #progress(from: string): Promise<PeerResponse<'progress'>> {
     const { store, status } = this.#options;
     if (!store.get(memberKey(from))) return { type: 'progress' };
     const { role, lastIndex, progress } = await status();
