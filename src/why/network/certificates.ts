@@ -98,6 +98,21 @@ export function chainNotes({ metadata, spec }: Ingress, findSecret: FindSecret):
   });
 }
 
+/** The hosts that ask for TLS without a Secret, and so rely on another route's certificate. */
+export const borrowingHosts = ({ spec }: Ingress): string[] =>
+  (spec?.tls ?? []).flatMap(({ secretName, hosts = [] }) => (secretName ? [] : hosts));
+
+/** Only notes: a Gateway, a default certificate or an Ingress that the user may not read can cover them too. */
+export function uncoveredNotes(hosts: readonly string[], visible: readonly Ingress[]): string[] {
+  const listedHosts = visible.flatMap(({ spec }) => spec?.tls ?? []).flatMap((tls) => (tls.secretName && tls.hosts) || []);
+  const certified = new Set(listedHosts);
+  return hosts.flatMap((host) => {
+    const wildcard = host.replace(/^[^.]*/, '*');
+    if (certified.has(host) || certified.has(wildcard)) return [];
+    return `${host} has no Secret of its own: HTTPS clients fail unless another route has a certificate for it or ${wildcard}`;
+  });
+}
+
 function dateCause({ validFrom, validTo }: X509Certificate, name: string, nowMs: number): Cause | undefined {
   if (Date.parse(validTo) < nowMs)
     return cause('certificate-dates', `${name} expired on ${validTo}`, remedy('provide-certificate', `renew ${name}`));

@@ -28,7 +28,7 @@ import { addressFindings, offSubnetDoubts, routedCausesOf } from './addresses.ts
 import { missingBackends, slicesOf } from './backends.ts';
 import { checkCalls, withCheckedCalls } from './called-services.ts';
 import { problemsWithOrders } from './certificate-orders.ts';
-import { certificateCauses, chainNotes } from './certificates.ts';
+import { borrowingHosts, certificateCauses, chainNotes, uncoveredNotes } from './certificates.ts';
 import { ingressPortsMissing } from './host-ports.ts';
 import { kongOf, traefikNeedsOf, traefikOf } from './referred-objects.ts';
 import { groupedByService, type KnownProblems, type OfServices, readSecrets, withCauses } from './routing-problems.ts';
@@ -200,7 +200,10 @@ export async function explainIngress(ingress: Ingress, sources: Sources): Promis
   if ('state' in rules) return rules;
 
   const { classes, services } = rules;
-  const problems = withCauses(rules.problems, routedCausesOf(ownClassOf(ingress, classes), sources));
+  const borrowing = borrowingHosts(ingress);
+  const lenders = borrowing.length > 0 ? ((await sources.list(r.ingresses)) ?? neighbours ?? []) : [];
+  const notes = [...(rules.problems.notes ?? []), ...uncoveredNotes(borrowing, lenders)];
+  const problems = withCauses({ ...rules.problems, notes }, routedCausesOf(ownClassOf(ingress, classes), sources));
   const paths = (ingress.spec?.rules ?? []).flatMap(({ http }) => http?.paths ?? []);
   const backends = [...paths.map(({ backend }) => backend), ingress.spec?.defaultBackend].flatMap((backend) => {
     const { name, port: wanted = {} } = backend?.service ?? {};

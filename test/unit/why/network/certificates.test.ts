@@ -36,6 +36,26 @@ test('a wildcard without DNS-01 is never ordered', async () => {
   assert.equal(codesOf(await cluster.why<Answer>('administrator', 'ingress/web')), ['certificate-unusable']);
 });
 
+test('a host that asks for TLS without a Secret gets a note, unless a wildcard of another namespace covers it', async () => {
+  const [resource, { metadata, ...served }] = ingress();
+  const withTls = (tls: object, namespace = 'shop'): Stored => [
+    resource,
+    { ...served, metadata: { ...metadata, namespace }, spec: { ingressClassName: 'own', tls: [tls] } },
+  ];
+  const wildcard = withTls({ hosts: ['*.preview.test'], secretName: 'wildcard' }, 'kube-system');
+
+  await using cluster = await problemCluster([ownClass(), wildcard]);
+  for (const [host, count] of [
+    ['pr-1.preview.test', 0],
+    ['api.pr-1.preview.test', 1],
+    ['pr-1.previews.test', 1],
+  ] as const) {
+    await cluster.put(...withTls({ hosts: [host] }));
+    const { notes = [] } = await cluster.why<Answer>('administrator', 'ingress/web');
+    assert.is(notes.filter((note) => note.includes(host)).length, count, host);
+  }
+});
+
 test('an order that waits, runs or has failed is the cause, and no fix is to create the Secret', async () => {
   const order = btoa(JSON.stringify({ directory: 'https://ca.test/customer-7' }));
   const running: Stored = [r.secrets, { metadata: { name: orderName('shop/web'), namespace: 'kube-system' }, data: { order } }];
