@@ -297,9 +297,9 @@ test('a volume whose files were not all given to the group of the pod is not lef
     node: () => ({ metadata: { name: 'one' } }),
     disk: { mount: async () => void done.push('mounted') } as never,
     executor: {
-      check: async (_: string, [, , dir, group]: string[]) => {
+      check: async (_: string, args: string[]) => {
         if (isLost) throw new HostError('ExecutorLost', 'the executor process ended');
-        done.push(`${dir} is of ${group}`);
+        done.push(...args.slice(2, 4));
       },
     } as never,
     driverVolumes: {} as never,
@@ -315,9 +315,9 @@ test('a volume whose files were not all given to the group of the pod is not lef
   assert.is(await setUp(false).catch(errorMessage), 'the executor process ended');
   isLost = false;
   await setUp(true);
-  assert.equal(done, ['mounted', `${dir} is of 2000`]);
+  assert.equal(done, ['mounted', `volume=${dir}`, 'group=2000']);
   await setUp(true);
-  assert.is(done.length, 2, 'once is enough');
+  assert.is(done.length, 3, 'once is enough');
   rmSync(dirname(dir), { recursive: true });
 });
 
