@@ -211,7 +211,7 @@ export const calls = {
 
   // Audit
   /** The node stores the entries that it has buffered. */
-  'POST /audit/flush': call<undefined, Empty>(controlPlane),
+  'POST /cluster/flush-audit': call<undefined, Empty>(controlPlane),
 
   // Alerts
   'GET /cluster/vip': call<undefined, { vip?: VipStatus }>(controlPlane),

@@ -36,8 +36,10 @@ export function auditRecordPart(node: PartContext & { encryption: { store: Clust
   node.run(new Reconciler({ name: 'audit expiry', clock, logger, intervalMs: expiryIntervalMs, reconcile: expire, failure }));
 
   const flush = (id: string, signal: AbortSignal) =>
-    id === identity.id ? writer.flush(signal) : node.remote(id).call('POST /audit/flush', undefined, signal);
+    id === identity.id ? writer.flush(signal) : node.remote(id).call('POST /cluster/flush-audit', undefined, signal);
   const auditRecord: AuditRecord = { add: (entry) => writer.add(entry), read: auditReader({ store, clock, flush }) };
-  const handlers: Handlers<'POST /audit/flush'> = { 'POST /audit/flush': (_request, signal) => writer.flush(signal) };
+  const handlers: Handlers<'POST /cluster/flush-audit'> = {
+    'POST /cluster/flush-audit': (_request, signal) => writer.flush(signal),
+  };
   return { auditRecord, handlers };
 }

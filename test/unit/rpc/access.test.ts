@@ -51,7 +51,7 @@ POST /access/renew              yes  refuse  yes  yes  -    -
 POST /access/revoke             yes  refuse  yes  yes  -    -
 POST /addresses/check           yes  refuse  yes  yes  -    -
 POST /alerts/test               yes  refuse  yes  yes  -    -
-POST /audit/flush               yes  -       -    yes  -    -
+POST /cluster/flush-audit               yes  -       -    yes  -    -
 POST /backup                    yes  local   -    yes  -    -
 POST /backup/resume             yes  refuse  yes  yes  -    -
 POST /backup/target             yes  refuse  yes  yes  -    -
