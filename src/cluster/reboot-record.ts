@@ -2,7 +2,7 @@
 
 import type { NodeHealth } from '../machinery/nodes/node-health.ts';
 import { RecordSet, TypedRecord } from '../records/record.ts';
-import type { HostFacts, HostReport, RebootFailure, RebootPhase, RebootReport } from '../rpc/messages/reboot.ts';
+import type { HostFacts, HostReport, RebootAction, RebootFailure, RebootPhase, RebootReport } from '../rpc/messages/reboot.ts';
 import type { StoreReader } from '../store/types.ts';
 
 export interface Target {
@@ -14,6 +14,8 @@ export interface Target {
 
 export interface Turn extends Target {
   phase: RebootPhase;
+  /** The wall time at which the phase began. Only for display. */
+  sinceMs?: number;
   /** For each workload that had a ready pod on the node, how many of its pods were not ready before the turn. */
   before: Record<string, number>;
   /** The pods that the drain evicts, once it has begun. */
@@ -29,7 +31,9 @@ export interface RebootRecord {
   done: string[];
   /** The opening of the window that started these reboots. Missing if an administrator did. */
   window?: string;
+  started?: RebootAction;
   request?: 'pause' | 'cancel' | undefined;
+  requested?: RebootAction | undefined;
   waitingFor?: string | undefined;
   failure?: RebootFailure | undefined;
   /** Wall time. The record stays after the end. */
@@ -65,7 +69,18 @@ function stateOf({ request, failure, endedMs }: RebootRecord): RebootReport['sta
 }
 
 export function reportOf(record: RebootRecord): RebootReport {
-  const { id, done, left, turn, waitingFor, failure } = record;
-  const now = turn && { node: turn.name, phase: turn.phase };
-  return { id, state: stateOf(record), done, left: left.map(({ name }) => name), now, waitingFor, failure };
+  const { id, done, left, turn, waitingFor, failure, started, requested, endedMs } = record;
+  const now = turn && { node: turn.name, phase: turn.phase, sinceMs: turn.sinceMs };
+  return {
+    id,
+    state: stateOf(record),
+    done,
+    left: left.map(({ name }) => name),
+    started,
+    requested,
+    endedMs,
+    now,
+    waitingFor,
+    failure,
+  };
 }

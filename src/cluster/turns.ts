@@ -68,7 +68,8 @@ export function turnHolder(store: Pick<StoreReader, 'get'>): TurnHolder {
   const unchanged = [upgrade.unchanged, reboot.unchanged];
   if (upgrade.value && upgrade.value.endedMs === undefined)
     return { busy: `an upgrade to ${upgrade.value.version} is in progress; to cancel it: kontiki upgrade rollback`, unchanged };
-  if (reboot.value && reboot.value.endedMs === undefined)
-    return { busy: 'reboots are in progress; to cancel them: kontiki member reboot --cancel', unchanged };
-  return { busy: undefined, unchanged };
+  if (!reboot.value || reboot.value.endedMs !== undefined) return { busy: undefined, unchanged };
+  if (reboot.value.request === 'cancel')
+    return { busy: 'reboots are being cancelled; see: kontiki member reboot --status', unchanged };
+  return { busy: 'reboots are in progress; to cancel them: kontiki member reboot --cancel', unchanged };
 }

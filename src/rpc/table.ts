@@ -38,7 +38,7 @@ import type {
   WorkerFacts,
 } from './messages/membership.ts';
 import type { AccessRequest, AdminKubeconfig, RotationStep, SignedCertificate, StolenNodeReport } from './messages/pki.ts';
-import type { HostOrder, HostReport, PlannedReboot, RebootChange, RebootReport } from './messages/reboot.ts';
+import type { HostOrder, HostReport, RebootChange, RebootPlan, RebootReport, RebootStatus } from './messages/reboot.ts';
 import type { SettingsReport } from './messages/settings.ts';
 import type { DaemonStatus, UnusableAddress, VipStatus } from './messages/status.ts';
 import type { StartedUpgrade, UpgradeSpec, UploadChunk } from './messages/upgrade.ts';
@@ -169,8 +169,8 @@ export const calls = {
   'GET /defaults': call<undefined, { pending: string[] }>(admins),
 
   // Reboots
-  'GET /reboot': call<undefined, { reboot: RebootReport | null }>(admins),
-  'POST /reboot/plan': call<{ names: string[] | 'all' }, { plan: PlannedReboot[] }>(admins),
+  'GET /reboot': call<undefined, RebootStatus>(admins),
+  'POST /reboot/plan': call<{ names: string[] | 'all'; isDryRun?: boolean }, RebootPlan>(admins),
   'POST /reboot': call<{ names: string[] | 'all' }, { reboot: RebootReport }>(admins),
   'POST /reboot/change': call<{ change: RebootChange }, { reboot: RebootReport }>(admins),
   'POST /cluster/host': call<HostReport, HostOrder>({

@@ -11,7 +11,7 @@ import { exemptionOf, lacksFencing } from '../machinery/pods/lease-loss.ts';
 import * as r from '../machinery/resources/resources.ts';
 import { counted, listed } from '../machinery/values/words.ts';
 import { isReachable } from '../machinery/volumes/binding.ts';
-import { drainBlockers, lastReplicaText, writesTo } from '../machinery/volumes/last-replica.ts';
+import { drainBlockers, drainBlockerText, writesTo } from '../machinery/volumes/last-replica.ts';
 import { localVolumeOf } from '../machinery/volumes/local.ts';
 import { listedLookup } from '../machinery/volumes/outside-lookups.ts';
 import { type Lookup, type OutsideWrite, outsideWriteOf } from '../machinery/volumes/outside-writers.ts';
@@ -169,7 +169,9 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   const effects = [
     ...majority,
     ...(majority.length > 0 ? effectsOnSurvivors(name, known) : []),
-    ...(blockers.length > 0 ? [`the drain would wait for a replica on another node: ${lastReplicaText(name, blockers)}`] : []),
+    ...(blockers.length > 0
+      ? [`the drain would wait for a replica on another node: ${drainBlockerText(name, blockers, known.rehearsal.nodes)}`]
+      : []),
     ...describePods(
       crowded.map(({ pod }) => pod),
       `could not be scheduled on another node: ${crowded[0] && placementMessage(crowded[0].decision).why}`,

@@ -9,6 +9,7 @@ import type { Node, Pod } from '../machinery/kinds/types.ts';
 import { networkFix, probeCondition } from '../machinery/network/network-probe.ts';
 import { fullDiskOf, fullDiskText, refusalText } from '../machinery/nodes/full-disk.ts';
 import { pressuresOf } from '../machinery/nodes/pressure.ts';
+import { cordonAnnotation } from '../machinery/nodes/reboot-cordon.ts';
 import { conditionOf } from '../machinery/objects/conditions.ts';
 import { labelSelectorMatches } from '../machinery/objects/selectors.ts';
 import * as r from '../machinery/resources/resources.ts';
@@ -67,8 +68,13 @@ export async function explainNode(node: Node, sources: Sources): Promise<Explana
   if (network && network.reason !== 'PodNetworkReady') fixes.push(networkFix(network.reason));
   if (node.spec?.unschedulable) {
     state = `${state}, cordoned`;
-    why.push('it is cordoned, so no new pods are scheduled on it');
-    fixes.push(commandRemedy('uncordon-node', 'uncordon it', commandLine('kubectl', 'uncordon', name)));
+    if (node.metadata.annotations?.[cordonAnnotation]) {
+      why.push('a rolling reboot has cordoned it, and uncordons it when it is back');
+      fixes.push('see the progress: kontiki member reboot --status');
+    } else {
+      why.push('it is cordoned, so no new pods are scheduled on it');
+      fixes.push(commandRemedy('uncordon-node', 'uncordon it', commandLine('kubectl', 'uncordon', name)));
+    }
     why.push(...(await heldBack(running, sources)));
   }
   if (node.spec?.taints?.some(({ key }) => key === outOfServiceKey)) {

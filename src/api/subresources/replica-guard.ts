@@ -2,7 +2,7 @@
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { Node, Pod } from '../../machinery/kinds/types.ts';
 import { failure } from '../../machinery/values/status.ts';
-import { drainBlockers, isGuardPod, lastReplicaText, writesTo } from '../../machinery/volumes/last-replica.ts';
+import { drainBlockers, drainBlockerText, isGuardPod, writesTo } from '../../machinery/volumes/last-replica.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { storedList, storedObject } from '../objects/lookups.ts';
@@ -16,9 +16,10 @@ export function guardLastReplica(store: StoreReader, user: User, pod: Pod): void
   if (!storedObject<Node>(store, 'core/nodes', node)?.spec?.unschedulable) return;
   const volumes = storedList<PersistentVolume>(store, 'core/persistentvolumes');
   const concerned = isGuardPod(pod) ? volumes : volumes.filter((volume) => writesTo(pod, volume));
-  const blockers = drainBlockers(node, concerned, storedList<Node>(store, 'core/nodes'));
+  const nodes = storedList<Node>(store, 'core/nodes');
+  const blockers = drainBlockers(node, concerned, nodes);
   if (blockers.length === 0) return;
-  const why = `Node ${lastReplicaText(node, blockers)}`;
+  const why = `Node ${drainBlockerText(node, blockers, nodes)}`;
   const fix = 'The drain continues when a replica is in sync on another Ready, uncordoned node: see kontiki volume list';
   throw failure(429, 'TooManyRequests', `Cannot evict pod. ${why}. ${fix}.`, {
     causes: [{ reason: replicaCause, message: why }],

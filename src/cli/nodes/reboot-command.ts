@@ -12,7 +12,7 @@ import { commandFailed, usageError } from '../terminal/errors.ts';
 import { print, wantsJson, withOutput } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
-import { planLines, progressLine, reportLines } from './reboot-text.ts';
+import { planLines, progressLine, reportLines, windowLines } from './reboot-text.ts';
 
 const planTimeoutMs = 90_000;
 const pollMs = 1_000;
@@ -32,7 +32,7 @@ export function addRebootCommand(member: Command): void {
     .option('--all', 'reboot all nodes, and the witness')
     .option('--dry-run', 'only show the plan')
     .option('--yes', 'start without a confirmation')
-    .option('--status', 'show the progress of the latest reboots')
+    .option('--status', 'show the latest reboots and the window')
     .option('--pause', 'pause before the next node')
     .option('--resume', 'continue after a pause, or after a node has stopped the reboots')
     .option('--cancel', 'reboot no further node, and uncordon the current one')
@@ -52,14 +52,16 @@ async function run(names: string[], options: Options): Promise<void> {
   const change = changes.find((name) => options[name]);
   const response = await (change ? callCluster(options, 'POST /reboot/change', { change }) : callCluster(options, 'GET /reboot'));
   if (isJson) print(response);
-  else stdout.write(linesText(reportLines(response.reboot)));
+  else stdout.write(linesText([...reportLines(response.reboot), ...(change ? [] : windowLines(response))]));
 }
 
 async function start(names: string[] | 'all', options: Options, isJson: boolean): Promise<void> {
-  const { plan } = await withProgress('planning', callCluster(options, 'POST /reboot/plan', { names }, planTimeoutMs));
-  if (options.dryRun && isJson) return print({ plan, reboot: null });
+  const request = { names, isDryRun: options.dryRun };
+  const { plan, refusal } = await withProgress('planning', callCluster(options, 'POST /reboot/plan', request, planTimeoutMs));
   const text = isJson ? stderr : stdout;
-  text.write(linesText(planLines(plan)));
+  if (options.dryRun && isJson) print({ plan, reboot: null });
+  else text.write(linesText(planLines(plan)));
+  if (refusal) throw commandFailed(refusal);
   if (options.dryRun) return;
   if (!(await confirmed(options.yes, 'Reboot these nodes?'))) throw commandFailed('nothing was rebooted');
 

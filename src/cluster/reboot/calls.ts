@@ -1,9 +1,10 @@
 /** The calls that plan, start and change reboots. src/rpc/table.ts says who may make them. */
 
 import { NodeError } from '../../lib/node-error.ts';
-import type { PlannedReboot, RebootChange } from '../../rpc/messages/reboot.ts';
-import type { Handlers } from '../../rpc/table.ts';
-import { type RebootRecord, rebootRecord, reportOf } from '../reboot-record.ts';
+import { windowOpening } from '../../machinery/settings/reboot-window.ts';
+import type { PlannedReboot, RebootAction, RebootChange } from '../../rpc/messages/reboot.ts';
+import type { FindMakers, Handlers } from '../../rpc/table.ts';
+import { hostFactsOf, hostRecords, type RebootRecord, rebootRecord, reportOf } from '../reboot-record.ts';
 import { turnHolder } from '../turns.ts';
 import { type ClusterView, isOnlyNode, type RebootNode, rebootOrder, refusalOf } from './obstacles.ts';
 import { targetOf } from './plan.ts';
@@ -15,19 +16,22 @@ const simulatedMax = 20;
 const refusal = (message: string) => new NodeError('RebootRefused', message);
 
 export function rebootHandlers(sources: RebootSources): Handlers<'GET /reboot' | `POST /reboot${'' | '/plan' | '/change'}`> {
-  const { store } = sources;
+  const { store, health, clock } = sources;
 
-  /** Throws unless all these nodes can be rebooted. */
+  /** `obstacle` is undefined if all these nodes can be rebooted. */
   async function check(names: readonly string[] | 'all', signal: AbortSignal) {
     await store.barrier(signal);
     const { busy, unchanged } = turnHolder(store);
-    if (busy) throw refusal(busy);
-
     const view = await readView(sources, signal);
     const nodes = rebootOrder(selected(names, view));
     const refusals = new Set(nodes.flatMap((node) => refusalOf(node, view) ?? []));
-    if (refusals.size > 0) throw refusal(`nothing was rebooted:\n  ${[...refusals].slice(0, simulatedMax).join('\n  ')}`);
-    return { view, nodes, unchanged };
+    const refused =
+      refusals.size > 0 ? `nothing was rebooted:\n  ${[...refusals].slice(0, simulatedMax).join('\n  ')}` : undefined;
+    return { view, nodes, unchanged, obstacle: busy ?? refused };
+  }
+
+  async function actionOf(makers: FindMakers | undefined): Promise<RebootAction> {
+    return { by: (await makers?.())?.at(-1) ?? 'root on a node', atMs: clock.wallMs() };
   }
 
   async function effectsOf(node: RebootNode, view: ClusterView, signal: AbortSignal): Promise<string[]> {
@@ -39,25 +43,35 @@ export function rebootHandlers(sources: RebootSources): Handlers<'GET /reboot' |
     async 'GET /reboot'(_request, signal) {
       await store.barrier(signal);
       const record = rebootRecord.get(store);
-      return { reboot: record ? reportOf(record) : null };
+      const reboot = record ? reportOf(record) : null;
+      const setting = sources.window();
+      if (!setting) return { reboot };
+
+      const needy = [...hostRecords.byId(store).keys()].filter((name) => hostFactsOf(store, health, name)?.needsReboot);
+      return { reboot, window: { setting, isOpen: windowOpening(setting, clock.wallMs()) !== undefined, needy } };
     },
-    async 'POST /reboot/plan'({ names }, signal) {
-      const { view, nodes } = await check(names, signal);
+    async 'POST /reboot/plan'({ names, isDryRun }, signal) {
+      const { view, nodes, obstacle } = await check(names, signal);
+      if (obstacle && !isDryRun) throw refusal(obstacle);
       const plan: PlannedReboot[] = [];
       for (const node of nodes)
         plan.push({ node: node.name, effects: plan.length < simulatedMax ? await effectsOf(node, view, signal) : [] });
-      return { plan };
+      return { plan, refusal: obstacle };
     },
-    async 'POST /reboot'({ names }, signal) {
-      const { nodes, unchanged } = await check(names, signal);
-      const record = { id: sources.newId(), left: nodes.flatMap(targetOf), done: [] };
+    async 'POST /reboot'({ names }, signal, _caller, makers) {
+      const started = await actionOf(makers);
+      const { nodes, unchanged, obstacle } = await check(names, signal);
+      if (obstacle) throw refusal(obstacle);
+      const record = { id: sources.newId(), started, left: nodes.flatMap(targetOf), done: [] };
       const { ok } = await store.write({ conditions: unchanged, operations: [rebootRecord.put(record)] }, signal);
       if (!ok) throw refusal('an upgrade or other reboots have just been started');
       return { reboot: reportOf(record) };
     },
-    async 'POST /reboot/change'({ change }, signal) {
+    async 'POST /reboot/change'({ change }, signal, _caller, makers) {
+      const requested = change === 'resume' ? undefined : await actionOf(makers);
       await store.barrier(signal);
-      const update = (record: RebootRecord) => (record.endedMs === undefined ? changed(record, change) : undefined);
+      const update = (record: RebootRecord) =>
+        record.endedMs === undefined ? { ...changed(record, change), requested } : undefined;
       const record = (await rebootRecord.update(store, update, signal)) && rebootRecord.get(store);
       if (!record) throw refusal('no reboots are in progress');
       return { reboot: reportOf(record) };

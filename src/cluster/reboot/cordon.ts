@@ -2,11 +2,10 @@
 
 import type { Client } from '../../machinery/client/client.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
+import { cordonAnnotation } from '../../machinery/nodes/reboot-cordon.ts';
 import { nodes } from '../../machinery/resources/resources.ts';
 import { evacuatedNodesOf } from '../../machinery/volumes/replica-requests.ts';
 import type { ClusterView } from './obstacles.ts';
-
-export const cordonAnnotation = 'kontiki.io/cordoned-for-reboot';
 
 /** Cordons `wanted`, and ends the other cordons of reboots. Rejects with a conflict if a Node has changed since `view`. */
 export async function syncCordons(

@@ -49,9 +49,10 @@ export function rebootPart(node: Needs) {
     whatIf: (change, of, signal) => node.whatIf({ query: new URLSearchParams({ change, of }), client: api.client(), signal }),
     window: () => shared.now.reboots.window,
     newId: () => randomBytes(host.random, 8).toString('hex'),
+    clock: host.alignedClock,
   };
   const logger = node.logger.child({ part: 'reboot' });
-  node.whileLeading(() => [new RebootReconciler({ ...sources, clock: host.alignedClock, logger })]);
+  node.whileLeading(() => [new RebootReconciler({ ...sources, logger })]);
 
   const exchange: Handlers['POST /cluster/host'] = (report, signal) => exchangeHostReport(sources, report, signal);
   const onChange = records(store.local, rebootRecord.key);

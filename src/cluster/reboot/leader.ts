@@ -1,7 +1,7 @@
 /** Drives the reboots while this peer is the leader. All progress is in the record, so the next leader resumes. */
 
 import type { Logger } from '../../lib/logging/logger.ts';
-import type { Clock } from '../../lib/time/clock.ts';
+import { EventRecorder } from '../../machinery/client/events.ts';
 import { keyOf } from '../../machinery/client/informer-cache.ts';
 import type { Placement } from '../../machinery/pods/standby-images.ts';
 import { pendingImages } from '../../machinery/pods/standby-images.ts';
@@ -28,7 +28,6 @@ const startMs = 30_000;
 const intervalMs = { active: 1_000, idle: 60_000 };
 
 export interface RebootReconcilerOptions extends RebootSources {
-  clock: Clock;
   logger: Logger;
 }
 
@@ -37,6 +36,7 @@ const isActive = (record: RebootRecord | undefined): record is RebootRecord =>
 
 export class RebootReconciler extends Reconciler {
   readonly #options: RebootReconcilerOptions;
+  readonly #events: EventRecorder;
   #waitedMs: (what: string) => number;
   /** Where the pods of the current turn would move. */
   #prefetch: { turn: string; placements: Placement[] } | undefined;
@@ -53,6 +53,7 @@ export class RebootReconciler extends Reconciler {
       failure: 'reboot step failed; retrying',
     });
     this.#options = options;
+    this.#events = new EventRecorder({ client: options.api.client(), component: 'reboot', clock, logger });
     this.#waitedMs = unchangedFor(clock);
   }
 
@@ -76,12 +77,14 @@ export class RebootReconciler extends Reconciler {
     let next: RebootRecord | undefined;
     if (isActive(record)) next = await this.#advance(record, view, window, signal);
     else if (window !== undefined && !busy) {
-      const started = windowRecord(record, window, view);
-      next = started && { id: this.#options.newId(), ...started };
+      const due = windowRecord(record, window, view);
+      next = due && { id: this.#options.newId(), started: { by: 'the reboot window', atMs: clock.wallMs() }, ...due };
     }
     if (!next || JSON.stringify(next) === JSON.stringify(record)) return;
     const { ok } = await store.write({ conditions: unchanged, operations: [rebootRecord.put(next)] }, signal);
-    if (ok) this.#log(record, next);
+    if (!ok) return;
+    this.#log(record, next);
+    this.#recordEvent(record, next, view);
   }
 
   async #advance(
@@ -144,6 +147,20 @@ export class RebootReconciler extends Reconciler {
 
   async #pods(signal: AbortSignal) {
     return (await this.#options.api.client().list(pods, { resourceVersion: '0', signal })).items;
+  }
+
+  #recordEvent(before: RebootRecord | undefined, { turn, failure, started, window }: RebootRecord, view: ClusterView): void {
+    // A witness has no Node.
+    const metadata = view.nodes.find(({ metadata }) => metadata.name === turn?.name)?.metadata;
+    if (!turn || !metadata) return;
+    const node = { apiVersion: 'v1', kind: 'Node', metadata };
+    const cause = window === undefined ? `requested by ${started?.by}` : 'in the reboot window, for its installed updates';
+
+    if (failure && !before?.failure)
+      this.#events.record(node, 'Warning', 'RebootFailed', `Stopped the reboots: ${failure.cause}`);
+    if (turn.phase === before?.turn?.phase) return;
+    if (turn.phase === 'preparing') this.#events.record(node, 'Normal', 'RebootStarted', `Preparing a reboot ${cause}`);
+    if (turn.phase === 'recovering') this.#events.record(node, 'Normal', 'RebootFinished', `Back from a reboot ${cause}`);
   }
 
   #log(before: RebootRecord | undefined, { turn, failure, done, endedMs }: RebootRecord): void {

@@ -3,7 +3,7 @@
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
 import { listed } from '../../machinery/values/words.ts';
-import { drainBlockers, lastReplicaText } from '../../machinery/volumes/last-replica.ts';
+import { drainBlockers, drainBlockerText } from '../../machinery/volumes/last-replica.ts';
 import { replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { HostFacts } from '../../rpc/messages/reboot.ts';
@@ -68,7 +68,7 @@ function quorumRefusal(node: RebootNode, view: ClusterView): string | undefined 
 /** The last in-sync replicas that the node has. Cordoning it builds others, where none is catching up. */
 export function lastReplicasOf({ name }: RebootNode, { volumes, nodes }: ClusterView): string | undefined {
   const blockers = drainBlockers(name, volumes, nodes);
-  return blockers.length > 0 ? `${lastReplicaText(name, blockers)}; see: kontiki volume list` : undefined;
+  return blockers.length > 0 ? `${drainBlockerText(name, blockers, nodes)}; see: kontiki volume list` : undefined;
 }
 
 /** Why this node must not even be cordoned now. */

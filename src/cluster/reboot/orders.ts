@@ -41,7 +41,7 @@ async function takeOrder(sources: RebootSources, report: HostReport, signal: Abo
   if (turn.phase === 'rebooting') return turn.bootId;
 
   // Only this write lets a node go down, so a cancellation either precedes it or waits for the node.
-  const operations = [rebootRecord.put({ ...record, turn: { ...turn, phase: 'rebooting' } })];
+  const operations = [rebootRecord.put({ ...record, turn: { ...turn, phase: 'rebooting', sinceMs: sources.clock.wallMs() } })];
   return (await store.write({ conditions: [unchanged], operations }, signal)).ok ? turn.bootId : undefined;
 }
 

@@ -3,7 +3,7 @@
 import { listed } from '../../machinery/values/words.ts';
 import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { isOnHold, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
-import type { RebootPhase } from '../../rpc/messages/reboot.ts';
+import { type RebootPhase, returnMs } from '../../rpc/messages/reboot.ts';
 import type { RebootRecord, Target, Turn } from '../reboot-record.ts';
 import {
   type ClusterView,
@@ -18,10 +18,10 @@ import {
 
 const minute = 60_000;
 /**
- * After 'images' the drain begins without them. After 'rebooting' or 'unhealthy' the reboots stop; a server's firmware can take
- * minutes. After 'healthy' the next node follows.
+ * After 'images' the drain begins without them. After 'rebooting' or 'unhealthy' the reboots stop. After 'healthy' the
+ * next node follows.
  */
-export const timeoutMs = { images: 10 * minute, rebooting: 15 * minute, unhealthy: 15 * minute, healthy: 10_000 };
+export const timeoutMs = { images: 10 * minute, rebooting: returnMs, unhealthy: 15 * minute, healthy: 10_000 };
 
 export interface Situation extends ClusterView {
   /** The opening of the window, while it is open. */
@@ -74,7 +74,11 @@ function betweenTurns(record: RebootRecord, situation: Situation): RebootRecord 
   const next = candidates.find((node) => !obstacleOf(node, situation));
   const target = left.find(({ id }) => id === next?.id);
   if (!target) return { ...updated, waitingFor: candidates[0] && obstacleOf(candidates[0], situation) };
-  return { ...updated, left: left.filter((other) => other !== target), turn: { ...target, phase: 'preparing', before: {} } };
+  return {
+    ...updated,
+    left: left.filter((other) => other !== target),
+    turn: { ...target, phase: 'preparing', sinceMs: situation.nowMs, before: {} },
+  };
 }
 
 function duringTurn(record: RebootRecord, turn: Turn, situation: Situation): RebootRecord {
@@ -82,10 +86,11 @@ function duringTurn(record: RebootRecord, turn: Turn, situation: Situation): Reb
   const node = members.find(({ id }) => id === turn.id);
   if (!node) return { ...record, turn: undefined };
 
-  const enter = (phase: RebootPhase) => ({ ...record, turn: { ...turn, phase } });
+  const enter = (phase: RebootPhase) =>
+    phase === turn.phase ? record : { ...record, turn: { ...turn, phase, sinceMs: situation.nowMs } };
   const waitFor = (waitingFor: string) => ({ ...record, waitingFor });
   const fail = (cause: string) => ({ ...record, failure: { node: turn.name, cause } });
-  const { phase, before: _before, uids: _uids, ...target } = turn;
+  const { phase, sinceMs: _sinceMs, before: _before, uids: _uids, ...target } = turn;
   const putBack = { ...record, turn: undefined, left: [target, ...record.left] };
   const done = { ...record, turn: undefined, done: [...record.done, turn.name] };
 

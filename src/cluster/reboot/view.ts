@@ -1,6 +1,7 @@
 /** Reads the cluster as the plan needs it. Any control-plane node can. */
 
 import type { Api } from '../../api/types.ts';
+import type { Clock } from '../../lib/time/clock.ts';
 import type { NodeHealth } from '../../machinery/nodes/node-health.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { isWitness } from '../../records/cluster-records.ts';
@@ -21,6 +22,7 @@ export interface RebootSources {
   /** The setting `reboots.window`. */
   window(): string | undefined;
   newId(): string;
+  clock: Clock;
 }
 
 /** The store must be up to date. */

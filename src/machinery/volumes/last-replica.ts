@@ -58,6 +58,16 @@ export function isGuardPod({ metadata, spec }: Pod): boolean {
 export const claimKeyOf = ({ metadata, spec }: PersistentVolume): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
 
+/** For the result of `drainBlockers`, which may have in-sync replicas on cordoned nodes. */
+export function drainBlockerText(node: string, blockers: readonly PersistentVolume[], nodes: readonly Node[]): string {
+  const records = blockers.flatMap((volume) => replicaRecordOf(volume) ?? []);
+  const cordoned = nodes
+    .filter((other) => other.metadata.name !== node && records.some((record) => isInSyncOn(record, [other])))
+    .map(({ metadata }) => metadata.name);
+  const text = lastReplicaText(node, blockers);
+  return cordoned.length > 0 ? `${text}, apart from the cordoned ${listed(cordoned, 'and', namedMax)}` : text;
+}
+
 export function lastReplicaText(node: string, volumes: readonly PersistentVolume[]): string {
   const has = volumes.some((volume) => isOnHold(replicaRecordOf(volume) as ReplicaRecord)) ? 'may have' : 'has';
   return `${node} ${has} the last in-sync replica of ${listed(volumes.map(claimKeyOf), 'and', namedMax)}`;

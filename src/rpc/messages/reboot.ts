@@ -27,6 +27,15 @@ export interface HostOrder {
 /** 'drained': the node has not taken its order yet. 'recovering': it is back and uncordoned. */
 export type RebootPhase = 'preparing' | 'draining' | 'drained' | 'rebooting' | 'recovering';
 
+/** How long the reboots wait for a node that has its order. A server's firmware can take minutes. */
+export const returnMs = 15 * 60_000;
+
+/** Who did something, and its wall time. */
+export interface RebootAction {
+  by: string;
+  atMs: number;
+}
+
 export interface RebootFailure {
   node: string;
   cause: string;
@@ -38,9 +47,25 @@ export interface RebootReport {
   state: 'running' | 'paused' | 'stopped' | 'cancelling' | 'cancelled' | 'finished';
   done: string[];
   left: string[];
-  now?: { node: string; phase: RebootPhase };
+  started?: RebootAction;
+  /** The pause or the cancellation. */
+  requested?: RebootAction;
+  endedMs?: number;
+  now?: { node: string; phase: RebootPhase; sinceMs?: number };
   waitingFor?: string;
   failure?: RebootFailure;
+}
+
+export interface RebootStatus {
+  reboot: RebootReport | null;
+  /** `needy`: the nodes that need a reboot. Without a window they do not check. */
+  window?: { setting: string; isOpen: boolean; needy: string[] };
+}
+
+export interface RebootPlan {
+  plan: PlannedReboot[];
+  /** Why it cannot start now. Only a dry run gets a plan then. */
+  refusal?: string;
 }
 
 export interface PlannedReboot {

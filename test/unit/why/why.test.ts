@@ -1150,6 +1150,15 @@ test('a node and its PVCs name the largest users of a full disk, each with its w
   assert.not.match((await explained('full', nowMs - 3_600_000)).node, 'web/media', 'a stale report is ignored');
 });
 
+test('a node that a reboot has cordoned is not advised to be uncordoned', async () => {
+  const { ask, add } = await world();
+  const metadata = { name: 'a', annotations: { 'kontiki.io/cordoned-for-reboot': 'true' } };
+  await add(r.nodes, { ...nodeNamed('a'), metadata, spec: { unschedulable: true } } as Node);
+  const text = JSON.stringify(await ask({ of: 'node/a' }));
+  assert.match(text, 'kontiki member reboot --status');
+  assert.not.match(text, 'kubectl uncordon');
+});
+
 test("a pod is not advised to tolerate a taint that reports a node's state", () => {
   const fixFor = (state: string) => {
     const taint = { key: `node.kubernetes.io/${state}`, effect: 'NoSchedule' };

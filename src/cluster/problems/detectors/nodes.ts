@@ -6,6 +6,7 @@ import type { Node } from '../../../machinery/kinds/types.ts';
 import { probeCondition } from '../../../machinery/network/network-probe.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import type { MemberView } from '../../../rpc/messages/membership.ts';
+import { type RebootRecord, rebootRecord } from '../../reboot-record.ts';
 import type { Detector } from '../detector.ts';
 
 /** The first part of these problems' IDs, as released. */
@@ -19,7 +20,10 @@ export const nodeDetector: Detector = {
     const members = await facts.members();
     const lostNames = new Set(members.filter(lost).map(({ name }) => name));
     const unhealthy = await facts.derive(r.nodes, badCondition);
-    return [...lostNodes(members), ...unhealthy.filter(({ object }) => !lostNames.has(object?.name ?? ''))];
+    return [
+      ...lostNodes(members, rebootRecord.get(facts.node.store)),
+      ...unhealthy.filter(({ object }) => !lostNames.has(object?.name ?? '')),
+    ];
   },
 };
 
@@ -38,7 +42,8 @@ const alertedConditions = ['Ready', 'MemoryPressure', 'DiskPressure', 'PIDPressu
 
 const lost = ({ verdict, wanted }: MemberView) => verdict === 'dead' && wanted !== 'gone';
 
-export function lostNodes(members: readonly MemberView[]): Problem[] {
+export function lostNodes(members: readonly MemberView[], reboots?: RebootRecord): Problem[] {
+  const rebooting = reboots?.turn?.phase === 'rebooting' ? reboots.turn.name : undefined;
   return members.filter(lost).map(({ name, witness }) => ({
     id: `${lostNodesArea}/${name}`,
     name: 'MachineLost',
@@ -49,6 +54,10 @@ export function lostNodes(members: readonly MemberView[]): Problem[] {
       ? `witness ${name} is unreachable, so the cluster tolerates one node failure fewer`
       : `node ${name} is unreachable; its pods are rescheduled to other nodes where possible`,
     fix: `power it on or fix its network; if it is permanently lost: kontiki member remove ${name}`,
+    ...(name === rebooting && {
+      cause: `${name} is unreachable: a rolling reboot has ${witness ? '' : 'cordoned and '}rebooted it`,
+      fix: 'if it does not return, check its console; see: kontiki member reboot --status',
+    }),
     afterMs: lostMs,
   }));
 }

@@ -34,6 +34,11 @@ function problemsOf(record: RebootRecord | undefined): Problem[] {
     const fix = 'repair it, then run: kontiki member reboot --resume';
     return [{ ...common, id: 'settings/stopped reboots', name: 'RebootFailed', cause, fix, afterMs: 0 }];
   }
+  if (record.request === 'pause' && !record.turn) {
+    const cause = 'the reboots are paused, which also holds up upgrades';
+    const fix = 'kontiki member reboot --resume, or --cancel';
+    return [{ ...common, id: 'settings/paused reboots', name: 'RebootPaused', cause, fix }];
+  }
   if (!waitingFor) return [];
   const id = `settings/stalled reboots ${done.length}`;
   const fix = 'fix the cause, or run: kontiki member reboot --cancel';

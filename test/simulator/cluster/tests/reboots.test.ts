@@ -39,6 +39,7 @@ function adminOf(cluster: SimCluster) {
       await eventually(cluster, () => cluster.call(cluster.leader, 'POST /reboot', request(nodes)));
     },
     change: async (change: RebootChange) => assert.ok(await cluster.call(cluster.leader, 'POST /reboot/change', { change })),
+    events: () => state.list(r.events).filter(({ source }) => source?.component === 'reboot'),
     cordoned: () => state.list(r.nodes).flatMap(({ metadata, spec }) => (spec?.unschedulable ? metadata.name : [])),
     problems: async () => (await cluster.call(cluster.leader, 'GET /problems', undefined))?.items.map(({ name }) => name) ?? [],
   };
@@ -148,6 +149,7 @@ test('a node that does not return stops the reboots with an alert, and resuming 
 
     await admin.until(({ state }) => state === 'stopped', timeoutMs.rebooting + 60_000);
     assert.ok((await admin.problems()).includes('RebootFailed'));
+    await eventually(cluster, () => admin.events().some(({ reason }) => reason === 'RebootFailed'));
     await eventually(cluster, () => second.isReady, 120_000);
     await cluster.sleep(30_000);
     assert.equal([cluster.reboots.names, admin.cordoned()], [['n2'], ['n2']]);
@@ -271,6 +273,10 @@ test('a window reboots the nodes that need it, once, and only while it is open',
     cluster.reboots.needing.add(second);
     await cluster.sleep(3 * 60_000);
     assert.equal([cluster.reboots.names, admin.cordoned()], [['n2'], []]);
+    assert.equal(
+      admin.events().map(({ involvedObject, reason }) => `${involvedObject?.name} ${reason}`),
+      ['n2 RebootStarted', 'n2 RebootFinished'],
+    );
   }));
 
 test.run();

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:http';
 import * as assert from 'uvu/assert';
+import { progressLine } from '../../../../src/cli/nodes/reboot-text.ts';
 import { pathsOf } from '../../../../src/config/config.ts';
 import { loadConfig } from '../../../../src/config/linux/load.ts';
 import { errorCode } from '../../../../src/lib/errors.ts';
@@ -45,6 +46,14 @@ test('the command follows the reboots through a lost connection, and fails if th
   const posts = ['/reboot/plan', '/reboot'];
   assert.equal(await run('a --yes', undefined, 'finished'), { posts, output: { plan, reboot: report('finished') }, exitCode: 0 });
   assert.equal(await run('a --yes', 'stopped'), { posts, output: { plan, reboot: report('stopped') }, exitCode: 1 });
+});
+
+test("a turn's progress shows its time, who has paused, and how long a cancellation waits", () => {
+  const now = { node: 'a', phase: 'rebooting', sinceMs: 0 } as const;
+  const line = (state: 'paused' | 'cancelling') =>
+    progressLine({ ...report(state), state, now, requested: { by: 'bob', atMs: 0 } }) ?? '';
+  assert.match(line('paused'), /1970-01-01.*bob/);
+  assert.match(line('cancelling'), '15 min');
 });
 
 test.run();

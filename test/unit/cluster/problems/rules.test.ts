@@ -37,6 +37,15 @@ test('a dead node is lost; one that is being removed is not', () => {
   assert.match(witness?.cause ?? '', /witness w is unreachable/, 'it has no pods that could move');
 });
 
+test('only the node that reboots is not advised to be removed', () => {
+  const turn = { id: 'a', name: 'a', bootId: 'old', phase: 'rebooting', before: {} } as const;
+  const found = lostNodes([member('a', 'dead'), member('b', 'dead')], { id: 'r', left: [], done: [], turn });
+  assert.equal(
+    found.map(({ fix }) => /kontiki member (\w+)/.exec(fix)?.[1]),
+    ['reboot', 'remove'],
+  );
+});
+
 test('the quorum is at risk when one more failure would stop the cluster', () => {
   const atRisk = (...verdicts: MemberView['verdict'][]) =>
     quorumAtRisk([...verdicts.map((verdict, n) => member(`m${n}`, verdict)), member('worker', 'dead', 'client')]).length;

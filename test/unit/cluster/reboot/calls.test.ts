@@ -20,14 +20,16 @@ const outcome = (call: Promise<unknown>) => call.then(() => 'done', errorCode);
 
 async function cluster() {
   const { store } = await storeOfOne();
-  const state = { view: viewOf(three()), incarnation: 1 };
+  const state = { view: viewOf(three()), incarnation: 1, window: undefined as string | undefined };
   const list = async (resource: Resource) => ({ items: resource === nodes ? state.view.nodes : state.view.volumes });
   const sources = {
     store,
     api: { client: () => ({ list }) },
     health: { get: () => ({ verdict: 'alive', agentReady: true, incarnation: state.incarnation }) },
     members: async () => state.view.members,
-    window: () => undefined,
+    window: () => state.window,
+    whatIf: async () => ({ effects: [] }),
+    clock: { wallMs: () => 7 },
     newId: () => 'r',
   } as unknown as RebootSources;
   const report = (nodeName: string, bootId = 'old') =>
@@ -50,6 +52,8 @@ async function cluster() {
     store,
     state,
     report,
+    sources,
+    handlers: rebootHandlers(sources),
     reboot: (names: string[] | 'all' = 'all') => outcome(rebootHandlers(sources)['POST /reboot']({ names }, signal)),
     upgrade: () => outcome(upgrades['POST /upgrade']({ files: ['f'] }, signal)),
     rollBack: () => outcome(upgrades['POST /upgrade/change']({ undo: true, force: true }, signal)),
@@ -109,6 +113,32 @@ test('no order is given after a cancellation or a failure, or if the cluster has
     state.view = view;
     assert.is((await report('b')).endBoot, undefined);
   }
+});
+
+test('the status has who started and paused, since when a node reboots, and the nodes that need it', async () => {
+  const { handlers, sources, state, drained, report } = await cluster();
+  const status = () => handlers['GET /reboot'](undefined, signal);
+  await handlers['POST /reboot']({ names: 'all' }, signal, undefined, async () => ['ann']);
+  await handlers['POST /reboot/change']({ change: 'pause' }, signal, undefined, async () => ['ann', 'bob']);
+  const { reboot, window } = await status();
+  assert.equal([reboot?.started, reboot?.requested, window], [{ by: 'ann', atMs: 7 }, { by: 'bob', atMs: 7 }, undefined]);
+
+  await drained();
+  await report('b');
+  assert.is((await status()).reboot?.now?.sinceMs, 7);
+
+  state.window = 'Sun 03:00-05:00 UTC';
+  await exchangeHostReport(sources, { nodeName: 'c', incarnation: 1, facts: { bootId: 'old', needsReboot: true } }, signal);
+  assert.equal((await status()).window, { setting: state.window, isOpen: false, needy: ['c'] });
+});
+
+test('only a dry run gets a plan that cannot start now', async () => {
+  const { handlers, drained } = await cluster();
+  await drained({ request: 'cancel' });
+  const { plan, refusal } = await handlers['POST /reboot/plan']({ names: ['a'], isDryRun: true }, signal);
+  assert.equal(plan, [{ node: 'a', effects: [] }]);
+  assert.match(refusal ?? '', '--status');
+  assert.is(await outcome(handlers['POST /reboot/plan']({ names: ['a'] }, signal)), 'RebootRefused');
 });
 
 test.run();

@@ -52,6 +52,11 @@ test('the leader waits for all others, and a node that has rebooted meanwhile is
   assert.is(next(waiting, viewOf(three({ a: rebooted, b: rebooted, c: rebooted }))).endedMs, 7);
 });
 
+test('a phase keeps the time at which it began', () => {
+  const draining = next(inTurn('preparing'), healthy);
+  assert.equal([draining.turn?.sinceMs, next(draining, healthy, { pending: 'pods', nowMs: 9 }).turn?.sinceMs], [7, 7]);
+});
+
 test('a drain waits for images, but not for ever', () => {
   const pending = 'images';
   assert.is(next(inTurn('preparing'), healthy, { pending }).turn?.phase, 'preparing');

@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert';
-import { drainBlockers, lastReplicasOn } from '../../../../src/machinery/volumes/last-replica.ts';
+import { drainBlockers, drainBlockerText, lastReplicasOn } from '../../../../src/machinery/volumes/last-replica.ts';
 import { test } from '../../../support/uvu.ts';
 import { nodesIn, replicatedVolume } from './replicated-volume.ts';
 
@@ -28,5 +28,12 @@ for (const [name, record, others, holdsDrain, holdsRemoval] of cases) {
     assert.equal(held, [holdsDrain, holdsRemoval]);
   });
 }
+
+test('a drain names the cordoned node whose in-sync replica it does not count', () => {
+  const nodes = nodesIn({ a: 'cordoned', east: 'cordoned', c: 'ready' });
+  const text = (current: string[]) => drainBlockerText('a', [replicatedVolume('data', { current })], nodes);
+  assert.match(text(['a', 'east']), 'east');
+  assert.not.match(text(['a']), 'east');
+});
 
 test.run();
