@@ -430,7 +430,7 @@ export const cases: Case[] = [
   { detector: 'upgrade', problem: 'UpgradeFailed', state: rolledBack('unready', nowMs) },
   { detector: 'upgrade', problem: 'UpgradeFailed', state: rolledBack('stuck', nowMs - 2 * day) },
   { detector: 'reboots', problem: 'RebootFailed', state: rebooting({ failure: { node: 'a', cause: 'it has not returned' } }) },
-  { detector: 'reboots', problem: 'RebootPaused', state: rebooting({ request: 'pause' }) },
+  { detector: 'reboots', problem: 'RebootPaused', noAlert: true, state: rebooting({ request: 'pause' }) },
   { detector: 'reboots', problem: 'RebootStalled', state: rebooting({ waitingFor: 'pods terminate' }) },
   {
     detector: 'reboots',
