@@ -37,10 +37,10 @@ test('a wildcard without DNS-01 is never ordered', async () => {
 });
 
 test('a host that asks for TLS without a Secret gets a note, unless a wildcard of another namespace covers it', async () => {
-  const [resource, { metadata, ...served }] = ingress();
+  const [resource, served] = ingress();
   const withTls = (tls: object, namespace = 'shop'): Stored => [
     resource,
-    { ...served, metadata: { ...metadata, namespace }, spec: { ingressClassName: 'own', tls: [tls] } },
+    { ...served, metadata: { name: 'web', namespace }, spec: { ingressClassName: 'own', tls: [tls] } },
   ];
   const wildcard = withTls({ hosts: ['*.preview.test'], secretName: 'wildcard' }, 'kube-system');
 
