@@ -1,5 +1,6 @@
 /** The parts that serve a node's RPCs. */
 
+import { rootOn } from '../api/requests/user.ts';
 import type { Api } from '../api/types.ts';
 import { ClusterRelay } from '../cluster/membership/workers/cluster-relay.ts';
 import type { KnownMembers } from '../cluster/membership/workers/known-members.ts';
@@ -20,6 +21,7 @@ export async function rpcPart(
 ) {
   const { handlers, paths, local: store, state, api, host, logger } = node;
   const control = new ControlServer(handlers, logger);
+  control.rootName = rootOn(node.config.nodeName);
   control.onRootCall = (name, request) => api.recorder?.calledByRoot(node.config.nodeName, name, request);
   node.defer(() => control.close());
   const peers = await listenForPeers(paths.rpcSocket, { host, store, api, control, peer: state.peer, logger });

@@ -15,6 +15,8 @@ export interface KeyChange extends Omit<HistoryChange, 'writes'> {
 export interface Wanted {
   /** Exclusive. */
   afterRevision: number;
+  /** Files that begin at or after this time are skipped. `isWanted` must refuse their changes. */
+  untilMs?: number;
   isWanted: (change: HistoryChange<unknown>, key: string) => boolean;
   most: number;
   /** Called if a limit ends the search early, with the time before which it may have missed changes. */
@@ -49,6 +51,7 @@ export async function latestChanges(
     // While older changes are read anyway, they supply the previous values too.
     if (file.kind === 'state') await (search.collects && file !== first ? undefined : search.settle(archive, live, file));
     else if (file.from >= search.reached) continue;
+    else if (search.hasNone && file.fromMs >= (wanted.untilMs ?? Number.POSITIVE_INFINITY)) continue;
     else {
       search.enter(file);
       if (file.to <= wanted.afterRevision) search.collects = false;
@@ -88,6 +91,10 @@ class Search {
 
   get isOver(): boolean {
     return !this.collects && this.#open.size === 0;
+  }
+
+  get hasNone(): boolean {
+    return this.#found.length === 0;
   }
 
   get isFull(): boolean {

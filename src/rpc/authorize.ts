@@ -15,7 +15,7 @@ export function roleOf(node: CallingNode): 'peer' | 'worker' | 'witness' {
 export interface AuthorizedCall {
   bytesMax: number;
   /** Takes and returns the wire format. Rejects with NodeError 'MemberRefused' if the caller may not make this particular request. */
-  handle(request: unknown, signal: AbortSignal, makers?: FindMakers): Promise<unknown>;
+  handle(request: unknown, signal: AbortSignal, makers?: FindMakers, author?: string): Promise<unknown>;
 }
 
 /** Undefined if there is no such call or handler, or if the caller may never make it. */
@@ -29,10 +29,10 @@ export function authorize(handlers: Partial<Handlers>, name: string, caller: Cal
   if (!handler || !rule) return undefined;
   return {
     bytesMax: call.bytesMax,
-    async handle(request, signal, makers) {
+    async handle(request, signal, makers, author) {
       const given = typeof request === 'object' && request !== null ? decodeCallRequest(name as CallName, request) : {};
       const allowed = rule === true ? given : node && rule(given, node);
-      if (allowed) return encodeCallResponse(name as CallName, await handler(allowed, signal, node, makers));
+      if (allowed) return encodeCallResponse(name as CallName, await handler(allowed, signal, node, makers, author));
       const onlyItself = `${node?.nodeName} is a worker node and may only make requests about itself`;
       throw new NodeError('MemberRefused', role === 'witness' ? 'a witness may not pass on this request' : onlyItself);
     },

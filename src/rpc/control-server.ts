@@ -23,6 +23,8 @@ export class ControlServer {
   readonly #members = new Map<Duplex, CallingNode>();
   readonly #logger: Logger;
   #listener: Listener | undefined;
+  /** How the history names root. */
+  rootName: string | undefined;
   /** Called when a call of root has succeeded. */
   onRootCall: ((name: string, request: unknown) => void) | undefined;
 
@@ -61,7 +63,7 @@ export class ControlServer {
       const route = authorize(this.#handlers, name, caller);
       if (!route) return send(response, 404, { error: `the daemon on this node does not serve ${name}: ${elsewhere}` });
       const body = await readBody(request, route.bytesMax);
-      const answer = await route.handle(body, gone.signal);
+      const answer = await route.handle(body, gone.signal, undefined, caller === 'root' ? this.rootName : undefined);
       if (caller === 'root') this.onRootCall?.(name, body);
       if (isByteStream(answer)) await sendBytes(response, answer);
       else send(response, 200, answer ?? {});

@@ -276,7 +276,7 @@ export type FindMakers = () => Promise<string[]>;
 
 /**
  * A missing request arrives as `{}`. `signal` aborts when the caller disconnects. `caller` is set if it is another node, `makers`
- * if it is a user of the API.
+ * if it is a user of the API. `author` is whom the history must name for the objects that the call writes: see `onBehalfOf`.
  */
 export type Handlers<Names extends CallName = CallName> = {
   [Name in Names]: (
@@ -284,6 +284,7 @@ export type Handlers<Names extends CallName = CallName> = {
     signal: AbortSignal,
     caller?: CallingNode,
     makers?: FindMakers,
+    author?: string,
   ) => Promise<ResponseOf<Name>>;
 };
 

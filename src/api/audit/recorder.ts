@@ -7,13 +7,13 @@ import type { IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
 import { cutText } from '../../lib/text/cut-text.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { RecordedAction, RequestSummary } from '../../machinery/access/audit-report.ts';
+import { checkVerb, type RecordedAction, type RequestSummary } from '../../machinery/access/audit-report.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { namespaceKey, objectOf } from '../objects/stored-objects.ts';
-import { type Authorizer, nodeNameOf, type ResourceAttributes } from '../requests/authorization.ts';
+import { type Authorizer, explainPath, nodeNameOf, type ResourceAttributes } from '../requests/authorization.ts';
 import { connectionOf, type RequestLine } from '../requests/exchange.ts';
 import { textOfHeader } from '../requests/header-text.ts';
-import { anonymous, systemUser, type User } from '../requests/user.ts';
+import { anonymous, rootOn, systemUser, type User } from '../requests/user.ts';
 import { type AuditEntry, type AuditRecord, several, type Tally } from './entries.ts';
 import { RepeatedRequests } from './repeated-requests.ts';
 
@@ -50,9 +50,18 @@ const callActions = new Map<string, RecordedAction>([
   ['POST /access/renew', 'certificate'],
   ['POST /access/revoke', 'revocation'],
   ['POST /tokens/revoke', 'revocation'],
+  // Their effects are not in the history, or the leader writes them later.
+  ...[
+    ...['/members/auto', '/members/promote', '/members/demote', '/members/remove', '/reboot', '/reboot/change'],
+    ...['/upgrade', '/upgrade/change', '/rotation', '/service-account-keys', '/sealing-keys'],
+    ...['/backup', '/backups', '/backup/resume', '/manifests/prune'],
+  ].map((path) => [`POST ${path}`, 'operation'] as const),
 ]);
 
 const ownRoot = '/kontiki';
+
+/** They report what is wrong with a Secret, not its values. */
+const diagnosisPaths = new Set([explainPath, '/why']);
 
 const readsSecrets = ({ verb, group, resource }: Target) => resource === 'secrets' && group === '' && revealingVerbs.has(verb);
 
@@ -123,13 +132,13 @@ export class AuditRecorder {
 
   /** A call of root on the control socket has succeeded. */
   calledByRoot(nodeName: string, call: string, body: unknown): void {
-    this.#called(rootOn(nodeName), call, body);
+    this.#called({ user: rootOn(nodeName) }, call, body);
   }
 
   /** The system user, for a call of root on the control socket: `observing` attributes its reads to root. */
   userOfRoot(nodeName: string, path: string): User {
     const user = { ...systemUser };
-    this.#ownRequests.set(user, { actor: rootOn(nodeName), path, read: new Set() });
+    this.#ownRequests.set(user, { actor: { user: rootOn(nodeName) }, path, read: new Set() });
     return user;
   }
 
@@ -170,7 +179,8 @@ export class AuditRecorder {
         const key = own && `${attributes.namespace}/${attributes.name}`;
         if (own && key && !own.read.has(key)) {
           own.read.add(key);
-          this.#add('secret-read', own.actor, { ...subjectOf(attributes), detail: own.path });
+          const verb = diagnosisPaths.has(own.path) ? checkVerb : attributes.verb;
+          this.#add('secret-read', own.actor, { ...subjectOf(attributes), verb, detail: own.path });
         }
         return decision;
       },
@@ -182,10 +192,12 @@ export class AuditRecorder {
     if (!action) return;
 
     const detail = call.slice('POST '.length);
-    const { name, who = name } = (body ?? {}) as { name?: unknown; who?: unknown };
+    const { name, who = name, names = name } = (body ?? {}) as Record<string, unknown>;
     if (action === 'secret-read') this.#add(action, actor, { verb: 'backup', resource: 'secrets', detail });
     else if (detail.startsWith('/access/') && typeof who === 'string')
       this.#add(action, actor, { resource: 'users', name: who, detail });
+    else if (action === 'operation' && names !== undefined && names !== 'all')
+      for (const node of [names].flat()) this.#add(action, actor, { resource: 'nodes', name: String(node), detail });
     else this.#add(action, actor, { detail });
   }
 
@@ -232,8 +244,6 @@ export class AuditRecorder {
 
 /** Makes a copy: in V8, a substring keeps its whole URL or header in memory. */
 const bounded = (text: string | undefined) => (text ? ` ${cutText(text, textLengthMax)}`.slice(1) : undefined);
-
-const rootOn = (nodeName: string): Actor => ({ user: `root@${nodeName}` });
 
 function subjectOf({ verb, group, resource, subresource, namespace, name }: Target): Subject {
   return { verb, resource: group ? `${resource}.${group}` : resource, subresource, namespace, name };

@@ -8,11 +8,12 @@ import { badRequest, failure } from '../../machinery/values/status.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { type AuditEntry, type AuditRecord, addRepetition, several } from '../audit/entries.ts';
 import type { KindTable } from '../objects/kind-table.ts';
-import { namespaceKey, objectOf } from '../objects/stored-objects.ts';
+import { keyOf, namespaceKey, objectOf } from '../objects/stored-objects.ts';
 import { type Authorizer, accessRefusal } from '../requests/authorization.ts';
 import type { OwnPath } from '../requests/types.ts';
 import type { User } from '../requests/user.ts';
-import { auditedChanges } from './audited-changes.ts';
+import { lastPage, withoutChanges } from './audit-items.ts';
+import { auditedChanges, type ChangeFilter } from './audited-changes.ts';
 import { namedObject } from './object-history.ts';
 import { statusOf } from './point-in-time-requests.ts';
 
@@ -30,11 +31,10 @@ export interface AuditSources {
   authorizer: Authorizer;
 }
 
-interface Filter {
+interface Filter extends ChangeFilter {
   user: string | undefined;
   namespace: string | undefined;
   object: { resource: string; name: string } | undefined;
-  sinceMs: number;
   limit: number;
 }
 
@@ -58,15 +58,19 @@ export function auditRoute(sources: AuditSources): OwnPath {
 function filterIn(query: URLSearchParams, table: KindTable): Filter {
   const [user, namespace, of] = ['user', 'namespace', 'of'].map((name) => query.get(name) || undefined);
   const sinceMs = Number(query.get('since') || 0);
+  const untilMs = Number(query.get('until') || Number.MAX_SAFE_INTEGER);
   const limit = Number(query.get('limit') || itemsDefault);
   if (!(sinceMs >= 0 && Number.isSafeInteger(sinceMs))) throw badRequest('since must be a time in milliseconds');
+  if (!(untilMs > sinceMs && Number.isSafeInteger(untilMs)))
+    throw badRequest('until must be a time in milliseconds, after since');
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= auditItemsMax))
     throw badRequest(`limit must be a number from 1 to ${auditItemsMax}`);
-  if (of === undefined) return { user, namespace, object: undefined, sinceMs, limit };
+  if (of === undefined) return { user, namespace, object: undefined, key: undefined, sinceMs, untilMs, limit };
 
-  const { title, name, namespace: own } = namedObject(table, of, namespace ?? '');
+  const { resolved, title, name, namespace: own } = namedObject(table, of, namespace ?? '');
   const resource = title.slice(0, title.indexOf('/'));
-  return { user, namespace: resource === 'namespaces' ? name : own, object: { resource, name }, sinceMs, limit };
+  const key = keyOf(resolved.kind, own, name);
+  return { user, namespace: resource === 'namespaces' ? name : own, object: { resource, name }, key, sinceMs, untilMs, limit };
 }
 
 /** StatusError 403 if the user may see nothing of what is requested. */
@@ -90,19 +94,20 @@ function scopeOf(user: User, { namespace, object }: Filter, { store, authorizer 
 
 async function report(sources: AuditSources, filter: Filter, scope: Scope, signal: AbortSignal): Promise<AuditReport> {
   const { record, store } = sources;
-  const { user, namespace, sinceMs, limit } = filter;
-  const known = { users: new Set<string>(), namespaces: new Set<string | undefined>() };
+  const { user, namespace, object: named, key, sinceMs, untilMs, limit } = filter;
+  const known = { users: new Set<string>(), namespaces: new Set<string | undefined>(), hasObject: false };
 
   const isWanted = (entry: AuditEntry) => {
-    if (entry.action === 'dropped' && entry.namespace === several) return isByUser(entry, user);
+    if (entry.action === 'dropped' && entry.namespace === several) return entry.firstMs < untilMs && isByUser(entry, user);
     if (scope && (entry.namespaceUid === undefined || scope.get(entry.namespace ?? '')?.uid !== entry.namespaceUid)) return false;
     known.users.add(entry.user).add(entry.as ?? entry.user);
     known.namespaces.add(entry.namespace);
-    return entryMatches(entry, filter);
+    known.hasObject ||= entry.name !== undefined && entryMatches(entry, { ...filter, user: undefined });
+    return entry.firstMs < untilMs && entryMatches(entry, filter);
   };
   const recorded = await record.read(sinceMs, isWanted, signal);
 
-  const changed = await auditedChanges(sources, sinceMs, (users, object, revision) => {
+  const changed = await auditedChanges(sources, filter, (users, object, revision) => {
     const within = object.resource === 'namespaces' ? object.name : object.namespace;
     if (scope && revision < (scope.get(within ?? '')?.createRevision ?? Number.POSITIVE_INFINITY)) return false;
     for (const one of users) known.users.add(one);
@@ -118,14 +123,16 @@ async function report(sources: AuditSources, filter: Filter, scope: Scope, signa
   const dropped = recorded.entries
     .filter(({ action }) => action === 'dropped')
     .map((counter) => (scope && counter.namespace === several ? { ...counter, user: several } : counter));
-  const items = [...recorded.entries.flatMap(itemOf), ...changed.items].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
+  const items = [...withoutChanges(recorded.entries.flatMap(itemOf), changed.items), ...changed.items];
+  const isInHistory = (changed.latestRevision ?? -1) >= (scope?.get(namespace ?? '')?.createRevision ?? 0);
+  const isUnknown = key !== undefined && !known.hasObject && !isInHistory && !store.get(key);
   const similarUser = user === undefined || known.users.has(user) ? undefined : similarTo(user, [...known.users]);
   return {
-    items: items.slice(-limit),
-    more: items.length > limit,
+    ...lastPage(items, limit),
     missing: [...recorded.missing, ...droppedGaps(dropped), ...changed.missing],
     ...(scope && { namespaces: [...scope.keys()] }),
     ...(similarUser && { similarUser }),
+    ...(named && isUnknown && { unknownObject: `${named.resource}/${named.name}` }),
   };
 }
 

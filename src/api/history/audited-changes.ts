@@ -5,7 +5,9 @@ import { ignoring } from '../../lib/errors.ts';
 import type { AuditGap, AuditItem } from '../../machinery/access/audit-report.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { KindTable } from '../objects/kind-table.ts';
+import { usersOf } from '../requests/user.ts';
 import type { Action } from './change-summaries.ts';
+import { type DeletionSources, deleterOf, isOutside } from './deleters.ts';
 import { actionsOf, isUsersChange } from './recent-changes.ts';
 
 /** Includes writes that change only the status. Older changes are reported as not searched. */
@@ -21,13 +23,25 @@ export interface ChangedObject {
 
 type IsWanted = (users: readonly string[], object: ChangedObject, revision: number) => boolean;
 
+export interface ChangeFilter {
+  sinceMs: number;
+  /** Exclusive. */
+  untilMs: number;
+  /** Set if one object is requested. */
+  key: string | undefined;
+}
+
+/** Every name in an author: a transaction may have several, and each may impersonate a user. */
+const namesIn = (author: string) => [author, ...author.split(', ').flatMap((one) => Object.values(usersOf(one)))];
+
 const iso = (atMs: number) => new Date(atMs).toISOString();
 
+/** `latestRevision` is that of the requested object's last version, if the history has one. */
 export async function auditedChanges(
   { history: source, table, store }: { history: HistorySource | undefined; table: KindTable; store: StoreReader },
-  sinceMs: number,
+  { sinceMs, untilMs, key: namedKey }: ChangeFilter,
   isWanted: IsWanted,
-): Promise<{ items: AuditItem[]; missing: AuditGap[] }> {
+): Promise<{ items: AuditItem[]; missing: AuditGap[]; latestRevision?: number | undefined }> {
   const extent = source?.extent();
   if (!source || !extent) return { items: [], missing: [{ reason: 'history-horizon' }] };
 
@@ -39,11 +53,12 @@ export async function auditedChanges(
   const counts = new Map<string, number>();
   const changes = await source.latest({
     afterRevision,
+    untilMs,
     most: auditChangesMax,
     isWanted({ user, revision, atMs }, key) {
-      if (!isUsersChange(user, key)) return false;
+      if (atMs >= untilMs || !isUsersChange(user, key)) return false;
       const object = objectAt(key);
-      if (!isWanted(user.split(', '), object, revision)) return false;
+      if (!isWanted(namesIn(user), object, revision)) return false;
 
       const count = (counts.get(`${user} ${key}`) ?? 0) + 1;
       counts.set(`${user} ${key}`, count);
@@ -51,13 +66,44 @@ export async function auditedChanges(
         missing.push({ reason: 'busy-object', user, object: `${object.resource}/${object.name}`, to: iso(atMs) });
       return count <= changesPerObjectMax;
     },
-    onLimit: (atMs) => missing.push({ reason: 'search-limit', to: iso(atMs) }),
+    onLimit: (atMs) => missing.push({ reason: 'search-limit', to: iso(atMs + 1) }),
   });
-  // A deletion may turn out to be another user's.
-  const actions = (await actionsOf({ source, table, store }, changes)).filter(({ user, object, revision }) =>
-    isWanted(user.split(', '), object, revision),
-  );
-  return { items: actions.reverse().map(itemOf), missing };
+  const sources = { source, table, store };
+  const items = (await actionsOf(sources, changes)).reverse().map(itemOf);
+  if (namedKey === undefined) return { items, missing };
+
+  const { deletions, latestRevision } = await indirectDeletions(sources, namedKey, sinceMs, untilMs, isWanted);
+  return { items: [...items, ...deletions], missing, latestRevision };
+}
+
+/** The deletions of one object that no user has requested directly. Most are along with its owner, namespace or CRD. */
+async function indirectDeletions(sources: DeletionSources, key: string, sinceMs: number, untilMs: number, isWanted: IsWanted) {
+  const object = objectAt(key);
+  const deletions: AuditItem[] = [];
+  let latestRevision: number | undefined;
+  for await (const version of sources.source.versionsOf(key, sinceMs)) {
+    const { revision, atMs, value, missing } = version;
+    if (missing) continue;
+    latestRevision ??= revision;
+    if (atMs < sinceMs || deletions.length === changesPerObjectMax) break;
+    if (value || atMs >= untilMs) continue;
+
+    const { user, program, alongWith } = await deleterOf(sources, key, version);
+    if ((isOutside(user) && !alongWith) || !isWanted(namesIn(user), object, revision)) continue;
+    const detail = alongWith && `along with ${alongWith}`;
+    deletions.push({
+      at: iso(atMs),
+      action: 'change',
+      ...usersOf(user),
+      program,
+      verb: 'deleted',
+      ...object,
+      detail,
+      count: 1,
+      revision,
+    });
+  }
+  return { deletions, latestRevision };
 }
 
 /** `key` is `/registry/GROUP/RESOURCE/[NAMESPACE/]NAME`. */
@@ -70,5 +116,17 @@ function objectAt(key: string): ChangedObject {
 function itemOf({ atMs, revision, user, program, did, object, from, to, fields }: Action): AuditItem {
   const { resource, namespace, name } = object;
   const detail = to === undefined ? fields?.join(', ') : `from ${from} to ${to}`;
-  return { at: iso(atMs), action: 'change', user, program, verb: did, resource, namespace, name, detail, count: 1, revision };
+  return {
+    at: iso(atMs),
+    action: 'change',
+    ...usersOf(user),
+    program,
+    verb: did,
+    resource,
+    namespace,
+    name,
+    detail,
+    count: 1,
+    revision,
+  };
 }

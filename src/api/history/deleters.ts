@@ -11,7 +11,7 @@ import type { Origin, StoreReader } from '../../store/types.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import { keyOf, objectOf, parseValue, prefixOf } from '../objects/stored-objects.ts';
 import { nodeUserPrefix } from '../requests/authorization.ts';
-import { systemUser } from '../requests/user.ts';
+import { systemUser, usersOf } from '../requests/user.ts';
 
 /** Owners may form a cycle. After this many lookups, the last deleter found is named. */
 const lookupsMax = 16;
@@ -41,7 +41,9 @@ interface Cause {
 
 /** Whether a user or client wrote it, not only the cluster itself. The authors of one transaction are comma-separated. */
 export const isOutside = (user: string) =>
-  user.split(', ').some((one) => one !== '' && one !== systemUser.name && !one.startsWith(nodeUserPrefix));
+  user
+    .split(', ')
+    .some((one) => usersOf(one).as !== undefined || (one !== '' && one !== systemUser.name && !one.startsWith(nodeUserPrefix)));
 
 /** `removal` is the write that removed the object at `key`. The user is empty if the history lacks the request. */
 export async function deleterOf(sources: DeletionSources, key: string, removal: Write): Promise<Deleter> {
@@ -119,7 +121,11 @@ function causesOf(table: KindTable, key: string, object: KubeObject): Cause[] {
 }
 
 /** Saves a search through the history in the usual case: it existed then, and is still not being deleted. */
-function hasOutlived(store: DeletionSources['store'], { key, uid }: Cause, revision: number): boolean {
+export function hasOutlived(
+  store: DeletionSources['store'],
+  { key, uid }: Pick<Cause, 'key' | 'uid'>,
+  revision: number,
+): boolean {
   const record = store.get(key);
   if (!record || record.createRevision > revision) return false;
   const { metadata } = objectOf(record);

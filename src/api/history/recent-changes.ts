@@ -22,7 +22,7 @@ import {
   mergeRepeated,
   summarizeActions,
 } from './change-summaries.ts';
-import { type DeletionSources, deleterOf, isOutside } from './deleters.ts';
+import { type DeletionSources, hasOutlived, isOutside } from './deleters.ts';
 import { firstReadableRevision } from './former-namespaces.ts';
 
 /** Older actions are dropped, those of the busiest actors first. */
@@ -109,36 +109,55 @@ export const isUsersChange = (user: string, key: string): boolean =>
 /** Omits the changes that are no action, such as status updates. */
 export async function actionsOf(sources: DeletionSources, changes: readonly KeyChange[]): Promise<Action[]> {
   const actions: Action[] = [];
-  for (const [index, change] of changes.entries()) {
-    const action = actionOf(sources.table, await withDeleter(sources, change));
+  const leaving = new Map<string, Leaving>();
+  // Oldest first, so that one search through a key's versions serves all its changes.
+  for (const [index, change] of changes.toReversed().entries()) {
+    const isSealed = [change.value, change.before].some((one) => one && encryptedBy(one));
+    const [was, is] = isSealed ? [] : [change.before, change.value].map((one) => one && parseValue(one, change.revision));
+    const words = isSealed ? await sealedWords(sources, change, leaving) : describeChange(was, is);
+    const action = words && actionOf(sources.table, change, words, is?.metadata.uid);
     if (action) actions.push(action);
     if (index % parseBatchSize === 0) await new Promise((resolve) => setImmediate(resolve));
   }
-  return actions;
+  return actions.reverse();
 }
 
-/** An encrypted value does not show whether its deletion had begun earlier. */
-async function withDeleter(sources: DeletionSources, change: KeyChange): Promise<KeyChange> {
-  if (change.value || !change.before || !encryptedBy(change.before)) return change;
-  const { user, program } = await deleterOf(sources, change.key, change);
-  return { ...change, user, program };
-}
-
-function actionOf(table: KindTable, { key, revision, atMs, user, program, value, before }: KeyChange): Action | undefined {
+function actionOf(table: KindTable, change: KeyChange, words: ActionSummary, ownUid: string | undefined): Action | undefined {
+  const { key, revision, atMs, user, program } = change;
   const kind = table.kinds.find((one) => key.startsWith(prefixOf(one)));
   if (!kind) return undefined;
   const [name = '', namespace] = key.slice(prefixOf(kind).length).split('/').reverse();
-  const isSealed = [value, before].some((one) => one && encryptedBy(one));
-  const [was, is] = isSealed ? [] : [before, value].map((one) => one && parseValue(one, revision));
-  const words = isSealed ? sealedWords(value, before) : describeChange(was, is);
-  if (!words) return undefined;
   const resource = kind.group ? `${kind.plural}.${kind.group}` : kind.plural;
   const object = { resource, kind: kind.kind, ...(namespace && { namespace }), name };
   // Omit the uid, so that repeated recreations of an object are merged.
-  const uid = words.fields || words.to !== undefined ? is?.metadata.uid : undefined;
+  const uid = words.fields || words.to !== undefined ? ownUid : undefined;
   return { atMs, revision, user, program, object, uid, ...words };
 }
 
-function sealedWords(value: Uint8Array | undefined, before: Uint8Array | undefined): ActionSummary {
-  return { did: value ? (before ? 'changed' : 'created') : 'deleted' };
+/** A key's versions, newest first, and whether each has a deletionTimestamp. */
+type Leaving = { revision: number; isLeaving: boolean }[];
+
+/** Like `describeChange`. Only the decrypted versions show whether a write began a deletion, or came after that. */
+async function sealedWords(
+  { source, store }: DeletionSources,
+  { key, revision, value, before }: KeyChange,
+  known: Map<string, Leaving>,
+): Promise<ActionSummary | undefined> {
+  if (!before) return { did: 'created' };
+  if (hasOutlived(store, { key, uid: undefined }, revision)) return { did: 'changed' };
+
+  const versions = known.get(key) ?? (await leavingSince(source, key, revision));
+  known.set(key, versions);
+  if (versions.find((one) => one.revision < revision)?.isLeaving) return undefined;
+  return { did: !value || versions.find((one) => one.revision === revision)?.isLeaving ? 'deleted' : 'changed' };
+}
+
+/** Includes the version before `firstRevision`. */
+async function leavingSince(source: HistorySource, key: string, firstRevision: number): Promise<Leaving> {
+  const versions: Leaving = [];
+  for await (const { revision, value, isLost } of source.versionsOf(key, 0)) {
+    versions.push({ revision, isLeaving: Boolean(value && !isLost && parseValue(value, revision).metadata.deletionTimestamp) });
+    if (revision < firstRevision) break;
+  }
+  return versions;
 }

@@ -24,7 +24,7 @@ import { withRestored } from '../imported-images/former-images.ts';
 import { historyPath, restorationPath } from '../requests/authorization.ts';
 import { Exchange } from '../requests/exchange.ts';
 import type { OwnPath, OwnPaths, PostHandler } from '../requests/types.ts';
-import { systemUser, type User } from '../requests/user.ts';
+import { authorOf, onBehalfOf, type User } from '../requests/user.ts';
 import { type RestoreRecord, restoreRecordPrefix, restoreRecords } from './restore-records.ts';
 import { refusals, restore } from './restore-steps.ts';
 
@@ -246,7 +246,7 @@ export class RestoreRuns {
       signal,
     );
     const provisioner = callerClient(
-      (inner, answer) => serve(new Exchange(inner, answer), () => systemUser),
+      (inner, answer) => serve(new Exchange(inner, answer), () => onBehalfOf(authorOf(user))),
       { 'audit-id': id },
       signal,
     );

@@ -10,12 +10,32 @@ export interface User {
   certificate?: CertificateFacts;
   /** The authenticated caller, if this user is impersonated. */
   impersonatedBy?: User;
+  /** Whom the history names instead: see `onBehalfOf`. */
+  author?: string;
   /** The user that admission policies and webhooks see instead: see clients/controller-identities.ts. */
   inAdmission?: User;
 }
 
 export const systemUser: User = { name: 'system:apiserver', groups: ['system:masters', authenticatedGroup] };
 export const anonymous: User = { name: 'system:anonymous', groups: ['system:unauthenticated'] };
+
+/** The system user, for writes that `author` has asked for. Without one, they are the cluster's own. */
+export const onBehalfOf = (author: string | undefined): User => (author === undefined ? systemUser : { ...systemUser, author });
+
+export const rootOn = (nodeName: string): string => `root@${nodeName}`;
+
+const asWord = ' as ';
+
+/** Whom the history names for this user's writes. It is one text, which every release stores and shows as it is. */
+export function authorOf({ name, impersonatedBy, author }: User): string {
+  return author ?? (impersonatedBy ? `${impersonatedBy.name}${asWord}${name}` : name);
+}
+
+/** The authenticated and the impersonated user in an author. */
+export function usersOf(author: string): { user: string; as?: string } {
+  const end = author.indexOf(asWord);
+  return end < 0 ? { user: author } : { user: author.slice(0, end), as: author.slice(end + asWord.length) };
+}
 
 /** Followed by the ID of a bootstrap token. */
 export const bootstrapUserPrefix = 'system:bootstrap:';

@@ -20,6 +20,7 @@ import { prepareRecords, servedRecord, storedObject } from '../objects/served-re
 import { encodeObject, keepsManaged, keyOf, objectOf, parseValue, withoutManaged } from '../objects/stored-objects.ts';
 import type { Charge, SharedResult, SharedWrites } from '../requests/shared-writes.ts';
 import type { NamedTarget, Written } from '../requests/types.ts';
+import { authorOf } from '../requests/user.ts';
 import { checkDiskPressure, type DiskPressure } from './disk-pressure.ts';
 import type { NamespaceSizes } from './namespace-sizes.ts';
 import type { ServiceClaims } from './services/address-claims.ts';
@@ -136,7 +137,7 @@ export async function writeLoop(
     }
     if (dryRun) return new WrittenBytes(value ?? lastValue(plan, record), record?.modRevision ?? 0, !value);
     const transaction = {
-      by: { user: target.user.name, program: target.program ?? ownProgram },
+      by: { user: authorOf(target.user), program: target.program ?? ownProgram },
       conditions: [{ key, modRevision: record?.modRevision ?? 0 }, ...(plan.conditions ?? [])],
       operations: [
         bytes ? ({ type: 'put', key, value: bytes } as const) : ({ type: 'delete', key } as const),

@@ -1,6 +1,7 @@
 /** `kontiki audit`: who did what. */
 
 import type { Command } from 'commander';
+import { programText } from '../../history/client/author-text.ts';
 import { linesText } from '../../lib/text/printable.ts';
 import {
   type AuditItem,
@@ -24,6 +25,7 @@ interface Options extends Caller {
   user?: string;
   namespace?: string;
   since?: string;
+  until?: string;
   limit: string;
   output?: string;
 }
@@ -35,6 +37,7 @@ export function addAuditCommand(program: Command): void {
     .option('--user <name>', 'only requests by this user, or impersonating them')
     .option('-n, --namespace <namespace>', "only this namespace; default: all, and for an object the context's")
     .option('--since <time>', 'only since this time, such as 2d or "yesterday 14:00"')
+    .option('--until <time>', 'only before this time')
     .option('--limit <count>', 'maximum number of entries to show', '200')
     .topic('Object history', 4)
     .runs('anywhere')
@@ -43,25 +46,32 @@ export function addAuditCommand(program: Command): void {
 }
 
 /** `user` is the one to look for, and not the kubeconfig's as in other commands. */
-async function audit(first: string | undefined, name: string | undefined, { user, since, limit, ...options }: Options) {
+async function audit(first: string | undefined, name: string | undefined, { user, since, until, limit, ...options }: Options) {
   const isJson = wantsJson(options);
   // An unset variable must not turn into "all".
   if (user === '' || options.namespace === '') throw usageError(`--${user === '' ? 'user' : 'namespace'} is empty`);
   const of = first === undefined ? undefined : objectName(first, name);
+  if (of?.includes('/') === false)
+    throw usageError(`${JSON.stringify(of)} does not name an object: use TYPE/NAME, or for a user: --user ${of}`);
+  const untilMs = until === undefined ? undefined : sinceOf(until, Date.now(), '--until');
   const sinceMs = since === undefined ? 0 : Math.max(0, sinceOf(since, Date.now()));
+  if (untilMs !== undefined && untilMs <= sinceMs) throw usageError('--until must be after --since');
 
+  const period = { since: String(sinceMs), ...(untilMs && { until: String(untilMs) }) };
   const source = sourceOf(options);
   const report = await withApi(
     options,
     (api) => {
       const namespace = of === undefined ? options.namespace : api.namespace;
-      const query = { since: String(sinceMs), limit, ...(user && { user }), ...(namespace && { namespace }), ...(of && { of }) };
+      const query = { ...period, limit, ...(user && { user }), ...(namespace && { namespace }), ...(of && { of }) };
       return api.ask<AuditReport>('GET', `${auditPath}?${new URLSearchParams(query)}`);
     },
     { ...source, kubeconfig: presentOf(source.kubeconfig) },
   );
   if (isJson) print(report);
   else stdout.write(auditText(report));
+  if (report.unknownObject !== undefined)
+    throw commandFailed(`no such object is known in this period: ${report.unknownObject}; check its name and namespace`);
   if (report.similarUser !== undefined)
     throw commandFailed(`no entries of user ${JSON.stringify(user)}; did you mean ${JSON.stringify(report.similarUser)}?`);
 }
@@ -70,7 +80,7 @@ export function auditText({ items, more, missing, namespaces }: AuditReport): st
   const header = ['TIME', 'USER', 'ACTION', 'NAMESPACE', 'OBJECT', 'DETAILS'];
   const table = items.length === 0 ? 'No entries.\n' : textTable([header, ...items.map(rowOf)]);
   const notes = [
-    ...(more ? ['Older entries are not shown: raise --limit, or name a user, a namespace or an object.'] : []),
+    ...(more ? [`For older entries, use --until ${items[0]?.at}`] : []),
     ...(namespaces ? [`You may see only these namespaces: ${namespaces.join(', ')}.`] : []),
     ...missing.map((gap) => gapText(gap, timeText)),
   ];
@@ -82,7 +92,7 @@ function rowOf(item: AuditItem): string[] {
   const details = [
     detail,
     lastAt && `${count} times until ${timeText(lastAt)}`,
-    [program && `with ${program}`, address && `from ${address}`].filter(Boolean).join(' '),
+    [programText(program), address && `from ${address}`].filter(Boolean).join(' '),
   ];
   return [timeText(at), actorText(item), actionText(item), namespace, objectText(item), details.filter(Boolean).join('; ')];
 }

@@ -38,6 +38,8 @@ export interface MemberAdministrationOptions {
   store: ClusterStore;
   nodeHealth: NodeHealth;
   client: Client;
+  /** For the writes that a user has asked for. */
+  clientFor(author: string): Client;
   status: () => Promise<ConsensusStatus>;
   /** Asks a connected member. */
   ask: (peer: string, request: Uint8Array) => Promise<Uint8Array>;
@@ -109,7 +111,7 @@ export class MemberAdministration {
     name: string,
     force: boolean,
     signal: AbortSignal,
-    { also = [], ...accepted }: { also?: readonly Operation[] } & AcceptedLosses = {},
+    { also = [], author, ...accepted }: { also?: readonly Operation[]; author?: string | undefined } & AcceptedLosses = {},
   ): Promise<string> {
     const { store, client, ownId } = this.#options;
     await this.#confirm(signal);
@@ -117,7 +119,7 @@ export class MemberAdministration {
     if (!member) {
       // An earlier removal was interrupted.
       await this.#options.onRemoved?.(name, signal);
-      if (await this.#deleteNode(name, signal)) return `${name} was no longer a member; its Node is deleted`;
+      if (await this.#deleteNode(name, signal, author)) return `${name} was no longer a member; its Node is deleted`;
       throw this.#noSuchMember(name);
     }
     if (member.id === ownId) {
@@ -130,7 +132,7 @@ export class MemberAdministration {
     } else if (also.length > 0) await store.write({ conditions: [], operations: [...also] }, signal);
     await this.#until(`the removal of ${name}`, signal, async () => store.get(memberKey(member.id)) === undefined);
     await this.#options.onRemoved?.(name, signal);
-    await this.#deleteNode(name, signal);
+    await this.#deleteNode(name, signal, author);
     return `${name} is no longer a member${isWitness(member) ? '' : '; its Node is deleted and its pods are rescheduled'}`;
   }
 
@@ -235,8 +237,9 @@ export class MemberAdministration {
   }
 
   /** Returns false when there was no Node. */
-  async #deleteNode(name: string, signal: AbortSignal): Promise<boolean> {
-    return (await ifFound(this.#options.client.delete(nodes, name, { signal }).then(() => true))) ?? false;
+  async #deleteNode(name: string, signal: AbortSignal, author?: string): Promise<boolean> {
+    const client = author === undefined ? this.#options.client : this.#options.clientFor(author);
+    return (await ifFound(client.delete(nodes, name, { signal }).then(() => true))) ?? false;
   }
 
   /** The membership as the leader sees it. Throws NodeError 'MemberRefused' when no leader responds. */

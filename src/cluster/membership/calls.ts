@@ -30,7 +30,7 @@ interface Needs {
   membership: OwnMembership;
   administration: MemberAdministration;
   shared: { news(): SettingsUpdate };
-  removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<StolenNodeReport>;
+  removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal, author?: string): Promise<StolenNodeReport>;
 }
 
 export async function joinOffer(
@@ -64,9 +64,15 @@ export function membershipCallsPart(node: PartContext & Needs) {
     'GET /members': async () => withQuorumLoss(await administration.list(), await node.quorum.check()),
     'POST /members/check-removal': ({ name, force }, signal) =>
       administration.checkRemoval(required(name, 'name'), force === true, signal),
-    'POST /members/remove': async ({ name, force, stolen, sinceMs, abandonReplicas, abandonLocalVolumes }, signal) => {
-      if (stolen === true) return removeStolen(required(name, 'name'), sinceMs, signal);
-      const options = { abandonReplicas: abandonReplicas === true, abandonLocalVolumes: abandonLocalVolumes === true };
+    'POST /members/remove': async (
+      { name, force, stolen, sinceMs, abandonReplicas, abandonLocalVolumes },
+      signal,
+      _node,
+      _makers,
+      author,
+    ) => {
+      if (stolen === true) return removeStolen(required(name, 'name'), sinceMs, signal, author);
+      const options = { abandonReplicas: abandonReplicas === true, abandonLocalVolumes: abandonLocalVolumes === true, author };
       return { message: await administration.remove(required(name, 'name'), force === true, signal, options) };
     },
     'POST /members/promote': async ({ name, impatient }, signal) => ({

@@ -1,5 +1,6 @@
 /** The membership parts of a control-plane node. */
 
+import { onBehalfOf } from '../../api/requests/user.ts';
 import type { Api } from '../../api/types.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
 import type { PeerThread } from '../../peer/peer-thread-handle.ts';
@@ -97,6 +98,7 @@ export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api'>
     store: state.cluster,
     nodeHealth: health,
     client: api.client(),
+    clientFor: (author) => api.client(onBehalfOf(author)),
     clock,
     ask: (member, request) => peer.call('askMember', { peer: member, request }),
     status: () => state.status(),

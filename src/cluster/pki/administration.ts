@@ -58,7 +58,7 @@ export class KeyAdministration {
    * Removes a node and rotates all keys that it had. `sinceMs`: when it was lost (wall time); default: its last heartbeat. Throws
    * NodeError 'NoSuchMember' or 'MemberRefused'.
    */
-  async removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal): Promise<StolenNodeReport> {
+  async removeStolen(name: string, sinceMs: number | undefined, signal: AbortSignal, author?: string): Promise<StolenNodeReport> {
     const { store, administration, clock } = this.#options;
     await store.barrier(signal);
     this.#requireAllStarted(name);
@@ -76,6 +76,7 @@ export class KeyAdministration {
     if (member)
       message = await administration.remove(name, true, signal, {
         also: operations,
+        author,
         abandonReplicas: true,
         abandonLocalVolumes: true,
       });

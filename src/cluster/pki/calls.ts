@@ -104,13 +104,14 @@ export function accessHandlers(
   return {
     'GET /access': () => people().list(),
     'GET /access/issued': async () => people().issued.list(),
-    'POST /access/add': async (body, signal, _node, makers) => ({
-      kubeconfig: await people().add(requested(body), signal, await makers?.()),
+    'POST /access/add': async (body, signal, _node, makers, author) => ({
+      kubeconfig: await people().add(requested(body), signal, await makers?.(), author),
     }),
     'POST /access/renew': async (body, signal, _node, makers) => ({
       kubeconfig: await people().renew(requested(body), signal, await makers?.()),
     }),
-    'POST /access/revoke': (body, signal) => people().revoke(textIn(body, 'who') ?? '', signal, body.issued === true),
+    'POST /access/revoke': (body, signal, _node, _makers, author) =>
+      people().revoke(textIn(body, 'who') ?? '', signal, body.issued === true, author),
   };
 }
 

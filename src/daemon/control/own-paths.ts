@@ -3,7 +3,7 @@
 import { makersOf } from '../../api/access/issued/makers.ts';
 import { whatIfPath } from '../../api/requests/authorization.ts';
 import type { OwnPath, OwnPaths } from '../../api/requests/types.ts';
-import type { User } from '../../api/requests/user.ts';
+import { authorOf, type User } from '../../api/requests/user.ts';
 import { type BackupRoutes, backupKeyRoute, type SnapshotSource } from '../../cluster/backup/index.ts';
 import { joinOffer } from '../../cluster/membership/index.ts';
 import type { JoinService } from '../../cluster/membership/join/join.ts';
@@ -78,7 +78,10 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
       { post: async (_body, signal, { user }) => joinOffer(config, joinService, {}, await makers(user, signal)()) },
     ],
     // This is for commands on workers and elsewhere: see src/cli/client/cluster-call.ts.
-    ['/kontiki/control', { post: (body, signal, { user }) => administered(routes(), body, signal, makers(user, signal)) }],
+    [
+      '/kontiki/control',
+      { post: (body, signal, { user }) => administered(routes(), body, signal, makers(user, signal), authorOf(user)) },
+    ],
     [whatIfPath, whatIf],
     ['/kontiki/access', { get: async () => certificateCodec.encode(await people().list()) }],
     [upgradePath, { get: async () => upgradeResponseCodec.encode({ upgrade: upgradeReport(store) ?? null }) }],
@@ -95,7 +98,8 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
     const route = authorize(access, `POST ${path}`, 'admin');
     if (route)
       own.set(`/kontiki${path}`, {
-        post: (body, signal, { user }) => explained(route.handle(body, signal, makers(user, signal)) as Promise<object>),
+        post: (body, signal, { user }) =>
+          explained(route.handle(body, signal, makers(user, signal), authorOf(user)) as Promise<object>),
       });
   }
   return own;
@@ -106,12 +110,13 @@ async function administered(
   asked: unknown,
   signal: AbortSignal,
   makers: FindMakers,
+  author: string,
 ): Promise<object | AsyncIterable<Uint8Array>> {
   const { call, body } = (asked ?? {}) as { call?: unknown; body?: unknown };
   const route = authorize(routes, String(call), 'admin');
   if (!route) throw badRequest(`unknown call ${String(call)}`);
   try {
-    return ((await route.handle(body, signal, makers)) ?? {}) as object;
+    return ((await route.handle(body, signal, makers, author)) ?? {}) as object;
   } catch (error) {
     throw error instanceof NodeError ? badRequest(errorMessage(error)) : error;
   }

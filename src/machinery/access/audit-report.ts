@@ -5,7 +5,10 @@ export const auditPath = '/kontiki/audit';
 export const auditResource = { group: 'kontiki.io', resource: 'auditrecords' };
 export const auditorRole = 'kontiki:auditor';
 
-/** `impersonation` is an impersonated request that has no other action. */
+/** The verb of a `secret-read` by a diagnosis, which shows the user no value. */
+export const checkVerb = 'check';
+
+/** `impersonation` is an impersonated request that has no other action. An `operation` is a command such as a reboot. */
 export type RecordedAction =
   | 'secret-read'
   | 'exec'
@@ -15,6 +18,7 @@ export type RecordedAction =
   | 'token'
   | 'certificate'
   | 'revocation'
+  | 'operation'
   | 'sign-in'
   | 'impersonation'
   | 'refused';
@@ -60,13 +64,15 @@ export type AuditGap = { from?: string; to?: string } & (
 export interface AuditReport {
   /** The latest ones, oldest first. */
   items: AuditItem[];
-  /** Whether the limit has cut off older items. */
+  /** Whether the limit has cut off older items. They are all from before the first item's time. */
   more: boolean;
   missing: AuditGap[];
   /** Set if the caller may see only these namespaces. */
   namespaces?: string[];
   /** If nothing is known of the requested user: one with a similar name. */
   similarUser?: string;
+  /** Set if the requested object does not exist, and neither the record nor the history has it in this period. */
+  unknownObject?: string;
 }
 
 export const actorText = ({ user, as }: AuditItem): string => (as === undefined ? user : `${user} as ${as}`);
@@ -78,7 +84,7 @@ export function objectText({ resource, name, subresource }: AuditItem): string {
 export function actionText({ action, verb, code }: AuditItem): string {
   if (action === 'refused') return `refused ${verb} (${code})`;
   if (action === 'change' || action === 'impersonation') return verb ?? action;
-  if (action === 'secret-read') return `read Secret (${verb})`;
+  if (action === 'secret-read') return verb === checkVerb ? 'checked Secret (not shown)' : `read Secret (${verb})`;
   return action === 'token' || action === 'certificate' ? `new ${action}` : action;
 }
 
@@ -89,11 +95,11 @@ export function gapText(gap: AuditGap, timeText: (iso: string) => string): strin
     case 'record-horizon':
       return `Requests ${period} are missing: the record starts there.`;
     case 'history-horizon':
-      return `Changes ${period} are missing: the object history starts there.`;
+      return `Changes ${period} may be missing: on the responding node, the object history is complete only from then.`;
     case 'history-gap':
       return `Changes ${period} are missing: the object history has a gap.`;
     case 'search-limit':
-      return `Changes ${period} were not searched: name a user, a namespace or an object, or use kontiki history.`;
+      return `Changes ${period} were not searched: use kontiki audit --until ${gap.to}`;
     case 'no-quorum':
       return 'The cluster has no quorum: the latest requests and changes may be missing.';
     case 'node-lost':

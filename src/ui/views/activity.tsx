@@ -1,5 +1,6 @@
 /** Who did what, as `kontiki audit` shows it. */
 
+import { programText } from '../../history/client/author-text.ts';
 import {
   type AuditItem,
   type AuditReport,
@@ -58,7 +59,7 @@ export function Activity({ namespace }: { namespace: string | undefined }) {
           <Item key={index} item={item} namespace={namespace} />
         ))}
       </ol>
-      {answer?.more && <p class="note">Older entries are not shown: use kontiki audit --limit.</p>}
+      {answer?.more && <p class="note">For older entries, use kontiki audit --until {answer.items[0]?.at}</p>}
       {answer?.missing.map((gap, index) => (
         <p key={index} class="note">
           <Verbatim text={gapText(gap, timeText)} />
@@ -79,7 +80,7 @@ function UserLink({ name, namespace }: { name: string; namespace: string | undef
 function Item({ item, namespace }: { item: AuditItem; namespace: string | undefined }) {
   const { at, lastAt, count, user, as, detail, program, address } = item;
   const what = [objectText(item), item.namespace && `in ${item.namespace}`, detail && `(${detail})`];
-  const how = [lastAt && `${count} times until ${timeText(lastAt)}`, program && `with ${program}`, address && `from ${address}`];
+  const how = [lastAt && `${count} times until ${timeText(lastAt)}`, programText(program), address && `from ${address}`];
   return (
     <li>
       <Ago at={at} /> <UserLink name={user} namespace={namespace} />

@@ -1,4 +1,5 @@
 /** Recent changes by users and clients, each linked to the object's history. */
+import { programText } from '../../history/client/author-text.ts';
 import type { RecentChange } from '../../history/client/responses.ts';
 import { usePolled } from '../client/polling.ts';
 import { Ago } from '../parts/times.tsx';
@@ -39,7 +40,7 @@ function ChangeLine({ change: { at, user, program, did, objects, count, how } }:
         </span>
       ))}
       {count > objects.length && ` and ${count - objects.length} more`}
-      {how && ` ${how}`} {program && <small>{program === 'kontiki-ui' ? 'in the dashboard' : `with ${program}`}</small>}
+      {how && ` ${how}`} {program && <small>{program === 'kontiki-ui' ? 'in the dashboard' : programText(program)}</small>}
     </>
   );
 }

@@ -2,6 +2,7 @@
 import { accountsMax, referredObject } from '../../../api/access/issued/issued-tokens.ts';
 import type { IssuedRecord, ObjectRecord } from '../../../api/access/issued/records.ts';
 import { storedList } from '../../../api/objects/lookups.ts';
+import { onBehalfOf } from '../../../api/requests/user.ts';
 import type { Api } from '../../../api/types.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
@@ -45,13 +46,15 @@ export class IssuedCredentials {
   }
 
   /** NodeError 'AccessRefused' if an object stays. */
-  async revokeMadeBy(name: string, signal: AbortSignal): Promise<void> {
+  async revokeMadeBy(name: string, signal: AbortSignal, author?: string): Promise<void> {
     const { certificates, issuedTokens } = this.#api;
     for (let round = 0; round < roundsMax; round++) {
       const refused: string[] = [];
       for (const record of issuedTokens.live()) {
         if (!('object' in record && isMadeBy(record, name) && this.#objectView(record))) continue;
-        await this.#delete(record, signal).catch((error) => refused.push(`${record.object.name}: ${errorMessage(error)}`));
+        await this.#delete(record, signal, author).catch((error) =>
+          refused.push(`${record.object.name}: ${errorMessage(error)}`),
+        );
       }
       await issuedTokens.revokeMadeBy(name, signal);
       await certificates.revokeMadeBy(name, signal);
@@ -64,9 +67,9 @@ export class IssuedCredentials {
     }
   }
 
-  async #delete({ type, object: { namespace, name, uid } }: ObjectRecord, signal: AbortSignal): Promise<void> {
+  async #delete({ type, object: { namespace, name, uid } }: ObjectRecord, signal: AbortSignal, author?: string): Promise<void> {
     const resource: r.Resource = type === 'certificate-request' ? r.certificateSigningRequests : r.secrets;
-    const deletion = this.#api.client().delete(resource, name, { namespace, preconditions: { uid }, signal });
+    const deletion = this.#api.client(onBehalfOf(author)).delete(resource, name, { namespace, preconditions: { uid }, signal });
     // It was deleted concurrently, or replaced by another.
     await unless(['NotFound', 'Conflict'], deletion);
   }

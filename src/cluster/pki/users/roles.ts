@@ -1,5 +1,6 @@
 /** Grants, revokes and lists users' roles, through bindings that it manages. */
 
+import { onBehalfOf } from '../../../api/requests/user.ts';
 import type { Api } from '../../../api/types.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
@@ -19,9 +20,11 @@ type Binding = RoleBinding | ClusterRoleBinding;
 export const refusal = (message: string) => new NodeError('AccessRefused', message);
 
 export class RoleGrants {
+  readonly #api: Pick<Api, 'client'>;
   readonly #client: Client;
 
   constructor(api: Pick<Api, 'client'>) {
+    this.#api = api;
     this.#client = api.client();
   }
 
@@ -32,7 +35,8 @@ export class RoleGrants {
   }
 
   /** Without a namespace the role is cluster-wide. NodeError 'AccessRefused' when the role or namespace does not exist. */
-  async give(name: string, role: string, namespace: string | undefined, signal: AbortSignal): Promise<void> {
+  async give(name: string, role: string, namespace: string | undefined, signal: AbortSignal, author?: string): Promise<void> {
+    const client = this.#api.client(onBehalfOf(author));
     const kind = await this.#kindOf(role, namespace, signal);
     const binding = {
       metadata: { name: `access:${name}:${kind}:${role}`, labels: { [madeLabel]: 'added' } },
@@ -40,8 +44,8 @@ export class RoleGrants {
       subjects: [{ apiGroup, kind: 'User', name }],
     };
     try {
-      if (namespace === undefined) await this.#client.create(r.clusterRoleBindings, binding, { signal });
-      else await this.#client.create(r.roleBindings, binding, { namespace, signal });
+      if (namespace === undefined) await client.create(r.clusterRoleBindings, binding, { signal });
+      else await client.create(r.roleBindings, binding, { namespace, signal });
     } catch (error) {
       if (isReason(error, 'AlreadyExists')) return;
       throw isReason(error, 'NotFound') ? refusal(errorMessage(error)) : error;
@@ -49,7 +53,7 @@ export class RoleGrants {
   }
 
   /** Removes the bindings that `give` has created for this user. Returns how many. */
-  async takeBack(name: string, signal: AbortSignal): Promise<number> {
+  async takeBack(name: string, signal: AbortSignal, author?: string): Promise<number> {
     const made = (await this.bindings()).filter(
       ({ metadata, subjects }) =>
         metadata.labels?.[madeLabel] !== undefined && subjects?.every((one) => one.kind === 'User' && one.name === name),
@@ -58,7 +62,7 @@ export class RoleGrants {
       const { name: binding, namespace } = metadata;
       const resource = namespace === undefined ? r.clusterRoleBindings : r.roleBindings;
       // It may have been deleted concurrently.
-      await ifFound(this.#client.delete(resource, binding, { namespace, signal }));
+      await ifFound(this.#api.client(onBehalfOf(author)).delete(resource, binding, { namespace, signal }));
     }
     return made.length;
   }

@@ -57,7 +57,7 @@ export class UserAdministration {
   }
 
   /** Returns the user's kubeconfig. NodeError 'AccessRefused'. */
-  async add(request: AccessRequest, signal: AbortSignal, madeBy?: string[]): Promise<string> {
+  async add(request: AccessRequest, signal: AbortSignal, madeBy?: string[], author?: string): Promise<string> {
     const { name, role, namespace, groups = [], forMs = lifeMsMax, server } = request;
     checkName('name', name);
     for (const group of groups) checkName('group', group);
@@ -65,7 +65,7 @@ export class UserAdministration {
       throw refusal('a role or a group is required: without one the user has no permissions');
     checkLife(forMs);
     const url = urlOf(server);
-    if (role !== undefined) await this.#roles.give(name, role, namespace, signal);
+    if (role !== undefined) await this.#roles.give(name, role, namespace, signal, author);
     const wanted = { name, groups: [...groups], days: forMs / day, server: url, namespace };
     return this.#issuer.issue(wanted, 'access', signal, madeBy);
   }
@@ -87,7 +87,7 @@ export class UserAdministration {
    * that the user has made. Given a prefix of a certificate ID, revokes only that one, and the roles if it was the last. NodeError
    * 'AccessRefused'.
    */
-  async revoke(who: string, signal: AbortSignal, withIssued = false): Promise<Revocation> {
+  async revoke(who: string, signal: AbortSignal, withIssued = false, author?: string): Promise<Revocation> {
     const certificates = this.#certificates;
     // Another node may have issued it a moment ago.
     await certificates.catchUp(signal);
@@ -97,22 +97,22 @@ export class UserAdministration {
       if (withIssued) throw refusal(`what a user has made is revoked by name: kontiki access revoke ${one.name} --issued`);
       const count = await certificates.revoke([one.id], signal);
       const hasOthers = certificates.live().some(({ name }) => name === one.name);
-      return { certificates: count, bindings: hasOthers ? 0 : await this.#roles.takeBack(one.name, signal) };
+      return { certificates: count, bindings: hasOthers ? 0 : await this.#roles.takeBack(one.name, signal, author) };
     }
     if (who === '' || who.startsWith('system:node:')) {
       throw refusal(`${who || '""'} is not a user; to remove a node: kontiki member remove`);
     }
     // Not the request's signal: the revocation may close the caller's own connection.
-    return this.#revokeUser(who, withIssued, timeoutSignal(this.#clock, revocationTimeoutMs));
+    return this.#revokeUser(who, withIssued, timeoutSignal(this.#clock, revocationTimeoutMs), author);
   }
 
-  async #revokeUser(who: string, withIssued: boolean, signal: AbortSignal): Promise<Revocation> {
+  async #revokeUser(who: string, withIssued: boolean, signal: AbortSignal, author?: string): Promise<Revocation> {
     const count = await this.#certificates.revokeName(who, signal);
     await this.#sessions.endSessions(who, signal);
-    const bindings = await this.#roles.takeBack(who, signal);
+    const bindings = await this.#roles.takeBack(who, signal, author);
 
     const made = this.issued.countMadeBy(who);
-    if (withIssued) await this.issued.revokeMadeBy(who, signal);
+    if (withIssued) await this.issued.revokeMadeBy(who, signal, author);
     const left = this.issued.countMadeBy(who);
     return { certificates: count, bindings, ...(made + left > 0 && { issued: { revoked: Math.max(0, made - left), left } }) };
   }

@@ -7,6 +7,7 @@ import { auditRefusalsMax } from '../../../../src/api/audit/repeated-requests.ts
 import { namespaceKey } from '../../../../src/api/objects/stored-objects.ts';
 import { auditText } from '../../../../src/cli/history/audit-command.ts';
 import { ownPathsOf } from '../../../../src/daemon/control/own-paths.ts';
+import type { ObjectHistory } from '../../../../src/history/client/responses.ts';
 import {
   type AuditReport,
   actorText,
@@ -28,7 +29,11 @@ let agents: FakeAgents;
 
 test.before.each(async () => {
   agents = await fakeAgents();
-  const routes = { 'POST /tokens': async () => ({ token: 'join-secret' }), 'POST /access/add': async () => ({ kubeconfig: '' }) };
+  const routes = {
+    'POST /reboot': async () => ({}),
+    'POST /tokens': async () => ({ token: 'join-secret' }),
+    'POST /access/add': async () => ({ kubeconfig: '' }),
+  };
   api = await auditedApi({ agents: agents.connector, own: ownPathsOf({ routes: () => routes } as never) });
 });
 
@@ -155,12 +160,70 @@ test('refusals and impersonation name both users, and no token', async () => {
     'system:anonymous refused list shop pods 401',
   ]);
   assert.equal(linesOf(await audit({ user: 'ann' })), [
-    'admin as ann impersonation create shop configmaps',
+    'admin as ann change created shop configmaps/note',
     'admin as ann secret-read get shop secrets/db',
     'ann as admin refused list shop pods 403',
-    'ann change created shop configmaps/note',
     'ann refused get other secrets/db 403',
   ]);
+});
+
+test('an impersonated change names both users, once', async () => {
+  const headers = { 'impersonate-user': 'ann', ...json };
+  const body = '{"metadata":{"name":"note"}}';
+  await api.request(`${shop}/configmaps?dryRun=All`, { method: 'POST', headers, body });
+  await api.request(`${shop}/configmaps`, { method: 'POST', headers, body });
+  await api.request(`${shop}/configmaps/note`, { method: 'DELETE', headers });
+
+  const changes = ['created', 'deleted'].map((verb) => `admin as ann change ${verb} shop configmaps/note`);
+  for (const user of ['admin', 'ann']) assert.equal(linesOf(await audit({ user, of: 'cm/note', namespace: 'shop' })), changes);
+  assert.equal(linesOf(await audit({ user: 'ann' })), [...changes, 'admin as ann impersonation create shop configmaps']);
+  assert.not.match(auditText(await audit()), 'unknown');
+
+  const history = (await api.request('/kontiki/history?of=cm/note&namespace=shop')).json<ObjectHistory>();
+  assert.equal(
+    history.changes.map(({ user }) => user),
+    ['admin as ann', 'admin as ann'],
+  );
+});
+
+test('an object that was deleted with its namespace shows who asked', async () => {
+  await api.request('/api/v1/namespaces/other', { method: 'DELETE' });
+  await api.api.client().delete(r.secrets, 'db', { namespace: 'other' });
+  const query = { of: 'secret/db', namespace: 'other' };
+  assert.equal(linesOf(await audit({ ...query, user: 'admin' })), [
+    'admin change created other secrets/db',
+    'admin change deleted other secrets/db along with namespaces/other',
+  ]);
+  assert.equal((await audit({ ...query, user: 'ann' })).items, []);
+});
+
+test('a command that the leader carries out is recorded with its nodes', async () => {
+  await api.request('/kontiki/control', {
+    method: 'POST',
+    headers: json,
+    body: '{"call":"POST /reboot","body":{"names":["a","b"]}}',
+  });
+  api.api.recorder?.calledByRoot('one', 'POST /members/remove', { name: 'a' });
+  assert.equal(await requestsOf({ of: 'node/a' }), [
+    'admin operation nodes/a /reboot',
+    'root@one operation nodes/a /members/remove',
+  ]);
+});
+
+test('a diagnosis is not shown as a read of the Secret', async () => {
+  await api.api.client(api.api.recorder?.userOfRoot('one', '/why')).get(r.secrets, 'db', { namespace: 'shop' });
+  assert.equal(await requestsOf(), ['root@one secret-read check shop secrets/db /why']);
+});
+
+test('paging back gives every item once', async () => {
+  for (let index = 0; index < 9; index++) await api.request(`/api/v1/namespaces/other/secrets/${index}`, {}, api.ann);
+  const paged: AuditReport['items'] = [];
+  for (let page: AuditReport | undefined; !page || page.more;) {
+    page = await audit({ limit: '2', ...(paged[0] && { until: String(Date.parse(paged[0].at)) }) });
+    paged.unshift(...page.items);
+    assert.ok(paged.length < 100);
+  }
+  assert.equal(paged, (await audit()).items);
 });
 
 test("an object's entries include its changes and the lists that had it, in time order and up to the limit", async () => {
@@ -211,6 +274,9 @@ test('typos get an error or a suggestion', async () => {
   const queries = ['of=secrt/db', 'of=db', 'namespace=shpo', 'limit=0', 'limit=x', 'since=x'];
   assert.equal(await Promise.all(queries.map(codeOf)), [404, 400, 404, 400, 400, 400]);
   assert.is((await audit({ user: 'admn' })).similarUser, 'admin');
+  const unknownOf = async (of: string) => (await audit({ of, namespace: 'shop', user: 'ann' })).unknownObject;
+  await api.request(`${shop}/secrets/db`, { method: 'DELETE' });
+  assert.equal([await unknownOf('pvc/dta'), await unknownOf('secret/db')], ['persistentvolumeclaims/dta', undefined]);
 });
 
 test('the changes of a busy object are cut off, and the response says so', async () => {

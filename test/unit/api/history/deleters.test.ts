@@ -51,9 +51,9 @@ test('a graceful deletion, an eviction and the deletion of a collection name the
   const node = it.api.client({ name: 'system:node:a', groups: ['system:nodes'] });
   for (const name of ['graceful', 'evicted']) await node.delete(r.pods, name, { namespace, gracePeriodSeconds: 0 });
   await as(it, 'dan').delete(r.pods, 'selected', { namespace, gracePeriodSeconds: 0 });
-  assert.equal(await deleter(it, 'pod/graceful'), ['ann']);
-  assert.equal(await deleter(it, 'pod/evicted'), ['bob']);
-  assert.equal(await deleter(it, 'pod/selected'), ['cat', 'dan']);
+  assert.equal(await deleter(it, 'pod/graceful'), ['admin as ann']);
+  assert.equal(await deleter(it, 'pod/evicted'), ['admin as bob']);
+  assert.equal(await deleter(it, 'pod/selected'), ['admin as cat', 'dan']);
 });
 
 for (const propagationPolicy of ['Background', 'Foreground'] as const) {

@@ -1,10 +1,11 @@
 /** Users' changes stay in the list of recent changes while other clients write constantly. */
 
 import * as assert from 'uvu/assert';
-import { RecentChanges } from '../../../../src/api/history/recent-changes.ts';
+import { actionsOf, RecentChanges } from '../../../../src/api/history/recent-changes.ts';
 import { kinds } from '../../../../src/api/kinds/index.ts';
 import { KindTable } from '../../../../src/api/objects/kind-table.ts';
 import type { KeyChange, Wanted } from '../../../../src/history/latest.ts';
+import { encrypt, newEncryptionKey } from '../../../../src/store/encryption/envelope.ts';
 import { test } from '../../../support/uvu.ts';
 
 const bot = 'system:serviceaccount:ops:bot';
@@ -75,6 +76,24 @@ test('a program that makes one object after the other pushes out only its own', 
     assert.match(of ?? '', /^system:serviceaccount:ops:bot created job-1499 \d{3} $/);
     assert.equal(others, ['ann created web 1 ']);
   }
+});
+
+test('the deletion of an encrypted Secret is the write that began it', async () => {
+  const key = '/registry/core/secrets/shop/db';
+  const plain = (metadata: object) => Buffer.from(JSON.stringify({ metadata: { name: 'db', ...metadata } }));
+  const leaving = plain({ deletionTimestamp: '2026-01-01T00:00:00Z' });
+  const versions = [undefined, leaving, leaving, plain({}), plain({})].map((value, index) => ({ revision: 5 - index, value }));
+  const sealed = encrypt(newEncryptionKey(), key, leaving);
+  const changes = versions.slice(0, -1).map(({ revision, value }) => {
+    return { key, revision, atMs: revision, user: 'ann', program: '', value: value && sealed, before: sealed };
+  });
+
+  const sources = { source: { versionsOf: () => versions }, table: new KindTable(kinds), store: { get: () => undefined } };
+  const actions = await actionsOf(sources as never, changes);
+  assert.equal(
+    actions.map(({ revision, did }) => `${revision} ${did}`),
+    ['3 deleted', '2 changed'],
+  );
 });
 
 test.run();

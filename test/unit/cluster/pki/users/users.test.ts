@@ -58,6 +58,23 @@ const problemOf = (work: Promise<unknown>) => work.then(() => '', String);
 const inDefault = '/api/v1/namespaces/default/configmaps';
 const inSystem = '/api/v1/namespaces/kube-system/configmaps';
 
+test('the history names who has granted and revoked a role', async () => {
+  const { store, request, close } = await setUp();
+  const authors: unknown[] = [];
+  const write = store.write.bind(store);
+  store.write = (transaction, signal) => {
+    if (transaction.operations.some(({ key }) => key.includes('/access:dan:'))) authors.push(transaction.by?.user);
+    return write(transaction, signal);
+  };
+  try {
+    for (const [path, body] of Object.entries({ add: { name: 'dan', role: 'view' }, revoke: { who: 'dan' } }))
+      await request(`/kontiki/access/${path}`, { method: 'POST', body: JSON.stringify(body) });
+    assert.equal(authors, ['admin', 'admin']);
+  } finally {
+    await close();
+  }
+});
+
 test('a person may do what was given until it is taken back, with the role', async () => {
   const { people, codes, close } = await setUp();
   const server = 'https://cluster.example:6443/';
