@@ -62,7 +62,7 @@ const cases: Record<string, Case> = {
     async run(lab, { primary, client }) {
       // Forced, since two nodes remain.
       const { configFile } = peerOf(lab.state, client);
-      await lab.on(client, './kontiki', 'member', 'remove', primary, '--evacuate', '--force', '--config', configFile);
+      await lab.on(client, './kontiki', 'member', 'remove', primary, '--evacuate', '--yes', '--force', '--config', configFile);
     },
   },
 };

@@ -173,6 +173,7 @@ Internal annotations on volumes:
   copy-progress: [PV, "each replica's resync progress from 0 to 1, as JSON"]
   cordoned-for-reboot: [Node, a rolling reboot has cordoned it]
   evacuate-from: [PV, the nodes that its replicas must leave]
+  evacuating: [Node, it is evacuated for its removal while it stays cordoned]
   evacuation-blocked: [PV, why its evacuation cannot continue]
   fills-up: [PV or Node, an interval that ends when the volume or disk is predicted to be full]
   from-trash: [PV, the handle of the trashed file that it is restored from]

@@ -1,12 +1,14 @@
 /** Which images a pod would have to pull on another node. Pure. */
 import { formatReference, isImageError, parseReference } from '../images/index.ts';
 import type { Node, Pod } from '../machinery/kinds/types.ts';
-import { imagesOf, standbyReportOf } from '../machinery/pods/standby-images.ts';
+import { type ImageState, imagesOf, standbyReportOf } from '../machinery/pods/standby-images.ts';
 
 export interface MissingImage {
   reference: string;
-  /** Why the node could not fetch it as a standby image. */
-  failure?: string;
+  /** Why the node lacks it. Follows "NODE, which". */
+  why: string;
+  /** Its pull policy is Never, so the pod cannot start there. */
+  blocksStart: boolean;
 }
 
 /** A node's report on its standby images also knows whether the pod may use them. Of other images, a Node lists only the largest. */
@@ -15,13 +17,19 @@ export function missingImages(pod: Pod, node: Node): MissingImage[] {
   const isListed = (name: string | undefined) =>
     name === undefined || node.status?.images?.some(({ names }) => names?.includes(normalized(name)));
 
-  const missing = imagesOf(pod).flatMap(({ key, reference, requiredDigest, runningDigest }): MissingImage[] => {
+  const missing = imagesOf(pod).flatMap(({ key, reference, policy, requiredDigest, runningDigest }): MissingImage[] => {
     const reported = report[key];
-    if (reported?.state === 'failed') return [{ reference, failure: reported.message }];
     const isStored = reported ? reported.state === 'ready' : [reference, requiredDigest, runningDigest].every(isListed);
-    return isStored ? [] : [{ reference }];
+    return isStored ? [] : [{ reference, why: whyMissing(reported), blocksStart: policy === 'Never' }];
   });
+  // Of two containers with one image, the one that cannot pull decides.
+  missing.sort((a, b) => Number(a.blocksStart) - Number(b.blocksStart));
   return [...new Map(missing.map((image) => [image.reference, image])).values()];
+}
+
+function whyMissing(reported: ImageState | undefined): string {
+  if (!reported) return 'keeps standby images only for running pods with a volume replica there';
+  return reported.state === 'failed' ? `could not keep a standby image: ${reported.message}` : 'is still fetching standby images';
 }
 
 /** As a Node lists it: by its digest if it has one. No node has a malformed name. */

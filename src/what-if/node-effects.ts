@@ -149,7 +149,8 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
     claimNamesOf(pod).some((claim) => claims.has(`${pod.metadata.namespace}/${claim}`));
   const forDisk = homeless.filter(needsDisk).map(({ pod }) => pod);
   const crowded = homeless.filter((one) => !needsDisk(one));
-  const lost = new Set([...homeless, ...kept].map(({ pod }) => workloadOf(pod)));
+  const unstartable = majority.length > 0 ? [] : outcome.moved.filter((move) => whyUnstartable(move, known));
+  const lost = new Set([...homeless, ...kept, ...unstartable].map(({ pod }) => workloadOf(pod)));
   const blockers = isDown ? [] : heldByReplicas(name, known).volumes;
   const unconfirmed = isDown ? [] : heldByLostNode(host, known);
   for (const pod of [...(staying ?? []), ...delayed, ...unconfirmed]) lost.add(workloadOf(pod));
@@ -165,6 +166,7 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   const evicted = isDown ? [] : [...outcome.moved, ...homeless].map(({ pod }) => pod).concat(gone);
   // Other pods have ready peers that serve meanwhile.
   const waitsForStart = (pod: Pod) => down.includes(pod) || claimNamesOf(pod).length > 0;
+  const hasPeer = (workload: string) => [...(readyNodes.get(workload) ?? [])].some((node) => node !== name);
   const back = isDown ? 'the node recovers' : 'the node is uncordoned';
   const effects = [
     ...majority,
@@ -176,7 +178,7 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
       crowded.map(({ pod }) => pod),
       `could not be scheduled on another node: ${crowded[0] && placementMessage(crowded[0].decision).why}`,
     ),
-    ...describePods(forDisk, `would be down until ${back}, because no other node has the volume data`),
+    ...describePods(forDisk, `would be down until ${back}, because no other node has the volume data`, hasPeer),
     ...describeWriters(
       heldWriters,
       known,
@@ -189,10 +191,11 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
       ({ cause, risk }) => `would be replaced ${isDown ? 'only as late as in Kubernetes' : 'at once'}: ${cause}. ${risk}`,
     ),
     ...describePods(hostWriters, 'would move, but the data of a writable hostPath would not, unless it is on a share'),
-    ...describePods(others.filter(lacksFencing), 'would be down until the node recovers: no failover without fencing'),
+    ...describePods(others.filter(lacksFencing), 'would be down until the node recovers: no failover without fencing', hasPeer),
     ...describePods(
       others.filter((pod) => !lacksFencing(pod)),
       'would be down until the node recovers, because of tolerations for an unreachable node',
+      hasPeer,
     ),
     ...[...Map.groupBy(kept, ({ budgets }) => whyKept(budgets))].flatMap(([why, held]) =>
       describePods(
@@ -206,13 +209,24 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
           `${counted(onDisk.length, 'volume')} would be unavailable, stored only on this node: ${listed(onDisk.map(claimOf), 'and', namedMax)}`,
         ]
       : []),
-    ...describePods(delayed, 'would be down until volume replicas are rebuilt on a node that can run the pods'),
+    ...describePods(delayed, 'would be down until volume replicas are rebuilt on a node that can run the pods', hasPeer),
+    ...[...Map.groupBy(unstartable, (move) => whyUnstartable(move, known))].flatMap(([why, moves]) =>
+      describePods(
+        moves.map(({ pod }) => pod),
+        `would not start: ${why}`,
+        hasPeer,
+      ),
+    ),
     ...describePods(down, 'would be down until rescheduled: no ready pod on another node'),
-    ...describePulls(majority.length > 0 ? [] : outcome.moved.filter(({ pod }) => waitsForStart(pod)), known),
+    ...describePulls(
+      majority.length > 0 ? [] : outcome.moved.filter((move) => waitsForStart(move.pod) && !unstartable.includes(move)),
+      known,
+    ),
     ...describePods(evicted.filter(hasEmptyDir), 'would lose the data in emptyDir volumes'),
   ];
   const stuckCount =
     homeless.length +
+    unstartable.length +
     kept.length +
     gone.length +
     (staying?.length ?? 0) +
@@ -226,7 +240,8 @@ export function effectsOf(host: Node, outcome: Outcome & { staying?: readonly Po
   };
 }
 
-export const describePods = (who: readonly Pod[], what: string) => (who.length > 0 ? [`${namesOf(who)} ${what}`] : []);
+export const describePods = (who: readonly Pod[], what: string, hasPeer?: (workload: string) => boolean) =>
+  who.length > 0 ? [`${namesOf(who, hasPeer)} ${what}`] : [];
 
 /** The images that a pod would have to pull on the node that it moves to. */
 export function pullsOf({ pod, node }: Outcome['moved'][number], { rehearsal }: ClusterSnapshot) {
@@ -234,12 +249,19 @@ export function pullsOf({ pod, node }: Outcome['moved'][number], { rehearsal }: 
   return target ? missingImages(pod, target) : [];
 }
 
+/** Why a pod would not start on the node that it moves to. */
+export function whyUnstartable(move: Outcome['moved'][number], known: ClusterSnapshot): string | undefined {
+  const images = pullsOf(move, known).flatMap(({ reference, blocksStart }) => (blocksStart ? reference : []));
+  if (images.length === 0) return undefined;
+  return `${move.node} does not report the image ${listed(images, 'or', namedMax)}, and imagePullPolicy is Never`;
+}
+
 function describePulls(moved: Outcome['moved'], known: ClusterSnapshot): string[] {
   const pulling = moved.map((move) => ({ ...move, missing: pullsOf(move, known) })).filter(({ missing }) => missing.length > 0);
-  const groups = Map.groupBy(pulling, ({ node, missing }) => {
-    const failure = missing.find((image) => image.failure)?.failure;
-    return failure ? `${node}, which could not keep a standby image: ${failure}` : node;
-  });
+  const groups = Map.groupBy(
+    pulling,
+    ({ node, missing }) => `${node}, which ${listed([...new Set(missing.map(({ why }) => why))], 'and', namedMax)}`,
+  );
   return [...groups].flatMap(([target, moves]) => {
     const images = new Set(moves.flatMap(({ missing }) => missing.map(({ reference }) => reference)));
     return describePods(
@@ -308,10 +330,11 @@ export function workloadOf(pod: Pod): string {
   return `${namespace}/${hash && full.endsWith(hash) ? full.slice(0, -hash.length) : full}`;
 }
 
-export function namesOf(pods: readonly Pod[]): string {
+/** `hasPeer`: whether the workload has other pods, so that its name alone would say too much. */
+export function namesOf(pods: readonly Pod[], hasPeer?: (workload: string) => boolean): string {
   const counts = new Map<string, number>();
   for (const pod of pods) counts.set(workloadOf(pod), (counts.get(workloadOf(pod)) ?? 0) + 1);
-  const names = [...counts].map(([name, count]) => (count > 1 ? `${name} (${count} pods)` : name));
+  const names = [...counts].map(([name, count]) => (count > 1 || hasPeer?.(name) ? `${name} (${counted(count, 'pod')})` : name));
   return listed(names, 'and', namedMax);
 }
 

@@ -34,6 +34,7 @@ import {
   pullsOf,
   readCluster,
   stoppedOnSurvivors,
+  whyUnstartable,
 } from './node-effects.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';
 import { moving } from './volume-moves.ts';
@@ -96,8 +97,13 @@ async function nodeChange(
   const about = `If ${name} ${fails ? 'failed' : 'were drained'} now`;
 
   const losesQuorum = fails && lostMajority(name, known.voting).length > 0;
-  const shown = { staying: unconfirmed, ...outcome, held, writers, moved: losesQuorum ? [] : outcome.moved };
+  const placed = losesQuorum ? [] : outcome.moved;
+  const shown = { staying: unconfirmed, ...outcome, held, writers, moved: placed.filter((move) => !whyUnstartable(move, known)) };
   const pods = podOutcomesOf(shown, delayOf, (move) => pullsOf(move, known).map(({ reference }) => reference));
+  for (const move of placed) {
+    const why = whyUnstartable(move, known);
+    if (why) pods.push(...waitingOutcomes([move.pod], why));
+  }
   if (losesQuorum) {
     const unscheduled = outcome.moved.map(({ pod }) => pod).filter(({ spec }) => spec?.nodeName === name);
     pods.push(...waitingOutcomes(unscheduled, 'nothing is scheduled without a quorum'));

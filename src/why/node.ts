@@ -7,6 +7,7 @@ import { findingOn } from '../machinery/diagnosis/findings.ts';
 import type { PodDisruptionBudget } from '../machinery/kinds/kind-types.ts';
 import type { Node, Pod } from '../machinery/kinds/types.ts';
 import { networkFix, probeCondition } from '../machinery/network/network-probe.ts';
+import { evacuationFix, isEvacuating } from '../machinery/nodes/evacuation.ts';
 import { fullDiskOf, fullDiskText, refusalText } from '../machinery/nodes/full-disk.ts';
 import { pressuresOf } from '../machinery/nodes/pressure.ts';
 import { cordonAnnotation } from '../machinery/nodes/reboot-cordon.ts';
@@ -68,7 +69,10 @@ export async function explainNode(node: Node, sources: Sources): Promise<Explana
   if (network && network.reason !== 'PodNetworkReady') fixes.push(networkFix(network.reason));
   if (node.spec?.unschedulable) {
     state = `${state}, cordoned`;
-    if (node.metadata.annotations?.[cordonAnnotation]) {
+    if (isEvacuating(node)) {
+      why.push('it is cordoned, and is being evacuated for its removal');
+      fixes.push(evacuationFix(name));
+    } else if (node.metadata.annotations?.[cordonAnnotation]) {
       why.push('a rolling reboot has cordoned it, and uncordons it when it is back');
       fixes.push('see the progress: kontiki member reboot --status');
     } else {

@@ -19,6 +19,7 @@ export interface ImageRoutesOptions {
   dataDir: string;
   images: ImageStore;
   imageSpace?: ImageSpace | undefined;
+  standby?: { namespacesOf(id: string): string[] };
   onImagesChanged: () => void;
 }
 
@@ -43,7 +44,7 @@ export async function serveImages(
   };
   switch (`${request.method} ${action ?? ''}`.trim()) {
     case 'GET':
-      return listImages(images);
+      return listImages(options);
     case 'POST':
       return changed(await refused(() => importImages(options, request, signal, query.get('name') ?? undefined)));
     case 'DELETE':
@@ -69,11 +70,12 @@ export async function serveImages(
   }
 }
 
-async function listImages(images: ImageStore) {
+async function listImages({ images, standby }: ImageRoutesOptions) {
   const uses = new Map(images.uses().map((use) => [use.id, use]));
   return (await images.list()).map((image) => {
     const { usedBy = [], pinned = false, usedAtMs = 0, addedAtMs = 0 } = uses.get(image.id) ?? {};
-    return { ...image, usedBy, pinned, usedAtMs, addedAtMs };
+    const standbyFor = standby?.namespacesOf(image.id).map((namespace) => `standby for namespace ${namespace}`) ?? [];
+    return { ...image, usedBy: [...usedBy, ...standbyFor], pinned, usedAtMs, addedAtMs };
   });
 }
 

@@ -53,7 +53,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
   socketPath: string;
   dataDir: string;
   manager: PodManager;
-  standby: Pick<StandbyImages, 'keep'>;
+  standby: Pick<StandbyImages, 'keep' | 'namespacesOf'>;
   runtime: PodRuntime;
   sessions: Sessions;
   network: PodNetwork;

@@ -100,7 +100,13 @@ export class StandbyImages implements Standby {
 
   /** Whether the image with this id is a standby image. */
   keeps(id: string): boolean {
-    return this.#entries.values().some((entry) => entry.ids.includes(id) && !this.#hasExpired(entry));
+    return this.namespacesOf(id).length > 0;
+  }
+
+  /** The namespaces for whose pods the image with this id is kept. */
+  namespacesOf(id: string): string[] {
+    const keeping = this.#entries.values().filter((entry) => entry.ids.includes(id) && !this.#hasExpired(entry));
+    return [...new Set(keeping.map(({ namespace }) => namespace))];
   }
 
   isKeptFor(namespace: string | undefined, reference: string): boolean {

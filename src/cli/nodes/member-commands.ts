@@ -124,7 +124,7 @@ export function addMemberCommands(program: Command): void {
     member.command('remove <name>').description('remove a node from the cluster. Its pods are rescheduled on other nodes'),
   )
     .option('--evacuate', 'first move its replicas and local volumes to other nodes, and drain it')
-    .option('--yes', 'with --evacuate: do not ask about data and pods that cannot move')
+    .option('--yes', 'with --evacuate: do not ask for confirmation')
     .option('--force', force)
     .option('--abandon-replicas', 'the node is permanently lost: remove it even if it has the last in-sync replica of a volume')
     .option('--abandon-local-volumes', 'remove a running node even if it has local volumes, which the cluster then loses')

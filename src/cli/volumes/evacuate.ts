@@ -63,9 +63,17 @@ export async function evacuate(node: string, options: EvacuateOptions): Promise<
   say(`${node} has no replicas`);
 }
 
-export async function cordon(node: string, { client, say }: Pick<EvacuateOptions, 'client' | 'say'>): Promise<void> {
+export async function cordon(
+  node: string,
+  { client, say }: Pick<EvacuateOptions, 'client' | 'say'>,
+  annotations?: Record<string, string>,
+): Promise<void> {
   const { spec } = await found(client.get(nodes, node), `node ${node} not found: kubectl get nodes lists them`);
-  if (!spec?.unschedulable) await client.patch(nodes, node, 'merge', { spec: { unschedulable: true } });
+  if (!spec?.unschedulable || annotations)
+    await client.patch(nodes, node, 'merge', {
+      ...(annotations && { metadata: { annotations } }),
+      spec: { unschedulable: true },
+    });
   say(`${node} is cordoned; kubectl uncordon ${node} cancels the evacuation`);
 }
 

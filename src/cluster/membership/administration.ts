@@ -45,6 +45,8 @@ export interface MemberAdministrationOptions {
   ask: (peer: string, request: Uint8Array) => Promise<Uint8Array>;
   /** Revokes the credentials that were on the node's disk, if any. */
   onRemoved?: (nodeName: string, signal: AbortSignal) => Promise<void>;
+  /** Whether `onRemoved` has yet to revoke any. */
+  hasCredentials?: (nodeName: string) => boolean;
   clock: Clock;
 }
 
@@ -96,7 +98,8 @@ export class MemberAdministration {
     const { store, client, ownId } = this.#options;
     await this.#confirm(signal);
     const member = memberNamed(store, name);
-    if (!member && !(await ifFound(client.get(nodes, name, { signal })))) throw this.#noSuchMember(name);
+    const isKnown = member || this.#options.hasCredentials?.(name) || (await ifFound(client.get(nodes, name, { signal })));
+    if (!isKnown) throw this.#noSuchMember(name);
 
     const hasBegun = !member || member.wanted === 'gone';
     if (!hasBegun) this.#refuse('removing', name, impactWithout(await this.#view(), member.id), force);
@@ -118,8 +121,10 @@ export class MemberAdministration {
     const member = memberNamed(store, name);
     if (!member) {
       // An earlier removal was interrupted.
+      const hadCredentials = this.#options.hasCredentials?.(name);
       await this.#options.onRemoved?.(name, signal);
       if (await this.#deleteNode(name, signal, author)) return `${name} was no longer a member; its Node is deleted`;
+      if (hadCredentials) return `${name} was no longer a member; its credentials are revoked`;
       throw this.#noSuchMember(name);
     }
     if (member.id === ownId) {

@@ -102,6 +102,7 @@ export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api'>
     clock,
     ask: (member, request) => peer.call('askMember', { peer: member, request }),
     status: () => state.status(),
+    hasCredentials: (nodeName) => api.certificates.live().some(({ node, purpose }) => node === nodeName && purpose === 'machine'),
     // Revokes the admin kubeconfig on the removed node's disk.
     async onRemoved(nodeName, signal) {
       const own = api.certificates.list().filter(({ node, purpose }) => node === nodeName && purpose === 'machine');

@@ -2,6 +2,7 @@
 
 import type { Client } from '../../machinery/client/client.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
+import { isEvacuating } from '../../machinery/nodes/evacuation.ts';
 import { cordonAnnotation } from '../../machinery/nodes/reboot-cordon.ts';
 import { nodes } from '../../machinery/resources/resources.ts';
 import { evacuatedNodesOf } from '../../machinery/volumes/replica-requests.ts';
@@ -25,7 +26,7 @@ export async function syncCordons(
       if (!node.spec?.unschedulable) await patch(node, 'true', { unschedulable: true });
     } else if (annotations?.[cordonAnnotation]) {
       // Uncordoning would cancel an evacuation that its owner has begun meanwhile.
-      const isEvacuated = view.volumes.some((volume) => evacuatedNodesOf(volume).includes(name));
+      const isEvacuated = isEvacuating(node) || view.volumes.some((volume) => evacuatedNodesOf(volume).includes(name));
       await patch(node, null, isEvacuated ? {} : { unschedulable: null });
     }
   }

@@ -2,6 +2,7 @@
 
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
+import { evacuationFix, isEvacuating } from '../../machinery/nodes/evacuation.ts';
 import { listed } from '../../machinery/values/words.ts';
 import { drainBlockers, drainBlockerText } from '../../machinery/volumes/last-replica.ts';
 import { replicaNodesOf, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
@@ -37,6 +38,9 @@ export const rebootOrder = (nodes: readonly RebootNode[]): RebootNode[] =>
 export const isOnlyNode = (node: RebootNode, { members }: ClusterView): boolean =>
   members.every((other) => other === node || other.isWitness);
 
+export const isLeaving = (name: string, nodes: readonly Node[]): boolean =>
+  nodes.some((node) => node.metadata.name === name && isEvacuating(node));
+
 /** Why this node's reboot is not even planned, with the fix. */
 export function refusalOf(node: RebootNode, view: ClusterView): string | undefined {
   const { members } = view;
@@ -44,6 +48,7 @@ export function refusalOf(node: RebootNode, view: ClusterView): string | undefin
   const outdated = members.filter(({ version }) => version?.startsWith('1.'));
   if (outdated.length > 0) return `an earlier release runs on ${namesOf(outdated)}; upgrade all nodes first`;
 
+  if (isLeaving(node.name, view.nodes)) return `${node.name} is being evacuated; ${evacuationFix(node.name)}`;
   const awaited = awaitedNodes(node, members);
   if (awaited.length > 0) return `${namesOf(awaited)} must be Ready first; see: kontiki status`;
   if (!node.host) return `${node.name} has not reported its host yet; try again in a minute`;

@@ -8,6 +8,7 @@ import type { RebootRecord, Target, Turn } from '../reboot-record.ts';
 import {
   type ClusterView,
   dangerOf,
+  isLeaving,
   isOnlyNode,
   lastReplicasOf,
   namedMax,
@@ -140,13 +141,13 @@ function resyncsOn(name: string, { volumes }: ClusterView): string[] {
 export function windowRecord(
   last: RebootRecord | undefined,
   window: string,
-  { members }: ClusterView,
+  { members, nodes }: ClusterView,
 ): Omit<RebootRecord, 'id'> | undefined {
   const earlier = last?.window === window ? last : undefined;
   if (earlier?.request === 'cancel') return undefined;
   const done = earlier?.done ?? [];
   const needy = members.filter(
-    ({ name, isReady, host }) => isReady && host?.needsReboot && !host.refusal && !done.includes(name),
+    ({ name, isReady, host }) => isReady && host?.needsReboot && !host.refusal && !done.includes(name) && !isLeaving(name, nodes),
   );
   return needy.length > 0 ? { window, done, left: rebootOrder(needy).flatMap(targetOf) } : undefined;
 }

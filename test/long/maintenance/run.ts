@@ -83,7 +83,7 @@ async function moveToFirst(): Promise<void> {
 }
 
 async function retireFirst(): Promise<void> {
-  const output = await type('kontiki member remove node-1 --evacuate');
+  const output = await type('kontiki member remove node-1 --evacuate --yes');
   assert.match(output, 'forgotten.example.test');
   assert.not.match(output, 'site.example.test');
   await assertNodes(['node-2', 'node-3', 'node-4']);

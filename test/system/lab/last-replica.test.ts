@@ -165,7 +165,9 @@ test('member remove --evacuate, with a kubeconfig of that node, takes a local vo
   assert.match(await refusal(node, ...retire), 'cannot remove itself');
   assert.match(await refusal('peer-3', ...retire), 'peer-3 is cordoned');
   await last(['uncordon', 'peer-3']);
-  const { code, stdout, stderr } = await kontikiOn('peer-3', ...retire, '--kubeconfig', kubeconfig);
+  assert.match(await refusal('peer-3', ...retire), 'add --yes');
+  assert.is(await last(['get', 'node', node, '-o', 'jsonpath={.spec.unschedulable}']), '');
+  const { code, stdout, stderr } = await kontikiOn('peer-3', ...retire, '--yes', '--kubeconfig', kubeconfig);
   assert.is(code, 0, stdout + stderr);
   await lab.eventually('the pod has its file', async () => {
     assert.is(await last(['exec', 'files-0', '--', 'cat', '/data/starts']), `${node}\npeer-3\n`);

@@ -161,7 +161,7 @@ test('a pod without a ready peer says which images it would have to pull', async
   const [a] = await analyze(['a', 'b', 'c'], [...pods, pod('rest', 'c', { cpu: '4' })]).then((all) =>
     all.filter(({ node }) => node === 'a'),
   );
-  assert.equal(a?.effects.slice(1), ['shop/api would have to pull migrate:1 on b']);
+  assert.match(a?.effects.slice(1).join() ?? '', /^shop\/api would have to pull migrate:1 on b, which [^,]+$/);
 });
 
 test('a high-priority pod preempts others, which then have no node', async () => {

@@ -14,18 +14,20 @@ const pod = {
 
 function missingOn(names: string[], state?: ImageState) {
   const annotations = { [standbyAnnotation]: JSON.stringify({ [imagesOf(pod)[0]!.key]: state }) };
-  return missingImages(pod, { metadata: { name: 'b', annotations }, status: { images: [{ names }] } } as unknown as Node);
+  return missingImages(pod, { metadata: { name: 'b', annotations }, status: { images: [{ names }] } } as unknown as Node)
+    .map(({ reference, why }) => `${reference} ${why}`)
+    .join();
 }
 
 test('a listed image counts if it is the one that the pod runs', () => {
-  assert.equal(missingOn([digest, tag]), []);
-  assert.equal(missingOn([tag]), [{ reference: 'db' }]);
+  assert.equal(missingOn([digest, tag]), '');
+  assert.match(missingOn([tag]), /^db keeps standby images only/);
 });
 
 test('the report on standby images overrides the list', () => {
-  assert.equal(missingOn([], { state: 'ready' }), []);
-  assert.equal(missingOn([digest, tag], { state: 'pending' }), [{ reference: 'db' }]);
-  assert.equal(missingOn([digest, tag], { state: 'failed', message: 'denied' }), [{ reference: 'db', failure: 'denied' }]);
+  assert.equal(missingOn([], { state: 'ready' }), '');
+  assert.match(missingOn([digest, tag], { state: 'pending' }), /^db is still fetching/);
+  assert.match(missingOn([digest, tag], { state: 'failed', message: 'denied' }), /^db .*: denied$/);
 });
 
 test.run();

@@ -60,7 +60,7 @@ test('a node fails: which pods wait and why, and where and when the others start
   assert.match(crowded ?? '', /^ {2}shop\/big could not be scheduled on another node: 2 nodes checked: all lack cpu/);
   assert.match(gone ?? '', /^ {2}shop\/alone would not be recreated: no controller$/);
   assert.match(down ?? '', /^ {2}shop\/db would be down until rescheduled/);
-  assert.match(rest[0] ?? '', /^ {2}shop\/db would have to pull c:1 on [bc]$/);
+  assert.match(rest[0] ?? '', /^ {2}shop\/db would have to pull c:1 on [bc], which /);
   assert.equal(
     pods.flatMap(({ pulls }) => pulls ?? []),
     ['c:1', 'c:1'],
@@ -70,6 +70,23 @@ test('a node fails: which pods wait and why, and where and when the others start
   assert.match(text, /\n {2}on [bc], after 5 s: shop\/web\n/);
   assert.ok(fixes.length > 0 && text.includes(`  - ${fixes[0]}`));
   assert.equal(pods.map(({ fate, from }) => `${fate} ${from}`).sort(), ['ends a', 'moves a', 'moves a', 'waits a']);
+});
+
+test('a pod that may not pull its missing image would not start', async () => {
+  const more = async (client: TestClient) => {
+    const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'site', uid: 'site', controller: true }];
+    for (const nodeName of ['a', 'b'])
+      await client.put(r.pods, {
+        metadata: { name: `site-${nodeName}`, namespace: 'shop', ownerReferences },
+        spec: { nodeName, containers: [{ name: 'c', image: 'site:1', imagePullPolicy: 'Never' }] },
+        status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] },
+      });
+  };
+  const { text, pods } = await ask('drain', 'a', { more });
+  const { fate, pulls } = pods.find(({ pod }) => pod === 'shop/site-a')!;
+  assert.equal([fate, pulls], ['waits', undefined]);
+  const lines = text.split('\n').filter((line) => line.includes('shop/site'));
+  assert.match(lines.join('\n'), /^ {2}shop\/site \(1 pod\) would not start: .*site:1.*Never$/);
 });
 
 const exempt = (exemption: Exemption) => async (client: TestClient) => {

@@ -1110,6 +1110,14 @@ test('a PVC, a job, a cron job, an autoscaler and a node', async () => {
   assert.is(node.why[1], 'default/web cannot be evicted now: PodDisruptionBudget x needs 1 healthy pod and has 1');
 });
 
+test('a node that is evacuated says so', async () => {
+  const { ask, add } = await world();
+  const metadata = { name: 'a', annotations: { 'kontiki.io/evacuating': 'true' } };
+  const node: Node = { ...nodeNamed('a'), metadata, spec: { unschedulable: true } };
+  await add(r.nodes, node);
+  assert.match((await ask({ of: 'node/a' })).fixes[0]!, 'kontiki member remove a --evacuate');
+});
+
 test('a PVC and a node show when their free space will run out', async () => {
   const { ask, add } = await world();
   const annotations = { [fillsUpAnnotation]: fillsUpValue(nowMs, 9 * 3_600_000) };

@@ -3,6 +3,7 @@
 import { pushAll } from '../../../lib/collections/push-all.ts';
 import { familyOf } from '../../../lib/net/addresses.ts';
 import type { Node } from '../../../machinery/kinds/types.ts';
+import { evacuatingAnnotation } from '../../../machinery/nodes/evacuation.ts';
 import { conditionOf } from '../../../machinery/objects/conditions.ts';
 import { canonicalizeQuantities } from '../../../machinery/pods/pod-defaults.ts';
 import type { KindDefinition } from '../../../machinery/resources/kind.ts';
@@ -39,9 +40,11 @@ export const nodeKind: KindDefinition<Node> = {
     if (status.capacity) status.allocatable ??= { ...status.capacity };
   },
 
-  prepare({ spec }) {
+  prepare({ metadata, spec }) {
     // Dynamic kubelet configuration is gone since 1.24.
     delete spec?.configSource;
+    // Or a later cordon would revive a cancelled evacuation.
+    if (!spec?.unschedulable) delete metadata.annotations?.[evacuatingAnnotation];
   },
 
   validate(node) {

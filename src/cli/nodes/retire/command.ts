@@ -18,7 +18,7 @@ import { say } from '../../terminal/output.ts';
 import { withProgress } from '../../terminal/progress.ts';
 import { stdout } from '../../terminal/streams.ts';
 import { hostOf, ipsOf, type Resolve, routesTo } from './addresses.ts';
-import { emptyNode } from './evacuation.ts';
+import { checkTurn, emptyNode, withCordonAdvice } from './evacuation.ts';
 import { openOtherServer } from './other-server.ts';
 import { planRetirement, type RetirementPlan } from './plan.ts';
 
@@ -53,10 +53,16 @@ export async function retire(name: string, { force = false, yes, timeoutMs, ...a
 
     try {
       const routes = node ? await routesTo(node, api.client, given.url, resolve) : [];
-      if (node && !hasBegun && !(await evacuate(api, node, routes, yes))) return say('Nothing was changed.');
+      const plan = node && !hasBegun ? await showPlan(api, node, routes, timeoutMs) : undefined;
+      if (!(await confirmed(yes, `Remove ${name} from the cluster?`))) return say('Nothing was changed.');
 
-      const removal = callApi(api, 'POST /members/remove', [{ name, force }, timeoutMs]);
-      say((await withProgress(`asking the leader to remove ${name}`, removal)).message);
+      // The prompt may have been open for long.
+      if (plan) await requireTurn(api, name, timeoutMs);
+      await withCordonAdvice(api.client, name, async () => {
+        if (plan) await emptyNode(name, plan, { client: api.client, clock: systemClock, timeoutMs: stalledMsMax, say });
+        const removal = callApi(api, 'POST /members/remove', [{ name, force }, timeoutMs]);
+        say((await withProgress(`asking the leader to remove ${name}`, removal)).message);
+      });
       section(`Update what still leads to ${name}:`, routes);
       say(`If the host still runs, uninstall Kontiki there: see ${guidePath('uninstall.md')}`);
     } finally {
@@ -74,9 +80,15 @@ async function leadsTo(url: string, node: Node): Promise<boolean> {
   return addresses.some((address) => ipsOf(node).includes(canonicalIp(address) ?? ''));
 }
 
-/** False if the user declines. */
-async function evacuate(api: Api, node: Node, routes: readonly string[], yes: boolean | undefined): Promise<boolean> {
+async function requireTurn(api: Api, name: string, timeoutMs: number): Promise<void> {
+  const { reboot } = await callApi(api, 'GET /reboot', [undefined, timeoutMs]);
+  checkTurn(name, (await api.client.list(nodes)).items, reboot);
+}
+
+/** CliError if the node cannot be evacuated. */
+async function showPlan(api: Api, node: Node, routes: readonly string[], timeoutMs: number): Promise<RetirementPlan> {
   const { name } = node.metadata;
+  await requireTurn(api, name, timeoutMs);
   const plan = await withProgress(
     `checking where the volumes and pods of ${name} can go`,
     planRetirement(api, node, systemClock),
@@ -87,13 +99,10 @@ async function evacuate(api: Api, node: Node, routes: readonly string[], yes: bo
     throw new CliError('CommandFailed', `nothing was changed: ${name} cannot be evacuated\n${reasons}`, { obstacles });
   }
 
-  section(`To evacuate ${name}:`, stepsOf(plan));
+  section(`To evacuate ${name}:`, [...stepsOf(plan), `remove ${name} from the cluster`]);
   section(`Clients will fail while these lead to ${name}:`, routes);
   section('This cannot move:', losses);
-  if (losses.length > 0 && !(await confirmed(yes, `Remove ${name} all the same?`))) return false;
-
-  await emptyNode(name, plan, { client: api.client, clock: systemClock, timeoutMs: stalledMsMax, say });
-  return true;
+  return plan;
 }
 
 function stepsOf({ moves, replicated, placements, waits }: RetirementPlan): string[] {

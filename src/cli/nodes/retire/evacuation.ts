@@ -1,7 +1,10 @@
 /** Empties a node by a plan. Each step is recorded in the cluster's objects, so a new plan continues where this one has stopped. */
 import { poll } from '../../../lib/async/poll.ts';
 import { retry } from '../../../lib/async/retry.ts';
+import { errorMessage } from '../../../lib/errors.ts';
 import type { Client } from '../../../machinery/client/client.ts';
+import type { Node } from '../../../machinery/kinds/types.ts';
+import { evacuatingAnnotation, evacuationFix, isEvacuating } from '../../../machinery/nodes/evacuation.ts';
 import { isUnreachable } from '../../../machinery/objects/conditions.ts';
 import { type Placement, pendingImages, prefetchPatch } from '../../../machinery/pods/standby-images.ts';
 import { nodes, persistentVolumes, pods } from '../../../machinery/resources/resources.ts';
@@ -10,7 +13,8 @@ import { usingClaimOf } from '../../../machinery/volumes/by-claim.ts';
 import { claimKeyOf } from '../../../machinery/volumes/last-replica.ts';
 import { moveOf, moveTarget, noMove } from '../../../machinery/volumes/moving.ts';
 import { beginDrain, drainOnce } from '../../../machinery/workloads/drain.ts';
-import { commandFailed } from '../../terminal/errors.ts';
+import type { RebootReport } from '../../../rpc/messages/reboot.ts';
+import { CliError, commandFailed } from '../../terminal/errors.ts';
 import { cordon, cordonedNode, type EvacuateOptions, replicasLeft, waitForReplicas } from '../../volumes/evacuate.ts';
 import { moveFailure, moveStepTexts, waitText } from '../../volumes/volume-access.ts';
 import type { RetirementPlan } from './plan.ts';
@@ -19,6 +23,32 @@ import { soleNodeOf, type VolumeMove } from './volume-plan.ts';
 const pollMs = 500;
 /** After that many the command fails, and the user repeats it. */
 const retries = { attemptsMax: 30, delayMs: 1_000, isRetryable: (error: unknown) => isReason(error, 'ServiceUnavailable') };
+
+/** CliError while another node is evacuated or reboots run: the plan and the quorum check count on the other nodes. */
+export function checkTurn(name: string, all: readonly Node[], reboot: Pick<RebootReport, 'state'> | null): void {
+  const evacuating = all.filter(isEvacuating).map(({ metadata }) => metadata.name);
+  const other = evacuating.find((one) => one !== name);
+  if (other) throw commandFailed(`nothing was changed: ${other} is being evacuated; ${evacuationFix(other)}`);
+
+  // Reboots that began later may be waiting for this evacuation.
+  if (evacuating.includes(name) || !reboot || reboot.state === 'finished' || reboot.state === 'cancelled') return;
+  throw commandFailed('nothing was changed: reboots are in progress; wait, or cancel them: kontiki member reboot --cancel');
+}
+
+/** Adds to a failure of `work` that the node stays cordoned, if it does. */
+export async function withCordonAdvice(client: Client, name: string, work: () => Promise<void>): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    // The API may be what has failed.
+    const isCordoned = await client.get(nodes, name).then(isEvacuating, (cause: unknown) => !isReason(cause, 'NotFound'));
+    if (!isCordoned) throw error;
+    const advice = `${name} stays cordoned. Repeat this command to continue; to keep the node: kubectl uncordon ${name}`;
+    if (!(error instanceof CliError)) throw commandFailed(`${errorMessage(error)}\n${advice}`);
+    error.message += `\n${advice}`;
+    throw error;
+  }
+}
 
 /** CliError if something stays. `timeoutMs` limits the waits for images and replicas; a copy and a drain take as long as they take. */
 export async function emptyNode(node: string, plan: RetirementPlan, { say, ...rest }: EvacuateOptions): Promise<void> {
@@ -31,7 +61,7 @@ export async function emptyNode(node: string, plan: RetirementPlan, { say, ...re
   // Each step can be repeated, and a change of leader or a restart of the API server must not end the command.
   const repeated = <T>(step: () => Promise<T>) => retry({ clock: rest.clock, ...retries }, step);
 
-  await repeated(() => cordon(node, options));
+  await repeated(() => cordon(node, options, { [evacuatingAnnotation]: 'true' }));
   await repeated(() => prefetchImages(node, plan.placements, options));
   // A replica cannot leave while its pod also needs a `local` volume here.
   for (const move of plan.moves) await repeated(() => startMove(rest.client, move));

@@ -141,7 +141,7 @@ export class VolumePlan {
     if (loss) return `it ${loss}: run kontiki why on its PVC`;
     if (!isProvisioned(volume)) return 'it is still being created or restored: wait for that, or delete its PVC';
     if (isReady(this.#facts.node)) return undefined;
-    return `its only copy is on ${this.#name}, which is not Ready: start the node, or omit --evacuate to accept the loss`;
+    return `the only copy is on ${this.#name}, which is not Ready: start the node, or omit --evacuate to accept the loss`;
   }
 
   /** Returns the obstacle, if there is one. The controller chooses the nodes itself, and tries the next if one is full. */

@@ -129,6 +129,7 @@ test('an image stays kept through a failover, is fetched again after its removal
 
     await node.keep();
     assert.ok(node.standby.keeps(db));
+    assert.equal(node.standby.namespacesOf(db), [wanted(db).namespace]);
     await node.clock.advance(3 * 60_000);
     assert.not(node.standby.keeps(db));
   }));

@@ -24,4 +24,21 @@ test('its repetition deletes the Node, and revokes the credentials that were on 
   assert.is(await administration.checkRemoval('old', false, signal).catch(errorCode), 'NoSuchMember');
 });
 
+test('its repetition revokes the credentials also when the Node is gone', async () => {
+  const { signal } = new AbortController();
+  const client = await bareTestClient({ clock: new ManualClock() });
+  const live = new Set(['old']);
+  const credentials = {
+    hasCredentials: (name: string) => live.has(name),
+    onRemoved: async (name: string) => void live.delete(name),
+  };
+  const options = { ownId: 'own', store: await MemoryCluster.open(), client, ...credentials };
+  const administration = new MemberAdministration(options as unknown as MemberAdministrationOptions);
+
+  assert.is(await administration.checkRemoval('typo', false, signal).catch(errorCode), 'NoSuchMember');
+  assert.equal(await administration.checkRemoval('old', false, signal), { hasBegun: true, isSelf: false });
+  await administration.remove('old', false, signal);
+  assert.is(live.size, 0);
+});
+
 test.run();

@@ -1,7 +1,7 @@
 /** `kontiki member remove --evacuate`: its plan and its steps, with the real controllers and scheduler. */
 import { Readable } from 'node:stream';
 import * as assert from 'uvu/assert';
-import { emptyNode } from '../../../../../src/cli/nodes/retire/evacuation.ts';
+import { checkTurn, emptyNode, withCordonAdvice } from '../../../../../src/cli/nodes/retire/evacuation.ts';
 import { type PlanApi, planRetirement, type RetirementPlan } from '../../../../../src/cli/nodes/retire/plan.ts';
 import type { PersistentVolume, StorageClass } from '../../../../../src/machinery/kinds/kind-types.ts';
 import type { PodSpec } from '../../../../../src/machinery/kinds/types.ts';
@@ -191,7 +191,7 @@ test('a dead node is evacuated only if the others have its data', () =>
     await cluster.clock.advance(10_000);
     const { obstacles, losses } = await planOf(cluster, 'one');
     assert.equal([obstacles.length, losses.length], [1, 1]);
-    assert.match(obstacles[0]!, 'default/files: its only copy is on one');
+    assert.match(obstacles[0]!, 'default/files: the only copy is on one');
   }));
 
 test('what ends with the node, or stays on its disk, is listed', () =>
@@ -248,6 +248,27 @@ test('the drain waits for a disruption budget, and ends when the node is uncordo
     assert.equal(podNodes(cluster), ['one']);
     await cluster.cordon('one', false);
     assert.match(await finished(cluster, ended), 'was uncordoned');
+  }));
+
+test('one node is evacuated at a time, and none during reboots; a failure says that the cordon stays', () =>
+  withNodes(names, async (cluster) => {
+    const { client } = cluster;
+    const check = (name: string, state?: 'running' | 'finished') => () =>
+      checkTurn(name, client.all(r.nodes), state ? { state } : null);
+    const failure = () =>
+      withCordonAdvice(client, 'one', () => Promise.reject(new Error('failed'))).catch((error: Error) => error.message);
+    await cluster.cordon('one');
+    assert.not.throws(check('two', 'finished'));
+    assert.throws(check('one', 'running'), /reboots/);
+
+    assert.is(await finished(cluster, empty(cluster, 'one', await planOf(cluster, 'one'))), 'done');
+    assert.throws(check('two'), /one is being evacuated/);
+    assert.not.throws(check('one', 'running'));
+    assert.match(String(await failure()), /^failed\n.*kubectl uncordon one$/);
+
+    await cluster.cordon('one', false);
+    assert.not.throws(check('two'));
+    assert.is(await failure(), 'failed');
   }));
 
 test.run();
