@@ -40,6 +40,7 @@ import { dataRoutes } from './computed/data-queries.ts';
 import { LiveQueries } from './computed/live-queries.ts';
 import { logSearchQueries } from './computed/log-search-queries.ts';
 import { mergedEdit, pastedObjects } from './computed/pasted-manifests.ts';
+import { removedNodes } from './computed/removed-nodes.ts';
 import { RetainedLogQueries } from './computed/retained-log-queries.ts';
 import { usageQueries } from './computed/usage-queries.ts';
 import { usedBy } from './computed/used-by.ts';
@@ -261,7 +262,7 @@ export function createApi(options: ApiOptions): Api {
       ]),
       dataRoutes(client, table),
       retainedLogs.routes(),
-      new Map([[logSearchPath, { get: logSearchQueries(logSources) }]]),
+      new Map([[logSearchPath, { get: logSearchQueries(logSources, removedNodes(source, clock, logger)) }]]),
       options.alerts && new Map([[alertsPath, alertsRoute(authorizer, options.alerts)]]),
       history && historyRoutes(history),
       auditRecord &&

@@ -1,6 +1,7 @@
 /** The cluster's records about itself in the replicated store, next to the Kubernetes objects. */
 
 import { decodeJson } from '../lib/text/bytes.ts';
+import { nodeNamePrefix } from '../machinery/nodes/node-names.ts';
 import type { StoreRecord } from '../store/types.ts';
 import { tokenCodec } from './codecs.ts';
 import { json, jsonWithKeys, RecordSet, TypedRecord } from './record.ts';
@@ -141,7 +142,7 @@ export function memberIn(record: StoreRecord): MemberRecord {
 
 export const memberRecords = new RecordSet<MemberRecord>(memberPrefix, { ...json(), decode: memberIn });
 /** By node name: the ID of the only member with that name. */
-export const nodeNameRecords = new RecordSet<string>('/kontiki/node-names/');
+export const nodeNameRecords = new RecordSet<string>(nodeNamePrefix);
 export const tokenRecords = new RecordSet<TokenRecord>(tokenPrefix, jsonWithKeys(tokenCodec));
 export const caRecord = new TypedRecord<CaRecord>(caKey);
 export const settingsRecord = new TypedRecord<SettingsRecord>(settingsKey);

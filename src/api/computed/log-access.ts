@@ -19,6 +19,14 @@ export interface LogAccess {
   namespaceExists: boolean;
 }
 
+const readingLogs = (user: User) => ({ user, verb: 'get', group: '', resource: 'pods', subresource: 'log' });
+
+/** Deleted ones too. */
+export function allNamespacesAccess({ authorizer }: LogSources, user: User): LogAccess {
+  requireAccess(authorizer, readingLogs(user));
+  return { scope: {}, namespaceExists: true };
+}
+
 /**
  * `deletedNamespace=true` selects earlier namespaces of the name, and `false` the present one. Without it, an administrator also
  * gets the earlier ones if there is none now, or a restore has created it. `pods`: the request concerns only pods of these names.
@@ -34,7 +42,7 @@ export async function logAccess(
   const found = client.get(namespaces, name, { signal });
   await Promise.allSettled([found]);
 
-  const everywhere = { user, verb: 'get', group: '', resource: 'pods', subresource: 'log' };
+  const everywhere = readingLogs(user);
   for (const pod of pods ?? [undefined]) requireAccess(authorizer, { ...everywhere, namespace: name, ...(pod && { name: pod }) });
   const uid = (await (wantsDeleted === false ? found : unless(['NotFound'], found)))?.metadata.uid;
   const namespaceExists = uid !== undefined;

@@ -12,6 +12,7 @@ import {
   type NodeSearch,
   noFindings,
   patternOf,
+  type RemovedNode,
   type SearchGap,
   searchLimits,
 } from '../../machinery/pods/log-search.ts';
@@ -19,14 +20,14 @@ import { namespaces, nodes } from '../../machinery/resources/resources.ts';
 import { badRequest, isReason, notFound } from '../../machinery/values/status.ts';
 import type { User } from '../requests/user.ts';
 import { askAgent } from '../upstream/agents.ts';
-import { flagIn, type LogSources, logAccess, subjectsIn } from './log-access.ts';
+import { allNamespacesAccess, flagIn, type LogSources, logAccess, subjectsIn } from './log-access.ts';
 
 /** A slower node is reported as unreachable. */
 const timeoutMs = searchLimits.ms + 10_000;
 /** Of all nodes' responses together. In a large cluster each node returns fewer lines, and the result says so. */
 const responsesBytesMax = 64 * 1024 ** 2;
 
-export function logSearchQueries(sources: LogSources) {
+export function logSearchQueries(sources: LogSources, removedSince: (sinceMs?: number) => Promise<RemovedNode[]>) {
   /** One search of a user at a time, so that one user cannot occupy a node's threads. */
   const turns = new KeyedMutex();
 
@@ -52,7 +53,9 @@ export function logSearchQueries(sources: LogSources) {
     const size = { lines: linesIn(query), bytes: searchLimits.resultBytes };
     const arePods = of.length > 0 && of.every((subject) => subject.startsWith('pod/'));
     const pods = arePods ? of.map((subject) => subject.slice('pod/'.length)) : undefined;
-    const { scope, namespaceExists } = await logAccess(sources, { user, query, pods }, signal);
+    const { scope, namespaceExists } = flagIn(query, 'allNamespaces')
+      ? allNamespacesAccess(sources, user)
+      : await logAccess(sources, { user, query, pods }, signal);
 
     const findings = await turns.run(accountableUser(user.name), async () => {
       const { items } = await sources.client.list(nodes, { resourceVersion: '0', signal });
@@ -62,9 +65,11 @@ export function logSearchQueries(sources: LogSources) {
     });
     signal.throwIfAborted();
 
-    const isUnknown = !namespaceExists && of.length + findings.containers.length + findings.incomplete.length === 0;
-    if (isUnknown) throw notFound(namespaces, scope.name);
-    return { ...findings, deletedNamespace: scope.uid === undefined };
+    const removed = await removedSince(filter.sinceMs);
+    const isUnknown =
+      !namespaceExists && of.length + removed.length + findings.containers.length + findings.incomplete.length === 0;
+    if (isUnknown) throw notFound(namespaces, scope.name!);
+    return { ...findings, removed, deletedNamespace: scope.name !== undefined && scope.uid === undefined };
   };
 }
 

@@ -48,7 +48,7 @@ export class RetainedLogQueries {
 
     const found = answers.flatMap((pods) => pods ?? []);
     const unreachable = all.filter((_, index) => !answers[index]).map(({ metadata }) => metadata.name);
-    if (!namespaceExists && found.length + unreachable.length === 0) throw notFound(namespaces, scope.name);
+    if (!namespaceExists && found.length + unreachable.length === 0) throw notFound(namespaces, scope.name!);
     return {
       items: found.filter((pod) => isSelected(pod, of)).sort((a, b) => b.deletedAt.localeCompare(a.deletedAt)),
       unreachable,

@@ -17,7 +17,7 @@ import { failureText, writeFailure } from '../terminal/failure-text.ts';
 import { spanOf } from '../terminal/moment.ts';
 import { collected, print, serverOption, wantsJson, withOutput } from '../terminal/output.ts';
 import { stdout } from '../terminal/streams.ts';
-import { accessTable, revocationText } from './access-text.ts';
+import { accessTable, keptBindingText, revocationText } from './access-text.ts';
 import { issuedText } from './issued-text.ts';
 
 interface NewOptions extends Caller {
@@ -169,9 +169,15 @@ async function revoke(who: string, { yes, issued, ...caller }: Caller & { yes?: 
   if (!(await confirmed(yes, 'Continue?'))) return stdout.write('Nothing was changed.\n');
 
   const done = await callCluster(caller, 'POST /access/revoke', { who, ...(issued && { issued }) });
+  if (done.isUnknown)
+    throw commandFailed(
+      `no certificate, session or role binding of ${who} is known: check the spelling. Only unrecorded certificates of this name, if any, are now revoked`,
+    );
+
   const { revoked = 0, left = 0 } = done.issued ?? {};
   const more = issued ? `; issued credentials revoked: ${revoked}` : '';
   stdout.write(`certificates revoked: ${done.certificates}; role bindings removed: ${done.bindings}${more}\n`);
+  if (done.keptBindings) stdout.write(linesText(done.keptBindings.map(keptBindingText)));
   if (left === 0) return;
   const rest = `still valid: ${left} that ${name} has made; to revoke them: kontiki access revoke ${name} --issued`;
   if (issued) throw commandFailed(rest);
@@ -183,6 +189,8 @@ async function printIssued(caller: Caller, isRequired: boolean | undefined, text
   try {
     stdout.write(textOf(await listedIssued(caller)));
   } catch (error) {
+    // Every release has this list. If it fails too, its error is the reason.
+    await listed(caller);
     const why = `cannot list the tokens that users have made, which needs Kontiki 2.0.0 on the node: ${failureText(error)}`;
     if (isRequired) throw commandFailed(why, error);
     stdout.write(linesText([`WARNING: ${why}`]));

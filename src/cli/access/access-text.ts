@@ -1,9 +1,20 @@
 /** The output of `kontiki access`: users' roles, and the effects of a revocation. Pure. */
-import { type AccessView, matchCertificates, revokesLastAdmin, roleGrantText } from '../../machinery/access/user-access.ts';
+import {
+  type AccessView,
+  type KeptBinding,
+  matchCertificates,
+  revokesLastAdmin,
+  roleGrantText,
+} from '../../machinery/access/user-access.ts';
+import { quoted } from '../../machinery/commands/ssh.ts';
 import { humanDuration } from '../../machinery/values/duration.ts';
 import { textTable } from '../terminal/output.ts';
 
 const idLength = 10;
+/** A use is recorded once an hour. */
+const hourMs = 3_600_000;
+
+const usedText = (agoMs: number) => (agoMs < hourMs ? 'within 1h' : `${humanDuration(agoMs)} ago`);
 
 function fromText({ purpose, node }: AccessView): string {
   if (purpose === 'machine') return `file on ${node}`;
@@ -22,12 +33,18 @@ export function accessTable(users: readonly AccessView[], nowMs: number): string
     one.name,
     one.state,
     new Date(one.untilMs).toISOString().slice(0, 10),
-    one.usedMs === undefined ? 'never' : `${humanDuration(nowMs - one.usedMs)} ago`,
+    one.usedMs === undefined ? 'never' : usedText(nowMs - one.usedMs),
     fromText(one),
     one.id.slice(0, idLength),
     one.rights.map(roleGrantText).join(', ') || 'none',
   ]);
   return textTable([['NAME', 'STATE', 'EXPIRES', 'LAST USED', 'SOURCE', 'ID', 'ROLES'], ...rows]);
+}
+
+export function keptBindingText({ name, namespace, user, role, isShared }: KeptBinding): string {
+  const binding = namespace ? `rolebinding ${quoted(name)} -n ${namespace}` : `clusterrolebinding ${quoted(name)}`;
+  const fix = isShared ? `to remove the user from it: kubectl edit ${binding}` : `to remove it: kubectl delete ${binding}`;
+  return `a binding still grants ${role} to ${user}; ${fix}`;
 }
 
 /** The effects of the revocation, with warnings. */

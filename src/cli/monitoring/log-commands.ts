@@ -36,6 +36,7 @@ export function addLogCommands(program: Command): void {
     .option('-i, --ignore-case', 'ignore case in --grep')
     .option('--since <time>', 'search from this time, such as 2h or "yesterday 14:00"')
     .option('--until <time>', 'search up to this time')
+    .option('-A, --all-namespaces', 'search all namespaces, deleted ones too')
     .option('--deleted-namespace', 'read an earlier namespace of this name')
     .option('--list', 'list the deleted pods that have logs')
     .option('-c, --container <name>', 'show only this container')
@@ -44,8 +45,7 @@ export function addLogCommands(program: Command): void {
     .topic('This host', 6)
     .runs({
       text: 'The last need a node.',
-      of: ({ list, grep, since, until }, operands) =>
-        (list ?? grep ?? since ?? until ?? operands[0]) === undefined ? 'node' : 'anywhere',
+      of: (options, operands) => (operands.length > 0 || isAboutPods(options) ? 'anywhere' : 'node'),
     })
     .examples(
       'kontiki logs -n shop --since 1d --grep timeout',
@@ -56,17 +56,24 @@ export function addLogCommands(program: Command): void {
     .action(show);
 }
 
+const isAboutPods = (options: LogOptions): boolean =>
+  isSearch(options) ||
+  (options.list ?? options.namespace ?? options.allNamespaces ?? options.container ?? options.deletedNamespace) !== undefined;
+
 async function show(type: string | undefined, name: string | undefined, options: LogOptions): Promise<void> {
-  const { tail = defaultTail, list, follow, namespace, container, deletedNamespace } = options;
+  const { tail = defaultTail, list, follow, namespace, allNamespaces, deletedNamespace } = options;
   if (!/^\d+$/.test(tail)) throw usageError(`--tail must be a number of lines, not "${tail}"`);
   if (options.ignoreCase && options.grep === undefined) throw usageError('--ignore-case requires --grep');
+  if (allNamespaces && !isSearch(options)) throw usageError('--all-namespaces requires --grep, --since or --until');
+  if (allNamespaces && (namespace || deletedNamespace))
+    throw usageError('--all-namespaces cannot be used with --namespace or --deleted-namespace');
 
   if (isSearch(options)) {
     if (follow || list) throw usageError(`${follow ? '--follow' : '--list'} cannot be used with --grep, --since or --until`);
     return searchLogs(type && objectName(type, name), options);
   }
   if (type === undefined && !list) {
-    if (namespace || container || deletedNamespace || selectsIdentity(options))
+    if (isAboutPods(options) || selectsIdentity(options))
       throw usageError('name a pod or workload, or use --grep, --since or --list');
     return showDaemonLog(options);
   }

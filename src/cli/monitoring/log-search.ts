@@ -4,6 +4,8 @@ import {
   type LogSearchResult,
   lineText,
   logSearchPath,
+  pageOf,
+  removalWarnings,
   shortTime,
   summaryOf,
 } from '../../machinery/pods/log-search.ts';
@@ -20,6 +22,7 @@ export interface SearchOptions extends PodLogOptions {
   until?: string;
   grep?: string;
   ignoreCase?: boolean;
+  allNamespaces?: boolean;
 }
 
 export const isSearch = ({ since, until, grep }: SearchOptions): boolean => (since ?? until ?? grep) !== undefined;
@@ -35,25 +38,34 @@ export function searchLogs(object: string | undefined, options: SearchOptions): 
   const [sinceTime, untilTime] = [sinceMs, untilMs].map((ms) => (ms === undefined ? undefined : new Date(ms).toISOString()));
 
   return withApi(options, async (api) => {
-    const { namespace } = api;
-    const { deletedNamespace } = options;
-    const query = queryOf({ namespace, deletedNamespace, of, container, sinceTime, untilTime, grep, ignoreCase, tailLines });
+    const { allNamespaces, deletedNamespace } = options;
+    const scope = allNamespaces ? { allNamespaces } : { namespace: api.namespace, deletedNamespace };
+    const query = queryOf({ ...scope, of, container, sinceTime, untilTime, grep, ignoreCase, tailLines });
     const result = await api.ask<LogSearchResult>('GET', `${logSearchPath}?${query}`);
-    const { lines, truncated, containers } = result;
+    const { truncated, containers } = result;
+    const lines = truncated && tailLines === undefined ? pageOf(result.lines) : result.lines;
+    const where = allNamespaces ? 'any namespace' : `namespace ${api.namespace}`;
 
-    if (!isJson) stdout.write(lines.map((line) => `${lineText(line)}\n`).join(''));
-    // The notes come last also where both streams share a slow pipe.
-    await drained('stdout');
-    for (const warning of gapWarnings(result)) say(`warning: ${warning}`, stderr);
-    if (containers.length === 0) {
-      const hint = result.deletedNamespace ? '' : '; for an earlier namespace of this name, add --deleted-namespace';
-      throw commandFailed(`found no logs of ${of ?? 'any pod'} in namespace ${namespace}: check the spelling${hint}`);
+    const gaps = gapWarnings(result);
+    // A node that has not searched may have what is not found.
+    if (gaps.length === 0 && containers.length === 0) {
+      const hints = removalWarnings(result);
+      if (of && hints.length === 0) hints.push('check the spelling');
+      if (!allNamespaces) hints.push('-A searches all namespaces, deleted ones too');
+      throw commandFailed([`found no logs of ${of ?? 'any pod'} in ${where}`, ...hints].join('; '));
     }
-    if (container && !containers.includes(container))
+    if (gaps.length === 0 && container && !containers.includes(container))
       throw commandFailed(`no log of container "${container}": use ${containers.join(', ')}`);
 
-    if (isJson) return print(result);
-    say(summaryOf(result, sinceMs), stderr);
-    if (truncated && lines[0]) say(`for earlier lines, use --until ${shortTime(lines[0])}`, stderr);
+    if (isJson) print(result);
+    else stdout.write(lines.map((line) => `${lineText(line)}\n`).join(''));
+    // The notes come last also where both streams share a slow pipe.
+    await drained('stdout');
+    for (const warning of removalWarnings(result)) say(`warning: ${warning}`, stderr);
+    if (!isJson) {
+      say(`${lines.length === 0 ? `in ${where}: ` : ''}${summaryOf({ ...result, lines }, sinceMs)}`, stderr);
+      if (truncated && result.lines[0]) say(`for earlier lines, use --until ${shortTime(result.lines[0])}`, stderr);
+    }
+    if (gaps.length > 0) throw commandFailed(gaps.join('; '));
   });
 }

@@ -39,6 +39,19 @@ export interface Revocation {
   bindings: number;
   /** How many of the credentials that the user had made were revoked, and how many are still valid. Missing for none. */
   issued?: { revoked: number; left: number };
+  /** The bindings that still name a user who has lost all certificates. Missing for none. */
+  keptBindings?: KeptBinding[];
+  /** No certificate, session, binding or issued credential has this name. */
+  isUnknown?: true;
+}
+
+export interface KeptBinding {
+  name: string;
+  namespace?: string | undefined;
+  user: string;
+  role: string;
+  /** It has other subjects too. */
+  isShared: boolean;
 }
 
 /** A valid credential that a user has made. */

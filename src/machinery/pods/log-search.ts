@@ -3,8 +3,8 @@ import { counted, listed } from '../values/words.ts';
 import type { NamespaceScope } from './retained-logs.ts';
 
 /**
- * Query: `namespace`, and optionally `of=KIND/NAME` (repeatable), `container`, `sinceTime`, `untilTime`, `grep`, `ignoreCase`,
- * `tailLines` and `deletedNamespace`. Returns a LogSearchResult.
+ * Query: `namespace` or `allNamespaces`, and optionally `of=KIND/NAME` (repeatable), `container`, `sinceTime`, `untilTime`, `grep`,
+ * `ignoreCase`, `tailLines` and `deletedNamespace`. Returns a LogSearchResult.
  */
 export const logSearchPath = '/kontiki/logs/search';
 
@@ -46,11 +46,16 @@ export interface NodeSearch {
   size: ResultSize;
 }
 
-export interface LogPosition {
-  /** In UTC with nine decimals, so that times sort as text. */
-  time: string;
+export interface LogOrigin {
+  /** Only in a search of all namespaces. */
+  namespace?: string | undefined;
   pod: string;
   container: string;
+}
+
+export interface LogPosition extends LogOrigin {
+  /** In UTC with nine decimals, so that times sort as text. */
+  time: string;
 }
 
 export interface FoundLine extends LogPosition {
@@ -72,12 +77,19 @@ export interface Findings extends FoundLines {
   containers: string[];
   /** The oldest line that the searched logs have. */
   oldest?: LogPosition | undefined;
-  /** Among the logs that rotation or restarts shorten, the first line of the one that begins last. */
+  /** Among the logs that rotation or restarts may have shortened, the first line of the one that begins last. */
   shortest?: LogPosition | undefined;
   incomplete: { node: string; reason: SearchGap; message?: string }[];
 }
 
+export interface RemovedNode {
+  node: string;
+  time: string;
+}
+
 export interface LogSearchResult extends Findings {
+  /** Since the start of the search's time range, the oldest first. Their logs are gone. */
+  removed: RemovedNode[];
   /** Whether logs of deleted namespaces with this name were searched. */
   deletedNamespace: boolean;
 }
@@ -147,10 +159,24 @@ export function gapWarnings({ incomplete }: Findings): string[] {
   });
 }
 
+export function removalWarnings({ removed }: LogSearchResult): string[] {
+  const nodes = removed.map(({ node, time }) => `${node} at ${time.slice(0, 19)}Z`).reverse();
+  return nodes.length === 0 ? [] : [`the logs of removed nodes are gone: ${listed(nodes, 'and', 5)}`];
+}
+
 /** With milliseconds. */
 export const shortTime = ({ time }: LogPosition): string => `${time.slice(0, 23)}Z`;
 
-export const lineText = (line: FoundLine): string => `${shortTime(line)} ${line.pod}/${line.container} ${line.text}`;
+export const originText = ({ namespace, pod, container }: LogOrigin): string =>
+  `${namespace ? `${namespace}/` : ''}${pod}/${container}`;
+
+/** A time range ends at a whole millisecond. So a page omits the one that is cut, and the next page repeats no line. */
+export function pageOf(lines: FoundLine[]): FoundLine[] {
+  const whole = lines.filter((line) => shortTime(line) !== shortTime(lines[0]!));
+  return whole.length > 0 ? whole : lines;
+}
+
+export const lineText = (line: FoundLine): string => `${shortTime(line)} ${originText(line)} ${line.text}`;
 
 /** What was found, and how far back the logs reach. */
 export function summaryOf({ lines, truncated, oldest, shortest, deletedNamespace }: LogSearchResult, sinceMs = 0): string {
@@ -160,5 +186,5 @@ export function summaryOf({ lines, truncated, oldest, shortest, deletedNamespace
 
   const reach = `${count}; the logs${deletedNamespace ? ', including a deleted namespace,' : ''} reach back to ${toSecond(oldest)}`;
   if (!shortest || toSecond(shortest) === toSecond(oldest) || Date.parse(shortest.time) <= sinceMs) return reach;
-  return `${reach}, but those of ${shortest.pod}/${shortest.container} only to ${toSecond(shortest)}`;
+  return `${reach}, but those of ${originText(shortest)} only to ${toSecond(shortest)}`;
 }

@@ -7,13 +7,14 @@ export const retainedTextPath = '/kontiki/logs/text';
 
 /** The namespace with this name and `uid`. Without one, all that have had the name, but not that with `exceptUid`. */
 export interface NamespaceScope {
-  name: string;
+  /** Missing: any name. */
+  name?: string;
   uid?: string | undefined;
   exceptUid?: string | undefined;
 }
 
 export const isInScope = ({ name, uid, exceptUid }: NamespaceScope, namespace: string, namespaceUid: string): boolean =>
-  uid === undefined ? namespace === name && namespaceUid !== exceptUid : namespaceUid === uid;
+  uid === undefined ? (name ?? namespace) === namespace && namespaceUid !== exceptUid : namespaceUid === uid;
 
 /** `of`: KIND/NAME of pods and workloads. An empty list selects all pods. */
 export const isSelected = ({ name, owners }: Pick<RetainedPod, 'name' | 'owners'>, of: readonly string[]): boolean =>

@@ -6,6 +6,7 @@ import {
   lineText,
   literalPattern,
   logSearchPath,
+  removalWarnings,
   summaryOf,
 } from '../../machinery/pods/log-search.ts';
 import type { LogLine } from '../client/logs.ts';
@@ -68,7 +69,7 @@ export function FoundLogs(logs: SearchedLogs) {
           Search again
         </button>
       </p>
-      {gapWarnings(answer).map((warning) => (
+      {[...gapWarnings(answer), ...removalWarnings(answer)].map((warning) => (
         <p key={warning} role="alert">
           {sentence(warning)}
         </p>

@@ -27,6 +27,7 @@ export interface NodeLogSearchOptions {
 }
 
 interface PodLogs {
+  namespace: string;
   name: string;
   runs: { container: string; attempt: number; logs: string[] }[];
 }
@@ -44,7 +45,7 @@ export class NodeLogSearch {
     const { filter, size } = request;
     const deadlineMs = clock.monotonicMs() + searchLimits.ms;
 
-    const all = (await this.#podsOf(request)).flatMap(searchedRuns);
+    const all = (await this.#podsOf(request)).flatMap((pod) => searchedRuns(pod, request));
     const containers = [...new Set(all.map(({ container }) => container))];
     const runs = all.filter(({ container }) => !request.container || container === request.container);
     if (runs.length === 0) return { ...noFindings, containers };
@@ -72,7 +73,7 @@ export class NodeLogSearch {
 
     const addRunning = async (record: PodRecord) => {
       const { uid = '', name, namespace = '' } = record.pod.metadata;
-      if (namespace !== scope.name || !isWanted(name, ownersOf(record.pod))) return;
+      if (namespace !== (scope.name ?? namespace) || !isWanted(name, ownersOf(record.pod))) return;
       const namespaceUid = await namespaceUids.of(record);
       if (!namespaceUid || !isInScope(scope, namespace, namespaceUid)) return;
 
@@ -81,13 +82,13 @@ export class NodeLogSearch {
         const retained = record.static ? [] : [retainedLogs.logOf(uid, run)];
         return { ...run, logs: [...retained, podPaths(dataDir, uid).log(run.container, run.attempt)] };
       });
-      found.set(record.static ? `static/${uid}` : uid, { name, runs });
+      found.set(record.static ? `static/${uid}` : uid, { namespace, name, runs });
     };
     await Promise.all(pods().map(addRunning));
 
     for (const pod of await retainedLogs.list(scope)) {
       if (found.has(pod.uid) || !isWanted(pod.name, pod.owners)) continue;
-      found.set(pod.uid, { name: pod.name, runs: pod.runs.map((run) => ({ ...run, logs: [retainedLogs.logOf(pod.uid, run)] })) });
+      found.set(pod.uid, { ...pod, runs: pod.runs.map((run) => ({ ...run, logs: [retainedLogs.logOf(pod.uid, run)] })) });
     }
     return [...found.values()];
   }
@@ -106,8 +107,8 @@ export class NodeLogSearch {
   }
 }
 
-const searchedRuns = ({ name: pod, runs }: PodLogs): SearchedRun[] =>
+const searchedRuns = ({ namespace, name: pod, runs }: PodLogs, { scope }: NodeSearch): SearchedRun[] =>
   runs.map(({ container, attempt, logs }) => {
     const hasEarlier = runs.some((other) => other.container === container && other.attempt < attempt);
-    return { pod, container, logs, followsLostRun: attempt > 0 && !hasEarlier };
+    return { ...(scope.name === undefined && { namespace }), pod, container, logs, followsLostRun: attempt > 0 && !hasEarlier };
   });

@@ -7,19 +7,20 @@ import {
   type Findings,
   type FoundLine,
   type LineFilter,
+  type LogOrigin,
   type LogPosition,
   newestLines,
+  originText,
   type ResultSize,
   type SearchGap,
 } from '../../../machinery/pods/log-search.ts';
+import { logFilesMax } from '../../pod-facts/linux/log-rotation.ts';
 import { preciseTime, timeAt } from '../cri-log.ts';
 import { bytesInRange, clockStepMs } from '../log-times.ts';
 import { LineScanner, type LineSink } from './line-scanner.ts';
 import { decompressedChunks, headOf, type LogFile, openRunFiles, plainChunks } from './run-files.ts';
 
-export interface SearchedRun {
-  pod: string;
-  container: string;
+export interface SearchedRun extends LogOrigin {
   /** The names that its current file may have. */
   logs: string[];
   /** It is the oldest run that the node has of a container that ran before. */
@@ -79,10 +80,10 @@ class Search {
     return { ...this.#newest.result(), oldest, shortest, incomplete: this.#incomplete };
   }
 
-  async #searchRun({ pod, container, logs, followsLostRun }: SearchedRun): Promise<void> {
+  async #searchRun({ logs, followsLostRun, ...origin }: SearchedRun): Promise<void> {
     await using stack = new AsyncDisposableStack();
     const files = await openRunFiles(logs, stack);
-    const scanner = new LineScanner(this.#job.filter, this.#newest.sinkFor(pod, container));
+    const scanner = new LineScanner(this.#job.filter, this.#newest.sinkFor(origin));
     let start: LogPosition | undefined;
 
     for (const file of files) {
@@ -90,14 +91,15 @@ class Search {
         const head = headOf(file);
         const firstMs = timeAt(head, 0);
         if (!start && !Number.isNaN(firstMs)) {
-          start = { pod, container, time: preciseTime(head) };
+          start = { ...origin, time: preciseTime(head) };
           this.#starts.push(start);
-          if (followsLostRun || files.length > 1) this.#shortenedStarts.push(start);
+          // Rotation deletes a file only at its limit.
+          if (followsLostRun || files.length >= logFilesMax) this.#shortenedStarts.push(start);
         }
         await (file.isCompressed ? this.#searchCompressed(file, firstMs, scanner) : this.#searchPlain(file, scanner));
       } catch (error) {
         if (!/^(Z_|EIO$)/.test(errorCode(error) ?? '')) throw error;
-        this.#incomplete.push({ node: this.#job.node, reason: 'DamagedFile', message: `of ${pod}/${container}` });
+        this.#incomplete.push({ node: this.#job.node, reason: 'DamagedFile', message: `of ${originText(origin)}` });
         this.#limited(scanner, () => scanner.flush());
       }
       scanner.endFile();
@@ -155,8 +157,8 @@ class NewestLines {
     this.sinceMs = sinceMs;
   }
 
-  sinkFor(pod: string, container: string): LineSink {
-    return { sinceMs: () => this.sinceMs, add: (time, text) => this.#add({ time, pod, container, text }) };
+  sinkFor(origin: LogOrigin): LineSink {
+    return { sinceMs: () => this.sinceMs, add: (time, text) => this.#add({ time, ...origin, text }) };
   }
 
   result() {

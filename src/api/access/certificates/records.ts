@@ -91,7 +91,7 @@ export const lifeMs = ({ purpose, knownMs, untilMs }: CertificateRecord) => (pur
 /** Estimates from its validity period when an unrecorded certificate was issued. */
 export const issuedAtMs = ({ fromMs, untilMs }: CertificateFacts) => Math.max(fromMs + backdateMs, untilMs - lifeMsMax);
 
-/** Whether this is a node's certificate, which is valid only while the node is a member. */
+/** Whether this certificate has a node's identity. */
 export const isNodeCertificate = ({ name, groups }: { name: string; groups: readonly string[] }) =>
   name.startsWith(nodeUserPrefix) && groups.includes(nodesGroup);
 

@@ -12,6 +12,7 @@ import { isMadeBy, type Purpose } from '../../../machinery/access/user-access.ts
 import { certificateCodec } from '../../../machinery/codecs.ts';
 import type { ClusterStore, Operation, StoreRecord, Watch } from '../../../store/types.ts';
 import { followPrefix } from '../../objects/follow-prefix.ts';
+import { nodeUserPrefix } from '../../requests/authorization.ts';
 import type { User } from '../../requests/user.ts';
 import {
   afterUse,
@@ -133,12 +134,12 @@ export class CertificateRegistry {
     return mark !== undefined && (!user.certificate || issuedAtMs(user.certificate) < mark.record.beforeMs);
   }
 
-  /** Records a new certificate (PEM). Do not hand it out before this resolves. Node certificates need no record. */
+  /** Records a new certificate (PEM). Do not hand it out before this resolves. One that a node has requested needs no record. */
   async add(cert: string, { purpose, nodeName, caCert, namespace, madeBy = [] }: Issue, signal?: AbortSignal): Promise<void> {
     const user = userIn(new X509Certificate(cert).toLegacyObject());
     const id = user && fingerprintOf(user);
     if (!user || id === undefined) throw new TypeError('a certificate without a user has no record');
-    if (isNodeCertificate(user)) return;
+    if (isNodeCertificate(user) && madeBy.every((maker) => maker.startsWith(nodeUserPrefix))) return;
     const { name, groups } = user;
     const record: CertificateRecord = {
       name,

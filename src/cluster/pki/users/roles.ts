@@ -4,7 +4,7 @@ import { onBehalfOf } from '../../../api/requests/user.ts';
 import type { Api } from '../../../api/types.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import { NodeError } from '../../../lib/node-error.ts';
-import type { RoleGrant } from '../../../machinery/access/user-access.ts';
+import type { Revocation, RoleGrant } from '../../../machinery/access/user-access.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { ClusterRoleBinding, RoleBinding } from '../../../machinery/kinds/types.ts';
 import * as r from '../../../machinery/resources/resources.ts';
@@ -65,6 +65,15 @@ export class RoleGrants {
       await ifFound(this.#api.client(onBehalfOf(author)).delete(resource, binding, { namespace, signal }));
     }
     return made.length;
+  }
+
+  async keptFor(users: string[]): Promise<Pick<Revocation, 'keptBindings'>> {
+    const keptBindings = (await this.bindings()).flatMap(({ metadata: { name, namespace }, roleRef, subjects }) =>
+      (subjects ?? [])
+        .filter((one) => one.kind === 'User' && users.includes(one.name))
+        .map((one) => ({ name, namespace, user: one.name, role: roleRef.name, isShared: subjects!.length > 1 })),
+    );
+    return keptBindings.length > 0 ? { keptBindings } : {};
   }
 
   /** A Role in the namespace takes precedence over a ClusterRole of the same name. */

@@ -107,14 +107,21 @@ export class UserAdministration {
   }
 
   async #revokeUser(who: string, withIssued: boolean, signal: AbortSignal, author?: string): Promise<Revocation> {
+    const holders = () => new Set(this.#certificates.live().map(({ name }) => name));
+    const before = holders();
     const count = await this.#certificates.revokeName(who, signal);
-    await this.#sessions.endSessions(who, signal);
+    const sessions = await this.#sessions.endSessions(who, signal);
     const bindings = await this.#roles.takeBack(who, signal, author);
 
     const made = this.issued.countMadeBy(who);
     if (withIssued) await this.issued.revokeMadeBy(who, signal, author);
     const left = this.issued.countMadeBy(who);
-    return { certificates: count, bindings, ...(made + left > 0 && { issued: { revoked: Math.max(0, made - left), left } }) };
+    const issued = made + left > 0 && { issued: { revoked: Math.max(0, made - left), left } };
+
+    const kept = await this.#roles.keptFor([who, ...before.difference(holders())]);
+    const isKnown =
+      sessions + bindings > 0 || issued || kept.keptBindings || this.#certificates.list().some(({ name }) => name === who);
+    return { certificates: count, bindings, ...issued, ...kept, ...(!isKnown && { isUnknown: true }) };
   }
 }
 

@@ -20,6 +20,10 @@ test('the table shows who may do what, and until when', () => {
   assert.match(second, /never +file on one +cccccccccc +cluster-admin by system:masters/);
 });
 
+test('a recent use is shown no more precisely than it is recorded', () => {
+  assert.match(accessTable([{ ...ann, usedMs: nowMs - 172_000 }], nowMs), 'within 1h');
+});
+
 test('a revocation first shows what it ends, and warns if no administrator would remain', () => {
   const warning = 'no other user has an administrator certificate';
   assert.not.match(revocationText('ann', [ann, root], nowMs), warning);

@@ -44,6 +44,12 @@ test('with only a kubeconfig, a command that needs a node is refused, and names 
     }
   }));
 
+test('logs with a namespace is about pods, and names the options that it needs', () =>
+  withMockApi(nodeList, async (world) => {
+    useKubeconfig(world);
+    assert.match((await failureOf('logs -n shop')).message, '--grep, --since');
+  }));
+
 test('it is also refused if the user may not list the nodes', () =>
   withMockApi(forbidden, async (world) => {
     useKubeconfig(world);

@@ -20,8 +20,12 @@ import { systemClock as clock } from '../../../../src/lib/time/clock.ts';
 import type { LogSearchResult, NodeSearch } from '../../../../src/machinery/pods/log-search.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { failure } from '../../../../src/machinery/values/status.ts';
+import { nodeNameRecords } from '../../../../src/records/cluster-records.ts';
+import type { Operation } from '../../../../src/store/types.ts';
 import { suite } from '../../../support/uvu.ts';
 import { record } from '../../agent/server/log-search/records.ts';
+import { bootstrappedCluster } from '../../api/bootstrapped-cluster.ts';
+import { recordedHistory } from '../../api/history/recorded-history.ts';
 import { type ListeningApi, listeningApi } from '../../api/listening.ts';
 
 const test = suite('log search command');
@@ -31,6 +35,8 @@ const retainedLogs = new RetainedLogs({ dataDir, nodeName: 'n1', trashThreshold:
 const running: PodRecord[] = [];
 let shopUid: string;
 let it: ListeningApi;
+/** The standard error of the last command. */
+let notes = '';
 
 const namespaceUids = { of: async () => shopUid };
 const logSearch = new NodeLogSearch({ nodeName: 'n1', dataDir, pods: () => running, namespaceUids, retainedLogs, clock });
@@ -62,7 +68,7 @@ async function podWith(name: string, namespace: string, logs: Record<string, str
   return found;
 }
 
-/** Standard output, or the error. */
+/** Standard output, then the error. */
 async function logs(user: string, ...words: string[]): Promise<string> {
   const [out, err] = [process.stdout.write, process.stderr.write];
   let printed = '';
@@ -70,12 +76,16 @@ async function logs(user: string, ...words: string[]): Promise<string> {
     printed += text;
     return true;
   };
-  process.stderr.write = () => true;
+  notes = '';
+  process.stderr.write = (text: string | Uint8Array) => {
+    notes += text;
+    return true;
+  };
   try {
     await kontikiProgram().parseAsync(['node', 'kontiki', 'logs', '--kubeconfig', join(dataDir, user), ...words]);
     return printed;
   } catch (error) {
-    return `error: ${errorMessage(error)}`;
+    return `${printed}error: ${errorMessage(error)}`;
   } finally {
     [process.stdout.write, process.stderr.write] = [out, err];
   }
@@ -90,7 +100,8 @@ test.before(async () => {
     if (node === 'dead') throw new Error('no route');
     return connect(((node === 'old' ? oldAgent : agent).address() as AddressInfo).port, '127.0.0.1');
   };
-  it = await listeningApi({ agents: { connect: connectTo } });
+  const store = await bootstrappedCluster(Date.now());
+  it = await listeningApi({ store, history: await recordedHistory(store), agents: { connect: connectTo } });
   const client = it.api.client();
   await client.create(r.nodes, { metadata: { name: 'n1' } });
   shopUid = (await client.create(r.namespaces, { metadata: { name: 'shop' } })).metadata.uid!;
@@ -182,6 +193,28 @@ test('an administrator reads a deleted namespace, and its successor inherits not
   assert.match(await logs('admin', 'web-9', '--deleted-namespace'), /^x earlier$/m);
 });
 
+test('all namespaces are searched only with the cluster-wide permission, and the lines name theirs', async () => {
+  const found = await logs('admin', '-A', '--grep', 'x (db|earlier|preview)');
+  assert.equal(found.match(/\S+\/main/g)?.sort(), ['preview/test/main', 'shop/db-0/main', 'shop/web-9/main']);
+  for (const words of ['jane -A --grep x', 'joe -A db-0 --grep x'])
+    assert.match(await logs(...(words.split(' ') as [string])), /^error: .*forbidden/, words);
+  for (const words of ['-A', '-A --list', '-A -n shop --grep x'])
+    assert.match(await logs('admin', ...words.split(' ')), /^error: --all-namespaces/, words);
+
+  await logs('admin', '--grep', 'preview');
+  assert.match(notes, 'shop');
+});
+
+test('pages neither lose nor repeat a line', async () => {
+  const all = Array.from({ length: 10_020 }, (_, index) => String(index));
+  const log = all.map((text, index) => record(1_000 + Math.floor(index / 50), text)).join('');
+  running.push(await podWith('busy-0', 'shop', { 'main.0': [log] }));
+  const last = await logs('jane', 'busy-0', '--until', '1h');
+  const first = await logs('jane', 'busy-0', '--until', /--until (\S+)/.exec(notes)![1]!);
+  running.pop();
+  assert.equal((first + last).match(/\d+$/gm), all);
+});
+
 test('after a restore of the namespace, only an administrator gets its earlier logs', async () => {
   const value = Buffer.from(JSON.stringify({ createdUid: shopUid }));
   await it.store.write({ conditions: [], operations: [{ type: 'put', key: `${restoreRecordPrefix}1`, value }] }, signal);
@@ -190,9 +223,27 @@ test('after a restore of the namespace, only an administrator gets its earlier l
   assert.equal((await it.api.retainedLogs(signal).list(new URLSearchParams('namespace=shop&of=pod/web-9'))).items, []);
 });
 
-test('nodes that cannot search are named beside the lines of the others', async () => {
+test('a search names the nodes that were removed in its time range', async () => {
+  const write = (operation: Operation) => it.store.write({ conditions: [], operations: [operation] }, signal);
+  const removed = async (...words: string[]) => (await result('jane', '--grep', 'db', ...words)).removed.map(({ node }) => node);
+  for (const name of ['first', 'second']) await write(nodeNameRecords.at(name).put('id'));
+  assert.equal(await removed(), []);
+  await write(nodeNameRecords.at('first').delete());
+  assert.equal(await removed(), ['first']);
+  await write(nodeNameRecords.at('second').delete());
+  assert.equal(await removed('--since', '1h'), ['first', 'second']);
+  assert.match(notes, 'second');
+  assert.match(await logs('jane', 'sts/lost', '--grep', 'x'), /^error: .*second/);
+});
+
+test('nodes that cannot search fail the command after the lines of the others', async () => {
   for (const name of ['dead', 'old']) await it.api.client().create(r.nodes, { metadata: { name } });
-  const { lines, incomplete } = await result('jane', '--grep', 'db');
+  assert.match(await logs('jane', '--grep', 'db'), /x db\nerror: .*dead/);
+  assert.not.match(await logs('jane', 'sts/lost', '--grep', 'x'), 'spelling');
+
+  const [document = '', error] = (await logs('jane', '--grep', 'db', '-o', 'json')).split('error: ');
+  assert.ok(error);
+  const { lines, incomplete } = JSON.parse(document);
   assert.equal(
     [lines.length, ...incomplete],
     [1, { node: 'dead', reason: 'Unreachable' }, { node: 'old', reason: 'Unsupported' }],

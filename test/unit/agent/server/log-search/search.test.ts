@@ -69,7 +69,13 @@ test('a line continues through rotated and compressed files, and an unfinished o
     lines.map(({ text }) => text),
     ['needle!', 'needle?'],
   );
-  assert.equal([oldest?.time, shortest?.pod], ['2020-01-01T00:00:00.000000000Z', 'web']);
+  assert.equal([oldest?.time, shortest?.pod], ['2020-01-01T00:00:00.000000000Z', undefined]);
+
+  for (const atMs of [6, 7]) {
+    await renameFullLog(file, 0);
+    writeFileSync(file, record(atMs, 'more'));
+  }
+  assert.is((await search({})).shortest?.time, '2020-01-01T00:00:00.001000000Z', 'rotation has deleted the first file');
 });
 
 test('a rotation during the search neither loses nor repeats a line', async () => {

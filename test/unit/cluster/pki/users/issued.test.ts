@@ -1,5 +1,5 @@
 /** Offboarding: the credentials that a user has made are listed, and end on every node. */
-import { webcrypto } from 'node:crypto';
+import { KeyObject, webcrypto } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { json } from 'node:stream/consumers';
@@ -188,7 +188,8 @@ test('an OIDC user has no certificate, but loses their dashboard sessions and to
   const token = bearer(await it.token(session));
   const { ended } = await it.watch(session);
 
-  assert.equal(await it.people.revoke(name, signal, true), { certificates: 0, bindings: 0, issued: { revoked: 1, left: 0 } });
+  const { keptBindings, ...counts } = await it.people.revoke(name, signal, true);
+  assert.equal([counts, keptBindings?.length], [{ certificates: 0, bindings: 0, issued: { revoked: 1, left: 0 } }, 1]);
   await ended;
   assert.equal(await it.codes(session, token), [401, 401]);
 });
@@ -235,6 +236,49 @@ test("an administrator's certificates for other names, signing requests and boot
   assert.equal((await it.people.revoke('dan', signal, true)).issued, { revoked: 6, left: 0 });
   await Promise.all(watches.map(({ ended }) => ended));
   assert.equal(await it.codes(spare, sparesToken, bootstrap, bootstrapsToken), [401, 401, 401, 401]);
+});
+
+test('a node certificate that a user has requested is listed and revoked, and one that a node has requested is not', async ({
+  it,
+}) => {
+  const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+  const keys = (await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])) as webcrypto.CryptoKeyPair;
+  const { Pkcs10CertificateRequestGenerator } = await certificateLibrary();
+  const subject = { name: 'CN=system:node:one,O=system:nodes', keys: keys as never, signingAlgorithm: algorithm };
+  const request = encoded((await Pkcs10CertificateRequestGenerator.create(subject, webcrypto as never)).toString());
+  const spec = { request, signerName: 'kubernetes.io/kube-apiserver-client', usages: ['client auth'] };
+  async function signedFor(credential: Credential, name: string): Promise<Credential> {
+    await it.post(credential, '/apis/certificates.k8s.io/v1/certificatesigningrequests', { metadata: { name }, spec });
+    const status = { conditions: [{ type: 'Approved', status: 'True' }] };
+    await it.client.patch(r.certificateSigningRequests, name, 'merge', { status }, { subresource: 'approval' });
+    const cert = await until(async () => (await it.client.get(r.certificateSigningRequests, name)).status?.certificate);
+    return { cert: decoded(cert), key: String(KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' })) };
+  }
+  const node = { commonName: 'system:node:one', organizations: ['system:nodes'], usage: 'client' as const, names: [], days: 1 };
+  const roleRef = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'cluster-admin' };
+  const subjects = [{ kind: 'Group', name: 'system:nodes' }];
+  await it.client.create(r.clusterRoleBindings, { metadata: { name: 'nodes' }, roleRef, subjects });
+  const nodes = await signedFor(await issueCertificate(ca, node, host), 'by-node');
+  const users = await signedFor(await it.user('gus', 'cluster-admin'), 'by-user');
+  assert.equal(await it.codes(users, nodes), [200, 200]);
+
+  assert.equal(it.madeBy('gus'), ['certificate system:node:one']);
+  assert.is((await it.people.list()).filter(({ name }) => name === node.commonName).length, 1);
+  await it.people.revoke('gus', signal, true);
+  assert.equal(await it.codes(users, nodes), [401, 200]);
+});
+
+test('a revocation reports an unknown name, and the bindings that stay', async ({ it }) => {
+  const hal = await it.user('hal', 'cluster-admin');
+  await it.post(hal, '/kontiki/control', { call: 'POST /access/add', body: { name: 'ida', role: 'edit', namespace } });
+  for (const name of ['hal', 'oidc:joe']) await it.bind(name, 'view', { kind: 'User', name });
+  const { keptBindings = [] } = await it.people.revoke('hal', signal, true);
+  assert.equal(keptBindings.map(({ user, role }) => `${user} ${role}`).sort(), ['hal view', 'ida edit']);
+
+  const unknown = [];
+  for (const name of ['hall', 'hall', 'oidc:joe', 'ida', 'ida'])
+    if ((await it.people.revoke(name, signal)).isUnknown) unknown.push(name);
+  assert.equal(unknown, ['hall', 'hall']);
 });
 
 test("a revocation is completed although it closes the caller's own connection", async ({ it }) => {
