@@ -1,6 +1,6 @@
 /**
- * Decides which requests enter the cluster's audit record (docs/adr/0009-audit-log.md). It never sees a body, a token or a query
- * string, except the program of an exec.
+ * Decides which requests enter the cluster's audit record (docs/adr/0009-audit-log.md). Of a body or a query string, it records only
+ * names, and the program of an exec.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -8,6 +8,7 @@ import type { TLSSocket } from 'node:tls';
 import { cutText } from '../../lib/text/cut-text.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { checkVerb, type RecordedAction, type RequestSummary } from '../../machinery/access/audit-report.ts';
+import { importedImagesResource, importPaths } from '../../machinery/pods/imported-images.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { namespaceKey, objectOf } from '../objects/stored-objects.ts';
 import { type Authorizer, explainPath, nodeNameOf, type ResourceAttributes } from '../requests/authorization.ts';
@@ -60,6 +61,8 @@ const callActions = new Map<string, RecordedAction>([
 
 const ownRoot = '/kontiki';
 
+const imagePaths = new Set<string>([importPaths.commit, importPaths.remove, importPaths.prune, importPaths.pruneBuilds]);
+
 /** They report what is wrong with a Secret, not its values. */
 const diagnosisPaths = new Set([explainPath, '/why']);
 
@@ -104,9 +107,20 @@ export class AuditRecorder {
     if (!actor) return;
 
     const subject = subjectOf(target);
-    if (action === 'exec') subject.detail = commandOf(line.query);
+    // An agent's paths tell what was done. Those of pods and Services may hold credentials.
+    if (action === 'proxy' && target.resource === 'nodes')
+      subject.detail = line.path
+        .split('/')
+        .slice(6)
+        .map((part) => `/${part}`)
+        .join('');
+    else if (action === 'exec') subject.detail = commandOf(line.query);
     else if (line.revision !== undefined) subject.detail = `at revision ${line.revision}`;
-    client.remember(line, request, 200, this.#add(action, actor, subject));
+    const purged = line.method === 'POST' ? /^\/volumes\/([^/]+)\/purge$/.exec(subject.detail ?? '')?.[1] : undefined;
+    const tally = purged
+      ? this.#add('operation', actor, { resource: 'persistentvolumes', name: purged, detail: `purge on ${target.name}` })
+      : this.#add(action, actor, subject);
+    client.remember(line, request, 200, tally);
   }
 
   /** `user` may request a path that is no resource. From now on, `observing` attributes their reads to it. */
@@ -127,6 +141,7 @@ export class AuditRecorder {
 
     const control = body as { call?: unknown; body?: unknown } | undefined;
     if (line.path === `${ownRoot}/control`) this.#called(actor, String(control?.call), control?.body);
+    else if (imagePaths.has(line.path)) this.#add('operation', actor, imageSubject(line, body));
     else this.#called(actor, `POST ${line.path.slice(ownRoot.length)}`, body);
   }
 
@@ -249,7 +264,17 @@ function subjectOf({ verb, group, resource, subresource, namespace, name }: Targ
   return { verb, resource: group ? `${resource}.${group}` : resource, subresource, namespace, name };
 }
 
-const pathSubject = ({ method, path }: RequestLine): Subject => ({ verb: method.toLowerCase(), detail: path });
+function pathSubject({ method, path, query }: RequestLine): Subject {
+  const namespace = path.startsWith(`${ownRoot}/`) ? query.get('namespace') : undefined;
+  return { verb: method.toLowerCase(), namespace: namespace ?? undefined, detail: path };
+}
+
+function imageSubject({ path, query }: RequestLine, body: unknown): Subject {
+  const { repository = query.get('repository'), tag = query.get('version') } = (body ?? {}) as Record<string, unknown>;
+  const { group, resource } = importedImagesResource;
+  const name = [repository, tag].filter(Boolean).join(':');
+  return { resource: `${resource}.${group}`, namespace: query.get('namespace') ?? undefined, name, detail: path };
+}
 
 /** Only the program: arguments and variables may hold passwords, also if they are passed as one word by mistake. */
 function commandOf(query: URLSearchParams): string | undefined {

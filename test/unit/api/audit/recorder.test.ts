@@ -16,6 +16,7 @@ import {
   objectText,
 } from '../../../../src/machinery/access/audit-report.ts';
 import { certificatesPath } from '../../../../src/machinery/objects/data-reports.ts';
+import { importedImagesResource, importPaths } from '../../../../src/machinery/pods/imported-images.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { suite } from '../../../support/uvu.ts';
 import { type FakeAgents, fakeAgents } from '../fake-agent.ts';
@@ -207,6 +208,24 @@ test('a command that the leader carries out is recorded with its nodes', async (
   assert.equal(await requestsOf({ of: 'node/a' }), [
     'admin operation nodes/a /reboot',
     'root@one operation nodes/a /members/remove',
+  ]);
+});
+
+test('a purge names its volume, an import its image, and a refused query its namespace', async () => {
+  await api.post('/api/v1/nodes', { metadata: { name: 'one' } });
+  for (const path of ['/volumes', '/volumes/pvc-1/purge']) agents.answers.set(path, '{}');
+  await api.request('/api/v1/nodes/one/proxy/volumes');
+  await api.post('/api/v1/nodes/one/proxy/volumes/pvc-1/purge', {});
+  await api.request(`${auditPath}?namespace=other`, {}, api.ann);
+  const commit = { method: 'POST', path: importPaths.commit, query: new URLSearchParams('namespace=shop') };
+  const request = { headers: {}, socket: {} } as IncomingMessage;
+  api.api.recorder?.posted({ ...commit, caller: { name: 'fay', groups: [] } }, request, { repository: 'site', tag: 'v1' });
+
+  assert.equal(await requestsOf(), [
+    'admin operation persistentvolumes/pvc-1 purge on one',
+    'admin proxy get nodes/one/proxy /volumes',
+    `ann refused get other ${auditPath} 403`,
+    `fay operation shop ${importedImagesResource.resource}.kontiki.io/site:v1 ${importPaths.commit}`,
   ]);
 });
 

@@ -15,12 +15,14 @@ test('its repetition deletes the Node, and revokes the credentials that were on 
   await client.create(nodes, nodeNamed('old'));
   const revoked: string[] = [];
   const onRemoved = async (name: string) => void revoked.push(name);
-  const options = { ownId: 'own', store: await MemoryCluster.open(), client, onRemoved };
+  const authors: string[] = [];
+  const clientFor = (author: string) => authors.push(author) && client;
+  const options = { ownId: 'own', store: await MemoryCluster.open(), client, clientFor, onRemoved };
   const administration = new MemberAdministration(options as unknown as MemberAdministrationOptions);
 
   assert.equal(await administration.checkRemoval('old', false, signal), { hasBegun: true, isSelf: false });
-  await administration.remove('old', false, signal);
-  assert.equal([client.all(nodes), revoked], [[], ['old']]);
+  await administration.remove('old', false, signal, { author: 'dan' });
+  assert.equal([client.all(nodes), revoked, authors], [[], ['old'], ['dan']]);
   assert.is(await administration.checkRemoval('old', false, signal).catch(errorCode), 'NoSuchMember');
 });
 
