@@ -172,7 +172,9 @@ test('each caller may make exactly these calls', async () => {
   await worker.listen(host.sockets, join(directory, 'worker'));
   const api = ownPathsOf({ routes: () => routes } as never).get('/kontiki/control');
   const throughApi: Send = async (call, body) =>
-    api?.post?.({ call, body }, new AbortController().signal, {} as never).catch(() => undefined) as Promise<Reply | undefined>;
+    api
+      ?.post?.({ call, body }, new AbortController().signal, { user: { name: 'admin', groups: [] } } as never)
+      .catch(() => undefined) as Promise<Reply | undefined>;
 
   const expected = matrix
     .trim()
