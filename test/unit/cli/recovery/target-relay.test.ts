@@ -64,7 +64,11 @@ const pathsOf = (nodeName: string) => ownPathsOf({ routes: () => node(nodeName) 
 /** As behind a load balancer, `answering` is asked for each request. */
 function open(answering: () => string = () => 'a'): Promise<TargetRelay> {
   const stream: Api['stream'] = async (_method, path, body, signal) =>
-    Readable.from((await pathsOf(answering()).get(path)!.post!(body, signal!, {} as never)) as AsyncIterable<Uint8Array>);
+    Readable.from(
+      (await pathsOf(answering()).get(path)!.post!(body, signal!, {
+        user: { name: 'admin', groups: [] },
+      } as never)) as AsyncIterable<Uint8Array>,
+    );
   return TargetRelay.open({ stream } as Api);
 }
 
