@@ -65,6 +65,9 @@ export interface KnownUse {
 /** Work that has begun waits this long for a target that is down or hung. Then it fails, and the next attempt resumes it. */
 export const outageMsMax = 300_000;
 
+/** Most files are small, so latency decides how long it takes to read many. */
+export const readsAtOnce = 8;
+
 /** For each reason of a hold: the date until which `kontiki backup resume` has accepted such backups. */
 export type Acceptance = { Foreign?: number; Future?: number };
 

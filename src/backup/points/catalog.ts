@@ -6,7 +6,7 @@ import { listVolumeBackups, type OrderedVolumeBackup, volumeBackupsInOrder } fro
 import { Contents } from './contents.ts';
 import { assignBackups } from './moments.ts';
 import { claimKey, groupsOf, mayBeOf, type PointVolume, type RecoveryPoint } from './point.ts';
-import { pointNames, readRecord } from './record-file.ts';
+import { pointNames, readRecords } from './record-file.ts';
 
 export interface PointSelection {
   /** A cluster ID, or its start as in a name. */
@@ -25,8 +25,7 @@ export async function listPoints(
 
   const points: RecoveryPoint[] = [];
   let listed: OrderedVolumeBackup[] | undefined;
-  for (const name of names.sort()) {
-    const recorded = await readRecord(target, name);
+  for (const { name, point: recorded } of await readRecords(target, names.sort())) {
     if (recorded) {
       points.push(await completed(contents, await withLaterImages(contents, recorded)));
     } else {

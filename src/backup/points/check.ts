@@ -6,7 +6,7 @@ import { beginsEncrypted, readable, type Secrets } from '../encryption.ts';
 import { readIndex } from '../image-archive.ts';
 import { imageChecksums } from '../image-checksums.ts';
 import { type Measure, measured } from '../read-back.ts';
-import { type BackupTarget, diskErrors } from '../target.ts';
+import { type BackupTarget, diskErrors, readsAtOnce } from '../target.ts';
 import { Audit, sizesIn } from '../volumes/audit.ts';
 import { deletionMarker } from './deletions.ts';
 import { groupFaults } from './moments.ts';
@@ -32,9 +32,6 @@ type Verify = (content: AsyncIterable<Uint8Array>) => Promise<unknown>;
 /** Undefined for an intact file. */
 type Verdict = PointFault['reason'] | 'Unverified' | undefined;
 type Verdicts = Map<string, Verdict>;
-
-/** Each backup takes a few small requests, so latency decides how long a check takes. */
-const claimsAtOnce = 8;
 
 export async function checkPoints(
   target: BackupTarget,
@@ -84,7 +81,7 @@ async function checkVolumes(target: BackupTarget, manifests: Set<string>, option
 
   const verdicts: Verdicts = new Map();
   const byClaim = Map.groupBy(manifests, (path) => dirname(path));
-  await forEachConcurrently(byClaim, claimsAtOnce, async ([dir, paths]) => {
+  await forEachConcurrently(byClaim, readsAtOnce, async ([dir, paths]) => {
     const sizes = await sizesIn(target, dir);
     // One for each PVC, since it remembers every pack.
     const audit = new Audit(target, { reads: () => depth === 'data', secrets });
@@ -94,6 +91,7 @@ async function checkVolumes(target: BackupTarget, manifests: Set<string>, option
       if (depth === 'names' || (await audit.check(path))) return undefined;
       return audit.newer.has(path) ? 'NewerFormat' : 'Damaged';
     };
+    if (depth !== 'names') await audit.prefetch(paths.filter((path) => sizes.has(basename(path)) && !damaged.has(path)));
     for (const path of paths) verdicts.set(path, await check(path).catch(verdictOf));
   });
   return verdicts;

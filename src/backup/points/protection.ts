@@ -6,7 +6,7 @@ import { blobDirOf } from '../volumes/manifest.ts';
 import { Contents } from './contents.ts';
 import { backupsAround } from './moments.ts';
 import { claimKey, groupsOf, mayBeOf } from './point.ts';
-import { pointNames, readRecord } from './record-file.ts';
+import { pointNames, readRecords } from './record-file.ts';
 
 /** The paths of one volume's backups that must stay, also of missing ones. `listed` has its backups, by date. */
 export async function protectedBackups(target: BackupTarget, listed: readonly OrderedVolumeBackup[]): Promise<Set<string>> {
@@ -14,9 +14,8 @@ export async function protectedBackups(target: BackupTarget, listed: readonly Or
   const contents = new Contents(target);
 
   const needed = new Set<string | undefined>();
-  for (const name of await pointNames(target)) {
+  for (const { name, point } of await readRecords(target, await pointNames(target))) {
     const { savedAt, id: cluster } = backupOf(name)!;
-    const point = await readRecord(target, name);
     if (!point) {
       for (const backup of backupsAround(listed, savedAt)) if (mayBeOf(cluster, backup)) needed.add(backup.path);
       continue;

@@ -1,10 +1,11 @@
 /** The stored form of a recovery point: `points/TIME-CLUSTER.point`. It is not encrypted, since nodes prune by it. */
+import { mapConcurrently } from '../../lib/async/promises.ts';
 import { ignoring } from '../../lib/errors.ts';
 import * as shape from '../../lib/files/shape.ts';
 import { parseDisposable } from '../../lib/files/stored-file.ts';
-import { type Dated, inOrder } from '../order.ts';
+import { inOrder } from '../order.ts';
 import { backupOf } from '../state-names.ts';
-import { type BackupTarget, diskErrors } from '../target.ts';
+import { type BackupTarget, diskErrors, readsAtOnce } from '../target.ts';
 import { readAll, sha256, writeChecked } from '../volumes/blobs.ts';
 import type { ArchiveChecksum, RecoveryPoint } from './point.ts';
 
@@ -37,6 +38,11 @@ export async function readRecord(target: BackupTarget, name: string): Promise<Re
   return isUsable ? file.point : undefined;
 }
 
+/** In the order of the names. */
+export function readRecords(target: BackupTarget, names: readonly string[]) {
+  return mapConcurrently(names, readsAtOnce, async (name) => ({ name, point: await readRecord(target, name) }));
+}
+
 /** The points that have a state or a record, by date. */
 export async function pointNames(target: BackupTarget): Promise<string[]> {
   const states = (await target.list('')).map(({ name }) => name);
@@ -46,16 +52,16 @@ export async function pointNames(target: BackupTarget): Promise<string[]> {
 
 /** Reads the records, and sorts the names of one cluster's states, oldest first. */
 export async function statesInOrder(target: BackupTarget, names: readonly string[]): Promise<string[]> {
-  const states: (Dated & { name: string })[] = [];
-  for (const name of names) states.push({ name, ...backupOf(name)!, supersedes: (await readRecord(target, name))?.supersedes });
+  const records = await readRecords(target, names);
+  const states = records.map(({ name, point }) => ({ name, ...backupOf(name)!, supersedes: point?.supersedes }));
   return inOrder(states).map(({ name }) => name);
 }
 
 /** The records' copies of image checksums, for when a checksum file is lost. By the path of the archive. */
 export async function recordedChecksums(target: BackupTarget): Promise<Map<string, ArchiveChecksum[]>> {
   const copies = new Map<string, ArchiveChecksum>();
-  for (const name of await pointNames(target)) {
-    for (const copy of (await readRecord(target, name))?.imageChecksums ?? []) copies.set(copy.archive + copy.sha256, copy);
+  for (const { point } of await readRecords(target, await pointNames(target))) {
+    for (const copy of point?.imageChecksums ?? []) copies.set(copy.archive + copy.sha256, copy);
   }
   return Map.groupBy(copies.values(), ({ archive }) => archive);
 }

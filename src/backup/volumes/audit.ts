@@ -3,7 +3,8 @@ import { errorCode, ignoring } from '../../lib/errors.ts';
 import { noSecrets, type Secrets } from '../encryption.ts';
 import { measured } from '../read-back.ts';
 import type { BackupTarget, Stored } from '../target.ts';
-import { type BlockList, blobDirOf, ignoreDamage, type Manifest, readIndexPage, readManifest } from './manifest.ts';
+import { IndexCache } from './index-cache.ts';
+import { type BlockList, blobDirOf, ignoreDamage, type Manifest } from './manifest.ts';
 import { decryptManifest, readBlock } from './restore.ts';
 
 export interface AuditOptions {
@@ -11,6 +12,8 @@ export interface AuditOptions {
   reads: (path: string, bytes: number) => boolean;
   /** If set, these keys must decrypt each backup. Only with them can the content of encrypted backups of format 1 be checked. */
   secrets?: Secrets;
+  /** What it has is not read again. */
+  cache?: IndexCache;
 }
 
 /** Each file is checked once, however many backups share it. */
@@ -30,6 +33,7 @@ export class Audit {
   needsKey = false;
   readonly #target: BackupTarget;
   readonly #options: AuditOptions;
+  readonly #cache: IndexCache;
   /** Whether each index page is intact with all its packs. */
   readonly #pages = new Map<string, boolean>();
   readonly #sizesByDir = new Map<string, Map<string, number>>();
@@ -37,6 +41,7 @@ export class Audit {
   constructor(target: BackupTarget, options: AuditOptions) {
     this.#target = target;
     this.#options = options;
+    this.#cache = options.cache ?? new IndexCache(target);
   }
 
   /** Whether `files` has all that the backups need. */
@@ -48,9 +53,14 @@ export class Audit {
     return [...this.files].filter(([, isIntact]) => !isIntact).map(([path]) => path);
   }
 
+  /** Makes `check` quick for these backups. */
+  prefetch(paths: readonly string[]): Promise<void> {
+    return this.#cache.load(paths);
+  }
+
   /** Whether this release can restore the backup. `dir` has its blobs. */
   async check(path: string, dir = blobDirOf(path)): Promise<boolean> {
-    const manifest = await readManifest(this.#target, path).catch((error: unknown) => {
+    const manifest = await this.#cache.manifest(path).catch((error: unknown) => {
       if (errorCode(error) !== 'NewerFormat') return ignoreDamage(error);
       this.newer.add(path);
       return undefined;
@@ -79,12 +89,12 @@ export class Audit {
   }
 
   async #checkPage(dir: string, name: string): Promise<boolean> {
-    const page = await readIndexPage(this.#target, dir, name).catch(ignoreDamage);
-    this.files.set(`${dir}/${name}`, page !== undefined);
-    if (!page) return false;
+    const packs = await this.#cache.packs(dir, name);
+    this.files.set(`${dir}/${name}`, packs !== undefined);
+    if (!packs) return false;
 
     let isIntact = true;
-    for (const pack of page.packs) {
+    for (const pack of packs) {
       if (!(await once(this.files, `${dir}/${pack.name}`, () => this.checkPack(dir, pack)))) isIntact = false;
     }
     return isIntact;

@@ -1,8 +1,9 @@
 /** Lists the volume backups in a target. */
-import { forEachConcurrently } from '../../lib/async/promises.ts';
+import { forEachConcurrently, mapConcurrently } from '../../lib/async/promises.ts';
 import { inOrder } from '../order.ts';
-import type { BackupTarget } from '../target.ts';
+import { type BackupTarget, readsAtOnce } from '../target.ts';
 import { readTimedName } from '../timed-name.ts';
+import type { IndexCache } from './index-cache.ts';
 import { firstReadable, type Manifest, manifestKind } from './manifest.ts';
 
 const backupsDir = 'volumes';
@@ -34,25 +35,23 @@ export const claimDir = ({ namespace, claim }: ClaimName): string => `${backupsD
 export async function listVolumeBackups(target: BackupTarget, of?: ClaimName): Promise<ListedVolumeBackup[]> {
   if (of) return backupsOf(target, of);
 
-  const found: ListedVolumeBackup[] = [];
-  for (const namespace of await target.dirs(backupsDir)) {
-    for (const claim of await target.dirs(`${backupsDir}/${namespace}`))
-      found.push(...(await backupsOf(target, { namespace, claim })));
-  }
-  return found;
+  const claims = await mapConcurrently(await target.dirs(backupsDir), readsAtOnce, async (namespace) =>
+    (await target.dirs(`${backupsDir}/${namespace}`)).map((claim) => ({ namespace, claim })),
+  );
+  return (await mapConcurrently(claims.flat(), readsAtOnce, (claim) => backupsOf(target, claim))).flat();
 }
 
 /** The backups of one volume, oldest first. */
-export async function listSeries(target: BackupTarget, name: SeriesName): Promise<OrderedVolumeBackup[]> {
+export async function listSeries(target: BackupTarget, name: SeriesName, cache?: IndexCache): Promise<OrderedVolumeBackup[]> {
   const listed = (await backupsOf(target, name)).filter(({ series }) => name.ids.includes(series));
-  return volumeBackupsInOrder(target, listed);
+  return volumeBackupsInOrder(target, listed, cache);
 }
 
 /** Reads the manifests, and sorts the backups of each PVC name, oldest first. To compare a pod's volumes, pass them to `inOrder`. */
-export async function volumeBackupsInOrder(target: BackupTarget, listed: readonly ListedVolumeBackup[]) {
+export async function volumeBackupsInOrder(target: BackupTarget, listed: readonly ListedVolumeBackup[], cache?: IndexCache) {
   const backups: OrderedVolumeBackup[] = listed.map((backup) => ({ ...backup }));
-  await forEachConcurrently(backups, 8, async (backup) => {
-    const { supersedes, about, attempt, follows } = (await firstReadable(target, [backup])) ?? {};
+  await forEachConcurrently(backups, readsAtOnce, async (backup) => {
+    const { supersedes, about, attempt, follows } = (await firstReadable(target, [backup], cache)) ?? {};
     Object.assign(backup, { supersedes, about, attempt, follows });
   });
   return [...Map.groupBy(backups, claimDir).values()].flatMap(inOrder);

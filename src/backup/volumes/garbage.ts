@@ -85,11 +85,15 @@ export class Garbage {
 
   async removeCheckpoints(kept: Audit, checkpoints: readonly string[]): Promise<void> {
     for (const checkpoint of checkpoints) {
-      const uploads = (await readCheckpoint(this.#target, checkpoint)).filter(({ isNew }) => isNew);
-      const paths = uploads.map(({ name }) => `${dirname(checkpoint)}/${name}`);
-      await this.removeUnneeded(kept, paths);
+      await this.removeUnneeded(kept, await this.uploadsOf(checkpoint));
       await this.remove(checkpoint);
     }
+  }
+
+  /** The paths of the blobs that a checkpoint's backup has added. */
+  async uploadsOf(checkpoint: string): Promise<string[]> {
+    const uploads = (await readCheckpoint(this.#target, checkpoint)).filter(({ isNew }) => isNew);
+    return uploads.map(({ name }) => `${dirname(checkpoint)}/${name}`);
   }
 
   /** A file that cannot be removed does not stop the others. A failure of the whole target does. */

@@ -137,9 +137,15 @@ export async function readManifest(target: BackupTarget, path: string): Promise<
 }
 
 /** The first intact manifest of the current format. */
-export async function firstReadable(target: BackupTarget, backups: readonly { path: string }[]): Promise<Manifest | undefined> {
+export async function firstReadable(
+  target: BackupTarget,
+  backups: readonly { path: string }[],
+  cache?: { manifest(path: string): Promise<Manifest | BlockList> },
+): Promise<Manifest | undefined> {
   for (const { path } of backups) {
-    const manifest = await readManifest(target, path).catch(ignoring('NewerFormat')).catch(ignoreDamage);
+    const manifest = await (cache?.manifest(path) ?? readManifest(target, path))
+      .catch(ignoring('NewerFormat'))
+      .catch(ignoreDamage);
     if (manifest?.format === 2) return manifest;
   }
   return undefined;

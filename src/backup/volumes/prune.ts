@@ -11,6 +11,7 @@ import { claimDir, listSeries, listVolumeBackups, type OrderedVolumeBackup, type
 import { generationAfter, readCheckpointName } from './checkpoints.ts';
 import { neighborsOfMissing, retainedNames } from './expiry.ts';
 import { Garbage } from './garbage.ts';
+import { IndexCache } from './index-cache.ts';
 import { firstReadable } from './manifest.ts';
 import { markedBackups, markerPath } from './markers.ts';
 
@@ -41,6 +42,8 @@ interface Plan {
   expired: string[];
   /** What the latest manifest retains. */
   retained: string[];
+  /** What the plan rests on. */
+  cache: IndexCache;
 }
 
 export class Pruner {
@@ -60,35 +63,59 @@ export class Pruner {
     this.#policy = policy;
   }
 
-  /** Removal may fail by design: a stolen node cannot abuse append-only credentials. */
-  async prune(options: PruneOptions = {}): Promise<void> {
+  /**
+   * Removal may fail by design: a stolen node cannot abuse append-only credentials.
+   * `earlier` may be hours old. Invariant: no backup and no blob is removed before all manifests and index pages are read again.
+   */
+  async prune(options: PruneOptions = {}, earlier?: IndexCache): Promise<void> {
     if (this.#policy.isHeld) return;
+    if (earlier && (await this.#finishWithoutRemovingData(options, earlier))) return;
 
-    const { garbage } = this;
-    const backups = (await listSeries(this.#target, this.#series)).reverse();
-    const plan = await this.#plan(backups);
-
-    const generation = generationAfter(backups[0]?.name);
-    const outdated = [...garbage.checkpoints].filter((path) => readCheckpointName(path).generation !== generation);
-    const checkpoints = [...new Set([...outdated, ...(options.checkpoints ?? [])])];
-
-    if (options.isFull || plan.expired.length + checkpoints.length + garbage.lists.size > 0) {
+    const { backups, plan, checkpoints } = await this.#survey(options, new IndexCache(this.#target));
+    if (options.isFull || plan.expired.length + checkpoints.length + this.garbage.lists.size > 0) {
       const needed = await this.#spareNeeded(plan, backups, options.damaged ?? []);
       await this.#remove(plan, needed, { ...options, checkpoints });
     }
     await this.#removeMarkers(plan);
   }
 
-  async #plan(backups: readonly OrderedVolumeBackup[]): Promise<Plan> {
+  /** If no backup and no blob has to go, it removes the spent checkpoints and markers. Otherwise it changes nothing: false. */
+  async #finishWithoutRemovingData(options: PruneOptions, cache: IndexCache): Promise<boolean> {
+    const { garbage } = this;
+    if (options.isFull || options.uploads || garbage.lists.size > 0) return false;
+    const { plan, checkpoints } = await this.#survey(options, cache);
+    if (plan.expired.length > 0) return false;
+
+    if (checkpoints.length > 0) {
+      const { isComplete, files } = await this.#audit(plan, plan.kept);
+      if (!isComplete) return false;
+      for (const path of checkpoints) if (!(await garbage.uploadsOf(path)).every((upload) => files.has(upload))) return false;
+      for (const path of checkpoints) await garbage.remove(path);
+    }
+    await this.#removeMarkers(plan);
+    return true;
+  }
+
+  /** Always lists the backups anew. `checkpoints` are those to give up. */
+  async #survey(options: PruneOptions, cache: IndexCache) {
+    const backups = (await listSeries(this.#target, this.#series, cache)).reverse();
+    const plan = await this.#plan(backups, cache);
+
+    const generation = generationAfter(backups[0]?.name);
+    const outdated = [...this.garbage.checkpoints].filter((path) => readCheckpointName(path).generation !== generation);
+    return { backups, plan, checkpoints: [...new Set([...outdated, ...(options.checkpoints ?? [])])] };
+  }
+
+  async #plan(backups: readonly OrderedVolumeBackup[], cache: IndexCache): Promise<Plan> {
     const unexpired = (names: readonly string[]) => retainedNames(names, backups, this.#policy);
     const listed = backups.map(({ name }) => name).reverse();
-    const retained = (await firstReadable(this.#target, backups))?.retained ?? [];
+    const retained = (await firstReadable(this.#target, backups, cache))?.retained ?? [];
     const pruned = markedBackups(this.garbage.markers, 'pruned');
     const expected = unexpired([...listed, ...retained.filter((name) => !pruned.includes(name))]);
 
     // Each was either never committed, or has lost its manifest. So it keeps its data, but displaces no other backup.
     const pending = markedBackups(this.garbage.markers, 'pending').filter((name) => !listed.includes(name));
-    const plan: Plan = { listed, kept: [], expired: [...listed, ...pending], retained };
+    const plan: Plan = { listed, kept: [], expired: [...listed, ...pending], retained, cache };
     spare(plan, [...unexpired(listed), ...pending.filter((name) => unexpired([...listed, name]).includes(name))]);
     spare(plan, neighborsOfMissing(listed, expected, backups));
     if (plan.expired.length === 0) return plan;
@@ -230,7 +257,8 @@ export class Pruner {
   }
 
   async #audit(plan: Plan, names: readonly string[]): Promise<Audit> {
-    const audit = new Audit(this.#target, { reads: () => false });
+    const audit = new Audit(this.#target, { reads: () => false, cache: plan.cache });
+    await audit.prefetch(names.filter((name) => plan.listed.includes(name)).map((name) => this.#pathOf(plan, name)));
     for (const name of names)
       await audit.check(this.#pathOf(plan, name), plan.listed.includes(name) ? undefined : this.garbage.dir);
     return audit;

@@ -16,6 +16,7 @@ import {
 import { Checkpoints, generationAfter, type ResumablePack, type Upload } from './checkpoints.ts';
 import { retainedNames } from './expiry.ts';
 import type { Garbage } from './garbage.ts';
+import { IndexCache } from './index-cache.ts';
 import { firstReadable, manifestKind } from './manifest.ts';
 import { markedBackups, markerPath } from './markers.ts';
 import { type PrunePolicy, Pruner } from './prune.ts';
@@ -58,6 +59,7 @@ export class Series {
   readonly writer: BackupWriter;
   readonly #target: BackupTarget;
   readonly #options: SeriesOptions;
+  readonly #cache: IndexCache;
   readonly #audit: Audit;
   readonly #knownDamaged: readonly string[];
   readonly #retention: Retention;
@@ -82,7 +84,8 @@ export class Series {
     this.#retention = policy;
     this.#pruner = new Pruner(target, options, policy);
     this.#garbage = this.#pruner.garbage;
-    this.#audit = new Audit(target, { reads: () => verifies || this.#isSampled() });
+    this.#cache = new IndexCache(target);
+    this.#audit = new Audit(target, { reads: () => verifies || this.#isSampled(), cache: this.#cache });
     this.#knownDamaged = verifies ? [] : knownDamaged;
 
     const { dir } = this.#garbage;
@@ -94,7 +97,7 @@ export class Series {
   async begin(): Promise<void> {
     this.#blobBytes = await this.#garbage.scan();
 
-    const backups = (await listSeries(this.#target, this.#options)).reverse();
+    const backups = (await listSeries(this.#target, this.#options, this.#cache)).reverse();
     this.#listed = backups;
     this.#damaged = await this.#damagedAmong(backups.toReversed(), this.#audit);
     await this.#findMissing(backups);
@@ -103,7 +106,7 @@ export class Series {
     this.#checkpoints = new Checkpoints(this.#target, dir, generationAfter(backups[0]?.name), checkpoints);
     const { packs, superseded } = await this.#checkpoints.load();
     // This frees space for the backup. `prune` tries again, and reports the error.
-    await this.#pruner.prune({ damaged: namesOf(this.#damaged), checkpoints: superseded }).catch(() => undefined);
+    await this.#pruner.prune({ damaged: namesOf(this.#damaged), checkpoints: superseded }, this.#cache).catch(() => undefined);
 
     const usable = backups.filter(({ series, name }) => series === this.#options.ids[0] && !this.#knownDamaged.includes(name));
     const base = await firstReadable(this.#target, usable);
@@ -129,6 +132,7 @@ export class Series {
     await writeChecked(this.#target, this.#pendingPath(), manifest);
     this.#garbage.markers.add(this.#pendingPath());
     await writeChecked(this.#target, this.#manifestPath(), manifest);
+    this.#cache.forget(this.#manifestPath());
     this.#isCommitted = true;
   }
 
@@ -160,7 +164,7 @@ export class Series {
       // The new backup may have replaced a damaged file with an intact one of the same name.
       this.#damaged = await this.#damagedAmong(this.#damaged, new Audit(this.#target, { reads: (path) => suspects.has(path) }));
       const checkpoints = [...this.#garbage.checkpoints];
-      await this.#pruner.prune({ damaged: namesOf(this.#damaged), checkpoints });
+      await this.#pruner.prune({ damaged: namesOf(this.#damaged), checkpoints }, this.#cache);
     } catch (error) {
       outcome.unremoved = errorMessage(error);
     }
@@ -173,6 +177,7 @@ export class Series {
   }
 
   async #damagedAmong(backups: readonly ListedVolumeBackup[], audit: Audit): Promise<ListedVolumeBackup[]> {
+    await audit.prefetch(backups.map(({ path }) => path));
     const damaged: ListedVolumeBackup[] = [];
     for (const backup of backups) {
       const isUsable = (await audit.check(backup.path)) && !this.#knownDamaged.includes(backup.name);
@@ -183,7 +188,7 @@ export class Series {
 
   async #findMissing(backups: readonly OrderedVolumeBackup[]): Promise<void> {
     const listed = namesOf(backups);
-    const { retained = [], missing: reported = [] } = (await firstReadable(this.#target, backups)) ?? {};
+    const { retained = [], missing: reported = [] } = (await firstReadable(this.#target, backups, this.#cache)) ?? {};
     const pruned = markedBackups(this.#garbage.markers, 'pruned');
     const recorded = [...retained, ...(await this.#lastIfMissing())].filter((name) => !pruned.includes(name));
 

@@ -6,11 +6,13 @@ import { markDeleted } from '../../backup/points/deletions.ts';
 import { missingVolumeBackups } from '../../backup/points/missing-volumes.ts';
 import { isLacking, type PointFault, type RecoveryPoint } from '../../backup/points/point.ts';
 import { repositoryId, repositoryIds } from '../../backup/repository.ts';
-import type { BackupTarget } from '../../backup/target.ts';
+import { type BackupTarget, readsAtOnce } from '../../backup/target.ts';
 import { Audit } from '../../backup/volumes/audit.ts';
 import { claimDir, type ListedVolumeBackup, listVolumeBackups } from '../../backup/volumes/catalog.ts';
+import { IndexCache } from '../../backup/volumes/index-cache.ts';
 import { holdText, inventoryOf } from '../../cluster/backup/cli.ts';
 import { loadConfig } from '../../config/linux/load.ts';
+import { mapConcurrently } from '../../lib/async/promises.ts';
 import { errorMessage, ignoring } from '../../lib/errors.ts';
 import { verifiedAnnotation } from '../../machinery/diagnosis/checklist.ts';
 import { clusterSettings, persistentVolumes } from '../../machinery/resources/resources.ts';
@@ -64,9 +66,10 @@ export async function verifyTarget(named: string | undefined, options: VerifyOpt
   // Users end the alert for a damaged backup by deleting it.
   const deleted = memory?.damaged.filter((path) => !listed.some((backup) => backup.path === path)) ?? [];
   for (const path of deleted) await markDeleted(target, path).catch(warning(`cannot record that ${path} was deleted`));
-  const missing = await missingVolumeBackups(target, listed, memory?.latest ?? []);
+  const cache = new IndexCache(target);
+  const missing = await missingVolumeBackups(target, listed, memory?.latest ?? [], cache);
 
-  const backups = await verifyVolumes({ to, target }, listed, secrets, report);
+  const backups = await verifyVolumes({ to, target, cache }, listed, secrets, report);
   for (const path of missing) report(`MISSING: ${to}/${path}`);
   if (missing.length > 0) report('  to accept the loss of a backup, create an empty file with its name and the suffix .deleted');
 
@@ -137,15 +140,14 @@ async function readMemory({ client }: Api, target: BackupTarget): Promise<{ late
   return { latest: volumes.flatMap(({ lastBackup }) => lastBackup?.path ?? []), damaged };
 }
 
-async function verifyVolumes(
-  { to, target }: { to: string; target: BackupTarget },
+export async function verifyVolumes(
+  { to, target, cache }: { to: string; target: BackupTarget; cache: IndexCache },
   listed: readonly ListedVolumeBackup[],
   secrets: Secrets | undefined,
   report: (line: string) => void,
 ): Promise<Verified[]> {
   const backups: Verified[] = [];
-  for (const [dir, ofClaim] of Map.groupBy(listed, claimDir)) {
-    const { verified, isPartial, files } = await withProgress(`reading ${dir}`, verifyClaim(target, ofClaim, secrets));
+  for await (const { dir, verified, isPartial, files } of verifyClaims(target, listed, secrets, cache)) {
     const invalid = verified.filter(({ valid }) => !valid);
     report(`${dir}: ${verified.length - invalid.length} of ${verified.length} backups are valid`);
     for (const { path, newerFormat } of invalid)
@@ -159,10 +161,35 @@ async function verifyVolumes(
   return backups;
 }
 
+/** In batches, so that results appear in order while the rest is being read. */
+async function* verifyClaims(
+  target: BackupTarget,
+  listed: readonly ListedVolumeBackup[],
+  secrets: Secrets | undefined,
+  cache: IndexCache,
+) {
+  const claims = [...Map.groupBy(listed, claimDir)];
+  while (claims.length > 0) {
+    const batch = claims.splice(0, readsAtOnce);
+    const results = mapConcurrently(batch, readsAtOnce, async ([dir, backups]) => {
+      const result = await verifyClaim(target, backups, secrets, cache);
+      cache.forget(`${dir}/`);
+      return { dir, ...result };
+    });
+    yield* await withProgress(`reading ${batch[0]![0]}`, results);
+  }
+}
+
 /** The backups for another key are checked as without a key. */
-export async function verifyClaim(target: BackupTarget, backups: ListedVolumeBackup[], secrets: Secrets | undefined) {
-  const audit = new Audit(target, { reads: () => true, secrets });
-  const keyless = new Audit(target, { reads: () => true });
+export async function verifyClaim(
+  target: BackupTarget,
+  backups: ListedVolumeBackup[],
+  secrets: Secrets | undefined,
+  cache?: IndexCache,
+) {
+  const audit = new Audit(target, { reads: () => true, secrets, cache });
+  const keyless = new Audit(target, { reads: () => true, cache });
+  await audit.prefetch(backups.map(({ path }) => path));
   const verified: Verified[] = [];
   for (const backup of backups) {
     const valid = await audit.check(backup.path).catch(ignoring('WrongKey'));

@@ -40,3 +40,12 @@ export async function forEachConcurrently<T>(
   };
   await allOrFirstError(Array.from({ length: count }, worker));
 }
+
+/** Like `forEachConcurrently`, and returns the results in the order of the items. */
+export async function mapConcurrently<T, R>(items: Iterable<T>, count: number, work: (item: T) => Promise<R>): Promise<R[]> {
+  const results: R[] = [];
+  await forEachConcurrently([...items].entries(), count, async ([index, item]) => {
+    results[index] = await work(item);
+  });
+  return results;
+}
