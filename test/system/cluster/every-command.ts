@@ -41,7 +41,7 @@ const ofAdministrator: Step[] = [
   ...['kubeconfig --kubeconfig OWN --file new.kubeconfig', 'why cluster', 'what-if peer-2 fails', 'top nodes', 'manifests prune'],
   ...['member add', 'member promote peer-3', 'member auto peer-3', 'token create', 'token list', 'key rotate'],
   ...ending('declined', 'member demote nobody', 'member remove nobody', 'token revoke nothing'),
-  ...['upgrade check', 'upgrade status'],
+  ...['member reboot --status', 'upgrade check', 'upgrade status'],
   ...ending('declined', 'upgrade start compose.yaml', 'upgrade pause', 'upgrade resume', 'upgrade rollback'),
   ...['access add ann --role edit -n shop -o ann.kubeconfig', 'access renew ann', 'access list'],
 
@@ -53,7 +53,7 @@ const ofAdministrator: Step[] = [
   ...ending('declined', compose('rollback 9')),
   ...ending('BadComposeFile', compose('pull nothing')),
   ...['history sts/web -n shop', 'diff sts/web -n shop --at 1s', 'restore sts/web -n shop --at 1s --dry-run'],
-  'logs --list -n shop',
+  ...['logs --list -n shop', 'logs -n shop --since 1h', 'audit -n shop --since 1h'],
 
   ...['setup dismiss firewall', 'setup addresses --api 10.77.0.200 --dry-run'],
   { line: 'setup alerts webhook --dry-run', input: 'https://alerts.example\n\n' },

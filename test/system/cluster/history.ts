@@ -63,7 +63,7 @@ export function addHistoryTests(test: AddTest, lab: Lab): void {
         // The tests' kubectl has its version in its name.
         reported.changes.map(({ type, program, fields }) => [type, program.split('.')[0], fields]),
         [
-          ['deleted', 'kontiki', []],
+          ['deleted', 'kubectl', []],
           ['changed', 'kubectl', [{ path: 'data.a', before: 'then', after: 'now' }]],
           ['created', 'kubectl', []],
         ],
