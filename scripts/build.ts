@@ -51,6 +51,8 @@ export async function buildProgram(out: string): Promise<string[]> {
     ],
     lines,
   );
+  // Whole, so that a command and its lazy imports share their modules' classes and state.
+  const commands = await bundlePrograms({ commands: 'src/cli/commands.ts' }, out, 'all', lines);
   const others = await bundle(
     {
       ...late,
@@ -72,7 +74,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     copyFileSync(program, `${out}/${basename(program)}`);
   }
 
-  const packages = packagesOf([...files, ...others, ...page, ...descriptions]);
+  const packages = packagesOf([...files, ...commands.files, ...others, ...page, ...descriptions]);
   writeFileSync(`${out}/${noticesFile}`, noticesText(librariesIn(packages)));
 
   // The launcher and the tests build again if a source is newer than this file. It is bundled last, so a failed build stays outdated.

@@ -73,11 +73,11 @@ const common = {
 } satisfies BuildOptions;
 const plugins = [builtInModules, unusedParts, addOns, ownVersion];
 
-/** The daemon and the frequent commands are bundled separately: see bundlePrograms. */
+/** The daemon and the commands are bundled separately: see bundlePrograms. */
 const programsApart: Plugin = {
   name: 'programs apart',
   setup({ onResolve }) {
-    onResolve({ filter: /\/(daemon\/linux\/daemon|frequent)\.ts$/ }, ({ path, kind }) =>
+    onResolve({ filter: /\/(daemon\/linux\/daemon|frequent|commands)\.ts$/ }, ({ path, kind }) =>
       kind === 'dynamic-import' ? { path: `./${basename(path, '.ts')}.js`, external: true } : undefined,
     );
   },
@@ -131,16 +131,16 @@ export async function bundle(entryPoints: Record<string, string>, outdir: string
 /**
  * Bundles long-running and frequently started code. Each becomes one script, NAME.program.js, which can use V8's code cache, and
  * NAME.js, which runs it through src/lib/process/run-program.ts. Returns the bundled source files, and the entry points that `bundle`
- * must build for lazy imports, except for `parts`, which are inlined.
+ * must build for lazy imports, except for `parts`, which are inlined. A lazy import that is not inlined has its own copies of modules.
  */
 export async function bundlePrograms(
   entryPoints: Record<string, string>,
   outdir: string,
-  parts: readonly string[],
+  parts: readonly string[] | 'all',
   lines: SourceLineTable,
 ): Promise<{ late: Record<string, string>; files: string[] }> {
   const late: Record<string, string> = { 'run-program': 'src/lib/process/run-program.ts' };
-  const unusedParts = new Set(parts);
+  const unusedParts = new Set(parts === 'all' ? [] : parts);
   const lateImports: Plugin = {
     name: 'late imports',
     setup({ onResolve }) {
@@ -164,7 +164,7 @@ export async function bundlePrograms(
     entryPoints,
     outdir,
     define,
-    plugins: [lateImports, ...plugins],
+    plugins: [parts === 'all' ? programsApart : lateImports, ...plugins],
   });
   // A renamed part would otherwise load without the code cache, and nothing would fail.
   if (unusedParts.size > 0)

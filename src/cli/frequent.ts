@@ -1,34 +1,16 @@
-/**
- * Frequently started commands, including the daemon. Each loads only its own group: loading all takes more CPU time than most of
- * them need.
- */
+/** Frequently started commands, including the daemon. Their bundle is a quarter of that of commands.ts, which saves a node's memory. */
 import type { Command } from 'commander';
-import { emptyProgram } from './kontiki-command.ts';
+import type { FrequentGroup } from './frequent-words.ts';
+import { type AddCommands, programWith } from './kontiki-command.ts';
 
-type AddCommands = (program: Command) => void;
-
-const ofNodes = async (): Promise<AddCommands> => (await import('./nodes/node-commands.ts')).addNodeCommands;
-const ofMembers = async (): Promise<AddCommands> => (await import('./nodes/member-commands.ts')).addMemberCommands;
-
-const groups: Record<string, () => Promise<AddCommands>> = {
-  up: ofNodes,
-  status: ofNodes,
-  kubeconfig: ofNodes,
-  member: ofMembers,
-  token: ofMembers,
-  version: ofMembers,
+const groups: Record<FrequentGroup, () => Promise<AddCommands>> = {
+  nodes: async () => (await import('./nodes/node-commands.ts')).addNodeCommands,
+  members: async () => (await import('./nodes/member-commands.ts')).addMemberCommands,
   reset: async () => (await import('./nodes/reset-command.ts')).addResetCommand,
   dev: async () => (await import('./dev/dev-commands.ts')).addDevCommands,
 };
 
-export const frequentWords = Object.keys(groups);
-
-/** The program with the group of this command. Undefined for any other word. */
-export async function programFor(word: string): Promise<Command | undefined> {
-  const load = Object.hasOwn(groups, word) ? groups[word] : undefined;
-  if (!load) return undefined;
-  const addCommands = await load();
-  const program = emptyProgram();
-  addCommands(program);
-  return program;
+/** The program with only this group of commands. */
+export async function programFor(group: FrequentGroup): Promise<Command> {
+  return programWith([await groups[group]()]);
 }

@@ -6,7 +6,9 @@ import { stderr, stdout } from './terminal/streams.ts';
 import { KontikiCommand } from './tree/command.ts';
 import { helpLayout } from './tree/help.ts';
 
-export function emptyProgram(): Command {
+export type AddCommands = (program: Command) => void;
+
+export function programWith(groups: readonly AddCommands[]): Command {
   const program = new KontikiCommand('kontiki')
     .description('A Kubernetes-compatible orchestrator: one daemon per node')
     .configureHelp(helpLayout)
@@ -14,5 +16,6 @@ export function emptyProgram(): Command {
     .version(version);
   checkPlaces(program);
   explainAddresses(program);
+  for (const addCommands of groups) addCommands(program);
   return program;
 }

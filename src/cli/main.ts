@@ -1,6 +1,7 @@
 /** The `kontiki` command: runs the program and reports its failure. */
 import { inspect } from 'node:util';
 import { version } from '../lib/version.ts';
+import { frequentGroups } from './frequent-words.ts';
 import { closedPipeExitCode, drained, isCausedByClosedPipe, tolerateClosedPipes } from './terminal/closed-pipe.ts';
 import { failureText } from './terminal/failure-text.ts';
 import { stderr, stdout } from './terminal/streams.ts';
@@ -13,8 +14,11 @@ try {
     if (isBeingInstalled) await (await import('./nodes/upgrade-check.ts')).guardInstallation();
     stdout.write(`${version}\n`);
   } else {
-    const { programFor } = await import('./frequent.ts');
-    const program = (await programFor(process.argv[2] ?? '')) ?? (await import('./program.ts')).kontikiProgram();
+    const word = process.argv[2] ?? '';
+    const group = frequentGroups.get(word);
+    const program = group
+      ? await (await import('./frequent.ts')).programFor(group)
+      : await (await import('./commands.ts')).programForWord(word);
     await program.parseAsync();
   }
 } catch (error) {

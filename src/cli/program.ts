@@ -1,57 +1,8 @@
-/** Gathers all commands of `kontiki`. Those that are started often are also in frequent.ts. */
+/** The program with all commands, for the generated docs and the tests. */
 import type { Command } from 'commander';
-import { addAccessCommands } from './access/access-commands.ts';
-import { addComposeCommands } from './compose/compose-commands.ts';
-import { addDevCommands } from './dev/dev-commands.ts';
-import { addRestoreAction } from './full-restore/command.ts';
-import { addAuditCommand } from './history/audit-command.ts';
-import { addHistoryCommands } from './history/history-commands.ts';
-import { addImageCommands } from './images/image-commands.ts';
-import { addInstallCommands } from './install/install-commands.ts';
-import { emptyProgram } from './kontiki-command.ts';
-import { addManifestsCommands } from './manifests/manifests-commands.ts';
-import { addMigrateCommands } from './migrate/migrate-commands.ts';
-import { addAlertsCommand } from './monitoring/alerts-command.ts';
-import { addLogCommands } from './monitoring/log-commands.ts';
-import { addTopCommand } from './monitoring/top-command.ts';
-import { addUiCommand } from './monitoring/ui-command.ts';
-import { addWhatIfCommand } from './monitoring/what-if-command.ts';
-import { addWhyCommand } from './monitoring/why-command.ts';
-import { addConfigCommands } from './nodes/config-commands.ts';
-import { addDoctorCommand } from './nodes/doctor-command.ts';
-import { addMemberCommands } from './nodes/member-commands.ts';
-import { addNodeCommands } from './nodes/node-commands.ts';
-import { addResetCommand } from './nodes/reset-command.ts';
-import { addUpgradeCommand } from './nodes/upgrade-command.ts';
-import { addRecoveryCommands } from './recovery/recovery-commands.ts';
-import { addSetupCommands } from './setup/setup-commands.ts';
-import { addVolumeCommands } from './volumes/volume-commands.ts';
+import { loadAllGroups } from './commands.ts';
+import { programWith } from './kontiki-command.ts';
 
-export function kontikiProgram(): Command {
-  const program = emptyProgram();
-  addNodeCommands(program);
-  addInstallCommands(program);
-  addResetCommand(program);
-  addDoctorCommand(program);
-  addSetupCommands(program);
-  addAlertsCommand(program);
-  addLogCommands(program);
-  addImageCommands(program);
-  addVolumeCommands(program);
-  addRestoreAction(addRecoveryCommands(program).restore);
-  addMemberCommands(program);
-  addUpgradeCommand(program);
-  addAccessCommands(program);
-  addConfigCommands(program);
-  addWhyCommand(program);
-  addWhatIfCommand(program);
-  addUiCommand(program);
-  addHistoryCommands(program);
-  addAuditCommand(program);
-  addComposeCommands(program);
-  addManifestsCommands(program);
-  addMigrateCommands(program);
-  addTopCommand(program);
-  addDevCommands(program);
-  return program;
-}
+const groups = await loadAllGroups();
+
+export const kontikiProgram = (): Command => programWith(groups);

@@ -41,9 +41,10 @@ export function isCidr(value: string): boolean {
 
 /** Longer durations are invalid: megabytes would overflow the stack of these expressions. */
 const durationLengthMax = 10_000;
-const goDuration = /^[-+]?(0|((\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h))+)$/;
+const goDuration = /^[-+]?(0|((\d+(\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h))+)$/;
 /** A duration such as `1 day 12 hours`, without fractions. */
-const durationInWords = /^\s*(\d+\s*(ns|us|µs|ms|[smhdw]|hr|wk|(nano|micro|milli|sec|min|hour|day|week)[a-zµ]*)(?![a-zµ])\s*)+$/i;
+const durationInWords =
+  /^\s*(\d+\s*(ns|us|\u00b5s|ms|[smhdw]|hr|wk|(nano|micro|milli|sec|min|hour|day|week)[a-z\u00b5]*)(?![a-z\u00b5])\s*)+$/i;
 
 /** An address alone or `Name <address>`. */
 const mailbox =

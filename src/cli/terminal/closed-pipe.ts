@@ -8,7 +8,12 @@ import { errorCode } from '../../lib/errors.ts';
 /** What shells report for a process that SIGPIPE has killed. */
 export const closedPipeExitCode = 141;
 
-const stdoutClosing = new AbortController();
+/** `main` and the commands are bundled separately, each with its own copy of this module. */
+const closingKey = Symbol.for('kontiki.stdoutClosing');
+const shared = globalThis as { [closingKey]?: AbortController };
+const stdoutClosing = shared[closingKey] ?? new AbortController();
+shared[closingKey] = stdoutClosing;
+
 /** Aborts when a write finds standard output closed. */
 export const stdoutClosed: AbortSignal = stdoutClosing.signal;
 

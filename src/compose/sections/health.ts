@@ -103,7 +103,7 @@ export function secondsOf(value: Value | undefined): number | undefined {
   const word = wordOf(value);
   if (value === undefined || word === undefined) return undefined;
   if (/^\d+$/.test(word)) return Math.max(1, Number(word));
-  if (!/^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:[wdhms]|[mµun]s))+$/.test(word))
+  if (!/^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:[wdhms]|[m\u00b5un]s))+$/.test(word))
     throw new ComposeError(value.location, `invalid duration "${word}": expected a value such as 1m30s`);
   const hours = word.replace(
     /(?<![\d.])([\d.]+)([wd])/g,

@@ -36,7 +36,8 @@ interface Compiled {
 
 /**
  * `entryUrl` is that of NAME.js, the stub for NAME.program.js. The first starts write the code cache to compiled/NAME beside it,
- * if that directory is writable: after `keepAfterMs` and at exit. Resolves with the program's exports.
+ * if that directory is writable: after `keepAfterMs` and at exit. Resolves with the program's exports. If one is named `warmUp`,
+ * the start that creates the cache calls it, to compile more than that start needs.
  */
 export function runProgram(entryUrl: string, keepAfterMs = warmMs): Promise<Record<string, unknown>> {
   const entry = fileURLToPath(entryUrl);
@@ -56,8 +57,26 @@ export function runProgram(entryUrl: string, keepAfterMs = warmMs): Promise<Reco
       process.on('exit', keep);
     }
     setTimeout(trimMemory, keepAfterMs).unref();
-    return (script.runInThisContext() as Program)(createRequire(entryUrl), entryUrl);
+    const running = (script.runInThisContext() as Program)(createRequire(entryUrl), entryUrl);
+    return starts === 0 ? running.then((exported) => warmedUp(exported, dirname(kept))) : running;
   });
+}
+
+async function warmedUp(exported: Record<string, unknown>, cacheDir: string): Promise<Record<string, unknown>> {
+  if (typeof exported?.warmUp === 'function' && isWritable(cacheDir)) await exported.warmUp();
+  return exported;
+}
+
+/** Creates the directory if it is missing. */
+function isWritable(cacheDir: string): boolean {
+  try {
+    // Not recursive: `kontiki uninstall` may have removed the program's directory.
+    if (!existsSync(cacheDir)) mkdirSync(cacheDir);
+    accessSync(cacheDir, constantsOfFiles.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** The header has `starts` and a checksum. V8 itself checks only the source length, and trusts a file corrupted by a power failure. */
@@ -90,10 +109,8 @@ function free({ buffer }: Buffer): void {
 /** A separate function, so that the exit handler does not retain the program's bytes: 8 MB per node. */
 function cacheWriter(file: string, script: Script, starts: number, sourceSum: number): () => void {
   return () => {
+    if (!isWritable(dirname(file))) return;
     try {
-      // Not recursive: `kontiki uninstall` has removed the program's directory by now.
-      if (!existsSync(dirname(file))) mkdirSync(dirname(file));
-      accessSync(dirname(file), constantsOfFiles.W_OK);
       // Other processes may be reading the cache or writing their own.
       const own = `${file}.${process.pid}`;
       const code = repeatWithoutOptions(() => script.createCachedData());
@@ -108,7 +125,7 @@ function cacheWriter(file: string, script: Script, starts: number, sourceSum: nu
         free(code);
       }
     } catch {
-      // On a read-only or full disk, each start compiles again.
+      // On a full disk, each start compiles again.
     }
   };
 }

@@ -62,7 +62,7 @@ const unitMs: Record<string, number> = { h: hourMs, m: minuteMs, s: secondMs, ms
 export function durationMs(text: string): number {
   let ms = 0;
   // The lookbehind avoids quadratic time on long numbers.
-  for (const [, number, unit = ''] of text.matchAll(/(?<![\d.])([\d.]+)(h|ms|m|s|µs|us|ns)/g))
+  for (const [, number, unit = ''] of text.matchAll(/(?<![\d.])([\d.]+)(h|ms|m|s|\u00b5s|us|ns)/g))
     ms += Number(number) * (unitMs[unit] ?? 0);
   return ms;
 }
@@ -80,10 +80,10 @@ const unitNanos: Record<string, bigint> = {
 
 /** The nanoseconds of a duration in Go's format: `1h30m`, `-1.5s`, `0`. Undefined when it is not one, or exceeds 64 bits. */
 export function parseGoDuration(text: string): bigint | undefined {
-  const match = text.length <= 64 && /^([+-]?)(0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+)$/.exec(text);
+  const match = text.length <= 64 && /^([+-]?)(0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+)$/.exec(text);
   if (!match) return undefined;
   let nanos = 0n;
-  for (const [, whole, fraction, unit] of match[2]!.matchAll(/(\d*)\.?(\d*)(ns|us|µs|μs|ms|s|m|h)/g)) {
+  for (const [, whole, fraction, unit] of match[2]!.matchAll(/(\d*)\.?(\d*)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/g)) {
     const scale = unitNanos[unit!]!;
     nanos += BigInt(whole || 0) * scale;
     if (fraction) nanos += (BigInt(fraction) * scale) / 10n ** BigInt(fraction.length);

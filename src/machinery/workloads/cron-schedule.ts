@@ -29,7 +29,7 @@ const named = new Map([
   ['@midnight', '0 0 * * *'],
   ['@hourly', '0 * * * *'],
 ]);
-const every = /^@every (\d+(\.\d+)?(ns|us|µs|ms|s|m|h))+$/;
+const every = /^@every (\d+(\.\d+)?(ns|us|\u00b5s|ms|s|m|h))+$/;
 
 /** The schedule, or why it is invalid. */
 export function parseCron(text: string): CronSchedule | string {

@@ -57,7 +57,7 @@ const shapes = {
 export type TraefikKind = keyof typeof shapes;
 
 /** A number of seconds, or a duration of Go. */
-const duration = /^(\d+|(\d+(\.\d+)?(ns|us|µs|ms|s|m|h))+)$/;
+const duration = /^(\d+|(\d+(\.\d+)?(ns|us|\u00b5s|ms|s|m|h))+)$/;
 
 /** The limit still applies, with what can be read of these values. */
 function invalidRateLimit(of: string, spec: unknown): string[] {

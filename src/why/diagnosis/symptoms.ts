@@ -33,7 +33,7 @@ const namedSymptoms: [type: Extract<Symptom, { name: string }>['type'], pattern:
   ['no-library', /(?:loading shared librar(?:y|ies:)|ImportError:) (\S+\.so[.\d]*)/],
   ['no-module', /(?:No module named|Cannot find (?:module|package)|cannot load such file --) '?([^\s'/.][^\s']*)/],
   ['no-program', /(?:sh|line \d+|: \d+|exec): ([^\s:]+): (?:command )?not found$/],
-  ['no-program', /env: (?:can't execute )?['‘]?([^\s:'’]+)['’]?: No such file/],
+  ['no-program', /env: (?:can't execute )?['\u2018]?([^\s:'\u2019]+)['\u2019]?: No such file/],
   ['no-program', /exec: "([^"]+)": executable file not found/],
   ['no-program', /executable file `([^`]+)` not found/],
   ['no-variable', new RegExp(`${variable}:? (?:parameter (?:null or )?not set|unbound variable)`)],
@@ -63,7 +63,7 @@ const unresolved = [
   /bad address '([\w.-]+)/,
   /(?:ENOTFOUND|EAI_AGAIN|UnknownHostException:) ([\w.-]+)/,
   /lookup ([\w.-]+)(?: on \S+)?: /,
-  /(?:resolve host(?: address|name)?:?|translate host name|host not found in upstream|server host|can't resolve|server can't find|Failed to resolve|getaddrinfo for) ["'‘]?([\w.-]+)/,
+  /(?:resolve host(?: address|name)?:?|translate host name|host not found in upstream|server host|can't resolve|server can't find|Failed to resolve|getaddrinfo for) ["'\u2018]?([\w.-]+)/,
 ];
 /** The errors of getaddrinfo in glibc and musl. */
 const lookupFailure = /Temporary failure in name resolution|Name or service not known|Name does not resolve/i;
@@ -200,7 +200,7 @@ function addressIn(line: string): { host?: string; port?: number } {
 
 /** The last one, since a line may begin with the path of the program that wrote it. */
 function pathIn(line: string): string | undefined {
-  const quoted = [...line.matchAll(/\s['"‘`]([\w./@+-]+)['"’`]/g)].at(-1)?.[1];
+  const quoted = [...line.matchAll(/\s['"\u2018`]([\w./@+-]+)['"\u2019`]/g)].at(-1)?.[1];
   const beforeError = /\s([\w@+-]*[./][\w./@+-]+): [A-Za-z][a-z-]* /.exec(line)?.[1];
   return quoted ?? beforeError ?? [...line.matchAll(/\s(\.?\/[\w./@+-]+)/g)].at(-1)?.[1];
 }
