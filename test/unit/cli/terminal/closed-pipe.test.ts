@@ -20,6 +20,7 @@ async function withClosed(closed: 'stdout' | 'stderr', ...args: string[]): Promi
 }
 
 const main = resolve('src/cli/main.ts');
+const builtMain = resolve('dist/main.js');
 
 test('a command ends quietly, with its own exit code', async () => {
   assert.equal(await withClosed('stdout', main, '--version'), [0, '']);
@@ -43,6 +44,8 @@ test('a change is completed, and a truncated backup is a failure', async () => {
     assert.equal(await withClosed('stdout', main, 'restore', 'pvc/db', '--at', '7', '--yes', ...access), [0, '']);
     assert.is(requests.at(-1), 'POST /kontiki/history/restoration');
     assert.equal(await withClosed('stdout', main, 'volume', 'backup', 'create', 'db', '-', ...access), [141, '']);
+    // The build has two copies of closed-pipe.ts.
+    assert.equal(await withClosed('stdout', builtMain, 'volume', 'backup', 'create', 'db', '-', ...access), [141, '']);
   });
 });
 
