@@ -46,6 +46,8 @@ const lackMs = 5 * 60_000;
 const movePollIntervalMs = 1_000;
 /** How long a pod must have been pending before a replica is built for it. Rollouts and failovers settle within this time. */
 const pendingMs = 5_000;
+/** How long a move waits for an evicted pod's replacement to be created. After that, it ends without a pod. */
+const replacementMs = 5_000;
 /** How often a pending pod's nodes are checked again when none of their disks can take its replicas. */
 const siteRetryMs = 30_000;
 
@@ -58,6 +60,8 @@ export function volumeReplicasController(context: ControllerContext): Controller
   const isolated = new IsolatedWriters(context);
   const candidates = new ReplicaCandidates(context);
   const stalled = new StalledReplicas(clock);
+  /** By moving volume: when it last had pods to evict. */
+  const evictedMs = new Map<string, number>();
   const isCordoned = (name: string) => nodes.get(undefined, name)?.spec?.unschedulable === true;
   const evacuation = new Evacuation({ users, candidates, isCordoned });
   const controller = queueController(context, {
@@ -70,6 +74,7 @@ export function volumeReplicasController(context: ControllerContext): Controller
   volumes.onChange(({ type, object, previous }) => {
     const record = replicaRecordOf(object);
     if (!record) return;
+    if (type === 'deleted' || !replicaMoveOf(object)) evictedMs.delete(object.metadata.name);
     if (type === 'deleted') {
       stalled.forget(object);
       return candidates.forget(object);
@@ -158,6 +163,7 @@ export function volumeReplicasController(context: ControllerContext): Controller
         await write(volume, record, signal, noMove);
         return users.report(volume, 'Normal', 'VolumeMoved', `The volume was moved${from && ` from node ${from}`} to ${to}`);
       case 'evict':
+        if (pods.length > 0) evictedMs.set(volume.metadata.name, clock.monotonicMs());
         for (const pod of pods) await users.evict(volume, pod, { from: next.from, to }, signal);
     }
     controller.queue.addAfter(volume.metadata.name, movePollIntervalMs);
@@ -209,6 +215,8 @@ export function volumeReplicasController(context: ControllerContext): Controller
     for (const inMs of changesInMs) if (inMs) controller.queue.addAfter(volume.metadata.name, inMs);
     const at = new Date(clock.wallMs()).toISOString();
     const podNodes = candidates.usersOf(volume).map(({ spec }) => spec?.nodeName);
+    // A move that ended between a pod and its replacement would leave the scheduler the choice of all replicas.
+    const expectsReplacement = clock.monotonicMs() - (evictedMs.get(volume.metadata.name) ?? -Infinity) < replacementMs;
     const known = {
       group: candidates.groupOf(volume),
       record,
@@ -216,7 +224,7 @@ export function volumeReplicasController(context: ControllerContext): Controller
       replaceAfterMs: replaceAfterOf(candidates.classOf(volume)),
       stalledMs: stalled.measure(volume, record, (name) => downMs(name) === 0),
       usedOn: podNodes.flatMap((name) => name || []),
-      isAwaited: podNodes.some((name) => !name),
+      isAwaited: expectsReplacement || podNodes.some((name) => !name),
       neededOn,
       leaving,
     };

@@ -40,7 +40,7 @@ export interface ReplicatedVolume {
   move?: ReplicaMove | undefined;
   /** The nodes of the pods that use it. */
   usedOn: readonly string[];
-  /** A pod that uses it has no node yet. */
+  /** A pod that uses it has no node yet, or is about to be created. */
   isAwaited: boolean;
   /** The node where that pod fits, and so needs a replica. */
   neededOn?: string | undefined;
