@@ -300,6 +300,8 @@ test('connections to a dead pod are reset, also those that only wait, and no oth
   const [inPod, onHost, fromOutside] = programs as [Program, Program, Program];
   const drop = `chain in { type filter hook prerouting priority 0; ip daddr ${dead.ip} drop; }`;
   try {
+    // An earlier test has restarted the agent, which then learns its pods' namespaces again.
+    await one!.network.attach(`pod-${client.name}`, client.netnsFile);
     for (const program of programs) await program.ask(['listen']);
     const route = (name: string) =>
       setServices([

@@ -13,26 +13,21 @@ import { hasCounted } from './stale-flows.ts';
 /** The kernel limits the size of a socket filter. More connections take several commands. */
 const connectionsPerFilter = 200;
 
+/** Prints only the open connections. Closed ones can be far more, and would fill the executor's output. */
+const deletion = `conntrack -D -f "$1" -p tcp -r "$2" |
+sed -nE 's/^[^=]* (ESTABLISHED|SYN_SENT) src=([^ ]+) dst=([^ ]+) sport=([^ ]+) dport=([^ ]+) .*/\\2 \\3 \\4 \\5/p'`;
+
 /** `netnsOf`: the network namespace of the local pod with this IP address. */
 export async function resetConnections(
   { executor, logger }: { executor: Executor; logger: Logger },
   podIp: string,
   netnsOf: (ip: string) => string | undefined,
 ): Promise<void> {
-  const { stdout, stderr } = await executor.run('conntrack', [
-    '-D',
-    '-f',
-    familyOf(podIp).toLowerCase(),
-    '-p',
-    'tcp',
-    '-r',
-    podIp,
-  ]);
-  // The exit code is also 1 when there was no connection.
+  const { stdout, stderr } = await executor.run('sh', ['-c', deletion, 'sh', familyOf(podIp).toLowerCase(), podIp]);
   if (!hasCounted(stderr)) throw new NetworkError('Network', `failed to delete conntrack entries: ${stderr}`, { podIp });
 
-  // The executor cuts the output off after some thousand connections. The rest end with their next packet.
-  const flows = [...stdout.matchAll(/ (?:ESTABLISHED|SYN_SENT) src=(\S+) dst=(\S+) sport=(\d+) dport=(\d+) /g)];
+  // The executor cuts the output off after about 25,000 connections. The rest end with their next packet.
+  const flows = [...stdout.matchAll(/^(\S+) (\S+) (\d+) (\d+)\n/gm)];
   for (const [netns, ofClient] of Map.groupBy(flows, ([, client = '']) => netnsOf(client))) {
     for (let at = 0; at < ofClient.length; at += connectionsPerFilter) {
       const filter = ofClient
