@@ -4,7 +4,7 @@ import http2 from 'node:http2';
 import { type AddressInfo, connect } from 'node:net';
 import { mock } from 'node:test';
 import * as assert from 'uvu/assert';
-import { decodePeerResponse, encodeRequest, grpcProbe } from '../../../src/agent/pods/probes/linux/grpc-probe.ts';
+import { decodeResponse, encodeRequest, grpcProbe } from '../../../src/agent/pods/probes/linux/grpc-probe.ts';
 import { test } from '../../support/uvu.ts';
 import { AgentLab, image } from './support/agent-lab.ts';
 
@@ -84,10 +84,10 @@ test('the messages are those of the protocol', () => {
   assert.equal([...encodeRequest('')], [0, 0, 0, 0, 0]);
   assert.equal([...encodeRequest('ab')], [0, 0, 0, 0, 4, 0x0a, 2, 97, 98]);
   assert.equal([...encodeRequest('x'.repeat(300)).subarray(0, 8)], [0, 0, 0, 1, 47, 0x0a, 0xac, 2]);
-  assert.is(decodePeerResponse(Buffer.from([0, 0, 0, 0, 0])), 0);
-  assert.is(decodePeerResponse(Buffer.from([0, 0, 0, 0, 2, 8, 1])), 1);
+  assert.is(decodeResponse(Buffer.from([0, 0, 0, 0, 0])), 0);
+  assert.is(decodeResponse(Buffer.from([0, 0, 0, 0, 2, 8, 1])), 1);
   for (const bad of [[], [1, 0, 0, 0, 0], [0, 0, 0, 0, 9, 8, 1], [0, 0, 0, 0, 1, 8], [0, 0, 0, 0, 2, 0x12, 9]])
-    assert.is(decodePeerResponse(Buffer.from(bad)), undefined);
+    assert.is(decodeResponse(Buffer.from(bad)), undefined);
 });
 
 test('a container is ready when its service serves', async () => {

@@ -98,7 +98,7 @@ function judge(headers: IncomingHttpHeaders, body: Buffer, within: string): Prob
       code === undefined ? `no gRPC response (HTTP status ${headers[':status'] ?? 'none'})` : `code ${code}: ${message}`;
     return { ok: false, message: `error: health rpc probe failed: ${why}` };
   }
-  const status = decodePeerResponse(body);
+  const status = decodeResponse(body);
   if (status === undefined) return { ok: false, message: 'error: health rpc probe failed: malformed response' };
   if (status === serving) return { ok: true, message: '' };
   return { ok: false, message: `service unhealthy (responded with "${servingStatuses[status] ?? status}")` };
@@ -110,7 +110,7 @@ export function encodeRequest(service: string): Buffer {
 }
 
 /** HealthCheckResponse { ServingStatus status = 1; }; undefined when the body is something else. Unknown fields are skipped. */
-export function decodePeerResponse(body: Buffer): number | undefined {
+export function decodeResponse(body: Buffer): number | undefined {
   if (body.length < prefixBytes || body[0] !== 0) return undefined;
   const message = body.subarray(prefixBytes, prefixBytes + body.readUInt32BE(1));
   if (message.length !== body.readUInt32BE(1)) return undefined;
