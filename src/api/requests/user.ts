@@ -1,5 +1,6 @@
-import { authenticatedGroup, type CertificateFacts } from '../../machinery/access/credentials.ts';
 /** The user of a request, from a client certificate (CN is the name, each O a group) or a token; otherwise anonymous. */
+import querystring from 'node:querystring';
+import { authenticatedGroup, type CertificateFacts } from '../../machinery/access/credentials.ts';
 export interface User {
   name: string;
   groups: string[];
@@ -24,17 +25,22 @@ export const onBehalfOf = (author: string | undefined): User => (author === unde
 
 export const rootOn = (nodeName: string): string => `root@${nodeName}`;
 
+/** A name that could be taken for an impersonation is percent-encoded between quotes, and then has no space. */
+const quoted = (name: string) => (/ as( |$)|^"/.test(name) ? `"${querystring.escape(name.toWellFormed())}"` : name);
+const unquoted = (text: string) => (/^"[^ "]*"$/.test(text) ? querystring.unescape(text.slice(1, -1)) : text);
+
 const asWord = ' as ';
 
 /** Whom the history names for this user's writes. It is one text, which every release stores and shows as it is. */
 export function authorOf({ name, impersonatedBy, author }: User): string {
-  return author ?? (impersonatedBy ? `${impersonatedBy.name}${asWord}${name}` : name);
+  return author ?? (impersonatedBy ? `${quoted(impersonatedBy.name)}${asWord}${quoted(name)}` : quoted(name));
 }
 
 /** The authenticated and the impersonated user in an author. */
 export function usersOf(author: string): { user: string; as?: string } {
   const end = author.indexOf(asWord);
-  return end < 0 ? { user: author } : { user: author.slice(0, end), as: author.slice(end + asWord.length) };
+  if (end < 0) return { user: unquoted(author) };
+  return { user: unquoted(author.slice(0, end)), as: unquoted(author.slice(end + asWord.length)) };
 }
 
 /** Followed by the ID of a bootstrap token. */
