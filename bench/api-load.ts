@@ -17,7 +17,7 @@ import { closedLoop, percentile, runConcurrently, type Summary } from './measure
 import { Stalls } from './stalls.ts';
 import { writtenBytes } from './written-bytes.ts';
 
-const { values: asked, positionals } = parseArgs({
+const { values: request, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     tool: { type: 'string' },
@@ -26,7 +26,11 @@ const { values: asked, positionals } = parseArgs({
     watchers: { type: 'string', default: '1000' },
   },
 });
-const [objectCount, podCount, watcherCount] = [asked.objects, asked.pods, asked.watchers].map(Number) as [number, number, number];
+const [objectCount, podCount, watcherCount] = [request.objects, request.pods, request.watchers].map(Number) as [
+  number,
+  number,
+  number,
+];
 const namespace = 'default';
 const value = 'x'.repeat(1024);
 const typed = { apiVersion: 'v1', kind: 'ConfigMap' };
@@ -45,8 +49,8 @@ const creator = await LeanClient.open(url, tls, 32);
 const headers = { 'content-type': 'application/json', accept: 'application/json' };
 const send = async (method: 'GET' | 'POST' | 'PUT', path: string, object?: object) => {
   const { statusCode, body } = await client.request({ method, path, headers, body: object ? JSON.stringify(object) : null });
-  const answer = await body.text();
-  if (statusCode >= 300) throw new Error(`${method} ${path} was answered ${statusCode}: ${answer}`);
+  const response = await body.text();
+  if (statusCode >= 300) throw new Error(`${method} ${path} was answered ${statusCode}: ${response}`);
 };
 // The window sizes of Go's client, as in kubectl and operators. Node's smaller ones would stall long lists.
 const sessions = [0, 1, 2, 3].map(() => http2.connect(url, { ...tls, settings: { initialWindowSize: 4 << 20 } }));
@@ -67,12 +71,12 @@ const read = (path: string, accept: string, take: (chunk: Buffer) => void = () =
     stream.on('error', reject);
     stream.on('end', () => resolve(bytes));
   });
-const ask = async (path: string) => {
+const sendRequest = async (path: string) => {
   const chunks: Buffer[] = [];
   await read(path, 'application/json', (chunk) => chunks.push(chunk));
   return Buffer.concat(chunks).toString();
 };
-const stalls = new Stalls(() => ask('/metrics'));
+const stalls = new Stalls(() => sendRequest('/metrics'));
 const memoryMb = () => {
   return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pidOf(peer)}/status`, 'utf8'))?.[1]) / 1024;
 };
@@ -95,7 +99,10 @@ const update = async (number: number) => {
   await send('PUT', `${pathOf('configmaps')}/one-1`, { ...typed, metadata: { name: 'one-1' }, data });
 };
 row('update, one client', latency(await closedLoop(1, 3_000, update)));
-row('list of 100, one client', latency(await closedLoop(1, 2_000, async () => void (await ask(pathOf('configmaps', 100))))));
+row(
+  'list of 100, one client',
+  latency(await closedLoop(1, 2_000, async () => void (await sendRequest(pathOf('configmaps', 100))))),
+);
 const rate = ({ ratePerSecond, p50, p99 }: Summary) => `${ratePerSecond.toFixed(0)} per s (p50 ${ms(p50)}, p99 ${ms(p99)})`;
 row('creates, 32 clients', rate(await closedLoop(32, 5_000, createMap('many'))));
 row('gets, 32 clients', rate(await closedLoop(32, 3_000, get)));
@@ -163,7 +170,7 @@ stalls.close();
 await client.close();
 creator.close();
 for (const session of sessions) session.destroy();
-if (asked.tool) runTool(asked.tool);
+if (request.tool) runTool(request.tool);
 
 function pathOf(resource: string, limit?: number): string {
   return `/api/v1/namespaces/${namespace}/${resource}${limit === undefined ? '' : `?limit=${limit}`}`;
@@ -173,7 +180,7 @@ function pathOf(resource: string, limit?: number): string {
 async function settled(): Promise<void> {
   let before: string | undefined;
   for (;;) {
-    const { metadata } = JSON.parse(await ask(pathOf('pods', 1))) as { metadata: { resourceVersion: string } };
+    const { metadata } = JSON.parse(await sendRequest(pathOf('pods', 1))) as { metadata: { resourceVersion: string } };
     if (metadata.resourceVersion === before) return;
     before = metadata.resourceVersion;
     await wait(500);

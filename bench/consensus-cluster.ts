@@ -72,7 +72,7 @@ export class ConsensusCluster implements Contestant {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     });
     this.#peers[index] = peer;
-    await answerOf(peer);
+    await responseOf(peer);
   }
 
   close(): void {
@@ -84,9 +84,9 @@ export class ConsensusCluster implements Contestant {
   async #change(change: MembershipChange): Promise<void> {
     const founder = this.#peers[0] as ChildProcess;
     for (;;) {
-      const answer = answerOf(founder);
+      const response = responseOf(founder);
       founder.send(change);
-      const { error, code = '' } = await answer;
+      const { error, code = '' } = await response;
       if (error === undefined) return;
       if (!transientCodes.includes(code)) throw new Error(`the membership could not be changed: ${error}`);
       await new Promise((resolve) => setTimeout(resolve, 50));
@@ -97,18 +97,18 @@ export class ConsensusCluster implements Contestant {
 /** Errors that clear once the new member has caught up. */
 const transientCodes = ['LearnerBehind', 'NotReady', 'QuorumAtRisk'];
 
-interface PeerAnswer {
+interface PeerResponse {
   error?: string;
   code?: string;
 }
 
-function answerOf(peer: ChildProcess): Promise<PeerAnswer> {
+function responseOf(peer: ChildProcess): Promise<PeerResponse> {
   return new Promise((resolve, reject) => {
     const onExit = () => reject(new Error('a peer ended'));
     peer.once('exit', onExit);
-    peer.once('message', (answer) => {
+    peer.once('message', (response) => {
       peer.off('exit', onExit);
-      resolve(answer as PeerAnswer);
+      resolve(response as PeerResponse);
     });
   });
 }

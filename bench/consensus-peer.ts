@@ -60,7 +60,7 @@ const peer = new PeerThread(
     onStateJudged: () => undefined,
     onHealth: () => undefined,
     onFatal: fatal,
-    onAsk: async () => new Uint8Array(),
+    onRequest: async () => new Uint8Array(),
   },
   systemClock,
   threadRunner(),
@@ -85,7 +85,7 @@ server.on('stream', (stream: http2.ServerHttp2Stream, headers) => {
   stream.on('error', () => undefined);
   stream.on('data', (chunk: Buffer) => {
     for (const request of unframer.push(chunk)) {
-      answer(stream, String(headers[':path']), request).catch((error: unknown) => refuse(stream, error));
+      respond(stream, String(headers[':path']), request).catch((error: unknown) => refuse(stream, error));
     }
   });
 });
@@ -97,7 +97,7 @@ function refuse(stream: http2.ServerHttp2Stream, error: unknown): void {
   stream.end();
 }
 
-async function answer(stream: http2.ServerHttp2Stream, path: string, request: Buffer): Promise<void> {
+async function respond(stream: http2.ServerHttp2Stream, path: string, request: Buffer): Promise<void> {
   const finish = (content: Buffer) => {
     if (stream.destroyed) return;
     stream.respond({ ':status': 200, 'content-type': 'application/grpc' });

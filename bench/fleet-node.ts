@@ -136,11 +136,18 @@ export class FleetNode {
       ...memberFlags,
       followsKeys: true,
     };
-    const ask = (to: string, request: Uint8Array) =>
-      transport.ask(to, request, AbortSignal.any([signal, AbortSignal.timeout(10_000)]));
+    const send = (to: string, request: Uint8Array) =>
+      transport.request(to, request, AbortSignal.any([signal, AbortSignal.timeout(10_000)]));
     let members: Member[] = [];
     await this.#retry(async () => {
-      members = await joinCluster({ random: systemRandom, address: join, token, self, ask, isTooOldAt: async () => false });
+      members = await joinCluster({
+        random: systemRandom,
+        address: join,
+        token,
+        self,
+        sendRequest: send,
+        isTooOldAt: async () => false,
+      });
     });
 
     const peer = createPeer(
@@ -152,7 +159,7 @@ export class FleetNode {
           aloneFile: '',
           awayFile: '',
           sole: new SoleLeader(new SolePeriod().memory),
-          askAgent: async () => summary,
+          callAgent: async () => summary,
           state: () => ({ stateHashes: [], diskLow: false }),
           onHealth: nothing,
         },

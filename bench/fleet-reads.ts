@@ -35,12 +35,12 @@ export class FleetReads {
   }
 
   async *watch<T extends KubeObject>(resource: Resource<T>, options: WatchOptions): AsyncGenerator<WatchEvent<T>> {
-    const answer = await this.#get(
+    const response = await this.#get(
       pathOf(resource, options.namespace) + queryText(watchQuery(resource, options)),
       options.signal,
     );
     try {
-      for await (const line of linesOf(answer)) {
+      for await (const line of linesOf(response)) {
         const event = JSON.parse(line);
         if (event.type === 'ERROR') throw new StatusError(event.object);
         yield event;
@@ -48,7 +48,7 @@ export class FleetReads {
     } catch (error) {
       throw error instanceof StatusError ? error : serviceUnavailable(errorMessage(error));
     } finally {
-      answer.destroy();
+      response.destroy();
     }
   }
 
@@ -68,11 +68,11 @@ export class FleetReads {
         resourceVersion = first ?? '0';
       }
       const query = watchQuery(resource, { ...options, resourceVersion, allowWatchBookmarks: true, signal: this.#stopped });
-      const answer = await this.#get(path + queryText(query), this.#stopped, `${compressedEventsType}, application/json`);
-      const isCompressed = answer.headers['content-type'] === compressedEventsType;
+      const response = await this.#get(path + queryText(query), this.#stopped, `${compressedEventsType}, application/json`);
+      const isCompressed = response.headers['content-type'] === compressedEventsType;
       let last: Buffer | string | undefined;
       try {
-        for await (last of isCompressed ? framesOf(answer, eventBytesMax) : linesOf(answer));
+        for await (last of isCompressed ? framesOf(response, eventBytesMax) : linesOf(response));
       } finally {
         const json = Buffer.isBuffer(last) ? decompressEvent(last, eventBytesMax).toString() : last;
         // An error has no version, so the next call lists again.
@@ -82,11 +82,11 @@ export class FleetReads {
   }
 
   async #get(path: string, signal = this.#stopped, accept = 'application/json'): Promise<ResponseStream> {
-    const answer = await this.#connection.get(path, { accept }, signal).catch((error: unknown) => {
+    const response = await this.#connection.get(path, { accept }, signal).catch((error: unknown) => {
       throw serviceUnavailable(errorMessage(error));
     });
-    if (!answer) throw serviceUnavailable('the other node does not speak HTTP/2');
-    if (answer.statusCode !== 200) throw new StatusError(JSON.parse(await text(answer)));
-    return answer;
+    if (!response) throw serviceUnavailable('the other node does not speak HTTP/2');
+    if (response.statusCode !== 200) throw new StatusError(JSON.parse(await text(response)));
+    return response;
   }
 }

@@ -49,9 +49,9 @@ function sender(
   const json = { 'content-type': 'application/json' };
   const send = async (method: 'GET' | 'POST' | 'PATCH', path: string, object?: object, type: Record<string, string> = json) => {
     const body = object ? JSON.stringify(object) : null;
-    const answer = await pool.request({ method, path, headers: { ...type, ...headers }, body });
-    for await (const _ of answer.body);
-    return answer.statusCode;
+    const response = await pool.request({ method, path, headers: { ...type, ...headers }, body });
+    for await (const _ of response.body);
+    return response.statusCode;
   };
   return { send, close: () => pool.destroy() };
 }
@@ -81,7 +81,7 @@ async function flood({ load, clients, objects, seconds, ...server }: Flood): Pro
 }
 
 async function main(): Promise<void> {
-  const { values: asked, positionals } = parseArgs({
+  const { values: request, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       clients: { type: 'string', default: '200' },
@@ -89,7 +89,7 @@ async function main(): Promise<void> {
       seconds: { type: 'string', default: '10' },
     },
   });
-  const [clients, objects, seconds] = [asked.clients, asked.objects, asked.seconds].map(Number) as [number, number, number];
+  const [clients, objects, seconds] = [request.clients, request.objects, request.seconds].map(Number) as [number, number, number];
   const lab = readLab(positionals[0] as string);
   const peer = lab.peers[0] as (typeof lab.peers)[0];
   const server = {

@@ -109,7 +109,7 @@ async function inNewCluster(one: Case): Promise<string[]> {
   const lab = new Lab();
   try {
     await lab.up(1);
-    return await lab.ask(async (client) => {
+    return await lab.request(async (client) => {
       const nodes = new SimulatedNodes(client);
       await nodes.growTo(Math.ceil(total / 100));
       const over = new AbortController();

@@ -33,7 +33,7 @@ function count(what: string, begunMs = Date.now()): void {
 
 const agent = new http.Agent({ keepAlive: true });
 
-function ask(method: 'GET' | 'POST'): Promise<void> {
+function send(method: 'GET' | 'POST'): Promise<void> {
   const begunMs = Date.now();
   const more = method === 'POST' ? { 'x-name': `post-${posts++}`, 'content-length': body.length } : {};
   return new Promise((resolve) => {
@@ -51,7 +51,7 @@ function ask(method: 'GET' | 'POST'): Promise<void> {
 }
 
 /** Makes a full handshake each time, and trusts only the CA. */
-function askSecurely(): Promise<void> {
+function requestSecurely(): Promise<void> {
   const begunMs = Date.now();
   return new Promise((resolve) => {
     const done = (what: unknown) => resolve(count(`TLS ${what}`, begunMs));
@@ -67,7 +67,7 @@ function askSecurely(): Promise<void> {
 
 /** Servers close a session gracefully on reload: its requests complete, and later ones need a new session. */
 let session: http2.ClientHttp2Session | undefined;
-function askByHttp2(): Promise<void> {
+function requestByHttp2(): Promise<void> {
   const begunMs = Date.now();
   if (!session || session.closed || session.destroyed) {
     session = http2.connect(`http://${address}`);
@@ -110,10 +110,10 @@ function talk(): Promise<void> {
     socket.write(hello);
     socket.on('data', (data) => {
       if (timer) return count('WebSocket words');
-      const answer = String(data).slice(9, 12);
+      const response = String(data).slice(9, 12);
       timer = setInterval(() => (stopped ? socket.destroy() : socket.write('word')), 50);
-      if (answer === '101') return count('WebSocket 101');
-      count(`WebSocket ${answer}`, begunMs);
+      if (response === '101') return count('WebSocket 101');
+      count(`WebSocket ${response}`, begunMs);
       socket.destroy();
     });
   });
@@ -127,11 +127,11 @@ async function forever(step: () => Promise<void>): Promise<void> {
 }
 
 process.stdin.on('end', () => (stopped = true)).resume();
-const gets = [1, 2, 3].map(() => forever(() => ask('GET')));
+const gets = [1, 2, 3].map(() => forever(() => send('GET')));
 await Promise.all([
   ...gets,
-  ...[() => ask('POST'), askByHttp2, askByHttp2, talk, talk].map(forever),
-  forever(() => askSecurely().then(() => wait(50))),
+  ...[() => send('POST'), requestByHttp2, requestByHttp2, talk, talk].map(forever),
+  forever(() => requestSecurely().then(() => wait(50))),
 ]);
 report.certificates = shown.size;
 console.log(JSON.stringify(report));

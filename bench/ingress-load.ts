@@ -69,8 +69,10 @@ async function run(): Promise<boolean> {
   await lab.ok(['rollout', 'status', 'deployment/load', '--timeout=90s']);
   const net = new LabNetwork(lab.state.id);
   const [served, outside] = [net.peer(1), net.peer(2)];
-  const ask = ['busybox', 'wget', '-q', '-O', '-', '--header', 'Host: load.test', `http://${served.address}/`];
-  await lab.eventually('the first answer', async () => ((await inside(outside.netnsFile, ask)).includes('0') ? true : undefined));
+  const request = ['busybox', 'wget', '-q', '-O', '-', '--header', 'Host: load.test', `http://${served.address}/`];
+  await lab.eventually('the first answer', async () =>
+    (await inside(outside.netnsFile, request)).includes('0') ? true : undefined,
+  );
   const caFile = join(lab.dir, 'authority.pem');
   writeFileSync(caFile, ca.ca);
   const program = fileURLToPath(new URL('ingress-load-client.ts', import.meta.url));

@@ -26,17 +26,17 @@ export class KvClient {
 
   /** A linearizable read. */
   async get(key: string): Promise<Buffer | undefined> {
-    const answer = await this.#call(paths.range, message([[fields.request.key, Buffer.from(key)]]));
-    const found = read(answer, fields.rangeResponse.kvs);
+    const response = await this.#call(paths.range, message([[fields.request.key, Buffer.from(key)]]));
+    const found = read(response, fields.rangeResponse.kvs);
     return found && read(found.bytes, fields.keyValue.value)?.bytes;
   }
 
   /** Whether the member reports itself as leader. */
   async leads(): Promise<boolean> {
-    const answer = await this.#call(paths.status, Buffer.alloc(0), AbortSignal.timeout(1_000));
-    const header = read(answer, fields.statusResponse.header);
+    const response = await this.#call(paths.status, Buffer.alloc(0), AbortSignal.timeout(1_000));
+    const header = read(response, fields.statusResponse.header);
     const own = header && read(header.bytes, fields.header.memberId)?.number;
-    return own !== undefined && read(answer, fields.statusResponse.leader)?.number === own;
+    return own !== undefined && read(response, fields.statusResponse.leader)?.number === own;
   }
 
   /** Calls `onEvents` for each response with events, until `close`. Resolves when the watch is active. */
@@ -53,9 +53,9 @@ export class KvClient {
     await new Promise<void>((resolve, reject) => {
       stream.on('error', reject);
       stream.on('data', (chunk: Buffer) => {
-        for (const answer of unframer.push(chunk)) {
+        for (const response of unframer.push(chunk)) {
           resolve();
-          if (read(answer, watchResponse.events)) onEvents();
+          if (read(response, watchResponse.events)) onEvents();
         }
       });
     });
@@ -69,7 +69,7 @@ export class KvClient {
     return new Promise((resolve, reject) => {
       const stream = this.#session.request(headersOf(path), signal ? { signal } : {});
       const unframer = new Unframer();
-      let answer: Buffer | undefined;
+      let response: Buffer | undefined;
       let status = '';
       stream.on('response', (headers) => {
         status = String(headers['grpc-status'] ?? (headers[':status'] === 200 ? '0' : headers[':status']));
@@ -78,11 +78,11 @@ export class KvClient {
         status = String(trailers['grpc-status'] ?? status);
       });
       stream.on('data', (chunk: Buffer) => {
-        for (const whole of unframer.push(chunk)) answer = whole;
+        for (const whole of unframer.push(chunk)) response = whole;
       });
       stream.on('error', reject);
       stream.on('close', () => {
-        if (status === '0' && answer) resolve(answer);
+        if (status === '0' && response) resolve(response);
         else reject(new Error(`${path} was answered with status ${status || 'none'}`));
       });
       stream.end(framed(body));

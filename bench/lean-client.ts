@@ -47,7 +47,7 @@ class Connection {
   readonly #socket: TLSSocket;
   readonly #host: string;
   #received: Buffer = Buffer.alloc(0);
-  #answered: Deferred<void> | undefined;
+  #responded: Deferred<void> | undefined;
 
   static async open(url: string, tls: ConnectionOptions): Promise<Connection> {
     const { hostname, port, host } = new URL(url);
@@ -60,17 +60,17 @@ class Connection {
     this.#socket = socket;
     this.#host = host;
     socket.on('data', (chunk: Buffer) => this.#take(chunk));
-    socket.on('error', (error) => this.#answered?.reject(error));
-    socket.on('close', () => this.#answered?.reject(new Error('the connection was closed')));
+    socket.on('error', (error) => this.#responded?.reject(error));
+    socket.on('close', () => this.#responded?.reject(new Error('the connection was closed')));
   }
 
   send(method: string, path: string, object: object): Promise<void> {
     assert(!this.#socket.destroyed, 'the server has closed an idle connection');
     const body = JSON.stringify(object);
     const head = [`${method} ${path} HTTP/1.1`, `host: ${this.#host}`, 'content-type: application/json'];
-    this.#answered = deferred();
+    this.#responded = deferred();
     this.#socket.write(`${head.join('\r\n')}\r\ncontent-length: ${Buffer.byteLength(body)}${headEnd}${body}`);
-    return this.#answered.promise;
+    return this.#responded.promise;
   }
 
   close(): void {
@@ -85,9 +85,9 @@ class Connection {
     const length = Number(/^content-length: (\d+)/im.exec(head)?.[1]);
     const bodyAt = end + headEnd.length;
     if (this.#received.length < bodyAt + length) return;
-    const answer = this.#received;
+    const response = this.#received;
     this.#received = Buffer.alloc(0);
-    if (head.startsWith('HTTP/1.1 20')) this.#answered?.resolve();
-    else this.#answered?.reject(new Error(`a write was answered: ${answer}`));
+    if (head.startsWith('HTTP/1.1 20')) this.#responded?.resolve();
+    else this.#responded?.reject(new Error(`a write was answered: ${response}`));
   }
 }

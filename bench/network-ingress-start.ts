@@ -45,14 +45,14 @@ export async function measureIngressStart(row: (...cells: string[]) => void, cou
       const args = [`--net=${net.peer(2).netnsFile}`, process.execPath, '-e', pollScript, net.peer(1).address, host];
       const prober = spawn('nsenter', args, { stdio: ['ignore', 'pipe', 'inherit'] });
       await once(prober.stdout, 'data');
-      const answered = once(prober.stdout, 'data');
+      const responded = once(prober.stdout, 'data');
       const backend = { service: { name: 'web', port: { number: 80 } } };
       const spec = { rules: [{ host, http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }] };
       const ingress = { apiVersion: 'networking.k8s.io/v1', kind: 'Ingress', metadata: { name: `web-${number}` }, spec };
       const startedMs = performance.timeOrigin + performance.now();
       await lab.ok(['apply', '-f', '-'], { input: JSON.stringify(ingress) });
       commands.push(performance.timeOrigin + performance.now() - startedMs);
-      samples.push(Number(String((await answered)[0])) - startedMs);
+      samples.push(Number(String((await responded)[0])) - startedMs);
     }
     const ms = (all: number[], part: number) =>
       `${(

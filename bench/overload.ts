@@ -90,7 +90,7 @@ const apply = (lab: Lab, object: object) => lab.ok(['apply', '-f', '-'], { input
 /** The container IDs of the application's three pods, once they are ready. */
 function running(lab: Lab, app: string): Promise<string[]> {
   return lab.eventually(`three ready pods of ${app}`, async () => {
-    const { items } = await lab.ask((client) => client.list(pods, { namespace, labelSelector: `app=${app}` }));
+    const { items } = await lab.request((client) => client.list(pods, { namespace, labelSelector: `app=${app}` }));
     const ids = items.filter(isReady).map(({ status }) => status?.containerStatuses?.[0]?.containerID ?? '');
     return ids.length === 3 ? ids : undefined;
   });
@@ -105,7 +105,7 @@ async function prepare(lab: Lab): Promise<void> {
   await apply(lab, { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: { name: 'db' }, spec });
   await lab.ok(['create', 'clusterrolebinding', 'bench', '--clusterrole=edit', '--group=system:serviceaccounts']);
   const data = { value: 'x'.repeat(1024) };
-  await lab.ask((client) =>
+  await lab.request((client) =>
     runConcurrently(
       16,
       objects,
@@ -116,7 +116,7 @@ async function prepare(lab: Lab): Promise<void> {
 
 /** The latency of an administrator's reads, ten a second. */
 function latency(lab: Lab, ms: number): Promise<string> {
-  return lab.ask(async (client) => {
+  return lab.request(async (client) => {
     const pauseMs = 100;
     const { p50, p99 } = await closedLoop(1, ms, async () => {
       await client.get(configMaps, 'map-0', { namespace });
@@ -143,7 +143,7 @@ async function upgrade(lab: Lab): Promise<number> {
     expectedDeaths += total((peer) => (peer === restarted ? 0 : Math.min(1, deaths(lab, peer) - before[peer - 1]!)));
   }
   await lab.eventually('the new version on all nodes', async () => {
-    const { items } = await lab.ask((client) => client.list(nodes, { labelSelector: '!simulated' }));
+    const { items } = await lab.request((client) => client.list(nodes, { labelSelector: '!simulated' }));
     return items.every(({ status }) => status?.nodeInfo?.containerRuntimeVersion?.includes(nextVersion)) || undefined;
   });
   return expectedDeaths;

@@ -35,8 +35,8 @@ const path = `/api/v1/namespaces/${namespace}/pods`;
 const headers = { 'content-type': 'application/json' };
 const send = async (method: 'POST' | 'DELETE', path: string, object?: object) => {
   const { statusCode, body } = await pool.request({ method, path, headers, body: object ? JSON.stringify(object) : null });
-  const answer = await body.text();
-  if (statusCode >= 300) throw new Error(`${method} ${path} was answered ${statusCode}: ${answer}`);
+  const response = await body.text();
+  if (statusCode >= 300) throw new Error(`${method} ${path} was answered ${statusCode}: ${response}`);
 };
 
 const waits = (pod: Pod | undefined) => pod !== undefined && !pod.spec?.nodeName;

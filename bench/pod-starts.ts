@@ -14,7 +14,7 @@ export async function importBusybox(lab: Lab): Promise<void> {
 
 /** Starts pods one after the other. Returns the times from create to Running, in ms. */
 export function podStartTimes(lab: Lab, count: number): Promise<number[]> {
-  return lab.ask(async (client) => {
+  return lab.request(async (client) => {
     const samples: number[] = [];
     for (let number = 0; number < count; number++) {
       const name = `start-${number}`;

@@ -22,10 +22,10 @@ import { Lab } from '../test/support/lab.ts';
 import { Session } from '../test/system/agent/support/agent-client.ts';
 import { processes } from '../test/system/agent/support/host-contents.ts';
 import { BarePods } from './bare-pods.ts';
-import { FirstAnswer } from './first-answer.ts';
+import { FirstResponse } from './first-response.ts';
 import { percentile } from './measure.ts';
 
-const { values: asked } = parseArgs({
+const { values: request } = parseArgs({
   options: {
     samples: { type: 'string', default: '20' },
     'at-once': { type: 'string', default: '50' },
@@ -33,7 +33,11 @@ const { values: asked } = parseArgs({
     volumes: { type: 'boolean', default: false },
   },
 });
-const [sampleCount, atOnce, idleCount] = [asked.samples, asked['at-once'], asked.idle].map(Number) as [number, number, number];
+const [sampleCount, atOnce, idleCount] = [request.samples, request['at-once'], request.idle].map(Number) as [
+  number,
+  number,
+  number,
+];
 const idleWatchMs = 20_000;
 const timeoutMs = 180_000;
 const namespace = 'default';
@@ -60,7 +64,7 @@ const peer = lab.state.peers[0]!;
 const { netnsFile } = new LabNetwork(lab.state.id).peer(1);
 const agentDir = join(peer.dataDir, 'agent');
 const client = lab.client();
-const answers = new FirstAnswer(netnsFile);
+const responses = new FirstResponse(netnsFile);
 let bare: BarePods | undefined;
 
 const create = (name: string, container = server, volumes: Volume[] = []) =>
@@ -110,7 +114,7 @@ async function start(name: string, claimName?: string): Promise<{ pod: Pod; runn
   const volumes = claimName ? [{ name: 'data', persistentVolumeClaim: { claimName } }] : [];
   const pod = await waitFor(await create(name, container, volumes), runs);
   const runningMs = now() - startedMs;
-  return { pod, runningMs, answerMs: (await answers.ask(pod.status!.podIP!)) - startedMs };
+  return { pod, runningMs, answerMs: (await responses.request(pod.status!.podIP!)) - startedMs };
 }
 
 async function stop(pod: Pod): Promise<number> {
@@ -125,7 +129,7 @@ async function startBare(runtime: 'runc' | 'crun'): Promise<{ runningMs: number;
   const startedMs = now();
   const ip = await bare!.run(runtime);
   const runningMs = now() - startedMs;
-  return { runningMs, answerMs: (await answers.ask(ip)) - startedMs };
+  return { runningMs, answerMs: (await responses.request(ip)) - startedMs };
 }
 
 /** The proportional set size in MB: shared pages are divided by the number of processes that share them. */
@@ -237,7 +241,7 @@ async function measureAtOnce(): Promise<void> {
   const figures = [
     `${spread(started.map(({ runningMs }) => runningMs))}, all in ${(Math.max(...started.map(({ runningMs }) => runningMs)) / 1000).toFixed(1)} s`,
   ];
-  const answered = [`${spread(started.map(({ answerMs }) => answerMs))}, all in ${((now() - startedMs) / 1000).toFixed(1)} s`];
+  const responded = [`${spread(started.map(({ answerMs }) => answerMs))}, all in ${((now() - startedMs) / 1000).toFixed(1)} s`];
   await Promise.all(started.map(({ pod }) => stop(pod)));
   for (const runtime of runtimes) {
     const children = cpuSeconds('self').children;
@@ -246,11 +250,11 @@ async function measureAtOnce(): Promise<void> {
     figures.push(
       `${spread(all.map(({ runningMs }) => runningMs))}, all in ${(Math.max(...all.map(({ runningMs }) => runningMs)) / 1000).toFixed(1)} s`,
     );
-    answered.push(spread(all.map(({ answerMs }) => answerMs)));
+    responded.push(spread(all.map(({ answerMs }) => answerMs)));
     bare!.clear();
   }
   row(`start, ${atOnce} at once`, ...figures);
-  row('the same to the first HTTP answer', ...answered);
+  row('the same to the first HTTP answer', ...responded);
   row('CPU time for each of them', ...spent);
 }
 
@@ -293,10 +297,10 @@ try {
   writeImageArchive(archive, busyboxImage('busybox:1'));
   await lab.kontiki('dev', 'image', 'import', archive);
   const { pod: keep } = await start('template');
-  if (asked.volumes) await measureVolumes();
+  if (request.volumes) await measureVolumes();
   else await measureAll(keep);
 } finally {
-  answers.close();
+  responses.close();
   bare?.clear();
   following.abort(new Error('the measurement is over'));
   client.close();

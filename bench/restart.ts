@@ -47,14 +47,14 @@ async function fill(client: Client): Promise<void> {
 
 try {
   await lab.up(1);
-  await lab.ask(fill);
+  await lab.request(fill);
   console.log(`| restart with ${podCount} pods | answers | has placed a pod | memory |\n|---|---|---|---|`);
   for (let round = 1; round <= rounds; round++) {
     await lab.kontiki('dev', 'kill', '1');
     await lab.kontiki('dev', 'start', '1');
-    const answers = age();
-    await lab.ask((client) => schedulePod(client, `after-${round}`));
-    console.log(`| ${round} | ${answers} | ${age()} | ${memoryMb(daemon()).toFixed(0)} MB |`);
+    const responses = age();
+    await lab.request((client) => schedulePod(client, `after-${round}`));
+    console.log(`| ${round} | ${responses} | ${age()} | ${memoryMb(daemon()).toFixed(0)} MB |`);
   }
 } finally {
   await lab.down();

@@ -115,20 +115,20 @@ async function live(templates: { rollout: Template; run: Template }, dir: string
 }
 
 /** The latencies of the requests of `kontiki kubeconfig --at` and then `kubectl get pods -A`. */
-async function answerTimes({ store, clock, reader }: Awaited<ReturnType<typeof live>>): Promise<string[]> {
+async function responseTimes({ store, clock, reader }: Awaited<ReturnType<typeof live>>): Promise<string[]> {
   const endMs = clock.wallMs();
   const clusterKey = randomBytes(32);
   const api = await listeningApi({ store, kinds, history: historySource(reader, () => clusterKey) });
   const times: string[] = [];
   for (const day of [0.5, days / 2, days - 0.01]) {
     const [beganMs, used] = [performance.now(), process.cpuUsage()];
-    const asked = await api.request(`/kontiki/history/moment?at=${Math.round(endMs - (days - day) * dayMs)}`);
-    const { revision } = asked.json<{ revision: number }>();
+    const requested = await api.request(`/kontiki/history/moment?at=${Math.round(endMs - (days - day) * dayMs)}`);
+    const { revision } = requested.json<{ revision: number }>();
     const accept = 'application/json;as=Table;v=v1;g=meta.k8s.io';
-    const answer = await api.request(`/kontiki/past/${revision}/api/v1/pods?limit=500`, { headers: { accept } });
-    if (answer.code !== 200) throw new Error(answer.text);
+    const response = await api.request(`/kontiki/past/${revision}/api/v1/pods?limit=500`, { headers: { accept } });
+    if (response.code !== 200) throw new Error(response.text);
     const { user, system } = process.cpuUsage(used);
-    const rows = answer.json<{ rows: unknown[] }>().rows.length;
+    const rows = response.json<{ rows: unknown[] }>().rows.length;
     if (rows < deployments * replicas) throw new Error(`the state of day ${day} has ${rows} pods`);
     times.push(`${((performance.now() - beganMs) / 1_000).toFixed(2)} (${((user + system) / 1e6).toFixed(2)}) s`);
   }
@@ -151,7 +151,7 @@ try {
     const lived = await live(templates, historyDir, objects);
     const { store, needed } = lived;
     const [count, changes, disk] = [store.list('').records.length, store.revision, await sizeOf(historyDir)];
-    row(String(count), String(changes), mib(disk), mib(needed[0]!), mib(needed.at(-1)!), ...(await answerTimes(lived)));
+    row(String(count), String(changes), mib(disk), mib(needed[0]!), mib(needed.at(-1)!), ...(await responseTimes(lived)));
   }
   const usage = join(directory, 'usage');
   const pods = (deployments * replicas) / nodes;

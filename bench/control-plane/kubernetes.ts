@@ -36,10 +36,10 @@ export async function startKubernetes(): Promise<ControlPlane> {
   async function isReady(url: string): Promise<boolean> {
     const client = new Client(url, { connect: credentials });
     // It refuses connections while it starts.
-    const answer = await client.request({ method: 'GET', path: '/readyz' }).catch(() => undefined);
-    await answer?.body.dump();
+    const response = await client.request({ method: 'GET', path: '/readyz' }).catch(() => undefined);
+    await response?.body.dump();
     await client.destroy();
-    return answer?.statusCode === 200;
+    return response?.statusCode === 200;
   }
 
   async function startServer(node: number): Promise<void> {

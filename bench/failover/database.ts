@@ -93,8 +93,8 @@ export interface Roles {
 export function settled(lab: Lab): Promise<Roles> {
   return lab.eventually('a ready database with two replicas', async () => {
     const volume = await volumeOf(lab, 'data-db-0');
-    const pod = await lab.ask((client) => client.get(pods, 'db-0', { namespace }));
-    const record = replicaRecordOf(await lab.ask((client) => client.get(persistentVolumes, volume)));
+    const pod = await lab.request((client) => client.get(pods, 'db-0', { namespace }));
+    const record = replicaRecordOf(await lab.request((client) => client.get(persistentVolumes, volume)));
     const [primary, standby, third] = record?.current ?? [];
     if (!isReady(pod) || pod.metadata.deletionTimestamp || !primary || primary !== pod.spec?.nodeName) return undefined;
     const client = lab.state.peers.find(({ name }) => name !== primary && name !== standby)?.name;
@@ -103,7 +103,7 @@ export function settled(lab: Lab): Promise<Roles> {
 }
 
 export async function awaitImage(lab: Lab, node: string): Promise<void> {
-  const pod = await lab.ask((client) => client.get(pods, 'db-0', { namespace }));
+  const pod = await lab.request((client) => client.get(pods, 'db-0', { namespace }));
   await when(lab, nodes, node, (found) => found && standbyState(pod, found).state === 'ready');
 }
 
@@ -114,9 +114,9 @@ export async function awaitImage(lab: Lab, node: string): Promise<void> {
 export async function psqlOn(lab: Lab, node: string): Promise<string[]> {
   const selection = { namespace, labelSelector: 'app=client', fieldSelector: `spec.nodeName=${node}` };
   const pod = await lab.eventually(`a client on ${node}`, async () =>
-    (await lab.ask((client) => client.list(pods, selection))).items.find(isReady),
+    (await lab.request((client) => client.list(pods, selection))).items.find(isReady),
   );
-  const service = await lab.ask((client) => client.get(services, 'db', { namespace }));
+  const service = await lab.request((client) => client.get(services, 'db', { namespace }));
   const { netns } = podPaths(pathsOf(peerOf(lab.state, node).dataDir).agent, pod.metadata.uid as string);
   const target = `host=${service.spec?.clusterIP} user=postgres tcp_user_timeout=30000 keepalives_idle=30`;
   return ['nsenter', `--net=${netns}`, join(programs, 'psql'), '-qAtX', target];

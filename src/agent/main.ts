@@ -136,7 +136,7 @@ async function main(): Promise<void> {
   const client = createHttpClient({
     socketPath: options.apiSocket,
     userAgent: 'kontiki-agent',
-    onAnswer: observeApiRequest,
+    onResponse: observeApiRequest,
     signal: stopping.signal,
   });
   const network = createNodeNetwork({

@@ -82,7 +82,7 @@ import { revisionHeader, revisionPath } from './requests/relayed-write.ts';
 import { joinedPaths, type OwnPath } from './requests/types.ts';
 import { systemUser, type User } from './requests/user.ts';
 import type { Api, ApiOptions, Explain } from './types.ts';
-import { askAgent } from './upstream/agents.ts';
+import { callAgent } from './upstream/agents.ts';
 import { Upstreams } from './upstream/upstream.ts';
 import { createWebhooks } from './webhooks/index.ts';
 import { whatIfSandboxes } from './what-if-sandbox.ts';
@@ -225,14 +225,14 @@ export function createApi(options: ApiOptions): Api {
   const logSources = { ...agentSources, isRestored: (uid: string) => isRestored(store.local, uid) };
   const retainedLogs = new RetainedLogQueries(logSources);
   const whyPath = (explain: Explain): OwnPath => {
-    const answerer = (user: User, query: URLSearchParams) => {
+    const responder = (user: User, query: URLSearchParams) => {
       const holding = new LocalClient(registry, reads, user, { holds: true });
       return (signal: AbortSignal) => explain({ query, client: holding, userName: user.name, signal });
     };
-    const liveQueries = new LiveQueries({ store: store.local, clock, answerer });
+    const liveQueries = new LiveQueries({ store: store.local, clock, responder });
     return {
       get: (user, query, signal) => explain({ query, client: client(user), userName: user.name, signal }),
-      follow: (...asked) => liveQueries.follow(...asked),
+      follow: (...requested) => liveQueries.follow(...requested),
     };
   };
   const images = { store, nodes: new BlobNodes(store, upstreams, logger), clock, logger };
@@ -350,12 +350,12 @@ export function createApi(options: ApiOptions): Api {
     policyWarnings: (policy) => policies.workOnStored(policy, () => typeWarnings(policy.spec ?? {}, table)),
     runAggregator: (signal) => aggregator.run(client(), signal),
     replicateImages: (signal) => replicateImages(images, signal),
-    readExtension: (asked) => aggregator.read(asked, systemUser),
+    readExtension: (request) => aggregator.read(request, systemUser),
     extensionServers: {
       deletableResources: () => aggregator.deletableResources(),
       send: (request) => aggregator.send(request, systemUser),
     },
-    askAgent: (asked) => askAgent(upstreams, asked),
+    callAgent: (requested) => callAgent(upstreams, requested),
     usage: (query, signal) => usage(systemUser, query, signal),
     usedBy: (object, caller, signal) => usedBy(object, caller, table, signal),
     retainedLogs: (signal) => retainedLogs.ofPresentNamespaces(systemUser, signal),

@@ -7,7 +7,7 @@ import { TimeSlicer } from '../lib/async/time-slicer.ts';
 import type { PatchType } from '../machinery/client/client.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
 import { failure } from '../machinery/values/status.ts';
-import { answerReview, isReview, type ReviewContext } from './access/reviews.ts';
+import { isReview, type ReviewContext, serveReview } from './access/reviews.ts';
 import { admissionRequest } from './admission/request.ts';
 import { AgentSummaries } from './computed/agent-summaries.ts';
 import { computedObjects } from './computed/computed-objects.ts';
@@ -35,7 +35,7 @@ import type { WriteContext } from './writes/write-loop.ts';
 
 /** The dependencies of all verbs. Each sees only its own part. */
 export interface RegistryContext extends WriteContext, WatchContext, ReviewContext, ComputationContext {
-  upstreams: Pick<Upstreams, 'ask'>;
+  upstreams: Pick<Upstreams, 'request'>;
 }
 
 export class Registry {
@@ -83,7 +83,7 @@ export class Registry {
   }
 
   async create(target: Target, body: unknown, options: WriteOptions): Promise<Outcome> {
-    if (isReview(target)) return answerReview(this.context, target, body, options);
+    if (isReview(target)) return serveReview(this.context, target, body, options);
     return createObject(this.context, target, body, options);
   }
 

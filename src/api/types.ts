@@ -14,7 +14,7 @@ import type { Client } from '../machinery/client/client.ts';
 import type { FiringAlert } from '../machinery/diagnosis/active-alerts.ts';
 import type { RecordDecision } from '../machinery/diagnosis/decisions.ts';
 import type { ValidatingAdmissionPolicy } from '../machinery/kinds/kind-types.ts';
-import type { UsageAnswer } from '../machinery/metrics/usage.ts';
+import type { UsageResponse } from '../machinery/metrics/usage.ts';
 import type { NodeHealth } from '../machinery/nodes/node-health.ts';
 import type { DataObject, UsedBy } from '../machinery/objects/data-reports.ts';
 import type { RetainedLogs } from '../machinery/pods/retained-logs.ts';
@@ -40,13 +40,13 @@ import type { NamespaceSizes } from './writes/namespace-sizes.ts';
 import type { StateBudget } from './writes/state-budget.ts';
 
 /** Answers a `kontiki why` query from what the caller's client may see. Rejects with StatusError. */
-export type Explain<Answer = object> = (asked: {
+export type Explain<HttpResponse = object> = (request: {
   query: URLSearchParams;
   client: Client;
   /** Undefined if the daemon itself asks. */
   userName?: string;
   signal: AbortSignal;
-}) => Promise<Answer>;
+}) => Promise<HttpResponse>;
 
 export interface ApiOptions extends StateBudget {
   store: ClusterStore;
@@ -154,16 +154,16 @@ export interface Api {
   /** Keeps imported images on enough nodes until the signal ends it. The leader runs it. */
   replicateImages(signal: AbortSignal): Promise<void>;
   /** Sends a GET as the system user to a group's extension API server: see Aggregator.read. */
-  readExtension(asked: { group: string; path: string }): Promise<unknown>;
+  readExtension(request: { group: string; path: string }): Promise<unknown>;
   /** For the namespace controller, as the system user: see Aggregator. */
   extensionServers: {
     deletableResources(): Promise<DeletableResources>;
     send(request: ExtensionRequest): Promise<{ code: number; text: string }>;
   };
   /** Calls a node agent's HTTP server and returns its JSON. Rejects with StatusError. */
-  askAgent(asked: AgentQuery): Promise<unknown>;
+  callAgent(requested: AgentQuery): Promise<unknown>;
   /** Queries `usagePath` as the system user. */
-  usage(query: URLSearchParams, signal: AbortSignal): Promise<UsageAnswer>;
+  usage(query: URLSearchParams, signal: AbortSignal): Promise<UsageResponse>;
   /** The objects that refer to a ConfigMap or a Secret, as far as `client` may list them. */
   usedBy(object: DataObject, client: Client, signal: AbortSignal): Promise<UsedBy>;
   /** Reads the logs of deleted pods as the system user. */

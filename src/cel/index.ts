@@ -8,8 +8,8 @@ export { CelError, NoSuchOverload } from './errors.ts';
 export { escapeFieldName, unescapeFieldName } from './escaping.ts';
 export {
   CelAuthorizer,
-  type CelAuthorizerAnswer,
-  type CelAuthorizerQuestion,
+  type CelAuthorizerDecision,
+  type CelAuthorizerRequest,
   CelResourceCheck,
 } from './library/authorization.ts';
 export { urlProblem } from './library/network.ts';

@@ -53,7 +53,7 @@ export class Election {
     return this.#votes.has(peer);
   }
 
-  /** Counts the first answer of each peer. */
+  /** Counts the first response of each peer. */
   count(peer: PeerId, granted: boolean, membership: Membership): VoteOutcome {
     if (!this.#votes.has(peer)) this.#votes.set(peer, granted);
     return voteOutcome(membership, this.#votes);

@@ -176,20 +176,20 @@ export class LeaderRequests {
   async #serve(from: PeerId, id: number, request: LeaderRequest): Promise<void> {
     const { nowMs, requestsMax, requestTimeoutMs, core, send } = this.#options;
     const served = this.#served.get(from) ?? 0;
-    let answer: WireMessage;
+    let response: WireMessage;
     this.#served.set(from, served + 1);
     try {
       if (served >= requestsMax)
         throw new ConsensusError('Busy', 'the leader has too many in-flight requests from this node', { requestsMax });
-      answer = { kind: 'answer', id, index: await this.#handleAsLeader(core(), request, nowMs() + requestTimeoutMs) };
+      response = { kind: 'answer', id, index: await this.#handleAsLeader(core(), request, nowMs() + requestTimeoutMs) };
     } catch (error) {
       const code = error instanceof ConsensusError ? error.code : 'Stopped';
-      answer = { kind: 'refusal', id, code, text: errorMessage(error).slice(0, 1000) || code };
+      response = { kind: 'refusal', id, code, text: errorMessage(error).slice(0, 1000) || code };
     }
     const left = this.#served.get(from)! - 1;
     if (left === 0) this.#served.delete(from);
     else this.#served.set(from, left);
-    if (!this.#stopped) send(from, answer);
+    if (!this.#stopped) send(from, response);
   }
 
   /** Handles a message that the network did not accept: a request in it never reached the leader. */

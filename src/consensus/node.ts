@@ -180,12 +180,12 @@ export class ConsensusNode {
         },
       );
     }
-    return { index: await this.#ask({ type: 'propose', data, ...(leaderTerm !== undefined && { leaderTerm }) }) };
+    return { index: await this.#request({ type: 'propose', data, ...(leaderTerm !== undefined && { leaderTerm }) }) };
   }
 
   /** Returns an index. A state applied up to it reflects every write acknowledged before the call. */
   readIndex(signal?: AbortSignal): Promise<number> {
-    return this.#ask({ type: 'read' }, signal);
+    return this.#request({ type: 'read' }, signal);
   }
 
   /**
@@ -205,11 +205,11 @@ export class ConsensusNode {
   }
 
   async changeMembership(change: MembershipChange, signal?: AbortSignal): Promise<void> {
-    await this.#ask({ type: 'change', change }, signal);
+    await this.#request({ type: 'change', change }, signal);
   }
 
   async transferLeadership(to: PeerId, signal?: AbortSignal): Promise<void> {
-    await this.#ask({ type: 'transfer', to }, signal);
+    await this.#request({ type: 'transfer', to }, signal);
   }
 
   /**
@@ -252,7 +252,7 @@ export class ConsensusNode {
     this.#listeners.push(listener);
   }
 
-  async #ask(request: LeaderRequest, signal?: AbortSignal): Promise<number> {
+  async #request(request: LeaderRequest, signal?: AbortSignal): Promise<number> {
     signal?.throwIfAborted();
     if (this.#isLent && request.type !== 'read') throw new ConsensusError('Busy', 'the log is lent');
     return abortable(this.#requests.submit(request), signal);

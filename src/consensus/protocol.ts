@@ -120,7 +120,7 @@ export class Protocol {
     const alone = this.#role === 'follower' && this.#isAlone;
     const again = this.#role === 'preCandidate' && this.#election.elapsed % voteRetryTicks === 0;
     if (alone || this.#election.isDue) this.#startPreVote();
-    else if (again) this.#askForVotes('preVote', false);
+    else if (again) this.#requestVotes('preVote', false);
   }
 
   disconnected(from: PeerId): void {
@@ -129,7 +129,7 @@ export class Protocol {
 
   step(message: Message): void {
     assert(message.to === this.id, `message for ${message.to} was delivered to ${this.id}`);
-    if (message.term < this.#term) this.#answerOutdated(message);
+    if (message.term < this.#term) this.#respondToOutdated(message);
     else if (message.term === this.#term || this.#enterTermOf(message)) this.#handle(message);
   }
 
@@ -214,7 +214,7 @@ export class Protocol {
   }
 
   // Replies to a message of an older term with the current one: a stale leader or candidate may not learn it otherwise.
-  #answerOutdated({ type, from: to }: Message): void {
+  #respondToOutdated({ type, from: to }: Message): void {
     const envelope = { from: this.id, to, term: this.#term };
     if (type === 'preVote') this.#output.send({ type: 'preVoteResponse', ...envelope, granted: false });
     else if (isFromLeader(type)) {
@@ -258,7 +258,7 @@ export class Protocol {
     this.#role = 'preCandidate';
     this.#leader = undefined;
     if (this.#election.count(this.id, true, this.members.current) === 'won') this.#startElection(false);
-    else this.#askForVotes('preVote', false);
+    else this.#requestVotes('preVote', false);
   }
 
   // The peer's own vote counts when it is on disk: see `persisted`.
@@ -268,10 +268,10 @@ export class Protocol {
     this.#leader = undefined;
     this.#term++;
     this.#vote = this.id;
-    this.#askForVotes('vote', transfer);
+    this.#requestVotes('vote', transfer);
   }
 
-  #askForVotes(type: 'preVote' | 'vote', transfer: boolean): void {
+  #requestVotes(type: 'preVote' | 'vote', transfer: boolean): void {
     const { lastIndex, lastTerm } = this.#log;
     const { voters, votersOutgoing } = this.members.current;
     const term = type === 'preVote' ? this.#term + 1 : this.#term;
@@ -285,8 +285,8 @@ export class Protocol {
     const upToDate = !this.#isMute && this.#log.isUpToDate(lastIndex, lastTerm);
     if (type === 'preVote') {
       const granted = upToDate && term > this.#term;
-      const answerTerm = granted ? term : this.#term;
-      this.#output.send({ type: 'preVoteResponse', from: this.id, to: from, term: answerTerm, granted });
+      const responseTerm = granted ? term : this.#term;
+      this.#output.send({ type: 'preVoteResponse', from: this.id, to: from, term: responseTerm, granted });
       return;
     }
     const free = this.#vote === from || (this.#vote === undefined && this.#leader === undefined);

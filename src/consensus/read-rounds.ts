@@ -21,7 +21,7 @@ export class ReadRounds {
   /** Passive reads do not open a round, but join the next one. */
   #passive: number[] = [];
   #waiting: { round: number; index: number; ids: number[] }[] = [];
-  readonly #answers = new Map<PeerId, number>();
+  readonly #responses = new Map<PeerId, number>();
 
   /** The number of the latest round, which every heartbeat carries. */
   get round(): number {
@@ -51,13 +51,13 @@ export class ReadRounds {
   }
 
   answered(peer: PeerId, round: number): void {
-    this.#answers.set(peer, Math.max(round, this.#answers.get(peer) ?? 0));
+    this.#responses.set(peer, Math.max(round, this.#responses.get(peer) ?? 0));
   }
 
   /** Takes the reads that a quorum has confirmed, counting this peer `self`. */
   takeConfirmed(membership: Membership, self: PeerId): ReadState[] {
     if (this.#waiting.length === 0) return [];
-    const confirmed = quorumValue(membership, (peer) => (peer === self ? this.#round : (this.#answers.get(peer) ?? 0)));
+    const confirmed = quorumValue(membership, (peer) => (peer === self ? this.#round : (this.#responses.get(peer) ?? 0)));
     const states: ReadState[] = [];
     while (this.#waiting.length > 0 && this.#waiting[0]!.round <= confirmed) {
       const { index, ids } = this.#waiting.shift()!;

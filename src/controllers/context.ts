@@ -90,7 +90,7 @@ export interface ControllerOptions {
   /** Checks a policy's expressions against the kinds they match. If omitted, there are no warnings. */
   readonly policyWarnings?: (policy: ValidatingAdmissionPolicy) => MaybeLater<readonly { fieldRef: string; warning: string }[]>;
   /** Reads a metrics group from an extension API server; `path` starts after the version. Undefined if none serves it. */
-  readonly extensionMetrics?: (asked: { group: string; path: string }) => MaybeLater<unknown>;
+  readonly extensionMetrics?: (request: { group: string; path: string }) => MaybeLater<unknown>;
   /** If omitted, there are no extension API servers. */
   readonly extensionServers?: ExtensionServers;
   /** Calls CSI drivers on their nodes. If omitted, none can be called. */

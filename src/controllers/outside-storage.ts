@@ -25,7 +25,7 @@ export class OutsideStorage {
     return volume !== undefined && detachFences(volume, this.#find);
   }
 
-  /** Calls `listener` with the pods whose answer may have changed, other than through their PVCs and PVs. */
+  /** Calls `listener` with the pods whose result may have changed, other than through their PVCs and PVs. */
   onChange(listener: (pods: readonly Pod[]) => void): void {
     const { deployments, pods } = this.#context;
     this.#context.informer(csiDrivers).onChange(() => listener(pods.list()));

@@ -53,7 +53,7 @@ const wasReady = (set: ReplicaSet) => isConditionTrue(set, wasReadyCondition);
 const wasAvailable = (revision: KubeObject | undefined) => revision?.metadata.annotations?.[provenAnnotation] !== undefined;
 const isWanted = ({ spec }: ReplicaSet) => spec?.replicas !== 0;
 
-/** Calls `onChange` with the pod template of a workload for whose pods the answer may have changed. */
+/** Calls `onChange` with the pod template of a workload for whose pods the result may have changed. */
 export function watchVersionStates(context: ControllerContext, onChange: (template: Pod) => void): VersionStateOf {
   const { replicaSets } = context;
   const revisions = context.informer(r.controllerRevisions);

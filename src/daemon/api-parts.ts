@@ -112,7 +112,7 @@ export async function apiPart(node: Node & ApiNeeds) {
     auditRecord: node.auditRecord,
     openId: openIdOf(node.host.files, shared, logger),
     record: node.journal.record,
-    explain: async (asked) => whyCodec.encode(await node.explain(asked)),
+    explain: async (request) => whyCodec.encode(await node.explain(request)),
     alerts: async () => activeAlerts((await later.alerts()).alerts),
     own: ownPathsOf({
       config,

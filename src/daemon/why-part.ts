@@ -1,4 +1,4 @@
-/** Connects `kontiki why` and its what-if questions (src/why) to this node. */
+/** Connects `kontiki why` and its what-if requests (src/why) to this node. */
 
 import { readCatalog } from '../api/imported-images/catalog-store.ts';
 import { isDisabled } from '../api/objects/disabled-built-ins.ts';
@@ -53,11 +53,11 @@ export function whyPart(node: PartContext & Needs) {
         .filter(({ role }) => role === 'leader' || role === 'voter')
         .map(({ name, verdict }) => ({ name, lives: verdict === 'alive' })),
     async allowedSysctls(nodeName: string) {
-      const answer = await later.api.askAgent({ nodeName, path: '/configz', timeoutMs: agentTimeoutMs });
-      return (answer as { kubeletconfig: { allowedUnsafeSysctls?: string[] } }).kubeletconfig.allowedUnsafeSysctls ?? [];
+      const response = await later.api.callAgent({ nodeName, path: '/configz', timeoutMs: agentTimeoutMs });
+      return (response as { kubeletconfig: { allowedUnsafeSysctls?: string[] } }).kubeletconfig.allowedUnsafeSysctls ?? [];
     },
     resources: () => listed(later.api.kinds()),
-    usedBy: (...asked: Parameters<Api['usedBy']>) => later.api.usedBy(...asked),
+    usedBy: (...requested: Parameters<Api['usedBy']>) => later.api.usedBy(...requested),
     get defaultSpread() {
       return shared.now.scheduler.defaultSpread;
     },
@@ -76,7 +76,7 @@ export function whyPart(node: PartContext & Needs) {
       decisions: () => journal.read(),
       quorumLoss: () => quorum.check(),
       probePort: host.network.probe,
-      askAgent: (asked) => later.api.askAgent(asked),
+      callAgent: (request) => later.api.callAgent(request),
       readyNodes: () =>
         storedList<Node>(encryption.store.local, 'core/nodes').flatMap((node) => (isReady(node) ? node.metadata.name : [])),
       namespaceUid: (name) => storedObject(encryption.store.local, 'core/namespaces', name)?.metadata.uid,
@@ -106,14 +106,19 @@ export function whyPart(node: PartContext & Needs) {
       clock,
     }),
     whatIf: whatIf(options),
-    whatIfApplied: (asked: unknown, signal: AbortSignal, user: User) =>
-      applied({ ...requestedManifests(asked), copy: (until) => later.api.openSandbox(until, user), userName: user.name, signal }),
+    whatIfApplied: (requested: unknown, signal: AbortSignal, user: User) =>
+      applied({
+        ...requestedManifests(requested),
+        copy: (until) => later.api.openSandbox(until, user),
+        userName: user.name,
+        signal,
+      }),
   };
 }
 
 /** Parses the request body. StatusError 400 if it is invalid. */
-function requestedManifests(asked: unknown): { namespace: string; manifests: readonly Manifest[]; isImport: boolean } {
-  const { namespace = 'default', manifests, isImport } = (asked ?? {}) as Record<string, unknown>;
+function requestedManifests(requested: unknown): { namespace: string; manifests: readonly Manifest[]; isImport: boolean } {
+  const { namespace = 'default', manifests, isImport } = (requested ?? {}) as Record<string, unknown>;
   const isManifest = (one: Partial<Manifest> | null) =>
     typeof one?.file === 'string' &&
     typeof one.line === 'number' &&

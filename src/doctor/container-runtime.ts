@@ -15,10 +15,10 @@ interface Settings {
   sandboxImage?: string;
 }
 
-export async function examineContainerRuntime(endpoint: string | undefined, answerMs = 5_000): Promise<Finding[]> {
+export async function examineContainerRuntime(endpoint: string | undefined, responseMs = 5_000): Promise<Finding[]> {
   if (!endpoint) return [];
   const client = new CriClient(endpoint);
-  const options = { timeoutMs: answerMs };
+  const options = { timeoutMs: responseMs };
   try {
     const { runtimeName = '', runtimeVersion = '' } = await client.call('Version', {}, options);
     const { status, info } = await client.call('Status', { verbose: true }, options);
@@ -32,7 +32,7 @@ export async function examineContainerRuntime(endpoint: string | undefined, answ
       good(about, `${runtimeName} ${runtimeVersion} is ready${classes}`),
       ...(settings.cni && !settings.cni.useInternalLoopback ? examinePlugin(dirsIn(info).binDir) : []),
       ...examineCgroupDriver(settings),
-      ...(await examineSandboxImage(client, settings, answerMs)),
+      ...(await examineSandboxImage(client, settings, responseMs)),
     ];
   } catch (error) {
     const fix =

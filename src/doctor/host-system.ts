@@ -13,9 +13,9 @@ export interface HostSystem {
   managedDevices: string;
 }
 
-const answerMs = 5_000;
+const responseMs = 5_000;
 const say = (program: string, ...words: string[]) =>
-  spawnSync(program, words, { encoding: 'utf8', timeout: answerMs }).stdout ?? '';
+  spawnSync(program, words, { encoding: 'utf8', timeout: responseMs }).stdout ?? '';
 
 const thisSystem = (): HostSystem => ({
   mountinfo: readFileSync('/proc/self/mountinfo', 'utf8'),

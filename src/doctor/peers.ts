@@ -14,7 +14,7 @@ import { mirrorPort } from '../machinery/volumes/replica-status.ts';
 import type { MemberPath, MemberView } from '../rpc/messages/membership.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
 
-const answerMs = 3_000;
+const responseMs = 3_000;
 /** The API reports its time in whole seconds. */
 const clockMsMax = 2_000;
 
@@ -33,8 +33,8 @@ export function isAtOtherSite(host: string, path: MemberPath | undefined, networ
 /** Resolves when a TCP connection was made. Rejects with the kernel's code, or ETIMEDOUT. */
 export async function probePort(host: string, port: number): Promise<void> {
   const socket = connect({ host, port });
-  const timedOut = Object.assign(new Error(`timed out after ${answerMs / 1000} s`), { code: 'ETIMEDOUT' });
-  socket.setTimeout(answerMs, () => socket.destroy(timedOut));
+  const timedOut = Object.assign(new Error(`timed out after ${responseMs / 1000} s`), { code: 'ETIMEDOUT' });
+  socket.setTimeout(responseMs, () => socket.destroy(timedOut));
   await once(socket, 'connect').finally(() => socket.destroy());
 }
 
@@ -87,8 +87,8 @@ export function pathMtu(sockets: string): number | undefined {
 async function examineClock(name: string, host: string, { ca, apiPort }: Ca): Promise<Finding> {
   const about = `clock of ${name}`;
   try {
-    const call = request({ host, port: apiPort, path: '/version', ca, timeout: answerMs, rejectUnauthorized: false });
-    call.on('timeout', () => call.destroy(new Error(`timed out after ${answerMs / 1000} s`)));
+    const call = request({ host, port: apiPort, path: '/version', ca, timeout: responseMs, rejectUnauthorized: false });
+    call.on('timeout', () => call.destroy(new Error(`timed out after ${responseMs / 1000} s`)));
     call.end();
     const [response] = (await once(call, 'response')) as [IncomingMessage];
     const hereMs = Date.now();

@@ -27,7 +27,7 @@ const unknown: Summary = {
 
 export interface AgentSummaryOptions {
   /** Returns undefined when the agent does not respond. Unset if there is no agent, as on a witness. */
-  ask?: ((signal: AbortSignal) => Promise<Summary | undefined>) | undefined;
+  request?: ((signal: AbortSignal) => Promise<Summary | undefined>) | undefined;
   clock: Clock;
   onError: (error: unknown) => void;
 }
@@ -39,12 +39,13 @@ export class AgentSummary {
   #isReady = false;
 
   constructor(options: AgentSummaryOptions) {
-    const { ask, clock, onError } = options;
+    const { request, clock, onError } = options;
     this.#options = options;
     // Separate from the heartbeats, so that an agent that hangs does not delay them.
     const intervalMs = () => (this.#isReady ? readyIntervalMs : intervalWhileDownMs);
     this.#asking =
-      ask && new RepeatingTask({ health: undefined, clock, intervalMs, run: (signal) => this.#poll(ask(signal)), onError });
+      request &&
+      new RepeatingTask({ health: undefined, clock, intervalMs, run: (signal) => this.#poll(request(signal)), onError });
   }
 
   get last(): Summary {

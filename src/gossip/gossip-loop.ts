@@ -57,7 +57,7 @@ export interface GossipLoopOptions {
   logger: Logger;
   own: () => OwnState;
   /** Returns undefined when the agent does not respond. Unset if there is no agent, as on a witness. */
-  askAgent?: ((signal: AbortSignal) => Promise<Summary | undefined>) | undefined;
+  callAgent?: ((signal: AbortSignal) => Promise<Summary | undefined>) | undefined;
   /** The monotonic time from which a dead node is certainly fenced; undefined when this peer is not the leader. */
   fencedAtMs: (peer: string) => number | undefined;
   /** The kernel's TCP statistics, by remote address. */
@@ -67,7 +67,7 @@ export interface GossipLoopOptions {
   /** Called with each heartbeat, to piggyback messages to the same members; `to` is the worker that it responds to. */
   onHeartbeat?: (to?: string) => void;
   /** See HeartbeatRouterOptions. */
-  prepareAnswers?: () => Promise<void>;
+  prepareResponses?: () => Promise<void>;
   /** Called when the comparison of this peer's state with the others' has a new result. */
   onStateJudged?: ((judgement: StateJudgement) => void) | undefined;
   /** Called with the complete table at least every second, and at once after a verdict changes. */
@@ -120,8 +120,8 @@ export class GossipLoop {
       self: options.id,
       transport: context.transport,
       clock,
-      prepareAnswers: context.prepareAnswers,
-      onAnswer: context.onHeartbeat,
+      prepareResponses: context.prepareResponses,
+      onResponse: context.onHeartbeat,
       last: (peer) => this.#detector.table.get(peer)?.heartbeat,
       isDead: (peer) => this.isDead(peer),
       onHeartbeat: (from, heartbeat, by) => this.#receiveHeartbeat(from, heartbeat, by),
@@ -135,8 +135,8 @@ export class GossipLoop {
       run: () => this.#sendHeartbeat(),
       onError,
     });
-    const { askAgent: ask } = context;
-    this.#agent = new AgentSummary({ ask, clock, onError });
+    const { callAgent: request } = context;
+    this.#agent = new AgentSummary({ request, clock, onError });
     this.#tick = new RepeatingTask({
       health: undefined,
       clock,

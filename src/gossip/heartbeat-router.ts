@@ -20,7 +20,7 @@ const slowHeartbeatMs = 2 * heartbeatMs;
 const slowAboveMembers = 50;
 /** Workers that send within this time get their responses together. */
 const batchMs = 50;
-/** How long the responses wait for `prepareAnswers`. */
+/** How long the responses wait for `prepareResponses`. */
 const prepareTimeoutMs = 200;
 
 export interface HeartbeatRouterOptions {
@@ -33,9 +33,9 @@ export interface HeartbeatRouterOptions {
   /** `by`: the peer that delivered it. Returns whether to forward it to members without a link to its sender. */
   onHeartbeat: (from: string, heartbeat: Uint8Array, by: string) => boolean;
   /** Prepares what else is due for the workers that have sent a heartbeat. Never rejects. */
-  prepareAnswers?: (() => Promise<void>) | undefined;
+  prepareResponses?: (() => Promise<void>) | undefined;
   /** Called right before the response to a worker. */
-  onAnswer?: ((to: string) => void) | undefined;
+  onResponse?: ((to: string) => void) | undefined;
 }
 
 export class HeartbeatRouter {
@@ -44,9 +44,9 @@ export class HeartbeatRouter {
   #linked: readonly string[] = [];
   #isWorker = false;
   /** The workers that get heartbeats as responses, and how often. */
-  #answered: ReadonlySet<string> = new Set();
+  #responded: ReadonlySet<string> = new Set();
   #answeredEveryMs = heartbeatMs;
-  #answer: Uint8Array | undefined;
+  #response: Uint8Array | undefined;
   #asking = new Set<string>();
   #timer: Timer | undefined;
 
@@ -59,7 +59,7 @@ export class HeartbeatRouter {
     transport.allowLongSilence((peer) => this.#isSlowWith(peer));
     transport.subscribe(topic, (from, heartbeat, by) => {
       const isMissed = onHeartbeat(from, heartbeat, by);
-      this.#answerSoon(from);
+      this.#respondSoon(from);
       return isMissed;
     });
   }
@@ -75,7 +75,7 @@ export class HeartbeatRouter {
     this.#isWorker = own !== undefined && isWorker(own);
     const isLarge = !this.#isWorker && members.length > meshMax;
     this.#answeredEveryMs = members.length > slowAboveMembers ? slowHeartbeatMs : heartbeatMs;
-    this.#answered = new Set(isLarge ? members.flatMap((member) => (isWorker(member) ? member.id : [])) : []);
+    this.#responded = new Set(isLarge ? members.flatMap((member) => (isWorker(member) ? member.id : [])) : []);
   }
 
   /** This peer's heartbeat interval: as short as one of its responders expects. */
@@ -88,12 +88,12 @@ export class HeartbeatRouter {
 
   /** Whether that peer is a worker that gets heartbeats as responses. */
   isAnswered(peer: string): boolean {
-    return this.#answered.has(peer);
+    return this.#responded.has(peer);
   }
 
   /** The interval at which that peer's heartbeats arrive here. */
   intervalOf(peer: string): number {
-    if (this.#answered.has(peer)) return this.#answeredEveryMs;
+    if (this.#responded.has(peer)) return this.#answeredEveryMs;
     return this.#isWorker ? this.everyMs() : heartbeatMs;
   }
 
@@ -101,11 +101,11 @@ export class HeartbeatRouter {
   send(encode: (other: Partial<Pick<Heartbeat, 'answeredEveryMs' | 'stateHashes'>>) => Uint8Array): void {
     const { transport } = this.#options;
     const heartbeat = encode({});
-    const ofAnswers = { answeredEveryMs: this.#answeredEveryMs, stateHashes: [] };
-    this.#answer = this.#answered.size > 0 ? framed(encode(ofAnswers)) : undefined;
+    const ofResponses = { answeredEveryMs: this.#answeredEveryMs, stateHashes: [] };
+    this.#response = this.#responded.size > 0 ? framed(encode(ofResponses)) : undefined;
     if (!this.#reachesAll()) transport.publish(topic, heartbeat);
-    else if (!this.#answer) transport.sendToAll('gossip', framed(heartbeat));
-    else for (const peer of this.#linked) if (!this.#answered.has(peer)) this.sendTo(peer, heartbeat);
+    else if (!this.#response) transport.sendToAll('gossip', framed(heartbeat));
+    else for (const peer of this.#linked) if (!this.#responded.has(peer)) this.sendTo(peer, heartbeat);
   }
 
   sendTo(peer: string, heartbeat: Uint8Array): void {
@@ -116,32 +116,32 @@ export class HeartbeatRouter {
   receive(from: string, frame: Uint8Array): void {
     if (frame[0] !== frameTypes.heartbeat) return;
     this.#options.onHeartbeat(from, frame.subarray(1), from);
-    this.#answerSoon(from);
+    this.#respondSoon(from);
   }
 
   /** Whether the slow interval applies to this peer, even while it is silent. */
   #isSlowWith(peer: string): boolean {
-    if (!this.#isWorker) return this.#answered.has(peer) && this.#answeredEveryMs > heartbeatMs;
+    if (!this.#isWorker) return this.#responded.has(peer) && this.#answeredEveryMs > heartbeatMs;
     return (this.#options.last(peer)?.answeredEveryMs ?? heartbeatMs) > heartbeatMs;
   }
 
-  #answerSoon(worker: string): void {
-    if (!this.#answered.has(worker)) return;
+  #respondSoon(worker: string): void {
+    if (!this.#responded.has(worker)) return;
     this.#asking.add(worker);
-    this.#timer ??= this.#options.clock.setTimer(batchMs, () => void this.#answerAll());
+    this.#timer ??= this.#options.clock.setTimer(batchMs, () => void this.#respondToAll());
   }
 
-  async #answerAll(): Promise<void> {
-    const { transport, clock, prepareAnswers, onAnswer } = this.#options;
+  async #respondToAll(): Promise<void> {
+    const { transport, clock, prepareResponses, onResponse } = this.#options;
     const asking = this.#asking;
     this.#asking = new Set();
     this.#timer = undefined;
     const timeout = new AbortController();
-    await Promise.race([prepareAnswers?.(), delayUnlessAborted(clock, prepareTimeoutMs, timeout.signal)]);
+    await Promise.race([prepareResponses?.(), delayUnlessAborted(clock, prepareTimeoutMs, timeout.signal)]);
     timeout.abort();
     for (const peer of asking) {
-      onAnswer?.(peer);
-      if (this.#answer) transport.send(peer, 'gossip', this.#answer);
+      onResponse?.(peer);
+      if (this.#response) transport.send(peer, 'gossip', this.#response);
     }
   }
 
@@ -149,7 +149,7 @@ export class HeartbeatRouter {
     const { transport, isDead } = this.#options;
     const connected = new Set(transport.connected());
     // A worker without a link hears other control-plane nodes.
-    return this.#linked.every((peer) => connected.has(peer) || this.#answered.has(peer) || isDead(peer));
+    return this.#linked.every((peer) => connected.has(peer) || this.#responded.has(peer) || isDead(peer));
   }
 }
 

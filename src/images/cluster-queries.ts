@@ -17,8 +17,8 @@ export type ReadTag = (image: string, signal: AbortSignal) => Promise<string | u
 export const tagReader =
   (apiSocket: string): ReadTag =>
   async (image, signal) => {
-    const answer = await socketGet(apiSocket, `${cachedTagPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
-    return (JSON.parse(await textOf(answer)) as CachedTag).digest;
+    const response = await socketGet(apiSocket, `${cachedTagPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
+    return (JSON.parse(await textOf(response)) as CachedTag).digest;
   };
 
 /** `pod` is NAMESPACE/NAME. An API server of 1.3.0 allows any stored image. */
@@ -27,8 +27,8 @@ export type ReadStandIn = (query: { pod: string; container: string }, signal: Ab
 export const standInReader =
   (apiSocket: string): ReadStandIn =>
   async (query, signal) => {
-    const answer = await socketGet(apiSocket, `${cachedTagPath}?${new URLSearchParams(query)}`, 'the API server', signal);
-    return JSON.parse(await textOf(answer)) as StandIn;
+    const response = await socketGet(apiSocket, `${cachedTagPath}?${new URLSearchParams(query)}`, 'the API server', signal);
+    return JSON.parse(await textOf(response)) as StandIn;
   };
 
 /** The nodes whose Node objects list the image. Takes normalized names. */
@@ -37,8 +37,8 @@ export type ReadImageNodes = (image: string, signal: AbortSignal) => Promise<rea
 export const imageNodesReader =
   (apiSocket: string): ReadImageNodes =>
   async (image, signal) => {
-    const answer = await socketGet(apiSocket, `${imageNodesPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
-    return (JSON.parse(await textOf(answer)) as ImageNodes).nodes;
+    const response = await socketGet(apiSocket, `${imageNodesPath}?image=${encodeURIComponent(image)}`, 'the API server', signal);
+    return (JSON.parse(await textOf(response)) as ImageNodes).nodes;
   };
 
 /** Whether any workload of the cluster names the image by one of these normalized names. */
@@ -49,6 +49,6 @@ export const namedImageReader =
   async (names, signal, only) => {
     const query = new URLSearchParams(names.map((name): [string, string] => ['image', name]));
     if (only) query.set('only', only);
-    const answer = await socketGet(apiSocket, `${namedImagePath}?${query}`, 'the API server', signal);
-    return (JSON.parse(await textOf(answer)) as NamedImage).isNamed;
+    const response = await socketGet(apiSocket, `${namedImagePath}?${query}`, 'the API server', signal);
+    return (JSON.parse(await textOf(response)) as NamedImage).isNamed;
   };

@@ -36,9 +36,9 @@ export interface ImageCollectorOptions {
 }
 
 const intervalMs = 5 * 60_000;
-/** Evictions wait for the answer whether an image is named. Without one, it stays. */
+/** Evictions wait for the check whether an image is named. Without one, it stays. */
 const namedTimeoutMs = 5_000;
-/** Growing volumes wait for the answer whether a CronJob names an image. Without one, only the last use decides. */
+/** Growing volumes wait for the check whether a CronJob names an image. Without one, only the last use decides. */
 const orderTimeoutMs = 1_000;
 const forSpace: RemovalReason = { type: 'disk-pressure' };
 

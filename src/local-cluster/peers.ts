@@ -90,7 +90,7 @@ export function startPeer(state: LabState, peer: LabPeer, join: Partial<Joining>
   writeDurably(peer.pidFile, String(child.pid));
 }
 
-/** Undefined when the daemon does not answer. */
+/** Undefined when the daemon does not respond. */
 export async function statusOf(peer: LabPeer, timeoutMs = 1_000): Promise<DaemonStatus | undefined> {
   try {
     return await controlClient().callDaemon(pathsOf(peer.dataDir).controlSocket, 'GET /status', undefined, timeoutMs);

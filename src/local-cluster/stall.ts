@@ -14,7 +14,7 @@ const inspectorPort = 9229;
 const openTimeoutMs = 60_000;
 const pollMs = 50;
 /** Added to the stall duration, because a busy host is slow to start it. */
-const answerTimeoutMs = 30_000;
+const responseTimeoutMs = 30_000;
 
 /** Must be called in the network namespace of the daemon `pid`. Resolves when the stall is over or the daemon has died. */
 export async function stallMainThread(pid: number, stallMs: number): Promise<void> {
@@ -22,7 +22,7 @@ export async function stallMainThread(pid: number, stallMs: number): Promise<voi
   const url = await inspectorUrl();
   const socket = new WebSocket(url, { perMessageDeflate: false });
   const expression = `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${stallMs})`;
-  const timeout = systemClock.setTimer(stallMs + answerTimeoutMs, () => socket.terminate());
+  const timeout = systemClock.setTimer(stallMs + responseTimeoutMs, () => socket.terminate());
   try {
     await new Promise<void>((resolve, reject) => {
       socket.on('open', () => socket.send(JSON.stringify({ id: 1, method: 'Runtime.evaluate', params: { expression } })));
@@ -39,7 +39,7 @@ export async function stallMainThread(pid: number, stallMs: number): Promise<voi
 /** Throws CliError 'NotReady' when the inspector does not open in time. */
 async function inspectorUrl(): Promise<string> {
   const deadlineMs = systemClock.monotonicMs() + openTimeoutMs;
-  const url = await poll({ clock: systemClock, intervalMs: pollMs, deadlineMs }, askInspector);
+  const url = await poll({ clock: systemClock, intervalMs: pollMs, deadlineMs }, callInspector);
   if (url) return url;
 
   throw new CliError(
@@ -49,7 +49,7 @@ async function inspectorUrl(): Promise<string> {
 }
 
 /** Undefined while the inspector is not listening. */
-function askInspector(): Promise<string | undefined> {
+function callInspector(): Promise<string | undefined> {
   return new Promise((resolve) => {
     const call = get({ host: '127.0.0.1', port: inspectorPort, path: '/json/list', timeout: 1_000 }, (response) => {
       const urlIn = (targets: unknown) => (targets as { webSocketDebuggerUrl?: string }[])[0]?.webSocketDebuggerUrl;

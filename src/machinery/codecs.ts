@@ -38,7 +38,7 @@ const refusalCodec = keyCodec<{ nodes: string[] }>({ keys: { nodes: 'machines' }
 const decisionCodec = keyCodec<DecisionFields>({ keys: { nodes: 'machines' }, nested: { refusals: refusalCodec } });
 export const decisionRecordCodec = keyCodec<DecisionRecordFields>({ nested: { decision: decisionCodec } });
 
-/** The translated part of the answers of src/why. */
+/** The translated part of the responses of src/why. */
 interface WhyFields {
   fixes?: readonly string[];
   problems?: readonly { fixes: string[] }[];

@@ -7,7 +7,7 @@ import type { Entry } from './archive.ts';
 /** The part of the API that cannot change a cluster. */
 export interface Reader {
   client: Pick<Api['client'], 'list'>;
-  ask<T>(method: 'GET', path: string): Promise<T>;
+  request<T>(method: 'GET', path: string): Promise<T>;
 }
 
 export interface Discovered {
@@ -28,7 +28,7 @@ interface ResourceList {
 export async function discover(api: Reader): Promise<Discovered> {
   const { items } = await api.client.list(apiServices);
   const aggregated = items.filter(({ spec }) => spec?.service).map(({ metadata }) => metadata.name);
-  const { groups } = await api.ask<GroupList>('GET', '/apis');
+  const { groups } = await api.request<GroupList>('GET', '/apis');
 
   const resources = await resourcesIn(api, '', 'v1');
   for (const { name, versions } of groups) {
@@ -40,7 +40,7 @@ export async function discover(api: Reader): Promise<Discovered> {
 }
 
 async function resourcesIn(api: Reader, group: string, version: string): Promise<Entry['resource'][]> {
-  const { resources } = await api.ask<ResourceList>('GET', group ? `/apis/${group}/${version}` : `/api/${version}`);
+  const { resources } = await api.request<ResourceList>('GET', group ? `/apis/${group}/${version}` : `/api/${version}`);
   const names = new Set(resources.map(({ name }) => name));
   return resources
     .filter(({ verbs }) => verbs.includes('list') && verbs.includes('create'))

@@ -12,7 +12,7 @@ export interface Target {
   /** By title. */
   objects: ReadonlyMap<string, KubeObject>;
   nodes: readonly Node[];
-  /** By node. Missing for a node that does not answer. */
+  /** By node. Missing for a node that does not respond. */
   freeBytes: ReadonlyMap<string, number>;
   /** Those that an earlier attempt has created. */
   volumes: readonly PersistentVolume[];

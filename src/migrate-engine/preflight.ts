@@ -24,7 +24,7 @@ import { creationsOf, type Plan, type PlanOptions, type Target } from './plan-ty
 import { simulate } from './simulation.ts';
 import { imageFileOf } from './volume-image.ts';
 
-type TargetApi = Pick<Api, 'client' | 'ask'>;
+type TargetApi = Pick<Api, 'client' | 'request'>;
 
 export async function checkedPlan(api: TargetApi, opened: OpenArchive, options: PlanOptions): Promise<Plan> {
   const target = await readTarget(api, opened.archive);
@@ -82,7 +82,9 @@ async function freeBytesOf(api: TargetApi, nodes: readonly Node[]): Promise<Map<
   const free = new Map<string, number>();
   for (const { metadata } of nodes) {
     // The plan warns if such a node gets a volume.
-    const summary = await api.ask<Summary>('GET', `/api/v1/nodes/${metadata.name}/proxy/stats/summary`).catch(() => undefined);
+    const summary = await api
+      .request<Summary>('GET', `/api/v1/nodes/${metadata.name}/proxy/stats/summary`)
+      .catch(() => undefined);
     const bytes = summary?.node?.fs?.availableBytes;
     if (bytes !== undefined) free.set(metadata.name, bytes);
   }

@@ -2,7 +2,7 @@
 import { builtInKind } from '../history/restore/restored-object.ts';
 import type { Api } from '../machinery/commands/api.ts';
 import { customResourceDefinitions, pods } from '../machinery/resources/resources.ts';
-import type { AppliedAnswer, PendingPod } from '../what-if/what-if-applied.ts';
+import type { AppliedResponse, PendingPod } from '../what-if/what-if-applied.ts';
 import { type Archive, type Entry, typeOf } from './archive.ts';
 import { type ClaimUser, claimUsers, podSpecOf } from './claim-users.ts';
 import { Placement } from './placement.ts';
@@ -10,7 +10,7 @@ import { creationsOf, type Plan, type PlanOptions, type Remark, type Target } fr
 import { affectsScheduling, podsOfOperators, type Simulated, schedulingObjects, slim } from './simulated-objects.ts';
 import { claimKeyOf } from './volume-plan.ts';
 
-type Asker = Pick<Api, 'ask'>;
+type RequestApi = Pick<Api, 'request'>;
 
 interface Findings {
   refusals: Remark[];
@@ -24,7 +24,13 @@ const requestObjectsMax = 5_000;
 const roundsMax = 20;
 
 /** Chooses the node of each volume, and adds its findings to the plan. */
-export async function simulate(api: Asker, archive: Archive, target: Target, plan: Plan, options: PlanOptions): Promise<void> {
+export async function simulate(
+  api: RequestApi,
+  archive: Archive,
+  target: Target,
+  plan: Plan,
+  options: PlanOptions,
+): Promise<void> {
   const { entries } = archive;
   const placement = new Placement(plan.volumes, usersOfVolumes(plan, entries, target), target);
   let findings = await schedule(api, plan, entries);
@@ -76,7 +82,7 @@ function needsDevicePlugin({ steps }: Plan, title: string, { nodes }: Target): b
   return names.some((name) => name.includes('/') && !nodes.some(({ status }) => status?.allocatable?.[name]));
 }
 
-function schedule(api: Asker, plan: Plan, entries: readonly Entry[]): Promise<Findings> {
+function schedule(api: RequestApi, plan: Plan, entries: readonly Entry[]): Promise<Findings> {
   const all = schedulingObjects(plan, entries);
   const byNamespace = Map.groupBy(all, ({ object }) => object.metadata.namespace);
   const common = byNamespace.get(undefined) ?? [];
@@ -85,7 +91,7 @@ function schedule(api: Asker, plan: Plan, entries: readonly Entry[]): Promise<Fi
 }
 
 /** Objects that need no more than their namespace and their CRD. */
-async function admitOthers(api: Asker, plan: Plan): Promise<Remark[]> {
+async function admitOthers(api: RequestApi, plan: Plan): Promise<Remark[]> {
   const steps = creationsOf(plan);
   const namespaces = steps.filter(({ object }) => builtInKind(object) === 'Namespace');
   const refusals: Remark[] = [];
@@ -103,11 +109,14 @@ async function admitOthers(api: Asker, plan: Plan): Promise<Remark[]> {
 }
 
 /** Each request has `common` and whole `units`. */
-async function tryObjects(api: Asker, common: readonly Simulated[], units: readonly Simulated[][]): Promise<Findings> {
+async function tryObjects(api: RequestApi, common: readonly Simulated[], units: readonly Simulated[][]): Promise<Findings> {
   const findings: Findings = { refusals: [], pending: [] };
   for (const batch of batchesOf(common, units)) {
     const manifests = batch.map(({ title, object }) => ({ object, file: title, line: 1 }));
-    const { objects, pendingPods = [] } = await api.ask<AppliedAnswer>('POST', '/kontiki/what-if', { manifests, isImport: true });
+    const { objects, pendingPods = [] } = await api.request<AppliedResponse>('POST', '/kontiki/what-if', {
+      manifests,
+      isImport: true,
+    });
 
     const refused = objects.filter(({ change }) => change === 'refused');
     findings.refusals.push(...refused.map(({ file, why = '' }) => ({ object: file, message: why })));

@@ -15,8 +15,8 @@ const agentTimeoutMs = 5_000;
 /** The limit of requests that wait for this node's agent. Further ones are dropped, and their senders repeat them. */
 const answeringMax = 2_000;
 
-const questionBytes = 13;
-const answerBytes = 5;
+const requestBytes = 13;
+const responseBytes = 5;
 
 export interface EndpointSyncBarrierOptions {
   /** The other live nodes that this one hears. */
@@ -60,9 +60,9 @@ export class EndpointSyncBarrier {
 
   receive(from: string, bytes: Uint8Array): void {
     const frame = Buffer.from(bytes);
-    if (frame[0] === frameTypes.syncRequest && frame.length === questionBytes) {
-      void this.#answer(from, frame.readUInt32BE(1), frame.readDoubleBE(5));
-    } else if (frame[0] === frameTypes.syncResponse && frame.length === answerBytes) {
+    if (frame[0] === frameTypes.syncRequest && frame.length === requestBytes) {
+      void this.#respond(from, frame.readUInt32BE(1), frame.readDoubleBE(5));
+    } else if (frame[0] === frameTypes.syncResponse && frame.length === responseBytes) {
       const progress = this.#progress.get(from);
       if (progress?.asked.number === frame.readUInt32BE(1))
         progress.revision = Math.max(progress.revision, progress.asked.revision);
@@ -99,11 +99,11 @@ export class EndpointSyncBarrier {
     const progress = this.#progress.get(peer);
     if (progress && progress.revision >= revision) return progress.revision;
     const nowMs = clock.monotonicMs();
-    const isAnswered = progress !== undefined && progress.revision >= progress.asked.revision;
-    if (progress && !isAnswered && nowMs - progress.asked.atMs < resendMs) return progress.revision;
+    const hasResponse = progress !== undefined && progress.revision >= progress.asked.revision;
+    if (progress && !hasResponse && nowMs - progress.asked.atMs < resendMs) return progress.revision;
     const number = progress?.asked.revision === revision ? progress.asked.number : this.#nextNumber();
     this.#progress.set(peer, { revision: progress?.revision ?? -1, asked: { number, revision, atMs: nowMs } });
-    send(peer, question(number, revision));
+    send(peer, encodeRequest(number, revision));
     return progress?.revision ?? -1;
   }
 
@@ -112,7 +112,7 @@ export class EndpointSyncBarrier {
     return this.#lastNumber;
   }
 
-  async #answer(to: string, number: number, revision: number): Promise<void> {
+  async #respond(to: string, number: number, revision: number): Promise<void> {
     const key = `${to} ${number}`;
     if (this.#answering.has(key) || this.#answering.size >= answeringMax) return;
     this.#answering.add(key);
@@ -121,7 +121,7 @@ export class EndpointSyncBarrier {
       const signal = timeoutSignal(clock, agentTimeoutMs);
       const others = answersFor().length > 0 && this.#wait(revision, answersFor, signal);
       await Promise.all([ownAgent(revision, signal), others]);
-      const frame = Buffer.alloc(answerBytes);
+      const frame = Buffer.alloc(responseBytes);
       frame[0] = frameTypes.syncResponse;
       frame.writeUInt32BE(number, 1);
       this.#options.send(to, frame);
@@ -133,8 +133,8 @@ export class EndpointSyncBarrier {
   }
 }
 
-function question(number: number, revision: number): Uint8Array {
-  const frame = Buffer.alloc(questionBytes);
+function encodeRequest(number: number, revision: number): Uint8Array {
+  const frame = Buffer.alloc(requestBytes);
   frame[0] = frameTypes.syncRequest;
   frame.writeUInt32BE(number, 1);
   frame.writeDoubleBE(revision, 5);

@@ -15,7 +15,7 @@ export class LearnedAddresses {
   /** Each peer's last reported addresses, including unusable ones. Nearly every heartbeat repeats them. */
   readonly #reported = new Map<string, string>();
   #hint: string | undefined;
-  /** The member that has answered at `name`. */
+  /** The member that has responded at `name`. */
   nameOwner: string | undefined;
 
   /** The hint, if it has a DNS name. */

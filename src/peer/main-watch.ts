@@ -7,9 +7,9 @@ import type { Clock } from '../lib/time/clock.ts';
 
 export interface MainWatchOptions extends Pick<WatchdogOptions, 'activity'> {
   /** Resolves when the main thread has responded. */
-  ask: () => Promise<unknown>;
+  request: () => Promise<unknown>;
   /** Resolves when the I/O threads have responded. */
-  askThreadPool?: () => Promise<unknown>;
+  pingThreadPool?: () => Promise<unknown>;
   /** The main thread hangs in its own code, and not on a disk. Called before the process ends. */
   onSpinning?: () => void;
   readStack: () => Promise<ThreadStack | undefined>;
@@ -22,8 +22,8 @@ export interface MainWatchOptions extends Pick<WatchdogOptions, 'activity'> {
 }
 
 export function watchMainThread({
-  ask,
-  askThreadPool,
+  request,
+  pingThreadPool,
   onSpinning,
   activity,
   readStack,
@@ -33,11 +33,11 @@ export function watchMainThread({
   clock,
   logger,
 }: MainWatchOptions): Watchdog {
-  let hasAnswered = false;
-  const askMain = async () => {
-    hasAnswered = false;
-    await ask();
-    hasAnswered = true;
+  let hasResponded = false;
+  const pingMain = async () => {
+    hasResponded = false;
+    await request();
+    hasResponded = true;
   };
   const onSilent = async () => {
     // Reading the stack pauses the thread.
@@ -52,10 +52,10 @@ export function watchMainThread({
     );
     await yieldLeadership();
     // A spinning thread may just be waiting for its garbage collector. One that waits for a disk has no stack to read.
-    if ((isRunnable || seen) && !hasAnswered) onSpinning?.();
+    if ((isRunnable || seen) && !hasResponded) onSpinning?.();
     endProcess();
   };
-  const watch = new Watchdog({ clock, ask: () => Promise.all([askMain(), askThreadPool?.()]), activity, onSilent });
+  const watch = new Watchdog({ clock, request: () => Promise.all([pingMain(), pingThreadPool?.()]), activity, onSilent });
   watch.start();
   return watch;
 }

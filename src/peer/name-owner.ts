@@ -8,11 +8,11 @@ import type { Transport } from '../transport/types.ts';
 import type { LearnedAddresses } from './learned-addresses.ts';
 
 const intervalMs = 30_000;
-const askTimeoutMs = 5_000;
+const requestTimeoutMs = 5_000;
 
 interface NameOwnerOptions {
   learned: LearnedAddresses;
-  transport: Pick<Transport, 'ask' | 'connected'>;
+  transport: Pick<Transport, 'request' | 'connected'>;
   onFound(): void;
   clock: Clock;
   logger: Logger;
@@ -24,7 +24,11 @@ export function nameOwnerSearch({ learned, transport, onFound, clock, logger }: 
     // Without any link, the name may lead to another member by now.
     if (name === undefined || (nameOwner !== undefined && transport.connected().length > 0)) return;
 
-    const { from } = await transport.ask(name, encodePeerRequest({ type: 'hello' }), timeoutSignal(clock, askTimeoutMs, signal));
+    const { from } = await transport.request(
+      name,
+      encodePeerRequest({ type: 'hello' }),
+      timeoutSignal(clock, requestTimeoutMs, signal),
+    );
     learned.nameOwner = from;
     onFound();
   }

@@ -8,7 +8,7 @@ import type { StateHash } from '../store/types.ts';
 import type { Transport } from '../transport/types.ts';
 import { type LendableLog, LogLender } from './log/log-loan.ts';
 import { startServices } from './node-services.ts';
-import { askMemberTimeoutMs, createPeer, type Peer, type RaftOptions } from './peer.ts';
+import { createPeer, memberRequestTimeoutMs, type Peer, type RaftOptions } from './peer.ts';
 import type { Handlers, MainCaller, MainNotices, PeerCalls, PeerNotices, PeerThreadData, Port } from './peer-protocol.ts';
 import { quorumContact } from './quorum-contact.ts';
 import { RaftMetrics } from './raft-metrics.ts';
@@ -17,10 +17,10 @@ import { SoleLeader } from './sole-leader.ts';
 
 /** The log is lent to the main thread only while the median write is faster than this, because its clients wait meanwhile. */
 const lendingWriteMs = 1;
-const askTimeoutMs = 10_000;
+const requestTimeoutMs = 10_000;
 
 /** What a peer needs besides the Host. linux/peer-thread.ts passes the real ones. */
-export interface PeerSystem extends Pick<GossipLoopOptions, 'askAgent' | 'counts'> {
+export interface PeerSystem extends Pick<GossipLoopOptions, 'callAgent' | 'counts'> {
   transport: Transport;
   openLog(directory: string, mayBlock: () => boolean): Promise<LendableLog>;
   /** Default: those of consensus. */
@@ -34,7 +34,7 @@ export interface PeerSystem extends Pick<GossipLoopOptions, 'askAgent' | 'counts
 
 export async function runNodePeer(host: Host, options: PeerThreadData, system: PeerSystem): Promise<{ peer: Peer; port: Port }> {
   const { raftDir, nodeName, incarnation, forgotten, aloneFile, awayFile } = options;
-  const { transport, askAgent, counts, logger } = system;
+  const { transport, callAgent, counts, logger } = system;
   const state = { stateHashes: [] as readonly StateHash[], diskLow: false };
   const metrics = new RaftMetrics();
   let log: LendableLog | undefined;
@@ -42,9 +42,9 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
 
   const notify = <Name extends keyof MainNotices>(name: Name, argument: MainNotices[Name]) => port.notify(name, argument);
   const callMain: MainCaller = (method, argument) => {
-    const answer = port.call(method, argument);
+    const response = port.call(method, argument);
     port.flush();
-    return answer as never;
+    return response as never;
   };
   const sole = new SoleLeader(options.sole);
   const onFatal = (error: unknown) => {
@@ -67,7 +67,7 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
       aloneFile,
       awayFile,
       sole,
-      askAgent,
+      callAgent,
       counts,
       state: () => state,
       onHealth: (views) => notify('health', views),
@@ -111,9 +111,11 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
       metrics: async () => metrics.text(consensus().status(), peer.members()),
       served: async () => ({ by: peer.relay.present, ...gossip.leader() }),
       contact: async () => quorumContact(gossip, transport.connected(), raftDir ? consensus().status() : undefined),
-      ask: ({ address, request, peer }) => transport.ask(address, request, timeoutSignal(host.clock, askTimeoutMs), peer),
-      askMember: ({ peer, request }) => transport.askMember(peer, request, timeoutSignal(host.clock, askMemberTimeoutMs)),
-      isTooOldAt: (address) => transport.isTooOldAt(address, timeoutSignal(host.clock, askMemberTimeoutMs)),
+      request: ({ address, request, peer }) =>
+        transport.request(address, request, timeoutSignal(host.clock, requestTimeoutMs), peer),
+      requestFromMember: ({ peer, request }) =>
+        transport.requestFromMember(peer, request, timeoutSignal(host.clock, memberRequestTimeoutMs)),
+      isTooOldAt: (address) => transport.isTooOldAt(address, timeoutSignal(host.clock, memberRequestTimeoutMs)),
       loggedBy: async (member) => gossip.loggedBy(member),
       refusedBy: async () => transport.refusedBy(),
       neighbors: peer.neighbors,
@@ -144,6 +146,6 @@ export async function runNodePeer(host: Host, options: PeerThreadData, system: P
     // The proposer sees in its own store that the entry was committed.
     ['propose', 'proposeAndLend'],
   );
-  transport.onAsk((from, request) => callMain('answerAsk', { from, request }));
+  transport.onRequest((from, request) => callMain('respond', { from, request }));
   return { peer, port };
 }

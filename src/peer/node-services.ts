@@ -12,7 +12,7 @@ import { answeredFor } from '../records/links.ts';
 import { replicationService } from '../storage/index.ts';
 import type { ServiceHandler } from '../transport/types.ts';
 import { agentSynced, EndpointSyncBarrier } from './endpoint-sync-barrier.ts';
-import { hasImage, nodesToAsk } from './images/image-streams.ts';
+import { hasImage, nodesToQuery } from './images/image-streams.ts';
 import { Introductions } from './images/introductions.ts';
 import { join } from './joined.ts';
 import { serveLease } from './lease-server.ts';
@@ -84,8 +84,8 @@ export async function startServices(
 
   // Any member may ask for images. The agent decides what it gets.
   const serveImages: ServiceHandler = (from, stream) => {
-    const asker: Requester = { from, to: id, speaksForCluster: holdsState(from) };
-    forward(stream, imagesSocket, { header: JSON.stringify(asker) });
+    const requester: Requester = { from, to: id, speaksForCluster: holdsState(from) };
+    forward(stream, imagesSocket, { header: JSON.stringify(requester) });
   };
   transport.handleStream(imagesService, serveImages, { forGuests: true });
 
@@ -119,7 +119,7 @@ export async function startServices(
 
   const leaseServer = await serveLease(sockets, options.leaseSocket, peer.lease, barrier);
   const streamsServer = await serveStreams(sockets, options.streamsSocket, {
-    findPeers: (names, image) => nodesToAsk({ transport, members: peer.members, holdsState, introductions }, names, image),
+    findPeers: (names, image) => nodesToQuery({ transport, members: peer.members, holdsState, introductions }, names, image),
     openRelayed: (service, signal, except) => peer.relay.open(service, signal, except),
     openStream: (to, service, signal) =>
       transport.openStream(to, service, signal).catch((error: unknown) => {

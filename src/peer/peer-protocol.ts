@@ -8,7 +8,7 @@ import type { LogLevel } from '../lib/logging/logger.ts';
 import type { ThreadRpc } from '../lib/process/thread-rpc.ts';
 import type { NodeHealthView } from '../machinery/nodes/node-health.ts';
 import type { StateHash } from '../store/types.ts';
-import type { Answer, Stranger } from '../transport/types.ts';
+import type { Stranger, TransportResponse } from '../transport/types.ts';
 import type { EntryBatch } from './log/entry-batch.ts';
 import type { OpenLoan, ReturnedLog } from './log/log-loan.ts';
 import type { QuorumContact } from './quorum-contact.ts';
@@ -75,7 +75,7 @@ export type Proposal = [data: Uint8Array, leaderTerm: number | undefined];
 
 /** Calls from the main thread. */
 export interface PeerCalls {
-  /** Connects to the members and starts consensus. Only `ask` works before this. */
+  /** Connects to the members and starts consensus. Only `request` works before this. */
   start(argument: StartOptions): Promise<void>;
   addresses(argument: null): Promise<string[]>;
   propose(proposal: Proposal): Promise<{ index: number }>;
@@ -90,9 +90,9 @@ export interface PeerCalls {
   /** The node that serves this worker, and what it knows of the leader. */
   served(argument: null): Promise<Served>;
   contact(argument: null): Promise<QuorumContact>;
-  /** See AskPeer. */
-  ask(argument: { address: string; request: Uint8Array; peer?: string | undefined }): Promise<Answer>;
-  askMember(argument: { peer: string; request: Uint8Array }): Promise<Uint8Array>;
+  /** See SendPeerRequest. */
+  request(argument: { address: string; request: Uint8Array; peer?: string | undefined }): Promise<TransportResponse>;
+  requestFromMember(argument: { peer: string; request: Uint8Array }): Promise<Uint8Array>;
   isTooOldAt(address: string): Promise<boolean>;
   /** A member's last persisted log index, from its latest heartbeat. */
   loggedBy(peer: string): Promise<number | undefined>;
@@ -117,7 +117,7 @@ export interface MainCalls {
   restoreChunk(argument: { stream: number; chunk: Uint8Array }): Promise<void>;
   /** Resolves when the new state is in place and durable. */
   restoreEnd(argument: { stream: number; complete: boolean }): Promise<void>;
-  answerAsk(argument: { from: string; request: Uint8Array }): Promise<Uint8Array>;
+  respond(argument: { from: string; request: Uint8Array }): Promise<Uint8Array>;
   /** Responds as long as the thread does. The calls also show the main thread that the peer thread runs. */
   alive(argument: null): Promise<void>;
 }

@@ -43,7 +43,7 @@ export interface PeerThreadEvents {
    */
   onFatal(message: string, code?: string): void;
   /** Serves a joining node's request. */
-  onAsk(from: string, request: Uint8Array): Promise<Uint8Array>;
+  onRequest(from: string, request: Uint8Array): Promise<Uint8Array>;
 }
 
 export class PeerThread {
@@ -83,7 +83,7 @@ export class PeerThread {
           events.onRestored(restored);
         }
       },
-      answerAsk: ({ from, request }) => events.onAsk(from, request),
+      respond: ({ from, request }) => events.onRequest(from, request),
       alive: async () => undefined,
       changed: (status) => {
         this.#changes++;
@@ -149,9 +149,9 @@ export class PeerThread {
   }
 
   #send<T>(method: 'propose' | 'proposeAndLend', data: Uint8Array, signal?: AbortSignal): Promise<T> {
-    const answer = this.#rpc.call<T>(method, [ownBytes(data), this.#leaderTerm] satisfies Proposal, signal);
+    const response = this.#rpc.call<T>(method, [ownBytes(data), this.#leaderTerm] satisfies Proposal, signal);
     this.#rpc.flush();
-    return answer;
+    return response;
   }
 
   changeMembership(change: MembershipChange, signal?: AbortSignal): Promise<void> {

@@ -37,7 +37,7 @@ import { VoterRelay } from './voter-relay.ts';
 const tickMs = 50;
 /** A peer without other members writes its log synchronously while the median write is faster than this. */
 const blockingWriteMs = 2;
-export const askMemberTimeoutMs = 3_000;
+export const memberRequestTimeoutMs = 3_000;
 
 export interface PeerOptions {
   nodeName: string;
@@ -66,7 +66,7 @@ export interface RaftOptions {
 }
 
 export interface NodeOptions
-  extends Pick<GossipLoopOptions, 'askAgent' | 'counts' | 'onHealth' | 'onStateJudged'>,
+  extends Pick<GossipLoopOptions, 'callAgent' | 'counts' | 'onHealth' | 'onStateJudged'>,
     DowntimeFiles {
   sole: SoleLeader;
   state(): Pick<OwnState, 'stateHashes' | 'diskLow'>;
@@ -95,8 +95,10 @@ export function createPeer(host: Host, options: PeerOptions) {
   const diskMedianMs = () => measured?.medianMs() ?? 0;
   const holders = new StateHolders({
     connected: () => transport.connected(),
-    ask: async (peer, about) =>
-      holdsResponse(await transport.askMember(peer, holdsRequest(about), timeoutSignal(host.clock, askMemberTimeoutMs))),
+    request: async (peer, about) =>
+      holdsResponse(
+        await transport.requestFromMember(peer, holdsRequest(about), timeoutSignal(host.clock, memberRequestTimeoutMs)),
+      ),
     clock,
   });
 
@@ -130,13 +132,13 @@ export function createPeer(host: Host, options: PeerOptions) {
       ...(shutdown.phase && { shutdown: shutdown.phase }),
       ...cloneReport(transport),
     }),
-    askAgent: node?.askAgent,
+    callAgent: node?.callAgent,
     counts: node?.counts,
     onStateJudged: node?.onStateJudged,
     fencedAtMs: (peer) => lease.fencedAtMs(peer),
     onRound: () => consensus?.piggybackHeartbeat(),
     onHeartbeat: (to) => lease.withHeartbeat(to),
-    prepareAnswers: () => {
+    prepareResponses: () => {
       const granted = lease.grantGathered();
       // The quorum round travels with the next Raft heartbeat.
       consensus?.piggybackHeartbeat();
@@ -213,7 +215,7 @@ export function createPeer(host: Host, options: PeerOptions) {
       // Only a possible leader is urgent: there may be a thousand other members.
       if (!lease.mayNeed(peer, gossip.votes(peer))) return;
       gossip.greet(peer);
-      lease.askNow(peer);
+      lease.requestNow(peer);
     });
   }
 

@@ -9,7 +9,7 @@ import type { MainCaller } from './peer-protocol.ts';
 const unconfirmedMax = 64;
 
 export class RemoteStateMachine implements StateMachine {
-  readonly #ask: MainCaller;
+  readonly #request: MainCaller;
   readonly #onFailure: (error: unknown) => void;
   #durable: { index: number; term: number };
   #unconfirmed = 0;
@@ -17,8 +17,8 @@ export class RemoteStateMachine implements StateMachine {
   #failure: { error: unknown } | undefined;
 
   /** `onFailure` is called at once when entries could not be applied; every later `apply` rejects with the same error. */
-  constructor(ask: MainCaller, durable: { index: number; term: number }, onFailure: (error: unknown) => void) {
-    this.#ask = ask;
+  constructor(request: MainCaller, durable: { index: number; term: number }, onFailure: (error: unknown) => void) {
+    this.#request = request;
     this.#durable = durable;
     this.#onFailure = onFailure;
   }
@@ -34,7 +34,7 @@ export class RemoteStateMachine implements StateMachine {
   async apply(entries: Entry[]): Promise<void> {
     if (this.#failure) throw this.#failure.error;
     this.#unconfirmed++;
-    this.#ask('apply', packEntries(entries)).then(
+    this.#request('apply', packEntries(entries)).then(
       () => {
         this.#unconfirmed--;
         this.#drained?.resolve();
@@ -56,35 +56,35 @@ export class RemoteStateMachine implements StateMachine {
   }
 
   async snapshot(signal: AbortSignal): Promise<{ index: number; term: number; chunks: AsyncIterable<Uint8Array> }> {
-    const { stream, index, term } = await this.#ask('snapshotOpen', null);
-    const ask = this.#ask;
+    const { stream, index, term } = await this.#request('snapshotOpen', null);
+    const request = this.#request;
     // A transfer that fails before the first chunk never starts the generator below, and the main thread would keep the whole state for it.
-    const onAbort = () => void ask('snapshotClose', stream).catch(() => undefined);
+    const onAbort = () => void request('snapshotClose', stream).catch(() => undefined);
     signal.addEventListener('abort', onAbort, { once: true });
     async function* chunks(): AsyncGenerator<Uint8Array> {
       try {
         for (;;) {
           signal.throwIfAborted();
-          const chunk = await ask('snapshotNext', stream);
+          const chunk = await request('snapshotNext', stream);
           if (chunk === undefined) return;
           yield chunk;
         }
       } finally {
         signal.removeEventListener('abort', onAbort);
-        await ask('snapshotClose', stream);
+        await request('snapshotClose', stream);
       }
     }
     return { index, term, chunks: chunks() };
   }
 
   async restore(meta: { index: number; term: number }, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const stream = await this.#ask('restoreOpen', meta);
+    const stream = await this.#request('restoreOpen', meta);
     let complete = false;
     try {
-      for await (const chunk of chunks) await this.#ask('restoreChunk', { stream, chunk: ownBytes(chunk) });
+      for await (const chunk of chunks) await this.#request('restoreChunk', { stream, chunk: ownBytes(chunk) });
       complete = true;
     } finally {
-      await this.#ask('restoreEnd', { stream, complete });
+      await this.#request('restoreEnd', { stream, complete });
     }
     this.#durable = { index: meta.index, term: meta.term };
   }

@@ -8,14 +8,14 @@ import { decodePeerResponse, encodePeerRequest } from '../rpc/peer-requests.ts';
 import type { Member } from './peer-protocol.ts';
 
 /** How long a response is cached. */
-const answerMs = 5_000;
+const responseMs = 5_000;
 /** How many are asked at once. */
-const askedMax = 3;
+const requestsMax = 3;
 
 export interface StateHoldersOptions {
   connected: () => readonly string[];
   /** Asks `peer` whether `about` holds the state. Undefined when it does not respond. */
-  ask: (peer: string, about: string) => Promise<boolean | undefined>;
+  request: (peer: string, about: string) => Promise<boolean | undefined>;
   clock: Clock;
 }
 
@@ -23,7 +23,7 @@ export class StateHolders {
   readonly #options: StateHoldersOptions;
   #recorded = new Set<string>();
   #witnesses = new Set<string>();
-  readonly #asked = new Map<string, { holds: Promise<boolean>; sinceMs: number; answer?: boolean }>();
+  readonly #requested = new Map<string, { holds: Promise<boolean>; sinceMs: number; answer?: boolean }>();
 
   constructor(options: StateHoldersOptions) {
     this.#options = options;
@@ -51,27 +51,27 @@ export class StateHolders {
   takesPart(peer: string): boolean {
     if (this.holdsLog(peer)) return true;
     void this.confirm(peer);
-    return this.#asked.get(peer)?.answer === true;
+    return this.#requested.get(peer)?.answer === true;
   }
 
   /** Never rejects. */
   async confirm(peer: string): Promise<boolean> {
     if (this.#recorded.has(peer)) return true;
     const nowMs = this.#options.clock.monotonicMs();
-    for (const [other, { sinceMs }] of this.#asked) if (nowMs - sinceMs >= answerMs) this.#asked.delete(other);
-    const known = this.#asked.get(peer);
+    for (const [other, { sinceMs }] of this.#requested) if (nowMs - sinceMs >= responseMs) this.#requested.delete(other);
+    const known = this.#requested.get(peer);
     if (known) return known.holds;
-    const asking: { holds: Promise<boolean>; sinceMs: number; answer?: boolean } = { holds: this.#ask(peer), sinceMs: nowMs };
-    this.#asked.set(peer, asking);
+    const asking: { holds: Promise<boolean>; sinceMs: number; answer?: boolean } = { holds: this.#request(peer), sinceMs: nowMs };
+    this.#requested.set(peer, asking);
     asking.answer = await asking.holds;
     return asking.answer;
   }
 
-  async #ask(about: string): Promise<boolean> {
-    const { connected, ask } = this.#options;
+  async #request(about: string): Promise<boolean> {
+    const { connected, request } = this.#options;
     const others = connected().filter((peer) => peer !== about && this.#recorded.has(peer));
-    const answers = await Promise.all(others.slice(0, askedMax).map((peer) => ask(peer, about).catch(() => undefined)));
-    return answers.includes(true);
+    const responds = await Promise.all(others.slice(0, requestsMax).map((peer) => request(peer, about).catch(() => undefined)));
+    return responds.includes(true);
   }
 }
 

@@ -25,7 +25,7 @@ export interface ProgramFacts {
   architecture: Architecture;
   /** The binary's build: its version and a prefix of its checksum. A new binary omits it until its trial pod has run. */
   build?: string;
-  /** The answer to UpgradeSpec.rollbackCheck: the previous binary's version, and what it refuses. */
+  /** The response to UpgradeSpec.rollbackCheck: the previous binary's version, and what it refuses. */
   rollback?: { check: string; version?: string; problem?: string };
   /** The upgrade that this node could not install, or rolled back by itself. */
   failed?: {

@@ -19,7 +19,7 @@ export interface NodeCertificateRequest {
 }
 
 /** Generates a key and the signing request. */
-export async function askedCertificate(
+export async function createCertificateRequest(
   nodeName: string,
   addresses: string[],
   { keys }: Pick<PkiHost, 'keys'>,

@@ -139,7 +139,7 @@ export async function issueCertificate(ca: CaRecord, request: CertificateRequest
 }
 
 /** The contents of a requested certificate, all in DER. */
-export interface AskedCertificate {
+export interface RequestedCertificate {
   subject: Uint8Array;
   publicKey: Uint8Array;
   extensions: readonly Uint8Array[];
@@ -147,15 +147,15 @@ export interface AskedCertificate {
 }
 
 /** Signs a certificate for a requester's key, valid no longer than the CA itself. Returns PEM. */
-export function signCertificate(ca: CaRecord, { seconds, ...asked }: AskedCertificate, host: PkiHost): string {
+export function signCertificate(ca: CaRecord, { seconds, ...request }: RequestedCertificate, host: PkiHost): string {
   const endMs = Math.min(host.clock.wallMs() + seconds * 1000, caEndMs(ca));
-  return issued(ca, host, { ...asked, from: new Date(host.clock.wallMs() - signedBackdateMs), until: new Date(endMs) });
+  return issued(ca, host, { ...request, from: new Date(host.clock.wallMs() - signedBackdateMs), until: new Date(endMs) });
 }
 
 function issued(
   ca: CaRecord,
   host: PkiHost,
-  content: Omit<AskedCertificate, 'seconds'> & Record<'from' | 'until', Date>,
+  content: Omit<RequestedCertificate, 'seconds'> & Record<'from' | 'until', Date>,
 ): string {
   const issuer = new X509Certificate(ca.cert);
   const certificate = signedCertificate(

@@ -11,7 +11,7 @@ export interface Session {
   /** For the paths that `client` does not know. The `cause` of an error is the server's StatusError. */
   stream(method: 'GET' | 'POST', path: string, body?: object): Promise<Readable>;
   /** Like `stream`, but parses a JSON response. */
-  ask<T>(method: 'GET' | 'POST', path: string, body?: object): Promise<T>;
+  request<T>(method: 'GET' | 'POST', path: string, body?: object): Promise<T>;
 }
 
 /** An error for the user. */
@@ -19,6 +19,6 @@ export class RestoreError extends KontikiError<'Usage' | 'AmbiguousBackup' | 'Co
 
 export const failed = (message: string) => new RestoreError('CommandFailed', message);
 
-/** For the errors of `stream` and `ask`. */
+/** For the errors of `stream` and `request`. */
 export const hasReason = (error: unknown, ...reasons: Parameters<typeof isReason>[1][]): boolean =>
   reasons.some((reason) => isReason((error as Error).cause, reason));

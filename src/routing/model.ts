@@ -314,7 +314,7 @@ export interface Trust {
 
 export interface RoutedBackend {
   name: Id;
-  /** Both may be empty if the backend options have an answer. */
+  /** Both may be empty if the backend options have a response. */
   namespace: Name | '';
   service: Name | '';
   /** The port's name or number. */

@@ -63,10 +63,10 @@ export class ControlServer {
       const route = authorize(this.#handlers, name, caller);
       if (!route) return send(response, 404, { error: `the daemon on this node does not serve ${name}: ${elsewhere}` });
       const body = await readBody(request, route.bytesMax);
-      const answer = await route.handle(body, gone.signal, undefined, caller === 'root' ? this.rootName : undefined);
+      const result = await route.handle(body, gone.signal, undefined, caller === 'root' ? this.rootName : undefined);
       if (caller === 'root') this.onRootCall?.(name, body);
-      if (isByteStream(answer)) await sendBytes(response, answer);
-      else send(response, 200, answer ?? {});
+      if (isByteStream(result)) await sendBytes(response, result);
+      else send(response, 200, result ?? {});
     } catch (error) {
       if (gone.signal.aborted) this.#logger.debug({ error, name }, 'control API client disconnected');
       else this.#logger.warn({ error, name }, 'control API request failed');
@@ -86,8 +86,8 @@ async function readBody(request: IncomingMessage, bytesMax: number): Promise<unk
   return text ? JSON.parse(text) : undefined;
 }
 
-function isByteStream(answer: unknown): answer is AsyncIterable<Uint8Array> {
-  return typeof answer === 'object' && answer !== null && Symbol.asyncIterator in answer;
+function isByteStream(response: unknown): response is AsyncIterable<Uint8Array> {
+  return typeof response === 'object' && response !== null && Symbol.asyncIterator in response;
 }
 
 async function sendBytes(response: ServerResponse, bytes: AsyncIterable<Uint8Array>): Promise<void> {

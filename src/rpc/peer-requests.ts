@@ -44,7 +44,11 @@ type PeerRequest = {
 export type PeerResponse<Type extends RequestType> = { type: Type } & PeerRequests[Type]['response'];
 
 /** With `peer`, a member that cannot be dialed at `address` is asked over its link, or over a connection that it opens. */
-export type AskPeer = (address: string, request: Uint8Array, peer?: string) => Promise<{ from: string; answer: Uint8Array }>;
+export type SendPeerRequest = (
+  address: string,
+  request: Uint8Array,
+  peer?: string,
+) => Promise<{ from: string; response: Uint8Array }>;
 
 export interface PeerResponder {
   /** `id` is the node that was asked: this one, or a worker that forwarded the request. */

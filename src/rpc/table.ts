@@ -9,12 +9,12 @@ import type { HistoryFile } from '../history/files.ts';
 import type { AccessView, IssuedList, Revocation } from '../machinery/access/user-access.ts';
 import type { Checklist } from '../machinery/diagnosis/checklist.ts';
 import type { ProblemList } from '../machinery/diagnosis/problems.ts';
-import type { UsageAnswer } from '../machinery/metrics/usage.ts';
+import type { UsageResponse } from '../machinery/metrics/usage.ts';
 import type { UpgradeReport } from '../machinery/nodes/upgrade-report.ts';
 import type { LogRole, MemberRecord, ProgramFacts } from '../records/cluster-records.ts';
 import type { NodeCertificateRequest } from '../records/node-certificate.ts';
-import type { WhatIfAnswer } from '../what-if/what-if-answer.ts';
-import type { Answer, FailuresAnswer } from '../why/index.ts';
+import type { WhatIfResponse } from '../what-if/what-if-response.ts';
+import type { FailuresResponse, WhyResponse } from '../why/index.ts';
 import type { Alert, AlertReport, AlertTest, LoopFailureReport } from './messages/alerts.ts';
 import type {
   BackupInventory,
@@ -98,9 +98,9 @@ type Upgrade = { upgrade: UpgradeReport | null };
 export const calls = {
   // This node
   'GET /status': call<undefined, DaemonStatus>({ ...localRoot, admin: true }),
-  'POST /why': call<Query, Answer & Partial<FailuresAnswer>>(rootQueries),
-  'POST /what-if': call<Query, WhatIfAnswer>(rootQueries),
-  'POST /usage': call<Query, UsageAnswer>(rootQueries),
+  'POST /why': call<Query, WhyResponse & Partial<FailuresResponse>>(rootQueries),
+  'POST /what-if': call<Query, WhatIfResponse>(rootQueries),
+  'POST /usage': call<Query, UsageResponse>(rootQueries),
 
   // Membership
   'GET /members': call<undefined, MemberView[]>(everyone),
@@ -252,13 +252,13 @@ function ownBackups(request: BackupRecordRequest, { nodeName }: CallingNode): Ba
 }
 
 /** Other requests must come directly, because only the transport authenticates the sender. */
-function mayForward(question: ForwardedRequest, { id }: CallingNode): ForwardedRequest | false {
-  return question.asked === id && ['standing', 'hello', 'join', 'members'].includes(typeOf(question.request)) && question;
+function mayForward(request: ForwardedRequest, { id }: CallingNode): ForwardedRequest | false {
+  return request.asked === id && ['standing', 'hello', 'join', 'members'].includes(typeOf(request.request)) && request;
 }
 
-function typeOf(question: string): string {
+function typeOf(request: string): string {
   try {
-    return String((JSON.parse(Buffer.from(question, 'base64').toString()) as { type?: unknown } | null)?.type);
+    return String((JSON.parse(Buffer.from(request, 'base64').toString()) as { type?: unknown } | null)?.type);
   } catch {
     // The join service reports the parse error.
     return 'join';

@@ -25,7 +25,7 @@ interface RuleGroup {
 }
 
 /** The most cached results of one kind. When there are more, all are dropped. */
-const answersMax = 1_000;
+const responsesMax = 1_000;
 
 export class PlacedPods {
   readonly #byNamespace = new Map<string, Map<string, PodGroup>>();
@@ -65,13 +65,13 @@ export class PlacedPods {
   }
 
   selected(namespace: string, selector: LabelSelector | undefined): readonly Readonly<PodGroup>[] {
-    return answered(this.#selected, `${namespace} ${JSON.stringify(selector)}`, () =>
+    return responded(this.#selected, `${namespace} ${JSON.stringify(selector)}`, () =>
       [...(this.#byNamespace.get(namespace)?.values() ?? [])].filter(({ labels }) => labelSelectorMatches(selector, labels)),
     );
   }
 
   selectedBy(rule: PodRule): readonly Readonly<PodGroup>[] {
-    return answered(this.#selected, rule.key, () =>
+    return responded(this.#selected, rule.key, () =>
       [...this.#byNamespace.keys()]
         .filter((namespace) => coversNamespace(rule, namespace, this.#namespaceLabels))
         .flatMap((namespace) => this.selected(namespace, rule.selector)),
@@ -80,18 +80,18 @@ export class PlacedPods {
 
   /** The rules of other pods that select this one, with the pods that have them. */
   rulesAbout({ pod, labelsKey }: PodNeeds): readonly Readonly<RuleGroup>[] {
-    return answered(this.#selecting, `${pod.metadata.namespace} ${labelsKey}`, () =>
+    return responded(this.#selecting, `${pod.metadata.namespace} ${labelsKey}`, () =>
       [...this.#byRule.values()].filter(({ rule }) => selectsPod(rule, pod, this.#namespaceLabels)),
     );
   }
 }
 
-function answered<T>(known: Map<string, T>, question: string, answer: () => T): T {
-  let found = known.get(question);
+function responded<T>(known: Map<string, T>, key: string, respond: () => T): T {
+  let found = known.get(key);
   if (found === undefined) {
-    found = answer();
-    if (known.size >= answersMax) known.clear();
-    known.set(question, found);
+    found = respond();
+    if (known.size >= responsesMax) known.clear();
+    known.set(key, found);
   }
   return found;
 }

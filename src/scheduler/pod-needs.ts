@@ -79,10 +79,10 @@ interface Held {
 /** The resources that the node has allocated, by container. Undefined for most pods, where they equal the requests. */
 function heldBy({ spec, status }: Pod): Map<string, Held> | undefined {
   const statuses = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])];
-  const asked = new Map([...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].map((c) => [c.name, c.resources]));
+  const requested = new Map([...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].map((c) => [c.name, c.resources]));
   const differs = statuses.some(({ name, allocatedResources: given, resources }) =>
     (['cpu', 'memory'] as const).some((unit) =>
-      [given?.[unit], resources?.requests?.[unit]].some((amount) => amount && amount !== asked.get(name)?.requests?.[unit]),
+      [given?.[unit], resources?.requests?.[unit]].some((amount) => amount && amount !== requested.get(name)?.requests?.[unit]),
     ),
   );
   if (!differs) return undefined;
@@ -106,11 +106,11 @@ function withHeld({ spec, status }: Pod): PodSpec {
 }
 
 /** During a resize the larger of requested and allocated resources counts (KEP 1287). */
-function heldAmounts(asked: Amounts | undefined, held: Held | undefined): Amounts | undefined {
+function heldAmounts(requested: Amounts | undefined, held: Held | undefined): Amounts | undefined {
   const known = held?.amounts.filter((amounts) => amounts !== undefined);
-  if (!held || !known?.length) return asked;
-  const { cpu, memory, ...others } = asked ?? {};
-  const amounts: Amounts = held.infeasible ? others : { ...asked };
+  if (!held || !known?.length) return requested;
+  const { cpu, memory, ...others } = requested ?? {};
+  const amounts: Amounts = held.infeasible ? others : { ...requested };
   for (const each of known) raiseAmounts(amounts, each);
   return amounts;
 }

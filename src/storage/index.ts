@@ -21,7 +21,7 @@ export { isStorageError, StorageError } from './errors.ts';
 export type { LocalDisk } from './local/local-disk.ts';
 export type { LocalVolumes } from './local/local-volumes.ts';
 export type { VolumeBackups } from './local/volume-backups.ts';
-export { type VolumeMoves, volumeAnswer } from './local/volume-moves.ts';
+export { type VolumeMoves, volumeResponse } from './local/volume-moves.ts';
 export type { VolumeTrash } from './local/volume-trash.ts';
 export { applyFsGroup } from './ownership.ts';
 export type { Mirrors, VolumeFailure } from './replication/agent/mirrors.ts';

@@ -13,7 +13,7 @@ import type { Clock } from '../lib/time/clock.ts';
 import { abortConnection } from './connections.ts';
 import { TransportError } from './errors.ts';
 import type { Handshake } from './native-tls.ts';
-import { askOver, Responder } from './requests.ts';
+import { Responder, requestOver } from './requests.ts';
 import type { CloneSighting, PeerId } from './types.ts';
 
 export const cloneProtocol = '/kontiki/clone/1';
@@ -113,7 +113,7 @@ export class CloneGuard {
     const replaced = new TransportError('StreamReset', 'the peer has restarted');
     try {
       const signal = AbortSignal.timeout(objectionTimeoutMs);
-      const objection = await askOver(connection, encode({ fingerprint, ip }), signal, this.#options.logger, cloneProtocol);
+      const objection = await requestOver(connection, encode({ fingerprint, ip }), signal, this.#options.logger, cloneProtocol);
       if (objection.length === 0) throw replaced;
       return objection;
     } catch (error) {

@@ -48,7 +48,7 @@ export class Connections {
   readonly #nonMembers = new Map<Connection, NonMember>();
   readonly #guests = new Map<Connection, Guest>();
   /** The addresses that are being dialed for a request. */
-  readonly #asked: string[] = [];
+  readonly #requested: string[] = [];
   readonly #awaited = new Set<{ peer: PeerId; take: (connection: Connection) => void }>();
   /** Members' relayed connections, with the time at which each was last the best one. */
   readonly #relayed = new Map<Connection, number>();
@@ -77,10 +77,10 @@ export class Connections {
   }
 
   #add(peer: PeerId, connection: Connection): void {
-    const isForAsking = this.#isForAsking(connection);
-    if (!this.#options.isMember(peer) || isForAsking) {
+    const isForRequests = this.#isForRequests(connection);
+    if (!this.#options.isMember(peer) || isForRequests) {
       const nowMs = this.#options.nowMs();
-      if (this.#options.isGuest(peer) && !isForAsking)
+      if (this.#options.isGuest(peer) && !isForRequests)
         this.#guests.set(connection, { connection, openedMs: nowMs, usedMs: nowMs });
       else this.#nonMembers.set(connection, { connection, openedMs: nowMs, asks: 0, waiting: [] });
       return;
@@ -144,22 +144,22 @@ export class Connections {
   }
 
   /** A connection to this address that opens during `dial` is used only for requests, even if the peer is a member. */
-  async dialToAsk(address: string, dial: () => Promise<Connection>): Promise<Connection> {
-    this.#asked.push(address);
+  async dialForRequest(address: string, dial: () => Promise<Connection>): Promise<Connection> {
+    this.#requested.push(address);
     try {
       return await dial();
     } finally {
-      this.#asked.splice(this.#asked.indexOf(address), 1);
+      this.#requested.splice(this.#requested.indexOf(address), 1);
     }
   }
 
   /** Keeps a non-member's connection open during a request. */
-  askStarted(connection: Connection): void {
+  requestStarted(connection: Connection): void {
     const nonMember = this.#nonMembers.get(connection);
     if (nonMember) nonMember.asks++;
   }
 
-  askEnded(connection: Connection): void {
+  requestEnded(connection: Connection): void {
     const nonMember = this.#nonMembers.get(connection);
     if (!nonMember) return;
     nonMember.asks--;
@@ -169,9 +169,9 @@ export class Connections {
 
   /** A connection that this non-member has opened, and that a request keeps open. */
   asking(peer: PeerId): Connection | undefined {
-    const isAsking = ({ connection, asks }: NonMember) =>
+    const hasRequests = ({ connection, asks }: NonMember) =>
       asks > 0 && connection.status === 'open' && connection.direction === 'inbound' && connection.remotePeer.toString() === peer;
-    return [...this.#nonMembers.values()].findLast(isAsking)?.connection;
+    return [...this.#nonMembers.values()].findLast(hasRequests)?.connection;
   }
 
   /** Resolves when no request uses this non-member's connection. */
@@ -199,9 +199,9 @@ export class Connections {
     }
   }
 
-  #isForAsking(connection: Connection): boolean {
+  #isForRequests(connection: Connection): boolean {
     const address = withoutPeer(connection.remoteAddr.toString());
-    return connection.direction === 'outbound' && this.#asked.some((asked) => withoutPeer(asked) === address);
+    return connection.direction === 'outbound' && this.#requested.some((requested) => withoutPeer(requested) === address);
   }
 
   abortAll(reason: Error): void {

@@ -11,7 +11,6 @@ import type { Logger } from '../lib/logging/logger.ts';
 import { canonical, peerAddress } from '../lib/net/addresses.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { type Clock, systemClock } from '../lib/time/clock.ts';
-import { ask } from './asker.ts';
 import { identityCertificate } from './certificate.ts';
 import { CloneGuard, cloneProtocol } from './clones.ts';
 import { Connections, withoutPeer } from './connections.ts';
@@ -29,21 +28,22 @@ import type { Handshake } from './native-tls.ts';
 import { Paths } from './paths.ts';
 import { relaysOf } from './relayed-connection.ts';
 import { ReleaseCheck } from './release-check.ts';
-import { askOver, askProtocol, askTimeoutMs, Responder } from './requests.ts';
+import { sendRequest } from './requester.ts';
+import { Responder, requestOver, requestProtocol, requestTimeoutMs } from './requests.ts';
 import { Services, serviceProtocol, serviceStreamsMax } from './services.ts';
 import type {
-  Answer,
-  AskHandler,
   CloneSighting,
   FrameHandler,
   GossipHandler,
   PeerAddress,
   PeerId,
   Purpose,
+  RequestHandler,
   ServiceHandler,
   Stranger,
   Transport,
   TransportMember,
+  TransportResponse,
 } from './types.ts';
 
 export interface TransportOptions {
@@ -205,7 +205,7 @@ class Libp2pTransport implements Transport {
     }
     const accept = this.#services.accept.bind(this.#services);
     await node.handle(serviceProtocol, accept, { maxInboundStreams: serviceStreamsMax, maxOutboundStreams: serviceStreamsMax });
-    await node.handle(askProtocol, (stream, connection) => this.#acceptAsk(stream, connection));
+    await node.handle(requestProtocol, (stream, connection) => this.#acceptRequest(stream, connection));
     await node.handle(cloneProtocol, (stream, connection) => clones.accept(stream, connection));
     await node.start();
     this.#ticker.start();
@@ -352,25 +352,25 @@ class Libp2pTransport implements Transport {
     this.#services.handle(service, handler);
   }
 
-  ask(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<Answer> {
+  request(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<TransportResponse> {
     const dial = async (to: string, until: AbortSignal) => this.#started.dial(multiaddr(to), { signal: until, force: true });
     const linkTo = (member: PeerId) => this.#linkTo(member);
     const options = { connections: this.#connections, dial, linkTo, clock: this.#clock, logger: this.#logger };
-    return ask(options, { address, peer }, request, signal);
+    return sendRequest(options, { address, peer }, request, signal);
   }
 
-  async askMember(to: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  async requestFromMember(to: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const connection = this.#links.get(to)?.connected ? this.#connections.preferred(to) : undefined;
     if (!connection) throw new TransportError('NotConnected', `no connection to peer ${to}`, { peer: to });
-    return await askOver(connection, request, AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]), this.#logger);
+    return await requestOver(connection, request, AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]), this.#logger);
   }
 
   isTooOldAt(address: string, signal: AbortSignal): Promise<boolean> {
     const dial = () => this.#started.dial(multiaddr(address), { signal, force: true });
-    return this.#releases.isTooOldAt(() => this.#connections.dialToAsk(address, dial), signal);
+    return this.#releases.isTooOldAt(() => this.#connections.dialForRequest(address, dial), signal);
   }
 
-  onAsk(handler: AskHandler): void {
+  onRequest(handler: RequestHandler): void {
     this.#responder.handle(handler);
   }
 
@@ -507,12 +507,12 @@ class Libp2pTransport implements Transport {
     for (const sign of this.#keepalives.get(peer) ?? []) sign(how);
   }
 
-  async #acceptAsk(stream: Stream, connection: Connection): Promise<void> {
-    this.#connections.askStarted(connection);
+  async #acceptRequest(stream: Stream, connection: Connection): Promise<void> {
+    this.#connections.requestStarted(connection);
     try {
       await this.#responder.accept(stream, connection);
     } finally {
-      this.#connections.askEnded(connection);
+      this.#connections.requestEnded(connection);
     }
   }
 

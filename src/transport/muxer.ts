@@ -34,7 +34,7 @@ export function muxerFactory(clock: Clock = systemClock): StreamMuxerFactory {
 }
 
 /**
- * yamux waits forever for the answer to a ping, and a link watches only the connection that it uses. On a guest's connection, or on a
+ * yamux waits forever for the response to a ping, and a link watches only the connection that it uses. On a guest's connection, or on a
  * member's second one, streams would wait for a vanished peer until TCP gives up. Any byte counts, since data delays pings on a slow path.
  */
 function abortWhenSilent(connection: MessageStream, clock: Clock): void {

@@ -1,6 +1,6 @@
 /**
  * Refuses links to nodes that are too old. Only the running peer is asked: its stored record may date from before its upgrade.
- * A link does not wait for the answer, which would delay leases after an outage, unless the node has been refused before.
+ * A link does not wait for the response, which would delay leases after an outage, unless the node has been refused before.
  */
 import type { Connection } from '@libp2p/interface';
 import { retry } from '../lib/async/retry.ts';
@@ -57,7 +57,7 @@ export class ReleaseCheck {
     return !this.#old.has(member.id);
   }
 
-  /** Asks over a connection of its own. False without an answer: the link asks again. */
+  /** Asks over a connection of its own. False without a response: the link asks again. */
   async isTooOldAt(dial: () => Promise<Connection>, signal: AbortSignal): Promise<boolean> {
     const isRetryable = (error: unknown) => errorCode(error) === 'NotMember';
     try {
@@ -88,7 +88,7 @@ export class ReleaseCheck {
     return !probe;
   }
 
-  /** Never rejects. Without an answer, the last one stands. */
+  /** Never rejects. Without a response, the last one stands. */
   async #check(connection: Connection, { id, nodeName = id }: TransportMember): Promise<void> {
     try {
       if (await this.#isTooOld(connection)) this.#old.add(id, nodeName, this.#clock.monotonicMs());

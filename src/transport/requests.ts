@@ -7,32 +7,33 @@ import { encodeFrame } from '../lib/streams/frames.ts';
 import { toDuplex } from './duplex.ts';
 import { readFrame } from './duplex-frame.ts';
 import { TransportError } from './errors.ts';
-import type { AskHandler, PeerId } from './types.ts';
+import type { PeerId, RequestHandler } from './types.ts';
 
-export const askProtocol = '/kontiki/ask/1';
+export const requestProtocol = '/kontiki/ask/1';
 /** The size limit of a request or response. Larger and slower ones fail. */
-export const askBytesMax = 64 * 1024;
-export const askTimeoutMs = 10_000;
+export const requestBytesMax = 64 * 1024;
+export const requestTimeoutMs = 10_000;
 /** The limit on concurrent requests; more are refused. */
-const asksMax = 16;
+const requestsMax = 16;
 
 const outcome = { failed: 0, responded: 1 } as const;
 
 /** Asks over an open connection. Rejects with TransportError 'AskFailed', or the signal's reason. */
-export async function askOver(
+export async function requestOver(
   connection: Connection,
   request: Uint8Array,
   signal: AbortSignal,
   logger: Logger,
-  protocol = askProtocol,
+  protocol = requestProtocol,
 ): Promise<Uint8Array> {
-  if (request.length > askBytesMax) throw new TransportError('AskFailed', `a request of ${request.length} bytes is too large`);
-  const bounded = AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]);
+  if (request.length > requestBytesMax)
+    throw new TransportError('AskFailed', `a request of ${request.length} bytes is too large`);
+  const bounded = AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]);
   const duplex = toDuplex(await connection.newStream(protocol, { signal: bounded }));
   duplex.on('error', (error) => logger.debug({ error: errorMessage(error) }, 'the request was truncated'));
   try {
     duplex.write(encodeFrame(request));
-    const reply = await readFrame(duplex, 1 + askBytesMax, bounded);
+    const reply = await readFrame(duplex, 1 + requestBytesMax, bounded);
     if (reply[0] !== outcome.responded) throw new TransportError('AskFailed', 'the peer does not support this request');
     return reply.subarray(1);
   } finally {
@@ -42,14 +43,14 @@ export async function askOver(
 
 export class Responder {
   readonly #logger: Logger;
-  #handler: AskHandler | undefined;
+  #handler: RequestHandler | undefined;
   #inFlight = 0;
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
-  handle(handler: AskHandler): void {
+  handle(handler: RequestHandler): void {
     this.#handler = handler;
   }
 
@@ -58,10 +59,10 @@ export class Responder {
     const from = connection.remotePeer.toString();
     const duplex = toDuplex(stream);
     duplex.on('error', (error) => this.#logger.debug({ peer: from, error: errorMessage(error) }, 'the response was truncated'));
-    const signal = AbortSignal.timeout(askTimeoutMs);
+    const signal = AbortSignal.timeout(requestTimeoutMs);
     this.#inFlight++;
     try {
-      const request = await readFrame(duplex, askBytesMax, signal);
+      const request = await readFrame(duplex, requestBytesMax, signal);
       const response = await this.#respond(from, request, signal);
       duplex.end(encodeFrame(response));
       duplex.resume();
@@ -75,10 +76,10 @@ export class Responder {
 
   async #respond(from: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const failed = Uint8Array.of(outcome.failed);
-    if (!this.#handler || this.#inFlight > asksMax) return failed;
+    if (!this.#handler || this.#inFlight > requestsMax) return failed;
     try {
       const response = await abortable(this.#handler(from, request), signal);
-      if (response.length > askBytesMax)
+      if (response.length > requestBytesMax)
         throw new TransportError('AskFailed', `a response of ${response.length} bytes is too large`);
       return Buffer.concat([Uint8Array.of(outcome.responded), response]);
     } catch (error) {

@@ -18,7 +18,7 @@ export const serviceStreamsMax = 1024;
 
 const nameBytesMax = 1024;
 const openTimeoutMs = 5000;
-const answer = { refused: 0, accepted: 1, unknown: 2 } as const;
+const response = { refused: 0, accepted: 1, unknown: 2 } as const;
 
 export class Services {
   readonly #logger: Logger;
@@ -44,9 +44,10 @@ export class Services {
     try {
       duplex.write(encodeFrame(Buffer.from(service)));
       const [code] = await readFrame(duplex, 1, bounded);
-      if (code === answer.refused)
+      if (code === response.refused)
         throw new TransportError('NotMember', 'the peer does not recognize this node as a cluster member');
-      if (code !== answer.accepted) throw new TransportError('NoSuchService', `the peer has no service ${service}`, { service });
+      if (code !== response.accepted)
+        throw new TransportError('NoSuchService', `the peer has no service ${service}`, { service });
       return duplex;
     } catch (error) {
       duplex.destroy();
@@ -62,11 +63,11 @@ export class Services {
       const name = (await readFrame(duplex, nameBytesMax, AbortSignal.timeout(openTimeoutMs))).toString();
       const handler = this.#handlers.get(name);
       if (!this.#mayUse(connection, name)) {
-        duplex.end(encodeFrame(Uint8Array.of(answer.refused)));
+        duplex.end(encodeFrame(Uint8Array.of(response.refused)));
       } else if (!handler) {
-        duplex.end(encodeFrame(Uint8Array.of(answer.unknown)));
+        duplex.end(encodeFrame(Uint8Array.of(response.unknown)));
       } else {
-        duplex.write(encodeFrame(Uint8Array.of(answer.accepted)));
+        duplex.write(encodeFrame(Uint8Array.of(response.accepted)));
         handler(from, duplex);
         return;
       }

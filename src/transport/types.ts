@@ -25,11 +25,11 @@ export type Purpose = 'consensus' | 'gossip';
 export type GossipHandler = (from: PeerId, data: Uint8Array, by: PeerId) => boolean;
 export type FrameHandler = (from: PeerId, frame: Uint8Array) => void;
 export type ServiceHandler = (from: PeerId, stream: Duplex) => void;
-export type AskHandler = (from: PeerId, request: Uint8Array) => Promise<Uint8Array>;
+export type RequestHandler = (from: PeerId, request: Uint8Array) => Promise<Uint8Array>;
 
-export interface Answer {
+export interface TransportResponse {
   from: PeerId;
-  answer: Uint8Array;
+  response: Uint8Array;
 }
 
 /** A peer that is not a member, and the multiaddr at which it probably listens. */
@@ -51,7 +51,7 @@ export interface Transport {
   addresses(): string[];
   close(): Promise<void>;
 
-  /** Sets who may connect, and keeps a link to each of them. Other peers can only `ask`. */
+  /** Sets who may connect, and keeps a link to each of them. Other peers can only `request`. */
   setMembers(members: TransportMember[]): void;
   /** `handler` is called when a link to a member comes up or goes down. */
   onConnection(handler: (peer: PeerId, connected: boolean) => void): void;
@@ -84,13 +84,13 @@ export interface Transport {
   openStream(to: PeerId, service: string, signal: AbortSignal): Promise<Duplex>;
   handleStream(service: string, handler: ServiceHandler, options?: { forGuests?: boolean }): void;
   /** Sends a request to a peer that need not know this one. With `peer`, an existing connection is the fallback for `address`. */
-  ask(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<Answer>;
+  request(address: string, request: Uint8Array, signal: AbortSignal, peer?: PeerId): Promise<TransportResponse>;
   /** Sends a request over the link to a member. Rejects with 'NotConnected' without one. */
-  askMember(to: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+  requestFromMember(to: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
   /** Whether the node at this address shows a release that is too old. It shows that only to members. */
   isTooOldAt(address: string, signal: AbortSignal): Promise<boolean>;
   /** Serves both kinds of requests, with at most 64 KiB each way and within 10 s. */
-  onAsk(handler: AskHandler): void;
+  onRequest(handler: RequestHandler): void;
 
   /** Admits a peer as a guest for some minutes: it may use the services that are `forGuests`. */
   introduce(peer: PeerAddress): void;

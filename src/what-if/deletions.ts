@@ -13,9 +13,9 @@ import { lossOf } from '../machinery/volumes/lost.ts';
 import { claimsOf } from '../machinery/volumes/set-claims.ts';
 import { trashRetentionOf } from '../machinery/volumes/trash.ts';
 import { belongsToNode, controllerOf } from '../scheduler/trial.ts';
-import type { Question } from '../why/concurrency-limit.ts';
+import type { QueryRequest } from '../why/concurrency-limit.ts';
 import { describePods } from './node-effects.ts';
-import { plainAnswer, type WhatIfAnswer } from './what-if-answer.ts';
+import { plainResponse, type WhatIfResponse } from './what-if-response.ts';
 
 export interface DeletionOptions {
   /** The resources that the cluster serves. */
@@ -33,14 +33,14 @@ interface Deletion extends DeletionOptions {
 const nameOf = ({ resource, group }: r.Resource) => (group ? `${resource}.${group}` : resource);
 
 /** The query has `namespace`, and `of` such as `statefulsets.apps/db`. Most kinds have no known effects. */
-export async function deleting({ query, client, signal }: Question, options: DeletionOptions): Promise<WhatIfAnswer> {
+export async function deleting({ query, client, signal }: QueryRequest, options: DeletionOptions): Promise<WhatIfResponse> {
   const [type, name] = (query.get('of') ?? '').split('/');
   if (!type || !name) throw badRequest('of= must be RESOURCE.GROUP/NAME, such as statefulsets.apps/db');
   const within = { namespace: query.get('namespace') || 'default', signal };
 
   const [, effectsOf] = rules.find(([resource]) => nameOf(resource) === type) ?? [];
   const effects = (await effectsOf?.({ ...options, name, client, within })) ?? [];
-  return plainAnswer({ about: `If ${name} were deleted now`, effects, harm: effects.length > 0 ? 'some' : 'none', fixes: [] });
+  return plainResponse({ about: `If ${name} were deleted now`, effects, harm: effects.length > 0 ? 'some' : 'none', fixes: [] });
 }
 
 const podsEnd = 'its pods would be terminated';

@@ -20,7 +20,7 @@ export interface NewPods {
   refusal?: string;
 }
 
-interface Asked {
+interface NewPodsRequest {
   resource: r.Resource;
   workload: KubeObject;
   /** Current and target replica counts. */
@@ -32,7 +32,7 @@ interface Asked {
   signal: AbortSignal;
 }
 
-export async function newPods({ resource, workload, from, to, client, nowMs, signal }: Asked): Promise<NewPods> {
+export async function newPods({ resource, workload, from, to, client, nowMs, signal }: NewPodsRequest): Promise<NewPods> {
   const namespace = workload.metadata.namespace ?? '';
   const options = { namespace, signal, dryRun: true };
   const planOf = await plans(resource, workload, client, signal);

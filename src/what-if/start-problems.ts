@@ -13,14 +13,14 @@ import { counted } from '../machinery/values/words.ts';
 import { localProvisioner } from '../machinery/volumes/local.ts';
 import { claimNamesOf } from '../machinery/volumes/pod-claims.ts';
 import type { Outcome } from '../scheduler/trial.ts';
-import type { PodOutcome } from './what-if-answer.ts';
+import type { PodOutcome } from './what-if-response.ts';
 
 export interface StartOptions {
   /** The unsafe sysctls that a node's configuration allows. Default: none. */
   readonly allowedSysctls?: (node: string) => Promise<readonly string[]>;
 }
 
-interface Question extends StartOptions {
+interface StartRequest extends StartOptions {
   /** The new pods, and their PVCs that `client` does not have. */
   pods: readonly Pod[];
   claims?: readonly PersistentVolumeClaim[];
@@ -36,9 +36,9 @@ export interface Started {
   fates: PodOutcome[];
 }
 
-export async function checkStarts(outcome: Outcome, question: Question): Promise<Started> {
-  const checks = new Checks(question);
-  const isNew = new Set(question.pods);
+export async function checkStarts(outcome: Outcome, request: StartRequest): Promise<Started> {
+  const checks = new Checks(request);
+  const isNew = new Set(request.pods);
   const moved: Outcome['moved'] = [];
   const podOutcomes: PodOutcome[] = [];
   for (const move of outcome.moved) {
@@ -89,12 +89,12 @@ function requirementsOf({ volumes = [], initContainers = [], containers }: PodSp
 }
 
 class Checks {
-  readonly #question: Question;
+  readonly #request: StartRequest;
   /** Replicas need the same objects and nodes. */
-  readonly #answers = new Map<string, Promise<unknown>>();
+  readonly #responses = new Map<string, Promise<unknown>>();
 
-  constructor(question: Question) {
-    this.#question = question;
+  constructor(request: StartRequest) {
+    this.#request = request;
   }
 
   async problemOf(pod: Pod, node: string): Promise<string | undefined> {
@@ -105,7 +105,7 @@ class Checks {
   async #sysctl(pod: Pod, node: string): Promise<string | undefined> {
     if (!forbiddenSysctl(pod, [])) return undefined;
     try {
-      const allowed = await this.#once(`node ${node}`, async () => this.#question.allowedSysctls?.(node));
+      const allowed = await this.#once(`node ${node}`, async () => this.#request.allowedSysctls?.(node));
       const problem = forbiddenSysctl(pod, allowed ?? []);
       return problem && `node ${node} forbids a sysctl (see agent.allowedUnsafeSysctls): ${problem}`;
     } catch (error) {
@@ -115,7 +115,7 @@ class Checks {
 
   /** Volumes of the built-in classes are files on the disk of a node's data directory. */
   async #claims(pod: Pod): Promise<string | undefined> {
-    const { nodes, claims = [] } = this.#question;
+    const { nodes, claims = [] } = this.#request;
     const { namespace = '' } = pod.metadata;
     const largest = Math.max(0, ...nodes.map(({ status }) => quantityValue(status?.allocatable?.['ephemeral-storage'] ?? '0')));
     const gibibytes = Math.floor(largest / 2 ** 30);
@@ -143,13 +143,13 @@ class Checks {
   }
 
   #get<T extends KubeObject>(resource: r.Resource<T>, name: string, namespace?: string): Promise<T | undefined> {
-    const { client, signal } = this.#question;
+    const { client, signal } = this.#request;
     const get = () => ifFound(client.get(resource, name, { ...(namespace && { namespace }), signal }));
     return this.#once(`${resource.kind} ${namespace}/${name}`, get);
   }
 
-  #once<T>(key: string, ask: () => Promise<T>): Promise<T> {
-    if (!this.#answers.has(key)) this.#answers.set(key, ask());
-    return this.#answers.get(key) as Promise<T>;
+  #once<T>(key: string, request: () => Promise<T>): Promise<T> {
+    if (!this.#responses.has(key)) this.#responses.set(key, request());
+    return this.#responses.get(key) as Promise<T>;
   }
 }

@@ -8,12 +8,12 @@ import { listed } from '../machinery/values/words.ts';
 import { localVolumeOf } from '../machinery/volumes/local.ts';
 import { SchedulingSimulation } from '../scheduler/simulation.ts';
 import { controllerOf } from '../scheduler/trial.ts';
-import type { Question } from '../why/concurrency-limit.ts';
+import type { QueryRequest } from '../why/concurrency-limit.ts';
 import type { NodesOptions } from './node-effects.ts';
-import { plainAnswer, type WhatIfAnswer } from './what-if-answer.ts';
+import { plainResponse, type WhatIfResponse } from './what-if-response.ts';
 
 /** The query has `namespace`, and the PVC's name in `of`. The effects say why the other nodes are no targets. */
-export async function moving({ query, client, signal }: Question, options: NodesOptions): Promise<WhatIfAnswer> {
+export async function moving({ query, client, signal }: QueryRequest, options: NodesOptions): Promise<WhatIfResponse> {
   const [namespace, claim] = [query.get('namespace') || 'default', query.get('of') ?? ''];
   const { spec } = await client.get(r.persistentVolumeClaims, claim, { namespace, signal });
   const local = spec?.volumeName && localVolumeOf(await client.get(r.persistentVolumes, spec.volumeName, { signal }));
@@ -40,5 +40,5 @@ export async function moving({ query, client, signal }: Question, options: Nodes
   const targets = nodesByObstacle.get(undefined) ?? [];
   const effects = [...nodesByObstacle].flatMap(([obstacle, nodes]) => (obstacle ? `${listed(nodes)}: ${obstacle}` : []));
   const about = `If the volume of ${namespace}/${claim} moved now`;
-  return { ...plainAnswer({ about, effects, harm: targets.length > 0 ? 'none' : 'some', fixes: [] }), targets };
+  return { ...plainResponse({ about, effects, harm: targets.length > 0 ? 'none' : 'some', fixes: [] }), targets };
 }

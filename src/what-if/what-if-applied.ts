@@ -22,7 +22,7 @@ import { type NamespaceObjects, type Replacement, replacementOf } from './change
 import { claimsFor, type PlannedPod } from './new-pods.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';
 import { type AppliedObject, type Copy, type TriedManifest, tryManifest } from './tried-manifests.ts';
-import { effectsOnNew, podOutcomesOf, textOf, type WhatIfAnswer } from './what-if-answer.ts';
+import { effectsOnNew, podOutcomesOf, textOf, type WhatIfResponse } from './what-if-response.ts';
 
 /** A new pod that would get no node. */
 export interface PendingPod {
@@ -34,13 +34,13 @@ export interface PendingPod {
   why: string;
 }
 
-export interface AppliedAnswer extends WhatIfAnswer {
+export interface AppliedResponse extends WhatIfResponse {
   objects: AppliedObject[];
   /** Only for an import. */
   pendingPods?: PendingPod[];
 }
 
-interface Question extends Caller {
+interface AppliedRequest extends Caller {
   manifests: readonly Manifest[];
   /** The namespace for objects that name none. */
   namespace: string;
@@ -57,13 +57,13 @@ const manifestsMax = 5_000;
 const podsMax = 2_000;
 const namedMax = 6;
 
-export function whatIfApplied(options: AppliedOptions): (asked: Question) => Promise<AppliedAnswer> {
+export function whatIfApplied(options: AppliedOptions): (request: AppliedRequest) => Promise<AppliedResponse> {
   return limitConcurrency(async ({ manifests, namespace, isImport = false, copy, signal }) => {
     if (manifests.length > manifestsMax) throw badRequest(`too many objects: at most ${manifestsMax} can be simulated at once`);
     const cluster = await copy(signal);
     try {
       await requireNodeImpactAccess(cluster.caller, signal);
-      return await new Attempt(cluster, options, signal).answer(manifests, namespace, isImport);
+      return await new Attempt(cluster, options, signal).respond(manifests, namespace, isImport);
     } finally {
       cluster.close();
     }
@@ -97,7 +97,7 @@ class Attempt {
     this.#signal = signal;
   }
 
-  async answer(manifests: readonly Manifest[], namespace: string, isImport: boolean): Promise<AppliedAnswer> {
+  async respond(manifests: readonly Manifest[], namespace: string, isImport: boolean): Promise<AppliedResponse> {
     const written: TriedManifest[] = [];
     const { clock } = this.#options;
     const trial = { copy: this.#copy, namespace, fieldManager: 'kubectl', isLenient: isImport, clock, signal: this.#signal };
@@ -112,8 +112,8 @@ class Attempt {
     );
     const simulation = await this.#simulation();
     const pods = [...made, ...lone];
-    const question = { ...this.#options, pods, nodes: simulation.nodes, client: this.#copy.system, signal: this.#signal };
-    const { outcome, ...unstarted } = await checkStarts(await simulation.adding(pods, []), question);
+    const request = { ...this.#options, pods, nodes: simulation.nodes, client: this.#copy.system, signal: this.#signal };
+    const { outcome, ...unstarted } = await checkStarts(await simulation.adding(pods, []), request);
     const placed = effectsOnNew(outcome, pods);
     const refused = written.filter(({ change }) => change === 'refused');
     const problems = [
@@ -143,8 +143,8 @@ class Attempt {
       })),
     ];
     const objects = written.map(({ object, change, why, file, line }) => ({ object, change, ...(why && { why }), file, line }));
-    const answer = { ...found, objects, pods: podOutcomes, text: textOf(found, outcome, () => 0) };
-    return isImport ? { ...answer, pendingPods: this.#pendingPods(outcome, written) } : answer;
+    const response = { ...found, objects, pods: podOutcomes, text: textOf(found, outcome, () => 0) };
+    return isImport ? { ...response, pendingPods: this.#pendingPods(outcome, written) } : response;
   }
 
   #pendingPods({ homeless }: Outcome, written: readonly TriedManifest[]): PendingPod[] {

@@ -10,7 +10,8 @@ import { counted } from '../machinery/values/words.ts';
 import type { OutsideWrite } from '../machinery/volumes/outside-writers.ts';
 import { placementMessage } from '../scheduler/placement-messages.ts';
 import { SchedulingSimulation } from '../scheduler/simulation.ts';
-import { limitConcurrency, type Question } from '../why/concurrency-limit.ts';
+import { limitConcurrency, type QueryRequest } from '../why/concurrency-limit.ts';
+import { requestedObject } from '../why/explained-kinds.ts';
 import {
   forLaterOutages,
   optInFixes,
@@ -19,7 +20,6 @@ import {
   secondsUntilReleased,
   secondWriterFix,
 } from '../why/pods/outside-storage.ts';
-import { objectAsked } from '../why/question.ts';
 import { requireNodeImpactAccess } from '../why/rights.ts';
 import { type DeletionOptions, deleting } from './deletions.ts';
 import { newPods } from './new-pods.ts';
@@ -38,7 +38,7 @@ import {
 } from './node-effects.ts';
 import { checkStarts, type StartOptions } from './start-problems.ts';
 import { moving } from './volume-moves.ts';
-import { effectsOnNew, plainAnswer, podOutcomesOf, textOf, type WhatIfAnswer, waitingOutcomes } from './what-if-answer.ts';
+import { effectsOnNew, plainResponse, podOutcomesOf, textOf, type WhatIfResponse, waitingOutcomes } from './what-if-response.ts';
 
 export interface WhatIfOptions extends NodesOptions, StartOptions, DeletionOptions {
   /** When a silent node counts as dead. */
@@ -54,16 +54,16 @@ const replicasMax = 10_000;
  * The query has `change`: `fails` or `drain`, with a node in `of`; or `scale`, with `of` such as `deploy/web`, `namespace` and
  * `replicas`. The dashboard also asks for `delete` and `move`.
  */
-export function whatIf(options: WhatIfOptions): (asked: Question) => Promise<WhatIfAnswer> {
-  return limitConcurrency(async (asked) => {
-    const { query, client, signal } = asked;
+export function whatIf(options: WhatIfOptions): (request: QueryRequest) => Promise<WhatIfResponse> {
+  return limitConcurrency(async (request) => {
+    const { query, client, signal } = request;
     const [change, of] = [query.get('change') ?? '', query.get('of') ?? ''];
-    if (change === 'delete') return deleting(asked, options);
+    if (change === 'delete') return deleting(request, options);
     if (change !== 'fails' && change !== 'drain' && change !== 'scale' && change !== 'move') {
       throw badRequest(`unknown change "${change}": expected fails, drain, scale, move or delete`);
     }
     await requireNodeImpactAccess(client, signal);
-    if (change === 'move') return moving(asked, options);
+    if (change === 'move') return moving(request, options);
     return change === 'scale' ? scaling(query, client, options, signal) : nodeChange(change, of, options, signal);
   });
 }
@@ -73,7 +73,7 @@ async function nodeChange(
   name: string,
   options: WhatIfOptions,
   signal: AbortSignal,
-): Promise<WhatIfAnswer> {
+): Promise<WhatIfResponse> {
   const known = await readCluster(options, signal);
   const node = known.rehearsal.nodes.find(({ metadata }) => metadata.name === name);
   if (!node) throw notFound({ group: '', resource: 'nodes' }, name);
@@ -121,8 +121,8 @@ async function scaling(
   client: Client,
   options: WhatIfOptions,
   signal: AbortSignal,
-): Promise<WhatIfAnswer> {
-  const { resource, name } = objectAsked(query.get('of') ?? '');
+): Promise<WhatIfResponse> {
+  const { resource, name } = requestedObject(query.get('of') ?? '');
   const namespace = query.get('namespace') || 'default';
   const to = Number(query.get('replicas') || Number.NaN);
   if (!scalable.includes(resource))
@@ -136,14 +136,14 @@ async function scaling(
   const about = `If ${resource.kind} ${namespace}/${name} had ${counted(to, 'pod')} now`;
   if (to <= from) {
     const effects = [to === from ? 'nothing would change' : `${counted(from - to, 'pod')} would be terminated`];
-    return plainAnswer({ about, effects, harm: 'none', fixes: [] });
+    return plainResponse({ about, effects, harm: 'none', fixes: [] });
   }
   const system = options.client();
   const nowMs = options.clock.wallMs();
   const { pods, claims, refusal } = await newPods({ resource, workload, from, to, client: system, nowMs, signal });
   const simulation = await SchedulingSimulation.open({ ...options, client: system }, signal);
-  const question = { ...options, pods, claims, nodes: simulation.nodes, client: system, signal };
-  const { outcome, ...unstarted } = await checkStarts(await simulation.adding(pods, claims), question);
+  const request = { ...options, pods, claims, nodes: simulation.nodes, client: system, signal };
+  const { outcome, ...unstarted } = await checkStarts(await simulation.adding(pods, claims), request);
   const { effects: onNew, fixes } = effectsOnNew(outcome, pods);
   const refused = to - from - pods.length;
   const effects = [
@@ -151,7 +151,7 @@ async function scaling(
     ...onNew,
     ...unstarted.effects,
   ];
-  const impact: WhatIfAnswer['harm'] = effects.length > 0 ? 'some' : 'none';
+  const impact: WhatIfResponse['harm'] = effects.length > 0 ? 'some' : 'none';
   const summary = effects.length > 0 ? effects : [`${counted(to - from, 'new pod')} would be scheduled`];
   const found = { about, effects: summary, harm: impact, pods: [...podOutcomesOf(outcome, () => 0), ...unstarted.fates], fixes };
   return { ...found, text: textOf(found, outcome, () => 0) };

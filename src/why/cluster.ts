@@ -5,9 +5,9 @@ import { type Problem, type ProblemList, type UnknownCheck, unknownText } from '
 import * as r from '../machinery/resources/resources.ts';
 import { counted } from '../machinery/values/words.ts';
 import { type Conclusion, concluded } from './conclusion.ts';
+import { requestedObject } from './explained-kinds.ts';
 import type { Explanation } from './explanation.ts';
 import { followed } from './leads.ts';
-import { objectAsked } from './question.ts';
 import { SearchScope, unreadText } from './search-scope.ts';
 import type { Sources } from './sources.ts';
 
@@ -118,7 +118,7 @@ function described({
 async function explained(problem: Problem, sources: Sources): Promise<ExplainedProblem> {
   const plain = described(problem);
   try {
-    const { resource, name, explain } = objectAsked(`${plain.resource}/${plain.name}`);
+    const { resource, name, explain } = requestedObject(`${plain.resource}/${plain.name}`);
     // The caller may list it, but perhaps not get it.
     const [object] = (await sources.list(resource, { namespace: plain.namespace, fieldSelector: `metadata.name=${name}` })) ?? [];
     if (!object) return plain;

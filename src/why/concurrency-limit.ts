@@ -9,7 +9,7 @@ export interface Caller {
   userName?: string | undefined;
 }
 
-export interface Question extends Caller {
+export interface QueryRequest extends Caller {
   query: URLSearchParams;
   /** Has the caller's permissions. */
   client: Client;
@@ -19,14 +19,14 @@ export interface Question extends Caller {
 const atOnceMax = 4;
 
 /** Excess requests get 429. The daemon has its own slots, so that users cannot hide problems. */
-export function limitConcurrency<Asked extends Caller, Answer>(
-  answer: (asked: Asked) => Promise<Answer>,
-): (asked: Asked) => Promise<Answer> {
+export function limitConcurrency<Input extends Caller, Result>(
+  respond: (requested: Input) => Promise<Result>,
+): (requested: Input) => Promise<Result> {
   const ofUsers = new UserSlots(atOnceMax);
   const ofDaemon = new UserSlots(atOnceMax);
 
-  return async (asked) => {
-    const release = asked.userName === undefined ? ofDaemon.take('') : ofUsers.take(asked.userName);
+  return async (requested) => {
+    const release = requested.userName === undefined ? ofDaemon.take('') : ofUsers.take(requested.userName);
     if (!release) {
       throw failure(429, 'TooManyRequests', 'too many requests of this type are already running: try again', {
         retryAfterSeconds: 1,
@@ -34,7 +34,7 @@ export function limitConcurrency<Asked extends Caller, Answer>(
     }
 
     try {
-      return await answer(asked);
+      return await respond(requested);
     } finally {
       release();
     }

@@ -6,8 +6,8 @@ import { adviceLines } from '../machinery/diagnosis/advice.ts';
 import type { DecisionRecord } from '../machinery/diagnosis/decisions.ts';
 import type { IngressCertificate } from '../machinery/diagnosis/ingress-certificate.ts';
 import type { ProblemList, UnknownCheck } from '../machinery/diagnosis/problems.ts';
-import { noQuorumState, withQuorumFirst } from '../machinery/diagnosis/quorum-answers.ts';
 import { type QuorumLoss, quorumCause, stateAgeText } from '../machinery/diagnosis/quorum-loss.ts';
+import { noQuorumState, withQuorumFirst } from '../machinery/diagnosis/quorum-responses.ts';
 import type { Ingress } from '../machinery/kinds/kind-types.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
 import type { Listener } from '../machinery/pods/evidence.ts';
@@ -16,48 +16,48 @@ import { badRequest, failure, isReason, serviceUnavailable } from '../machinery/
 import { counted, sinceText } from '../machinery/values/words.ts';
 import { type ExplainedProblem, explainCluster, type FindProblems, scopeOf } from './cluster.ts';
 import { type Conclusion, concluded } from './conclusion.ts';
-import { limitConcurrency, type Question } from './concurrency-limit.ts';
+import { limitConcurrency, type QueryRequest } from './concurrency-limit.ts';
 import { decisionText } from './decision-text.ts';
 import { deletedPodLog } from './deleted-pods.ts';
+import { objectIn } from './explained-kinds.ts';
 import type { Explanation, NodeFailure } from './explanation.ts';
 import { failuresText } from './failures-text.ts';
 import { followed } from './leads.ts';
 import { type EntryPoint, entryPoints } from './network/access-paths.ts';
 import { explainConnection } from './network/connection.ts';
 import { ingressCertificates } from './network/ingress-certificates.ts';
-import { RecentAnswers } from './node-evidence.ts';
-import { objectIn } from './question.ts';
+import { RecentResponses } from './node-evidence.ts';
 import { type Labelled, withReleasedState } from './released-states.ts';
 import { may } from './rights.ts';
 import { isApiFailure, unreadText } from './search-scope.ts';
 import { Sources, type SourcesOptions } from './sources.ts';
 
-type OfQuestion = 'client' | 'records' | 'namespacedResources' | 'recentListeners' | 'resourceVersion' | 'nowMs' | 'signal';
+type PerRequest = 'client' | 'records' | 'namespacedResources' | 'recentListeners' | 'resourceVersion' | 'nowMs' | 'signal';
 
-export interface ExplainerOptions extends Omit<SourcesOptions, OfQuestion> {
+export interface ExplainerOptions extends Omit<SourcesOptions, PerRequest> {
   /** Reads the journal, and returns a lookup by object key. */
   decisions: () => Promise<(key: string) => DecisionRecord[]>;
   namespacedResources?: () => readonly r.Resource[];
   quorumLoss?: () => Promise<QuorumLoss | undefined>;
-  /** If omitted, questions about the whole cluster fail. */
+  /** If omitted, requests about the whole cluster fail. */
   findProblems?: FindProblems;
   clock: Clock;
 }
 
-export interface Answer extends Labelled<Conclusion> {
-  /** Set if the answer is from a state that may be outdated. */
+export interface WhyResponse extends Labelled<Conclusion> {
+  /** Set if the response is from a state that may be outdated. */
   noQuorum?: QuorumLoss;
   about: string;
   /** Only for an Ingress. */
   certificates?: IngressCertificate[];
   /** The oldest first. */
   decisions: (DecisionRecord & { text: string })[];
-  /** The whole answer as text. */
+  /** The whole response as text. */
   text: string;
 }
 
-/** The answer to `of=cluster`. `failures=false` omits the failures, which is faster. */
-export interface ClusterAnswer extends Answer, Partial<FailuresAnswer> {
+/** The response to `of=cluster`. `failures=false` omits the failures, which is faster. */
+export interface ClusterResponse extends WhyResponse, Partial<FailuresResponse> {
   problems: Labelled<ExplainedProblem>[];
   unknown: UnknownCheck[];
   /** Set if only this namespace was searched. */
@@ -68,14 +68,14 @@ export interface ClusterAnswer extends Answer, Partial<FailuresAnswer> {
   more: number;
 }
 
-/** The answer to `of=failures`: the impact if a node failed now. */
-export interface FailuresAnswer {
+/** The response to `of=failures`: the impact if a node failed now. */
+export interface FailuresResponse {
   /** The worst first. */
   failures: NodeFailure[];
 }
 
-/** The answer to `of=ways`, with `namespace` or for all. */
-export interface AccessPathsAnswer {
+/** The response to `of=ways`, with `namespace` or for all. */
+export interface AccessPathsResponse {
   entrances: EntryPoint[];
   /** The resources that the caller may not list. */
   unread: string[];
@@ -86,10 +86,10 @@ export interface AccessPathsAnswer {
 const noDetectors: FindProblems = () => Promise.reject(serviceUnavailable('this node runs no detectors'));
 
 /** The query has `of` and `namespace`; or `from`, `to` and `namespace` for a connection. */
-export function explainer(options: ExplainerOptions): (asked: Question) => Promise<Answer> {
+export function explainer(options: ExplainerOptions): (request: QueryRequest) => Promise<WhyResponse> {
   const { decisions, quorumLoss, findProblems = noDetectors, namespacedResources = () => [], clock, ...known } = options;
-  const listeners = new RecentAnswers<Listener[] | undefined>();
-  const counters = new RecentAnswers<Promise<unknown>>();
+  const listeners = new RecentResponses<Listener[] | undefined>();
+  const counters = new RecentResponses<Promise<unknown>>();
   return limitConcurrency(async ({ query, client, signal }) => {
     const records = await decisions();
     const nowMs = clock.wallMs();
@@ -103,7 +103,7 @@ export function explainer(options: ExplainerOptions): (asked: Question) => Promi
     try {
       return await dispatch(query, new Sources(given), findProblems);
     } catch (error) {
-      // The quorum may have been lost just before the question.
+      // The quorum may have been lost just before the request.
       const newLoss = await quorumLoss?.();
       if (!newLoss) throw error;
       return fromLocalState(query, { ...given, nowMs: clock.wallMs() }, newLoss, findProblems);
@@ -111,7 +111,7 @@ export function explainer(options: ExplainerOptions): (asked: Question) => Promi
   });
 }
 
-function dispatch(query: URLSearchParams, sources: Sources, find: FindProblems): Promise<Answer> {
+function dispatch(query: URLSearchParams, sources: Sources, find: FindProblems): Promise<WhyResponse> {
   if (query.has('to')) return connection(query, sources);
   const of = query.get('of');
   if (of === 'failures') return nodeFailures(sources);
@@ -126,7 +126,7 @@ async function fromLocalState(
   given: SourcesOptions,
   loss: QuorumLoss,
   find: FindProblems,
-): Promise<Answer> {
+): Promise<WhyResponse> {
   const { client, nowMs, signal } = given;
   const seesNodes = await may(client, { verb: 'list', resource: 'nodes' }, signal);
   const shown = seesNodes ? loss : { ...loss, nodeName: 'this node', unreachable: [] };
@@ -145,7 +145,7 @@ async function fromLocalState(
 }
 
 /** Failures are omitted for callers who may not read the objects that they name. */
-async function cluster(query: URLSearchParams, sources: Sources, find: FindProblems, state?: string): Promise<ClusterAnswer> {
+async function cluster(query: URLSearchParams, sources: Sources, find: FindProblems, state?: string): Promise<ClusterResponse> {
   const scope = await scopeOf(query, sources);
   const onError = (error: unknown) => {
     if (isApiFailure(error)) throw error;
@@ -156,19 +156,19 @@ async function cluster(query: URLSearchParams, sources: Sources, find: FindProbl
   const explanation = await explainCluster(scope, sources, find);
   const { more, unread, unknown } = explanation;
   const problems = explanation.problems.map(withReleasedState);
-  const found = answer('Cluster', { ...explanation, state: state ?? explanation.state }, [], sources.nowMs);
+  const found = respond('Cluster', { ...explanation, state: state ?? explanation.state }, [], sources.nowMs);
   if (!failures) return { ...found, problems, more, unread, unknown };
   return { ...found, text: found.text + failuresText(failures), problems, more, unread, unknown, failures };
 }
 
 /** The problems without their explanations, which read logs: for `status`, `doctor` and `alert list`. */
-async function problemList(query: URLSearchParams, sources: Sources, find: FindProblems): Promise<Answer & ProblemList> {
+async function problemList(query: URLSearchParams, sources: Sources, find: FindProblems): Promise<WhyResponse & ProblemList> {
   const list = await find(await scopeOf(query, sources), sources);
   const state = counted(list.items.length + list.more, 'problem');
-  return { ...answer('Cluster', { state, why: [], fixes: [] }, [], sources.nowMs), ...list };
+  return { ...respond('Cluster', { state, why: [], fixes: [] }, [], sources.nowMs), ...list };
 }
 
-async function nodeFailures(sources: Sources): Promise<Answer & FailuresAnswer> {
+async function nodeFailures(sources: Sources): Promise<WhyResponse & FailuresResponse> {
   const failures = await sources.failures();
   if (!failures) throw failure(403, 'Forbidden', 'this requires permission to list nodes, pods, PVs and PVCs cluster-wide');
   const why = failures.map(({ node, effects }) => `${node}: ${effects.join('; ')}`);
@@ -176,7 +176,7 @@ async function nodeFailures(sources: Sources): Promise<Answer & FailuresAnswer> 
   return { about: 'If a node failed now', ...withReleasedState(explanation), text: failuresText(failures), failures };
 }
 
-async function accessPaths(namespace: string | undefined, sources: Sources): Promise<Answer & AccessPathsAnswer> {
+async function accessPaths(namespace: string | undefined, sources: Sources): Promise<WhyResponse & AccessPathsResponse> {
   const found = await entryPoints(namespace, sources);
   const why = found.entrances.flatMap(({ kind, name, ways, moreWays, problems }) => [
     ...ways.map(
@@ -189,15 +189,15 @@ async function accessPaths(namespace: string | undefined, sources: Sources): Pro
   if (namespace && found.entrances.length === 0) why.push(`only the namespace ${namespace} was searched`);
   if (found.unread.length > 0) why.push(unreadText(found.unread));
   const state = counted(found.entrances.length + found.more, 'entry point');
-  return { ...answer('External access', { state, why, fixes: [] }, [], sources.nowMs), ...found };
+  return { ...respond('External access', { state, why, fixes: [] }, [], sources.nowMs), ...found };
 }
 
 const withLogs: readonly r.Resource[] = [r.pods, r.deployments, r.replicaSets, r.statefulSets, r.daemonSets, r.jobs, r.cronJobs];
 
-async function object(query: URLSearchParams, sources: Sources): Promise<Answer> {
-  const askedNamespace = query.get('namespace') || 'default';
-  const { resource, name, explain } = await objectIn(askedNamespace, query.get('of') ?? '', sources);
-  const namespace = resource.namespaced ? askedNamespace : undefined;
+async function object(query: URLSearchParams, sources: Sources): Promise<WhyResponse> {
+  const requestedNamespace = query.get('namespace') || 'default';
+  const { resource, name, explain } = await objectIn(requestedNamespace, query.get('of') ?? '', sources);
+  const namespace = resource.namespaced ? requestedNamespace : undefined;
   const about = `${resource.kind} ${namespace ? `${namespace}/` : ''}${name}`;
   const recorded = async (of: Pick<KubeObject, 'metadata'>) =>
     (await sources.decisions(resource, of)).map((record) => ({ ...record, text: decisionText(record.decision) }));
@@ -219,10 +219,10 @@ async function object(query: URLSearchParams, sources: Sources): Promise<Answer>
       ...(earlier?.why ?? []),
       ...(effects ? [`if it failed now: ${effects.join('; ')}`] : []),
     ];
-    const answered = answer(about, { ...explanation, ...earlier, why }, await recorded(found), sources.nowMs);
+    const responded = respond(about, { ...explanation, ...earlier, why }, await recorded(found), sources.nowMs);
     return resource === r.ingresses
-      ? { ...answered, certificates: await ingressCertificates(found as Ingress, sources) }
-      : answered;
+      ? { ...responded, certificates: await ingressCertificates(found as Ingress, sources) }
+      : responded;
   } catch (error) {
     if (!isReason(error, 'NotFound')) throw error;
     const records = await recorded({ metadata: { name, ...(namespace && { namespace }) } });
@@ -233,25 +233,25 @@ async function object(query: URLSearchParams, sources: Sources): Promise<Answer>
       throw failure(404, 'NotFound', `${error.message} in the namespace ${namespace}${absence}`, error.status.details);
     }
     const why = ['it no longer exists', ...(earlier?.why ?? [])];
-    return answer(about, { ...earlier, state: 'gone', why, fixes: [] }, records, sources.nowMs);
+    return respond(about, { ...earlier, state: 'gone', why, fixes: [] }, records, sources.nowMs);
   }
 }
 
-async function connection(query: URLSearchParams, sources: Sources): Promise<Answer> {
+async function connection(query: URLSearchParams, sources: Sources): Promise<WhyResponse> {
   const [from, target] = [query.get('from') ?? '', query.get('to') ?? ''];
   const [, to = '', port = '', protocol = 'tcp'] = /^(.+):([a-z0-9-]+)(?:\/(tcp|udp|sctp))?$/i.exec(target) ?? [];
   if (!from || !to) {
     throw badRequest(`"${target}" has no port: use FROM TO:PORT, such as web-1 svc/db:5432, or svc/dns:53/udp`);
   }
-  const asked = { from, to, port, protocol: protocol.toLowerCase() as 'tcp', namespace: query.get('namespace') || 'default' };
-  const explanation = await followed(await explainConnection(asked, sources), undefined, sources);
-  return answer(`Connection from ${from} to ${target}`, explanation, [], sources.nowMs);
+  const request = { from, to, port, protocol: protocol.toLowerCase() as 'tcp', namespace: query.get('namespace') || 'default' };
+  const explanation = await followed(await explainConnection(request, sources), undefined, sources);
+  return respond(`Connection from ${from} to ${target}`, explanation, [], sources.nowMs);
 }
 
 /** Decisions shown in the text; the JSON has all. */
 const shownMax = 8;
 
-function answer(about: string, found: Explanation, decisions: Answer['decisions'], nowMs: number): Answer {
+function respond(about: string, found: Explanation, decisions: WhyResponse['decisions'], nowMs: number): WhyResponse {
   const explanation = concluded(found);
   const { state, why, log } = explanation;
   const lines = [`${about}: ${state}`, ...why.map((text) => `  ${text}`), ...adviceLines(explanation)];
@@ -264,7 +264,7 @@ function answer(about: string, found: Explanation, decisions: Answer['decisions'
 }
 
 /** Numbers that the sentence leaves out may differ. */
-function withoutRepeats(decisions: Answer['decisions']): { atMs: number; times: number; text: string }[] {
+function withoutRepeats(decisions: WhyResponse['decisions']): { atMs: number; times: number; text: string }[] {
   const groups: { atMs: number; times: number; text: string }[] = [];
   for (const { atMs, times = 1, text } of decisions) {
     const last = groups.at(-1);

@@ -1,8 +1,8 @@
-/** Follows the leads of an explanation, so that no answer sends the user to another `why`, or in a circle. */
+/** Follows the leads of an explanation, so that no response sends the user to another `why`, or in a circle. */
 import { adviceText } from '../machinery/diagnosis/advice.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
+import { requestedObject } from './explained-kinds.ts';
 import { type Explanation, joinDiagnoses, type Lead, type Suggestion } from './explanation.ts';
-import { objectAsked } from './question.ts';
 import type { Sources } from './sources.ts';
 
 /** With the object in question. Further leads are dropped. */
@@ -26,7 +26,7 @@ export async function followed(
 
   let whole: Explanation = { ...explanation, causes, fixes: explanation.fixes.filter((one) => !isLead(one)) };
   for (const { of, namespace } of explanation.fixes.filter(isLead)) {
-    const { resource, name, explain } = objectAsked(of);
+    const { resource, name, explain } = requestedObject(of);
     const next = seen.objects.size < objectsMax ? await sources.find(resource, namespace, name) : undefined;
     if (!next || seen.objects.has(keyOf(next))) continue;
 

@@ -6,7 +6,7 @@ import type { LogExcerpt } from './explanation.ts';
 export const excerptLinesMax = 10;
 const lineLengthMax = 300;
 
-/** A container's colours and line breaks would only clutter an answer. */
+/** A container's colours and line breaks would only clutter a response. */
 export const unformatted = (text: string): string => stripVTControlCharacters(text).replace(/[\t\n\r]/g, ' ');
 
 export function logExcerpt(pod: string, container: string, log: readonly string[]): LogExcerpt | undefined {

@@ -8,56 +8,56 @@ import { isReason, StatusError } from '../machinery/values/status.ts';
 import { may } from './rights.ts';
 
 /** Posts to a node's agent and returns its JSON; rejects with StatusError. */
-export type AskAgent = (asked: { nodeName: string; path: string; body: Uint8Array; timeoutMs: number }) => Promise<unknown>;
+export type CallAgent = (request: { nodeName: string; path: string; body: Uint8Array; timeoutMs: number }) => Promise<unknown>;
 
 export const listenersHidden = 'listening ports (needs create on pods/portforward)';
 
-const answerTimeoutMs = 5_000;
+const responseTimeoutMs = 5_000;
 /** `status` waits 3 s for all problems. One silent node must not hide the others. */
 const searchTimeoutMs = 2_300;
 const cacheMs = 30_000;
 const verbs = { log: 'get', exec: 'create', portforward: 'create' };
 
 /** Dashboards repeat the search for problems, which asks every node, and looks at a pod of each Service. */
-export class RecentAnswers<T> {
+export class RecentResponses<T> {
   #sinceMs = 0;
-  #answers = new Map<string, T>();
+  #responses = new Map<string, T>();
 
   at(nowMs: number): Map<string, T> {
     if (Math.abs(nowMs - this.#sinceMs) > cacheMs) {
       this.#sinceMs = nowMs;
-      this.#answers = new Map();
+      this.#responses = new Map();
     }
-    return this.#answers;
+    return this.#responses;
   }
 }
 
 /** By node and path. */
-export type CounterAnswers = Map<string, Promise<unknown>>;
+export type CounterResponses = Map<string, Promise<unknown>>;
 
-/** Lives for one question. */
+/** Lives for one request. */
 export class NodeEvidence {
   readonly #client: Client;
-  readonly #askAgent: AskAgent | undefined;
+  readonly #callAgent: CallAgent | undefined;
   readonly #signal: AbortSignal;
   readonly #permissions = new Map<string, Promise<boolean>>();
   /** By pod UID, since Services that share a pod ask at the same time. */
   readonly #listenerRequests = new Map<string, Promise<Evidence>>();
   /** Nodes that did not respond are not asked again. */
   readonly #silent = new Set<string>();
-  readonly #counters: CounterAnswers;
+  readonly #counters: CounterResponses;
   readonly #countersTimeoutMs: number;
 
-  constructor(client: Client, askAgent: AskAgent | undefined, signal: AbortSignal, recentCounters?: CounterAnswers) {
+  constructor(client: Client, callAgent: CallAgent | undefined, signal: AbortSignal, recentCounters?: CounterResponses) {
     this.#counters = recentCounters ?? new Map();
-    this.#countersTimeoutMs = recentCounters ? searchTimeoutMs : answerTimeoutMs;
+    this.#countersTimeoutMs = recentCounters ? searchTimeoutMs : responseTimeoutMs;
     this.#client = client;
-    this.#askAgent = askAgent;
+    this.#callAgent = callAgent;
     this.#signal = signal;
   }
 
   get isAvailable(): boolean {
-    return this.#askAgent !== undefined;
+    return this.#callAgent !== undefined;
   }
 
   may({ metadata: { namespace, name } }: Pod, subresource: keyof typeof verbs): Promise<boolean> {
@@ -83,8 +83,8 @@ export class NodeEvidence {
 
     const request = { podUid: pod.metadata.uid ?? '', container, ended, log, listeners, ...inside };
     this.#signal.throwIfAborted();
-    const answer = await this.#ask<Evidence>(pod.spec?.nodeName ?? '', evidencePath, request);
-    return typeof answer === 'string' ? { unchecked: [`the evidence on its node (${answer})`] } : { ...answer, unchecked };
+    const response = await this.#request<Evidence>(pod.spec?.nodeName ?? '', evidencePath, request);
+    return typeof response === 'string' ? { unchecked: [`the evidence on its node (${response})`] } : { ...response, unchecked };
   }
 
   /** Undefined if unknown. */
@@ -109,8 +109,8 @@ export class NodeEvidence {
     if (!container || !this.isAvailable || !(await this.maySeeListeners(pod))) return undefined;
 
     const request: EvidenceRequest = { podUid: pod.metadata.uid ?? '', container, ended: false, tlsPort };
-    const answer = await this.#ask<Evidence>(pod.spec?.nodeName ?? '', evidencePath, request);
-    return typeof answer === 'string' ? undefined : answer.speaksTls;
+    const response = await this.#request<Evidence>(pod.spec?.nodeName ?? '', evidencePath, request);
+    return typeof response === 'string' ? undefined : response.speaksTls;
   }
 
   async maySeeListeners(pod: Pod): Promise<boolean> {
@@ -137,20 +137,20 @@ export class NodeEvidence {
     this.#signal.throwIfAborted();
     if (!this.isAvailable) return [];
 
-    const answer = this.#counters.get(nodeName + path) ?? this.#ask(nodeName, path, {}, this.#countersTimeoutMs);
-    this.#counters.set(nodeName + path, answer);
-    if (typeof (await answer) === 'string') this.#counters.delete(nodeName + path);
-    return answer as Promise<T[] | string>;
+    const response = this.#counters.get(nodeName + path) ?? this.#request(nodeName, path, {}, this.#countersTimeoutMs);
+    this.#counters.set(nodeName + path, response);
+    if (typeof (await response) === 'string') this.#counters.delete(nodeName + path);
+    return response as Promise<T[] | string>;
   }
 
-  /** Returns the reason if there is no answer. The agent's own message may name paths of the host; it is in the node's log. */
-  async #ask<T>(nodeName: string, path: string, request: object, timeoutMs = answerTimeoutMs): Promise<T | string> {
+  /** Returns the reason if there is no response. The agent's own message may name paths of the host; it is in the node's log. */
+  async #request<T>(nodeName: string, path: string, request: object, timeoutMs = responseTimeoutMs): Promise<T | string> {
     const silence = `${nodeName} does not respond`;
     if (this.#silent.has(nodeName)) return silence;
 
     try {
       const body = Buffer.from(JSON.stringify(request));
-      return ((await this.#askAgent?.({ nodeName, path, body, timeoutMs })) ?? {}) as T;
+      return ((await this.#callAgent?.({ nodeName, path, body, timeoutMs })) ?? {}) as T;
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       if (!isReason(error, 'ServiceUnavailable')) return `${nodeName} could not read it`;

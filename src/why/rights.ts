@@ -21,8 +21,8 @@ const namedByFailures: readonly r.Resource[] = [r.nodes, r.pods, r.persistentVol
 
 /** Whether the caller may see node failure impact. */
 export async function maySeeNodeImpact(client: Client, signal: AbortSignal): Promise<boolean> {
-  const asked = namedByFailures.map(({ group, resource }) => may(client, { verb: 'list', group, resource }, signal));
-  return (await Promise.all(asked)).every(Boolean);
+  const pending = namedByFailures.map(({ group, resource }) => may(client, { verb: 'list', group, resource }, signal));
+  return (await Promise.all(pending)).every(Boolean);
 }
 
 /** Rejects with StatusError 403 unless `maySeeNodeImpact`. */

@@ -12,7 +12,7 @@ import type { Sources } from './sources.ts';
 /** Further objects that could not be checked are not named. */
 const leftOutMax = 10;
 
-/** The API could not answer, which is no fault of an object. */
+/** The API could not respond, which is no fault of an object. */
 export const isApiFailure = (error: unknown): boolean => error instanceof StatusError && error.code >= 429;
 
 export class SearchScope {

@@ -1,4 +1,4 @@
-/** The inputs of an answer: the cluster as the caller may see it, and the recorded decisions. */
+/** The inputs of a response: the cluster as the caller may see it, and the recorded decisions. */
 import type { TcpPortProbe } from '../lib/net/tcp-port-probe.ts';
 import type { Client, ListOptions } from '../machinery/client/client.ts';
 import {
@@ -12,7 +12,7 @@ import {
 import type { NodeLoopFailure } from '../machinery/diagnosis/failing-loops.ts';
 import type { QuorumLoss } from '../machinery/diagnosis/quorum-loss.ts';
 import type { Event, KubeObject, Pod } from '../machinery/kinds/types.ts';
-import type { UsageAnswer } from '../machinery/metrics/usage.ts';
+import type { UsageResponse } from '../machinery/metrics/usage.ts';
 import { type ConnectionResult, type ConnectionTest, connectionTestPath } from '../machinery/network/network-probe.ts';
 import type { Listener } from '../machinery/pods/evidence.ts';
 import { type ImageVersion, importedImagesResource } from '../machinery/pods/imported-images.ts';
@@ -25,7 +25,7 @@ import type { HostUse } from '../routing/hosts/host-uses.ts';
 import { HostIndex, sharedHostMessages } from '../routing/hosts/shared-hosts.ts';
 import type { OrderStatus } from '../routing/ingress/acme-orders.ts';
 import type { NodeFailure, NodeProblem } from './explanation.ts';
-import { type AskAgent, type CounterAnswers, NodeEvidence } from './node-evidence.ts';
+import { type CallAgent, type CounterResponses, NodeEvidence } from './node-evidence.ts';
 import { isAdmin, may, maySeeNodeImpact } from './rights.ts';
 
 type ImportedImage = Pick<ImageVersion, 'repository' | 'digest' | 'tags'>;
@@ -36,10 +36,10 @@ export interface SourcesOptions {
   records: (key: string) => readonly DecisionRecord[];
   probePort: TcpPortProbe;
   /** If omitted, nodes give no evidence, and connections are not tested with real packets. */
-  askAgent?: AskAgent | undefined;
+  callAgent?: CallAgent | undefined;
   /** Set for a search of the whole cluster, which must stay cheap. */
   recentListeners?: Map<string, Listener[] | undefined>;
-  recentCounters?: CounterAnswers;
+  recentCounters?: CounterResponses;
   /** The nodes whose Ingress proxies are asked. The caller need not be allowed to list them. */
   readyNodes?: () => string[];
   /** The UID of the namespace that has this name now. The caller need not be allowed to read it. */
@@ -62,7 +62,7 @@ export interface SourcesOptions {
   /** Has all permissions. */
   retainedLogs?: (signal: AbortSignal) => RetainedLogs;
   /** An object's resource usage: see src/api/computed/usage-queries.ts. */
-  usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageAnswer>;
+  usage: (query: URLSearchParams, signal: AbortSignal) => Promise<UsageResponse>;
   /** All namespaced resources, except those of extension API servers. */
   namespacedResources: readonly r.Resource[];
   /** See NodeFailures. If omitted, failure impact is not reported. */
@@ -91,7 +91,7 @@ export interface SourcesOptions {
 const usageSecondsMax = 30 * 86_400;
 /** The agent waits 2 s for packets. */
 const connectionTestMs = 10_000;
-/** Each may wait for the DNS. Further names of a question are not looked up. */
+/** Each may wait for the DNS. Further names of a request are not looked up. */
 const lookupsMax = 5;
 
 export const eventTimeMs = ({ lastTimestamp, eventTime, metadata }: Event): number =>
@@ -109,7 +109,7 @@ export class Sources {
   constructor(options: SourcesOptions) {
     this.#options = options;
     this.nowMs = options.nowMs;
-    this.nodeEvidence = new NodeEvidence(options.client, options.askAgent, options.signal, options.recentCounters);
+    this.nodeEvidence = new NodeEvidence(options.client, options.callAgent, options.signal, options.recentCounters);
   }
 
   get recentListeners(): SourcesOptions['recentListeners'] {
@@ -262,8 +262,8 @@ export class Sources {
   async testConnection(nodeName: string, test: ConnectionTest): Promise<ConnectionResult | string | undefined> {
     const body = Buffer.from(JSON.stringify(test));
     try {
-      const asked = { nodeName, path: connectionTestPath, body, timeoutMs: connectionTestMs };
-      return (await this.#options.askAgent?.(asked)) as ConnectionResult | undefined;
+      const request = { nodeName, path: connectionTestPath, body, timeoutMs: connectionTestMs };
+      return (await this.#options.callAgent?.(request)) as ConnectionResult | undefined;
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       return error.message;
@@ -289,7 +289,7 @@ export class Sources {
   }
 
   /** The usage since `fromMs` of a pod that the caller has read. */
-  usage({ metadata: { name, namespace = '' } }: Pod, fromMs: number): Promise<UsageAnswer> {
+  usage({ metadata: { name, namespace = '' } }: Pod, fromMs: number): Promise<UsageResponse> {
     const { usage, signal } = this.#options;
     const sinceSeconds = Math.min(usageSecondsMax, Math.max(1, Math.ceil((this.nowMs - fromMs) / 1_000)));
     const query = new URLSearchParams({ of: 'pods', namespace, name, sinceSeconds: String(sinceSeconds), points: '1000' });

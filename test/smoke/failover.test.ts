@@ -24,13 +24,13 @@ async function deploy(name: string, replicas: number, peer: number): Promise<voi
   const template = { metadata: { labels }, spec: { terminationGracePeriodSeconds: 0, containers: [container] } };
   const deployment = { metadata: { name }, spec: { replicas, selector: { matchLabels: labels }, template } };
   const service = { metadata: { name }, spec: { selector: labels, ports: [{ port: 80, targetPort: 8080 }] } };
-  await lab.ask((client) => client.create(deployments, deployment, inDefault), peer);
-  await lab.ask((client) => client.create(services, service, inDefault), peer);
+  await lab.request((client) => client.create(deployments, deployment, inDefault), peer);
+  await lab.request((client) => client.create(services, service, inDefault), peer);
 }
 
 function readyPods(name: string, count: number, peer: number, exceptOn?: string): Promise<Pod[]> {
   return lab.eventually(`${count} ready pods of ${name}`, async () => {
-    const { items } = await lab.ask((client) => client.list(pods, { ...inDefault, labelSelector: `app=${name}` }), peer);
+    const { items } = await lab.request((client) => client.list(pods, { ...inDefault, labelSelector: `app=${name}` }), peer);
     const ready = items.filter(
       (pod) => !pod.metadata.deletionTimestamp && isReady(pod.status?.conditions) && pod.spec?.nodeName !== exceptOn,
     );
@@ -39,14 +39,14 @@ function readyPods(name: string, count: number, peer: number, exceptOn?: string)
 }
 
 /** Waits until one of `backends` answers a request from the node to the Service's cluster IP. */
-async function answersFrom(peer: number, name: string, backends: Pod[]): Promise<void> {
-  const { spec } = await lab.ask((client) => client.get(services, name, inDefault), peer);
+async function respondsFrom(peer: number, name: string, backends: Pod[]): Promise<void> {
+  const { spec } = await lab.request((client) => client.get(services, name, inDefault), peer);
   const wget = ['timeout', '5', staticBusybox, 'wget', '-qO-', `http://${spec?.clusterIP}/`];
   await lab.eventually(`an answer of ${name} on peer-${peer}`, async () => {
-    const answer = (await lab.on(String(peer), ...wget)).trim();
+    const response = (await lab.on(String(peer), ...wget)).trim();
     assert.ok(
-      backends.some((pod) => pod.metadata.name === answer),
-      `unexpected backend ${answer}`,
+      backends.some((pod) => pod.metadata.name === response),
+      `unexpected backend ${response}`,
     );
     return true;
   });
@@ -62,12 +62,12 @@ test.before(async () => {
 test.after(() => lab.down());
 
 test('three nodes are Ready, and each reaches a Deployment through its Service', async () => {
-  const { items } = await lab.ask((client) => client.list(nodes));
+  const { items } = await lab.request((client) => client.list(nodes));
   const ready = items.filter((node) => isReady(node.status?.conditions));
   assert.equal(ready.map((node) => node.metadata.name).sort(), ['peer-1', 'peer-2', 'peer-3']);
   await deploy('before', 3, 1);
   const backends = await readyPods('before', 3, 1);
-  for (const peer of peers) await answersFrom(peer, 'before', backends);
+  for (const peer of peers) await respondsFrom(peer, 'before', backends);
 });
 
 test('after the leader is killed, the others keep the data, replace its pods and accept new work; then it catches up', async () => {
@@ -80,14 +80,14 @@ test('after the leader is killed, the others keep the data, replace its pods and
   await lab.dev('kill', String(leader));
   assert.is.not(await lab.leader(), leader);
   await lab.createConfigMap('after-failover', survivor);
-  assert.equal((await lab.ask((client) => client.get(configMaps, 'acknowledged', inDefault), survivor)).data, { a: 'b' });
-  await answersFrom(survivor, 'survives', await readyPods('survives', 3, survivor, `peer-${leader}`));
+  assert.equal((await lab.request((client) => client.get(configMaps, 'acknowledged', inDefault), survivor)).data, { a: 'b' });
+  await respondsFrom(survivor, 'survives', await readyPods('survives', 3, survivor, `peer-${leader}`));
   await deploy('after', 1, survivor);
-  await answersFrom(survivor, 'after', await readyPods('after', 1, survivor));
+  await respondsFrom(survivor, 'after', await readyPods('after', 1, survivor));
 
   await lab.startPeer(String(leader));
   const missed = await lab.eventually('the missed write on the old leader', () =>
-    lab.ask((client) => client.get(configMaps, 'after-failover', inDefault), leader),
+    lab.request((client) => client.get(configMaps, 'after-failover', inDefault), leader),
   );
   assert.equal(missed.data, { a: 'b' });
 });

@@ -18,7 +18,7 @@ for (let number = 1; number <= Number(count); number++) {
     ...{ id, nodeName: `absent-${number}`, addresses: transport.addresses(), apiAddress, apiPort: 6443, incarnation: 1 },
     followsKeys: true,
   };
-  const ask = (to: string, request: Uint8Array) => transport.ask(to, request, AbortSignal.timeout(10_000));
-  await joinCluster({ random: systemRandom, address, token, self, ask, isTooOldAt: async () => false });
+  const send = (to: string, request: Uint8Array) => transport.request(to, request, AbortSignal.timeout(10_000));
+  await joinCluster({ random: systemRandom, address, token, self, sendRequest: send, isTooOldAt: async () => false });
   await transport.close();
 }

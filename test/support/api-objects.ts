@@ -16,7 +16,7 @@ export function resourceOf({ apiVersion, kind }: { apiVersion: string; kind: str
 
 /** Creates them in order, in the namespace `default` unless they name another. */
 export function create(lab: Lab, ...objects: KubeObject[]): Promise<void> {
-  return lab.ask(async (client) => {
+  return lab.request(async (client) => {
     for (const object of objects) {
       const { namespace = 'default' } = object.metadata;
       await client.create(resourceOf(object), object, { namespace });
@@ -32,7 +32,7 @@ export function when<T extends KubeObject>(
   isSo: (object: T | undefined) => boolean | undefined,
   namespace = 'default',
 ): Promise<T | undefined> {
-  return lab.ask(async (client) => {
+  return lab.request(async (client) => {
     const found = await lab.eventually(`${resource.kind} ${name} as wanted`, async () => {
       const object = await client.get(resource, name, { namespace }).catch((error: unknown) => {
         if (error instanceof StatusError && error.code === 404) return undefined;
@@ -54,7 +54,7 @@ export async function podsReady(lab: Lab, ...names: string[]): Promise<void> {
 
 /** Does not wait for them to terminate. */
 export function endPods(lab: Lab, ...names: string[]): Promise<void> {
-  return lab.ask(async (client) => {
+  return lab.request(async (client) => {
     for (const name of names) await client.delete(pods, name, { namespace: 'default' });
   });
 }

@@ -40,7 +40,7 @@ export class TestClaimDriver {
   /** Runs before each response, and may throw a GrpcError, or never resolve. */
   before: (name: Name) => Promise<void> | void = () => {};
   /** Modifies a response. */
-  spoil: (answer: object) => object = (answer) => answer;
+  spoil: (response: object) => object = (response) => response;
   readonly #options: ClaimDriverOptions;
   readonly #watchers = new Set<() => void>();
   #health: Record<string, string> = {};
@@ -85,14 +85,14 @@ export class TestClaimDriver {
   }
 
   #methods(): Record<string, Served> {
-    const answer =
+    const respond =
       (name: Name, one: (claimRef: ClaimRef) => Promise<object>) =>
       async ({ claims = [] }: { claims?: Partial<ClaimRef>[] }) => {
         this.calls.push([name, ...claims.map((claim) => claim.name ?? '')]);
         await this.before(name);
-        const answers: Record<string, object> = {};
-        for (const claim of claims as ClaimRef[]) answers[claim.uid] = await one(claim);
-        return this.spoil({ claims: answers }) as never;
+        const responses: Record<string, object> = {};
+        for (const claim of claims as ClaimRef[]) responses[claim.uid] = await one(claim);
+        return this.spoil({ claims: responses }) as never;
       };
     return {
       NodeWatchResources: served(healthCall, async (_, { send, signal }) => {
@@ -110,11 +110,11 @@ export class TestClaimDriver {
       }),
       NodePrepareResources: served(
         claimCalls.NodePrepareResources,
-        answer('NodePrepareResources', (claim) => this.#prepare(claim)),
+        respond('NodePrepareResources', (claim) => this.#prepare(claim)),
       ),
       NodeUnprepareResources: served(
         claimCalls.NodeUnprepareResources,
-        answer('NodeUnprepareResources', async ({ uid }) => {
+        respond('NodeUnprepareResources', async ({ uid }) => {
           this.prepared.delete(uid);
           return {};
         }),

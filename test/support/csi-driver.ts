@@ -115,9 +115,9 @@ export class CsiDriver {
     if (volume && this.#busy.has(volume)) refuse('Aborted', `an operation for ${volume} is under way`);
     if (volume) this.#busy.add(volume);
     try {
-      const answer = this.#do(name, request as never);
+      const response = this.#do(name, request as never);
       await this.after(call);
-      return answer;
+      return response;
     } finally {
       this.#busy.delete(volume);
     }
@@ -162,8 +162,8 @@ export class CsiDriver {
       case 'csi.v1.Controller/ControllerModifyVolume':
         return this.#modify(request);
       case 'csi.v1.Controller/CreateSnapshot': {
-        const asked: RequestOf<typeof name> = request;
-        return this.state.snapshots.create(options.store, asked, this.state.volumes.get(asked.sourceVolumeId ?? ''));
+        const requested: RequestOf<typeof name> = request;
+        return this.state.snapshots.create(options.store, requested, this.state.volumes.get(requested.sourceVolumeId ?? ''));
       }
       case 'csi.v1.Controller/DeleteSnapshot':
         return this.state.snapshots.delete(options.store, request);

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { pluginCalls, pluginService, pluginVersion, registerCall, registerName } from '../../src/agent/devices/plugin-calls.ts';
-import type { DeviceAnswer } from '../../src/agent/pod-facts/pod-devices.ts';
+import type { DeviceResponse } from '../../src/agent/pod-facts/pod-devices.ts';
 import { calls } from '../../src/protocols/csi/calls.ts';
 import { call } from '../../src/protocols/grpc/client.ts';
 import { GrpcError } from '../../src/protocols/grpc/grpc-error.ts';
@@ -15,7 +15,7 @@ export interface DevicePluginOptions {
   /** The local path of the kubelet's device plugin directory. */
   dir: string;
   /** What a container with these devices gets. */
-  answer?: (ids: readonly string[]) => DeviceAnswer;
+  answer?: (ids: readonly string[]) => DeviceResponse;
   /** Its preferred devices. If omitted, it advertises no preference. */
   prefer?: (available: readonly string[], count: number) => string[];
   /** Requests a call before every container start. */

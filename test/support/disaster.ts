@@ -21,7 +21,7 @@ export const onFirstNode = (lab: Lab, ...words: string[]) =>
 /** Waits for the PVCs with these names, or else for all. */
 export async function untilVolumesBackedUp(lab: Lab, sinceMs: number, claims?: readonly string[]): Promise<void> {
   const areSaved = async () => {
-    const { items } = await lab.ask((client) => client.list(persistentVolumes));
+    const { items } = await lab.request((client) => client.list(persistentVolumes));
     const awaited = items.filter(({ spec }) => claims?.includes(spec?.claimRef?.name ?? '') ?? true);
     return awaited.every((volume) => (backedUpMs(volume) ?? 0) >= sinceMs) || undefined;
   };

@@ -7,7 +7,7 @@ import type { Lab } from './lab.ts';
 
 const pollIntervalMs = 50;
 const timeoutMs = 120_000;
-const answerMs = 1_000;
+const responseMs = 1_000;
 const namespace = 'default';
 
 export interface Failover {
@@ -25,7 +25,7 @@ export interface LeavingPod {
 }
 
 export const volumeOf = (lab: Lab, claim: string): Promise<string> =>
-  lab.ask(async (client) => (await client.get(persistentVolumeClaims, claim, { namespace })).spec?.volumeName ?? '');
+  lab.request(async (client) => (await client.get(persistentVolumeClaims, claim, { namespace })).spec?.volumeName ?? '');
 
 /** Resolves when the replacement pod is ready on another node. `peer`: the peer to query. */
 export async function failover(lab: Lab, { labelSelector, volume, from }: LeavingPod, peer: number): Promise<Failover> {
@@ -39,7 +39,7 @@ export async function failover(lab: Lab, { labelSelector, volume, from }: Leavin
     (await client.list(pods, { namespace, labelSelector, ...(signal && { signal }) })).items;
   const former = new Set((await list()).map(({ metadata }) => metadata.uid));
   const checkSteps = async () => {
-    const signal = AbortSignal.timeout(answerMs);
+    const signal = AbortSignal.timeout(responseMs);
     const [found, copies] = await Promise.all([
       list(signal),
       client.get(persistentVolumes, volume, { signal }).then((each) => replicaRecordOf(each) as ReplicaRecord),

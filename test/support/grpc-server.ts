@@ -3,11 +3,11 @@ import { type CallName, calls } from '../../src/protocols/csi/calls.ts';
 import { type GrpcServer, serveGrpc as serve } from '../../src/protocols/grpc/server.ts';
 
 export type { GrpcServer };
-export type Answer = (name: CallName, request: Record<string, unknown>) => Promise<object>;
+export type Respond = (name: CallName, request: Record<string, unknown>) => Promise<object>;
 
-export function serveGrpc(socket: string, answer: Answer): Promise<GrpcServer> {
+export function serveGrpc(socket: string, respond: Respond): Promise<GrpcServer> {
   return serve(socket, (name) => {
     const method = calls[name as CallName];
-    return method && { method, answer: (request) => answer(name as CallName, request) as never };
+    return method && { method, answer: (request) => respond(name as CallName, request) as never };
   });
 }

@@ -23,7 +23,7 @@ export function imageOrigins(lab: Lab) {
     /** An Event appears shortly after what it reports. */
     reportsOrigin: (pods: string, origin: RegExp): Promise<true> =>
       lab.eventually(`${origin} about ${pods}`, async () => {
-        const { items } = await lab.ask((client) =>
+        const { items } = await lab.request((client) =>
           client.list(events, { namespace: 'default', fieldSelector: 'reason=Pulled' }),
         );
         const isWanted = ({ involvedObject, message = '' }: Event) =>

@@ -114,10 +114,10 @@ export class Lab {
   }
 
   /** Calls the API as an administrator without starting kubectl, for tests that do not check kubectl's output. */
-  async ask<T>(question: (client: ReturnType<typeof labClient>) => Promise<T>, peer?: number): Promise<T> {
+  async request<T>(request: (client: ReturnType<typeof labClient>) => Promise<T>, peer?: number): Promise<T> {
     const client = this.client(peer);
     try {
-      return await question(client);
+      return await request(client);
     } finally {
       client.close();
     }
@@ -234,7 +234,7 @@ export class Lab {
       }
       return true;
     };
-    await this.eventually(`${name} through peer-${peer}`, () => this.ask(create, peer));
+    await this.eventually(`${name} through peer-${peer}`, () => this.request(create, peer));
   }
 
   /** What `kontiki dev status` shows, without starting a process, since tests poll it. */

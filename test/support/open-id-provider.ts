@@ -18,12 +18,12 @@ export async function startProvider() {
   const ca = await testCa();
   const { cert, key } = await ca.issue('CN=localhost', ['localhost']);
   const keys = new Map<string, { publicKey: KeyObject; privateKey: KeyObject }>([['first', knownKeys().first]]);
-  let asked = 0;
+  let requests = 0;
   /** The token requests received, and the provider's response. */
   const exchanges: URLSearchParams[] = [];
   let tokens: object = { error: 'invalid_grant' };
   const server = https.createServer({ cert, key }, (request, response) => {
-    asked++;
+    requests++;
     if (request.url === '/token') {
       request.on('data', (form: Buffer) => exchanges.push(new URLSearchParams(form.toString())));
       request.on('end', () => response.writeHead('error' in tokens ? 400 : 200).end(JSON.stringify(tokens)));
@@ -55,7 +55,7 @@ export async function startProvider() {
     issuerUrl,
     ca: ca.ca,
     keys,
-    asked: () => asked,
+    asked: () => requests,
     exchanges,
     give: (next: object) => {
       tokens = next;

@@ -89,7 +89,7 @@ export class OutsideWriters {
     for (const [driver, { attachRequired, detachCutsOff }] of Object.entries(drivers)) {
       const name = `${driver}.example.com`;
       const metadata = { name, annotations: { 'kontiki.io/detach-fences': String(detachCutsOff) } };
-      await this.#ask((client) => client.create(r.csiDrivers, { metadata, spec: { attachRequired } }));
+      await this.#request((client) => client.create(r.csiDrivers, { metadata, spec: { attachRequired } }));
       for (const { name: node, dataDir } of lab.state.peers) {
         const kubelet = join(dataDir, 'agent', 'kubelet');
         this.#servers.push(...(await serveDiskDriver({ name, node, kubelet, disks: this.#disks, detachCutsOff })));
@@ -100,7 +100,7 @@ export class OutsideWriters {
       for (const writer of writers) {
         for (const [resource, spec] of objectsOf(writer)) {
           const metadata = { name: writer.name, ...(resource.namespaced && { namespace }) };
-          await this.#ask((client) => client.create(resource, { metadata, spec } as never));
+          await this.#request((client) => client.create(resource, { metadata, spec } as never));
         }
       }
     });
@@ -215,11 +215,11 @@ export class OutsideWriters {
     const lab = this.#lab;
     const cordon = async (unschedulable: boolean) => {
       for (const { name } of lab.state.peers.filter(({ name }) => name !== this.#node))
-        await this.#ask((client) => client.patch(r.nodes, name, 'merge', { spec: { unschedulable } }));
+        await this.#request((client) => client.patch(r.nodes, name, 'merge', { spec: { unschedulable } }));
     };
 
     await lab.eventually('the node is ready', async () => {
-      const node = await this.#ask((client) => client.get(r.nodes, this.#node));
+      const node = await this.#request((client) => client.get(r.nodes, this.#node));
       return (isReady(node) && !node.spec?.taints?.some(({ effect }) => effect === 'NoExecute')) || undefined;
     });
     await cordon(true);
@@ -250,7 +250,7 @@ export class OutsideWriters {
 
   async #scale({ name, kind }: Writer, replicas: number): Promise<void> {
     const resource: r.Resource = kind === 'StatefulSet' ? r.statefulSets : r.deployments;
-    await this.#ask((client) => client.patch(resource, name, 'merge', { spec: { replicas } }, { namespace }));
+    await this.#request((client) => client.patch(resource, name, 'merge', { spec: { replicas } }, { namespace }));
   }
 
   /** Waits until each disk gets new writes from such a node. A mount alone causes fewer. */
@@ -270,10 +270,10 @@ export class OutsideWriters {
   }
 
   async #pods(): Promise<Pod[]> {
-    return (await this.#ask((client) => client.list(r.pods, { namespace }))).items;
+    return (await this.#request((client) => client.list(r.pods, { namespace }))).items;
   }
 
-  #ask<T>(question: (client: ReturnType<Lab['client']>) => Promise<T>): Promise<T> {
-    return this.#lab.ask(question, this.#survivor);
+  #request<T>(request: (client: ReturnType<Lab['client']>) => Promise<T>): Promise<T> {
+    return this.#lab.request(request, this.#survivor);
   }
 }

@@ -5,5 +5,5 @@ import { until } from './until.ts';
 export const countsPassedOn = (socket: string, marker: string): Promise<boolean> =>
   until('the new haproxy has the counts', async () => {
     using session = new HaproxySession(socket);
-    return (await session.ask('show backend')).includes(marker) && /used:[1-9]/.test(await session.ask('show table'));
+    return (await session.request('show backend')).includes(marker) && /used:[1-9]/.test(await session.request('show table'));
   });

@@ -37,7 +37,7 @@ export interface S3Server {
 
 /** Its only bucket is `backups`, also reachable as the host `backups.HOST`. Lists come in pages of three. */
 export async function startS3Server(quirks: S3Quirks = {}): Promise<S3Server> {
-  const server = createServer((request, response) => void answer(request, response));
+  const server = createServer((request, response) => void respond(request, response));
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
   const s3: S3Server = {
     manners: quirks,
@@ -50,7 +50,7 @@ export async function startS3Server(quirks: S3Quirks = {}): Promise<S3Server> {
       }),
   };
 
-  async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     s3.requests.push(`${request.method} ${request.url}`);
     if (s3.disturb(request, response)) return;
     const pieces: Buffer[] = [];
@@ -71,9 +71,9 @@ export async function startS3Server(quirks: S3Quirks = {}): Promise<S3Server> {
   function serve(
     { method, headers }: IncomingMessage,
     response: ServerResponse,
-    asked: { key: string; query: URLSearchParams; body: Buffer; refuse: (status: number, code: string) => void },
+    request: { key: string; query: URLSearchParams; body: Buffer; refuse: (status: number, code: string) => void },
   ): void {
-    const { key, query, body, refuse } = asked;
+    const { key, query, body, refuse } = request;
     const name = `backups/${key}`;
     const id = query.get('uploadId') ?? '';
     const { manners } = s3;

@@ -116,7 +116,7 @@ export async function serveDiskDriver({ name, node, kubelet, disks, detachCutsOf
   const endpoint = `/var/lib/kubelet/plugins/${name}/csi.sock`;
   const [controllerService, publishUnpublish, stageUnstage] = [1, 2, 1];
 
-  const answers: Record<string, object> = {
+  const responses: Record<string, object> = {
     GetInfo: { type: 'CSIPlugin', name, endpoint, supportedVersions: ['1.0.0'] },
     GetPluginCapabilities: { capabilities: [{ service: { type: controllerService } }] },
     ControllerGetCapabilities: { capabilities: [{ rpc: { type: publishUnpublish } }] },
@@ -140,7 +140,7 @@ export async function serveDiskDriver({ name, node, kubelet, disks, detachCutsOf
     const server = await serveGrpc(socket, async (call, request) => {
       const method = call.split('/')[1] ?? '';
       await actions[method]?.(request as DiskRequest);
-      return answers[method] ?? {};
+      return responses[method] ?? {};
     });
     servers.push(server);
   }

@@ -80,8 +80,8 @@ export class SoloNode {
       const kubeconfig = await this.#newKubeconfig();
       if (kubeconfig) {
         writeFileSync(this.#kubeconfig, kubeconfig);
-        const answers = await this.kubectl('get', 'namespaces').catch(() => undefined);
-        if (answers !== undefined) return;
+        const responses = await this.kubectl('get', 'namespaces').catch(() => undefined);
+        if (responses !== undefined) return;
       }
       await delay(systemClock, 100);
     }
@@ -93,7 +93,7 @@ export class SoloNode {
    */
   #newKubeconfig(): Promise<string | undefined> {
     return callDaemon(pathsOf(this.dataDir).controlSocket, 'POST /kubeconfig', {}).then(
-      (answer) => answer.kubeconfig,
+      (response) => response.kubeconfig,
       () => undefined,
     );
   }

@@ -54,7 +54,7 @@ export function leasePart(context: Needs, system = linuxLease(context)) {
     leaseSocket === undefined
       ? undefined
       : new LeaseWatch({
-          ask: leaseReader(system.sockets, leaseSocket, aligned),
+          request: leaseReader(system.sockets, leaseSocket, aligned),
           isAlone,
           events,
           node,

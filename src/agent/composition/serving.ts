@@ -100,7 +100,7 @@ export function servingPart(context: ServingContext): { kubeletPort: KubeletPort
       client,
       clock,
       logger,
-      answer: (request, response) => void server.answer(request, response),
+      respond: (request, response) => void server.respond(request, response),
       warn: (message) => warnNode('KubeletPortUnavailable', message),
       onChange: () => statusUpdater.refresh(),
     });

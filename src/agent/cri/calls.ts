@@ -188,4 +188,4 @@ export type CallName = keyof typeof calls;
 export const pathOf = (name: CallName): string => `${service}.${name in imageCalls ? 'ImageService' : 'RuntimeService'}/${name}`;
 
 export type RequestOf<Name extends CallName> = MessageOf<(typeof calls)[Name][0]>;
-export type AnswerOf<Name extends CallName> = MessageOf<(typeof calls)[Name][1]>;
+export type ResponseOf<Name extends CallName> = MessageOf<(typeof calls)[Name][1]>;

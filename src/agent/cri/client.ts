@@ -5,7 +5,7 @@ import { about } from '../../machinery/diagnosis/findings.ts';
 import { call } from '../../protocols/grpc/client.ts';
 import { isGrpcError } from '../../protocols/grpc/grpc-error.ts';
 import { AgentError } from '../errors.ts';
-import { type AnswerOf, type CallName, calls, pathOf, type RequestOf } from './calls.ts';
+import { type CallName, calls, pathOf, type RequestOf, type ResponseOf } from './calls.ts';
 
 /** The kubelet's timeout. Does not apply to pulls, execs and stops. */
 const timeoutMs = 120_000;
@@ -24,10 +24,10 @@ export class CriClient {
     name: Name,
     request: RequestOf<Name>,
     options: { timeoutMs?: number; signal?: AbortSignal } = {},
-  ): Promise<AnswerOf<Name>> {
+  ): Promise<ResponseOf<Name>> {
     try {
-      const answer = await call(this.#socket, pathOf(name), calls[name], request as object, { timeoutMs, ...options });
-      return answer as AnswerOf<Name>;
+      const response = await call(this.#socket, pathOf(name), calls[name], request as object, { timeoutMs, ...options });
+      return response as ResponseOf<Name>;
     } catch (error) {
       if (!isGrpcError(error, 'Unavailable', 'Unimplemented') && !(name === 'Version' && isGrpcError(error))) throw error;
       const why = String(error.fields.description);

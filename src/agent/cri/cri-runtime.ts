@@ -134,8 +134,8 @@ export class CriRuntime implements PodRuntime {
     const waitMs = timeoutMs === undefined ? 2 ** 31 - 1 : timeoutMs + 10_000;
     try {
       const request = { containerId: id, cmd, timeout: seconds };
-      const answer = await this.#options.client.call('ExecSync', request, { timeoutMs: waitMs, signal });
-      const { stdout = '', stderr = '', exitCode = 0 } = answer;
+      const response = await this.#options.client.call('ExecSync', request, { timeoutMs: waitMs, signal });
+      const { stdout = '', stderr = '', exitCode = 0 } = response;
       return { exitCode, output: (stdout + stderr).slice(0, outputBytesMax), ran: true };
     } catch (error) {
       signal.throwIfAborted();

@@ -22,7 +22,7 @@ export interface RuntimeWatchOptions {
 
 const pollIntervalMs = 1_000;
 /** After this timeout the runtime counts as unreachable. */
-const answerMs = 10_000;
+const responseMs = 10_000;
 
 export class RuntimeWatch {
   readonly #options: RuntimeWatchOptions;
@@ -70,7 +70,7 @@ export class RuntimeWatch {
 
   async #poll(): Promise<void> {
     if (!this.#known) await this.#connect();
-    const { containers = [] } = await this.#options.client.call('ListContainers', {}, { timeoutMs: answerMs });
+    const { containers = [] } = await this.#options.client.call('ListContainers', {}, { timeoutMs: responseMs });
     const ended = containers.flatMap(({ id = '', state }) => (state === containerStates.exited ? [id] : []));
     for (const id of ended) if (!this.#ended.has(id)) this.#onEnd(id);
     this.#ended = new Set(ended);
@@ -79,8 +79,8 @@ export class RuntimeWatch {
 
   async #connect(): Promise<void> {
     const { client, connectNetwork } = this.#options;
-    const { runtimeName, runtimeVersion = '' } = await client.call('Version', {}, { timeoutMs: answerMs });
-    const { status, info = {}, runtimeHandlers = [] } = await client.call('Status', { verbose: true }, { timeoutMs: answerMs });
+    const { runtimeName, runtimeVersion = '' } = await client.call('Version', {}, { timeoutMs: responseMs });
+    const { status, info = {}, runtimeHandlers = [] } = await client.call('Status', { verbose: true }, { timeoutMs: responseMs });
     const config = infoOf(info, 'config') as RuntimeConfiguration;
     this.name = runtimeName ?? this.name;
     this.version = runtimeVersion;

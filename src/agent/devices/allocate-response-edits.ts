@@ -2,14 +2,14 @@
 import { userFiles } from '../../host/linux/file-systems/user-files.ts';
 import { ignoring } from '../../lib/errors.ts';
 import { AgentError } from '../errors.ts';
-import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
+import type { DeviceResponse } from '../pod-facts/pod-devices.ts';
 import type { ContainerEdits } from '../runtime/container-edits.ts';
 import { bindMount } from '../runtime/spec.ts';
 import { deviceFiles } from './device-files.ts';
 
 /** `onNode` maps a standard kubelet path to this host. AgentError 'Device' if the host lacks something in the response. */
-export async function allocateResponseEdits(answer: DeviceAnswer, onNode: (path: string) => string): Promise<ContainerEdits> {
-  const { envs = {}, mounts = [], devices = [], annotations = {}, cdiDevices = [] } = answer;
+export async function allocateResponseEdits(response: DeviceResponse, onNode: (path: string) => string): Promise<ContainerEdits> {
+  const { envs = {}, mounts = [], devices = [], annotations = {}, cdiDevices = [] } = response;
   const nodes = devices.map(({ hostPath = '', containerPath, permissions }) =>
     deviceFiles({ hostPath: onNode(hostPath), containerPath: containerPath || hostPath, ...(permissions && { permissions }) }),
   );

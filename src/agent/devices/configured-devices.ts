@@ -5,7 +5,7 @@ import { errorMessage } from '../../lib/errors.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { isQualifiedDevice } from '../../machinery/devices/cdi-names.ts';
 import { type ConfiguredDevice, type DevicePath, devicePath } from '../../machinery/settings/devices.ts';
-import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
+import type { DeviceResponse } from '../pod-facts/pod-devices.ts';
 import type { PodRuntime } from '../runtime/types.ts';
 import { deviceFiles, identityOf } from './device-files.ts';
 import type { Device } from './device-inventory.ts';
@@ -84,7 +84,7 @@ export class ConfiguredDevices implements DeviceSource {
 
   async prefer(): Promise<undefined> {}
 
-  async allocate(ids: readonly string[]): Promise<DeviceAnswer> {
+  async allocate(ids: readonly string[]): Promise<DeviceResponse> {
     const chosen = [...new Set(ids.map((id) => this.#known.get(id)))].flatMap((known) => known ?? []);
     return {
       devices: chosen.flatMap(({ paths }) => paths),

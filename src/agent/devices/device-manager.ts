@@ -205,12 +205,12 @@ export class DeviceManager {
     for (const [resource, given] of Object.entries(this.stock.heldBy(uid)[container.name] ?? {})) {
       const source = this.#sourceOf(resource);
       if (!source) throw new AgentError('Device', `${resource}: its device plugin has not registered yet`);
-      const answer = given.answer ?? (await source.allocate(given.ids, signal));
-      if (source.isAllocatedOnce) given.answer = answer;
+      const response = given.answer ?? (await source.allocate(given.ids, signal));
+      if (source.isAllocatedOnce) given.answer = response;
       await source.prepare(given.ids, signal);
       const files = this.#configured.identityOf(given.ids);
       if (files !== undefined) given.files = files;
-      edits.push(await allocateResponseEdits(answer, this.#options.onHost));
+      edits.push(await allocateResponseEdits(response, this.#options.onHost));
     }
     this.#waiting.delete(uid);
     this.#users?.changed();

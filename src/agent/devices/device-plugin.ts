@@ -5,7 +5,7 @@ import type { Logger } from '../../lib/logging/logger.ts';
 import { call, callServerStream, type Method } from '../../protocols/grpc/client.ts';
 import type { MessageOf } from '../../protocols/grpc/wire.ts';
 import { AgentError } from '../errors.ts';
-import type { DeviceAnswer } from '../pod-facts/pod-devices.ts';
+import type { DeviceResponse } from '../pod-facts/pod-devices.ts';
 import type { Device } from './device-inventory.ts';
 import type { DevicePreference, DeviceSource } from './device-source.ts';
 import { healthy, type PluginDevice, type PluginOptions, pluginCalls, pluginService } from './plugin-calls.ts';
@@ -42,16 +42,16 @@ export class DevicePlugin implements DeviceSource {
   async follow(onDevices: (devices: Device[]) => void, signal: AbortSignal): Promise<void> {
     const { socket } = this.#config;
     this.#options ??= await this.#call('GetDevicePluginOptions', {}, preferMs, signal);
-    const onAnswer = ({ devices = [] }: { devices?: PluginDevice[] }) => onDevices(devices.flatMap(deviceOf));
-    await callServerStream(socket, `${pluginService}/ListAndWatch`, pluginCalls.ListAndWatch, {}, { signal, onAnswer });
+    const onResponse = ({ devices = [] }: { devices?: PluginDevice[] }) => onDevices(devices.flatMap(deviceOf));
+    await callServerStream(socket, `${pluginService}/ListAndWatch`, pluginCalls.ListAndWatch, {}, { signal, onResponse });
   }
 
   async prefer({ available, included, count }: DevicePreference, signal: AbortSignal): Promise<readonly string[] | undefined> {
     if (!this.#options?.preferredAllocationAvailable) return undefined;
     const one = { availableDeviceIDs: [...available], mustIncludeDeviceIDs: [...included], allocationSize: count };
     try {
-      const answer = await this.#call('GetPreferredAllocation', { containerRequests: [one] }, preferMs, signal);
-      return answer.containerResponses?.[0]?.deviceIDs;
+      const response = await this.#call('GetPreferredAllocation', { containerRequests: [one] }, preferMs, signal);
+      return response.containerResponses?.[0]?.deviceIDs;
     } catch (error) {
       const { resource, logger } = this.#config;
       logger.warn({ resource, error }, 'GetPreferredAllocation failed; allocating any available devices');
@@ -59,7 +59,7 @@ export class DevicePlugin implements DeviceSource {
     }
   }
 
-  async allocate(ids: readonly string[], signal: AbortSignal): Promise<DeviceAnswer> {
+  async allocate(ids: readonly string[], signal: AbortSignal): Promise<DeviceResponse> {
     const request = { containerRequests: [{ devicesIDs: [...ids] }] };
     const { containerResponses = [] } = await this.#call('Allocate', request, allocateMs, signal);
     if (containerResponses.length !== 1) throw this.#problem(`${containerResponses.length} responses for one container`);

@@ -56,7 +56,7 @@ export class DevicePlugins {
     await mkdir(dir, { recursive: true });
     for (const entry of await readdir(dir, { withFileTypes: true }))
       if (entry.isSocket()) await rm(join(dir, entry.name), { force: true });
-    const register = served(registerCall, async (request) => this.#asked(request));
+    const register = served(registerCall, async (request) => this.#requested(request));
     this.#server = await serveGrpc(join(dir, 'kubelet.sock'), (name) => (name === registerName ? register : undefined));
   }
 
@@ -80,7 +80,7 @@ export class DevicePlugins {
   }
 
   /** GrpcError 'InvalidArgument', with the kubelet's message, for an invalid request. */
-  #asked({ version = '', endpoint = '', resourceName = '', options = {} }: RegisterRequest): object {
+  #requested({ version = '', endpoint = '', resourceName = '', options = {} }: RegisterRequest): object {
     const refuse = (why: string) => {
       const message = `rejected the registration of a device plugin (${endpoint || 'no endpoint'}): ${why}`;
       this.#options.warn('DevicePluginRefused', message);

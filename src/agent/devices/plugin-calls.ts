@@ -8,7 +8,7 @@ const empty = {};
 const options = { preStartRequired: bool(1), preferredAllocationAvailable: bool(2) };
 const topology = { nodes: messages(1, { ID: int(1) }) };
 const device = { ID: string(1), health: string(2), topology: message(3, topology) };
-const containerAnswer = {
+const containerResponse = {
   envs: stringMap(1),
   mounts: messages(2, { containerPath: string(1), hostPath: string(2), readOnly: bool(3) }),
   devices: messages(3, { containerPath: string(1), hostPath: string(2), permissions: string(3) }),
@@ -43,7 +43,7 @@ export const pluginCalls = {
   ],
   Allocate: [
     { containerRequests: messages(1, { devicesIDs: strings(1) }) },
-    { containerResponses: messages(1, containerAnswer) },
+    { containerResponses: messages(1, containerResponse) },
   ],
   PreStartContainer: [{ devicesIDs: strings(1) }, empty],
 } as const;

@@ -13,7 +13,7 @@ import type { Clock, Timer } from '../../lib/time/clock.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
 import type { PodEvents } from '../../machinery/pods/pod-events.ts';
 
-const askIntervalMs = 500;
+const pollIntervalMs = 500;
 /** A lease with more than `longMs` left was just renewed, so it is polled half as often. */
 const slowIntervalMs = 1_000;
 const longMs = 2_500;
@@ -29,11 +29,11 @@ const stallMs = 2_000;
  * src/gossip/lease.ts, and lease-guard.pl does not wait.
  */
 const afterStallMs = 200;
-const answerTimeoutMs = 1_000;
+const responseTimeoutMs = 1_000;
 
 export interface LeaseWatchOptions {
-  /** The remaining time of the lease; undefined: no answer. */
-  ask: () => Promise<number | undefined>;
+  /** The remaining time of the lease; undefined: no response. */
+  request: () => Promise<number | undefined>;
   /** True while no other node can start this node's pods, which is as good as a lease. */
   isAlone: () => boolean;
   events: PodEvents;
@@ -74,7 +74,7 @@ export class LeaseWatch {
     const intervalMs = () => {
       const leftMs = this.#untilMs - clock.monotonicMs();
       if (leftMs > longMs) return slowIntervalMs;
-      return leftMs > 0 && leftMs <= lastMs ? lastIntervalMs : askIntervalMs;
+      return leftMs > 0 && leftMs <= lastMs ? lastIntervalMs : pollIntervalMs;
     };
     const onError = (error: unknown) => logger.warn({ error }, 'failed to check the lease; using its last known state');
     this.#task = new RepeatingTask({
@@ -113,16 +113,16 @@ export class LeaseWatch {
   }
 
   async #poll(): Promise<void> {
-    const { clock, ask, isAlone } = this.#options;
-    const askedMs = clock.monotonicMs();
-    if (askedMs - this.#polledMs > stallMs) this.#resumedMs ??= askedMs;
-    this.#polledMs = askedMs;
+    const { clock, request, isAlone } = this.#options;
+    const requestedMs = clock.monotonicMs();
+    if (requestedMs - this.#polledMs > stallMs) this.#resumedMs ??= requestedMs;
+    this.#polledMs = requestedMs;
     if (isAlone()) return this.#judge();
-    const remainingMs = await ask();
+    const remainingMs = await request();
     if (remainingMs === undefined) return;
-    if (askedMs >= (this.#resumedMs ?? 0) && clock.monotonicMs() - askedMs <= stallMs) this.#resumedMs = undefined;
+    if (requestedMs >= (this.#resumedMs ?? 0) && clock.monotonicMs() - requestedMs <= stallMs) this.#resumedMs = undefined;
     const hasLapsed = this.#held === true && !this.held;
-    this.#untilMs = Math.max(this.#untilMs, askedMs + remainingMs);
+    this.#untilMs = Math.max(this.#untilMs, requestedMs + remainingMs);
     if (hasLapsed && this.held) this.#options.onLeaseResumed?.();
     this.#judge();
   }
@@ -177,8 +177,8 @@ function about({ metadata }: Pick<Node, 'metadata'>): Node {
 }
 
 /** Asks the peer thread through its socket. */
-export function leaseReader(sockets: Sockets, socketPath: string, clock: Clock): LeaseWatchOptions['ask'] {
-  const poll = jsonPoller({ sockets, socketPath, url: '/lease', clock, timeoutMs: answerTimeoutMs });
+export function leaseReader(sockets: Sockets, socketPath: string, clock: Clock): LeaseWatchOptions['request'] {
+  const poll = jsonPoller({ sockets, socketPath, url: '/lease', clock, timeoutMs: responseTimeoutMs });
   return async () => {
     const { remainingMs } = ((await poll()) ?? {}) as { remainingMs?: unknown };
     return typeof remainingMs === 'number' && Number.isFinite(remainingMs) ? remainingMs : undefined;

@@ -32,7 +32,7 @@ export interface KubeletPortOptions {
   port: number;
   client: Pick<Client, 'create'>;
   /** Handles an authorized request. Its url is the agent's. */
-  answer(request: IncomingMessage, response: ServerResponse): void;
+  respond(request: IncomingMessage, response: ServerResponse): void;
   /** Reports that the port is unavailable. */
   warn(message: string): void;
   onChange(): void;
@@ -130,14 +130,14 @@ export class KubeletPort {
       const isNode = user.groups?.includes(nodesGroup);
       if (isNode || !(await this.#reviews.mayUse(user, right))) {
         const { verb, subresources } = right;
-        const asked = `user=${user.username}, verb=${verb}, resource=nodes, subresource(s)=[${subresources.join(' ')}]`;
-        return void respondAndClose(response, 403, `Forbidden (${asked})`);
+        const requested = `user=${user.username}, verb=${verb}, resource=nodes, subresource(s)=[${subresources.join(' ')}]`;
+        return void respondAndClose(response, 403, `Forbidden (${requested})`);
       }
       if (!isKubeletPath(url.pathname)) return void respondAndClose(response, 404, 'Not Found');
       if (!isAllowedAgentRequest(method, url.pathname)) return void respondAndClose(response, 405, 'Method Not Allowed');
       request.url = `${agentPath(url.pathname)}${url.search}`;
       if (isRevocable(user)) this.#endWhenRefused(user, right, response);
-      this.#options.answer(request, response);
+      this.#options.respond(request, response);
     } catch (error) {
       if (error instanceof StatusError && error.code === 401) return void respondAndClose(response, 401, 'Unauthorized');
       this.#options.logger.warn({ error }, 'failed to authorize a request on the kubelet port');

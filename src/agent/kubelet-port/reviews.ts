@@ -50,26 +50,26 @@ export class Reviews {
   }
 
   #may({ username, uid, groups, extra }: ReviewedUser, verb: string, subresource: string): Promise<boolean | undefined> {
-    const ask = async () => {
+    const request = async () => {
       const resourceAttributes = { verb, version: 'v1', resource: 'nodes', subresource, name: this.#nodeName };
       const spec = { user: username, uid, groups, extra, resourceAttributes };
       const { status } = await this.#client.create(subjectAccessReviews, { metadata: {}, spec });
       return status?.allowed || undefined;
     };
-    const question = ['right', username, uid, groups, extra, verb, subresource];
-    return this.#remembered(question, ask, isRevocable({ extra }) ? revocableKeptMs : undefined);
+    const encodeRequest = ['right', username, uid, groups, extra, verb, subresource];
+    return this.#remembered(encodeRequest, request, isRevocable({ extra }) ? revocableKeptMs : undefined);
   }
 
   /** Concurrent identical reviews share one result; undefined is a denial. */
-  #remembered<T>(question: unknown[], ask: () => Promise<T | undefined>, ms?: number): Promise<T | undefined> {
-    const key = JSON.stringify(question);
+  #remembered<T>(query: unknown[], request: () => Promise<T | undefined>, ms?: number): Promise<T | undefined> {
+    const key = JSON.stringify(query);
     const known = this.#kept.get(key);
     if (known && known.endMs > this.#clock.monotonicMs()) return known.answer as Promise<T | undefined>;
     const kept: Kept = { answer: Promise.resolve(), endMs: Number.POSITIVE_INFINITY };
     const forget = () => this.#kept.get(key) === kept && this.#kept.delete(key);
-    const answer = ask();
-    kept.answer = answer;
-    answer.then((value) => {
+    const response = request();
+    kept.answer = response;
+    response.then((value) => {
       kept.endMs = this.#clock.monotonicMs() + (ms ?? (value === undefined ? refusalKeptMs : keptMs));
     }, forget);
     this.#kept.delete(key);
@@ -78,6 +78,6 @@ export class Reviews {
       if (this.#kept.size <= keptMax) break;
       this.#kept.delete(oldest);
     }
-    return answer;
+    return response;
   }
 }

@@ -65,7 +65,7 @@ export class NamespaceUids {
   async #lookUp(record: Subject): Promise<void> {
     const uid = record.pod.metadata.uid!;
     try {
-      const found = this.#read(uid) ? undefined : await this.#ask(record);
+      const found = this.#read(uid) ? undefined : await this.#request(record);
       if (found && this.#pending.has(uid)) writeFileSync(this.#fileOf(uid), found);
       this.#pending.delete(uid);
     } catch (error) {
@@ -73,7 +73,7 @@ export class NamespaceUids {
     }
   }
 
-  async #ask({ pod: { metadata }, static: isStatic }: Subject): Promise<string | undefined> {
+  async #request({ pod: { metadata }, static: isStatic }: Subject): Promise<string | undefined> {
     const { client, clock } = this.#options;
     const signal = timeoutSignal(clock, lookupTimeoutMs, this.#options.signal);
     const namespace = await client.get(namespaces, metadata.namespace!, { signal });

@@ -1,7 +1,7 @@
 /** A pod's allocated devices. They are part of its record, so that no agent allocates them to another pod. */
 
 /** A device's container settings, as in the device plugin API. */
-export interface DeviceAnswer {
+export interface DeviceResponse {
   envs?: Record<string, string>;
   mounts?: { containerPath?: string; hostPath?: string; readOnly?: boolean }[];
   devices?: { containerPath?: string; hostPath?: string; permissions?: string }[];
@@ -13,7 +13,7 @@ export interface DeviceAnswer {
 export interface AllocatedDevices {
   ids: string[];
   /** Missing until the container starts for the first time. */
-  answer?: DeviceAnswer;
+  answer?: DeviceResponse;
   /** The container's device files at its last start: a replugged USB device may get another file. */
   files?: string;
 }

@@ -148,7 +148,7 @@ export class GracefulShutdown {
     }
   }
 
-  /** The pod fails once its volumes are unmounted, as in Kubernetes. The leader detaches them only if this node still answers. */
+  /** The pod fails once its volumes are unmounted, as in Kubernetes. The leader detaches them only if this node still responds. */
   async #stopThenMove(worker: PodWorker, graceSeconds: number, secondsMax: number): Promise<void> {
     const { driverVolumes, clock, logger } = this.#parts;
     const pod = worker.pod();

@@ -117,7 +117,7 @@ export class PodSetup {
       objects: parts.objects,
       node: () => parts.node(),
       volumesDir: paths.volumes,
-      onAnswer: () => context.waker.wake(),
+      onResponse: () => context.waker.wake(),
     });
     const sources = {
       configMap: objects.configMap,

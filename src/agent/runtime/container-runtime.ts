@@ -116,12 +116,12 @@ export class ContainerRuntime implements PodRuntime {
     const monitored = monitorArguments(options, { command, root: home.root, exitDir: this.exitDir });
     const variables = { ...env, ...(isCrun && crunVariables(spec)) };
     const { line } = await executor.detach('conmon', monitored, { env: variables, cwd: bundle, syncPipe: true });
-    const answer = parseSyncLine(line);
-    if (answer.pid <= 0) {
+    const response = parseSyncLine(line);
+    if (response.pid <= 0) {
       await this.abandon(podUid, id);
-      throw new AgentError('ContainerStart', answer.message, { id });
+      throw new AgentError('ContainerStart', response.message, { id });
     }
-    const start = await processStart(answer.pid);
+    const start = await processStart(response.pid);
     if (start === undefined) {
       await this.abandon(podUid, id);
       throw new AgentError('ContainerStart', 'the container exited before it was started', { id });
@@ -136,7 +136,7 @@ export class ContainerRuntime implements PodRuntime {
         // Only the runtime's own `start` runs hooks.
         const isReleased = !spec.hooks?.poststart && (await this.#releaseProcess(id, (handler ?? this.handler) as RuntimeName));
         if (!isReleased) await this.#start(id);
-        return { id, pid: answer.pid, start };
+        return { id, pid: response.pid, start };
       },
     };
   }

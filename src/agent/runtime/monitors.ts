@@ -59,10 +59,10 @@ export async function isMonitored(cgroups: Cgroups, id: string): Promise<boolean
 
 /** Parses `{"data": PID}` or `{"data": -1, "message": TEXT}` from conmon's sync pipe; an empty line when conmon itself failed. */
 export function parseSyncLine(line: string): { pid: number; message: string } {
-  const answer = tryParse(line) as { data?: unknown; message?: unknown } | undefined;
-  if (!answer) return { pid: -1, message: line.trim() || 'the container monitor (conmon) exited without a response' };
-  const pid = typeof answer.data === 'number' ? answer.data : -1;
-  const message = typeof answer.message === 'string' ? runtimeMessage(answer.message) : 'the runtime gave no reason';
+  const response = tryParse(line) as { data?: unknown; message?: unknown } | undefined;
+  if (!response) return { pid: -1, message: line.trim() || 'the container monitor (conmon) exited without a response' };
+  const pid = typeof response.data === 'number' ? response.data : -1;
+  const message = typeof response.message === 'string' ? runtimeMessage(response.message) : 'the runtime gave no reason';
   return { pid, message };
 }
 

@@ -14,8 +14,8 @@ import type { StreamFlags } from './sessions.ts';
 import type { AttachTarget } from './targets.ts';
 import { conmonSize, TerminalSize } from './terminal-size.ts';
 
-/** The output still flows for this long after the end of the input, so that a script sees the answer to its last line. */
-const answerMs = 1_000;
+/** The output still flows for this long after the end of the input, so that a script sees the response to its last line. */
+const responseMs = 1_000;
 const exitPollMs = 20;
 
 /** conmon closes an input with `stdinOnce` at any disconnect. So clients without input share a connection that stays. */
@@ -35,7 +35,7 @@ export async function serveAttach(found: AttachTarget, flags: StreamFlags, socke
     hasInput || !container.stdinOnce ? new MonitorConnection(target.bundle, { isKept: false }) : keptConnection(found);
 
   const input = hasInput ? connection.input : undefined;
-  if (!container.stdinOnce || container.tty) input?.on('finish', () => setTimeout(() => detached.abort(), answerMs).unref());
+  if (!container.stdinOnce || container.tty) input?.on('finish', () => setTimeout(() => detached.abort(), responseMs).unref());
   socket.resumeWith(input);
   socket.listen(
     head,

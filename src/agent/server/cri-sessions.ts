@@ -32,8 +32,8 @@ export class CriSessions implements Sessions {
   async exec(request_: ExecRequest, socket: FrameSocket, head: Buffer): Promise<void> {
     const { target, argv } = request_;
     const flags = flagsOf(request_);
-    const ask = () => this.#client.call('Exec', { containerId: target.id, cmd: argv, ...flags });
-    await serve(ask, { flags, socket, head, copy: (source, channel) => pump(source, channel, socket) });
+    const request = () => this.#client.call('Exec', { containerId: target.id, cmd: argv, ...flags });
+    await serve(request, { flags, socket, head, copy: (source, channel) => pump(source, channel, socket) });
   }
 
   async attach(found: AttachTarget, given: StreamFlags, socket: FrameSocket, head: Buffer): Promise<void> {
@@ -48,19 +48,19 @@ export class CriSessions implements Sessions {
       for await (const payload of source as AsyncIterable<Buffer>) await send({ channel, payload });
     };
     const input = opensGate ? Buffer.concat([encodeFrame(channels.stdin, gateByte), head]) : head;
-    const ask = (wanted: Partial<StreamFlags>) => this.#client.call('Attach', { containerId: run.id, ...wanted });
+    const request = (wanted: Partial<StreamFlags>) => this.#client.call('Attach', { containerId: run.id, ...wanted });
     const session = { flags, socket, head: input, copy };
-    if (container.stdinOnce || !(flags.stdin && flags.stdout && flags.stderr)) return serve(() => ask(flags), session);
+    if (container.stdinOnce || !(flags.stdin && flags.stdout && flags.stderr)) return serve(() => request(flags), session);
 
     // In such a session, containerd drops the rest of one output when the other ends. So standard error gets its own.
     const rest = { ...flags, stderr: false };
     let errors: Awaited<ReturnType<typeof copyStderr>> | undefined;
-    const askBoth = async () => {
-      errors = await copyStderr(await ask({ stderr: true }), copy);
-      return ask(rest);
+    const requestBoth = async () => {
+      errors = await copyStderr(await request({ stderr: true }), copy);
+      return request(rest);
     };
     const beforeEnd = async () => isRunEnding(run) && (await errors?.copied);
-    await serve(askBoth, { ...session, flags: rest, beforeEnd }).finally(() => errors?.connection.destroy());
+    await serve(requestBoth, { ...session, flags: rest, beforeEnd }).finally(() => errors?.connection.destroy());
   }
 }
 
@@ -94,11 +94,11 @@ async function copyStderr({ url = '' }: { url?: string }, copy: Session['copy'])
 /** A terminal has one output. */
 const flagsOf = ({ stdin, stdout, stderr, tty }: StreamFlags): StreamFlags => ({ stdin, stdout, stderr: stderr && !tty, tty });
 
-async function serve(ask: () => Promise<{ url?: string }>, session: Session): Promise<void> {
+async function serve(request: () => Promise<{ url?: string }>, session: Session): Promise<void> {
   const { socket } = session;
   let connection: SpdyConnection | undefined;
   try {
-    const { url = '' } = await ask();
+    const { url = '' } = await request();
     connection = new SpdyConnection(await upgraded(url));
     // The connection ends with the streams, which report any error that matters.
     const over = connection.run().catch(() => undefined);
@@ -154,18 +154,18 @@ function upgraded(url: string): Promise<Duplex> {
   if (!url.startsWith('http:')) throw new Error(`the container runtime serves sessions at ${url}, which is not plain HTTP`);
   const headers = { connection: 'Upgrade', upgrade: 'SPDY/3.1', 'x-stream-protocol-version': protocol };
   return new Promise((resolve, reject) => {
-    const asked = request(url, { method: 'POST', headers, agent: false, timeout: connectMs });
-    asked.on('upgrade', (_response, socket, head) => {
+    const requested = request(url, { method: 'POST', headers, agent: false, timeout: connectMs });
+    requested.on('upgrade', (_response, socket, head) => {
       socket.setTimeout(0);
       if (head.length > 0) socket.unshift(head);
       resolve(socket);
     });
-    asked.on('response', (response) => {
+    requested.on('response', (response) => {
       response.resume();
       reject(new Error(`the container runtime refused the session with HTTP ${response.statusCode}`));
     });
-    asked.on('timeout', () => asked.destroy(new Error('the container runtime is not responding')));
-    asked.on('error', reject);
-    asked.end();
+    requested.on('timeout', () => requested.destroy(new Error('the container runtime is not responding')));
+    requested.on('error', reject);
+    requested.end();
   });
 }

@@ -30,8 +30,8 @@ export async function serveDriverCall(
   const body = await bodyOf(request, requestBytesMax);
   const timeoutMs = Number(query.get('timeoutMs')) || timeoutMsDefault;
   try {
-    const answer = await drivers.callRaw(driver, name, body, { timeoutMs, signal });
-    return { answer: answer.toString('base64') };
+    const response = await drivers.callRaw(driver, name, body, { timeoutMs, signal });
+    return { answer: response.toString('base64') };
   } catch (error) {
     if (isGrpcError(error)) return { error: { code: error.code, description: String(error.fields.description) } };
     if (isStorageError(error, 'Volume')) return { error: { code: 'Unavailable', description: error.message } };

@@ -93,7 +93,7 @@ async function importImages(
   const receive = async (signal: AbortSignal) => {
     const output = createWriteStream(file, { mode: 0o600 });
     try {
-      // A pipeline would close the connection on a failure, before the answer.
+      // A pipeline would close the connection on a failure, before the response.
       await finished(request.pipe(output), { signal });
       return await images.importArchive(file, signal, name);
     } finally {

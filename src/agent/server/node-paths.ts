@@ -3,20 +3,20 @@ import { HealthSeries } from '../../machinery/metrics/health-series.ts';
 import type { ClusterDns, IngressServer } from '../../network/index.ts';
 import type { PodManager } from '../pods/pod-manager.ts';
 import type { UsageStats } from '../stats/usage-stats.ts';
-import { answerUsage } from '../usage-history/answer.ts';
+import { serveUsage } from '../usage-history/serve.ts';
 import type { UsageHistory } from '../usage-history/usage-history.ts';
 
 export interface NodePathsOptions {
   manager: Pick<PodManager, 'all'>;
   stats: Pick<UsageStats, 'summary' | 'metrics' | 'containerMetrics' | 'kubeletMetrics' | 'probeMetrics'>;
-  history: Pick<UsageHistory, 'answer'>;
+  history: Pick<UsageHistory, 'query'>;
   ingress: Pick<IngressServer, 'metrics'>;
   dns: Pick<ClusterDns, 'metrics'>;
   /** The configuration as a KubeletConfiguration. */
   configuration: () => object;
 }
 
-export interface NodeAnswer {
+export interface NodeResponse {
   contentType: string;
   text: string;
 }
@@ -24,18 +24,18 @@ export interface NodeAnswer {
 const health = new HealthSeries('healthz');
 
 /** Undefined for other paths. */
-export async function answerNodePath(
+export async function serveNodePath(
   { manager, stats, history, ingress, dns, configuration }: NodePathsOptions,
   path: string,
   query: URLSearchParams,
-): Promise<NodeAnswer | undefined> {
+): Promise<NodeResponse | undefined> {
   switch (path) {
     case '/stats/summary': {
       const onlyCpuAndMemory = ['true', '1'].includes(query.get('only_cpu_and_memory') ?? '');
       return json(await stats.summary({ onlyCpuAndMemory }));
     }
     case '/usage':
-      return json(await answerUsage(history, query));
+      return json(await serveUsage(history, query));
     case '/metrics/resource':
       return metrics(await stats.metrics());
     case '/metrics/cadvisor':
@@ -71,8 +71,8 @@ export async function answerNodePath(
   }
 }
 
-const metrics = (text: string): NodeAnswer => ({ contentType: 'text/plain; version=0.0.4; charset=utf-8', text });
+const metrics = (text: string): NodeResponse => ({ contentType: 'text/plain; version=0.0.4; charset=utf-8', text });
 
-function json(body: unknown): NodeAnswer {
+function json(body: unknown): NodeResponse {
   return { contentType: 'application/json', text: JSON.stringify(body) };
 }

@@ -12,7 +12,7 @@ import { parseLogQuery } from './logs.ts';
 /** How much of the end of a log is read. Earlier lines are left out, and the response says so. */
 const readBytesMax = 2 * 1024 * 1024;
 
-export async function answerRetainedLogs(
+export async function serveRetainedLogs(
   logs: RetainedLogs,
   [route, namespace = '', podUid, container = '', attempt]: string[],
   search: URLSearchParams,

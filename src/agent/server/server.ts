@@ -40,9 +40,9 @@ import { serveImages } from './images.ts';
 import type { NodeLogSearch } from './log-search/node-search.ts';
 import { serveLogs } from './logs.ts';
 import { movedTags } from './moved-tags.ts';
-import { answerNodePath, type NodeAnswer } from './node-paths.ts';
+import { type NodeResponse, serveNodePath } from './node-paths.ts';
 import { servePortForward } from './port-forward.ts';
-import { answerRetainedLogs } from './retained-logs.ts';
+import { serveRetainedLogs } from './retained-logs.ts';
 import type { Sessions } from './sessions.ts';
 import { serveNodeLogs } from './system-logs.ts';
 import { type TagDigestOptions, tagDigest } from './tag-digest.ts';
@@ -105,7 +105,7 @@ export class StreamsServer {
     this.#server = createServer({ maxHeaderSize: 4 * 1024 * 1024 }, (request, response) => {
       // Node.js caches the Date header with a timer, which would wake the agent again after each of the daemon's polls.
       response.sendDate = request.url !== '/summary';
-      void this.answer(request, response);
+      void this.respond(request, response);
     });
     this.#server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
     this.#server.requestTimeout = 0; // Image uploads have no time limit.
@@ -129,7 +129,7 @@ export class StreamsServer {
   }
 
   /** Handles a request from the socket, or one that is already authorized. */
-  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const gone = new AbortController();
     response.on('close', () => gone.abort(new Error('the client disconnected')));
     const signal = AbortSignal.any([gone.signal, this.#stop.signal]);
@@ -158,11 +158,11 @@ export class StreamsServer {
       await this.#options.endpointsSynced(Number(names[0]), signal);
       sendJson(response, 200, {});
     } else if (what === 'images') {
-      const answer = await serveImages(this.#options, request, response, names[0], url.searchParams, signal);
-      if (answer !== undefined) sendJson(response, 200, answer);
+      const result = await serveImages(this.#options, request, response, names[0], url.searchParams, signal);
+      if (result !== undefined) sendJson(response, 200, result);
     } else if (what === 'image-blobs') {
-      const answer = await serveImageBlobs(this.#options.imageBlobs, request, response, names[0], url.searchParams);
-      if (answer !== undefined) sendJson(response, 200, answer);
+      const result = await serveImageBlobs(this.#options.imageBlobs, request, response, names[0], url.searchParams);
+      if (result !== undefined) sendJson(response, 200, result);
     } else if (route === 'GET moved-tags') {
       const [namespace = '', pod = ''] = names;
       sendJson(response, 200, await movedTags(this.#options, { namespace, pod }, signal));
@@ -174,8 +174,8 @@ export class StreamsServer {
       const test = tryParse((await bodyOf(request, testBytesMax)).toString()) as ConnectionTest;
       sendJson(response, 200, await this.#options.testConnection(test, signal));
     } else if (route === 'POST evidence') {
-      const asked = tryParse((await bodyOf(request, testBytesMax)).toString()) as EvidenceRequest | undefined;
-      sendJson(response, 200, await collectEvidence(this.#options, asked, signal));
+      const requested = tryParse((await bodyOf(request, testBytesMax)).toString()) as EvidenceRequest | undefined;
+      sendJson(response, 200, await collectEvidence(this.#options, requested, signal));
     } else if (route === 'POST pod-counters') {
       sendJson(response, 200, await this.#options.stats.podCounters());
     } else if (route === 'POST backend-counters') {
@@ -196,16 +196,16 @@ export class StreamsServer {
     } else if (route === 'GET logs') {
       await serveLogs(manager, containerAddress(names), url.searchParams, response, clock, signal);
     } else if (route === 'GET retained-logs' || route === 'GET retained-logs-by-name') {
-      sendJson(response, 200, await answerRetainedLogs(this.#options.retainedLogs, [what!, ...names], url.searchParams, signal));
+      sendJson(response, 200, await serveRetainedLogs(this.#options.retainedLogs, [what!, ...names], url.searchParams, signal));
     } else if (route === 'POST log-search') {
       const search = tryParse((await bodyOf(request, testBytesMax)).toString()) as NodeSearch;
       sendJson(response, 200, await this.#options.logSearch.search(search, signal));
     } else if (route === 'GET system-logs') {
       await serveNodeLogs(this.#options.dataDir, names, response, signal);
     } else {
-      const answer = request.method === 'GET' ? await answerNodePath(this.#options, url.pathname, url.searchParams) : undefined;
-      if (!answer) throw failure(404, 'NotFound', `unknown agent endpoint: ${request.method} ${url.pathname}`);
-      await sendCompressed(request, response, answer);
+      const result = request.method === 'GET' ? await serveNodePath(this.#options, url.pathname, url.searchParams) : undefined;
+      if (!result) throw failure(404, 'NotFound', `unknown agent endpoint: ${request.method} ${url.pathname}`);
+      await sendCompressed(request, response, result);
     }
   }
 
@@ -298,7 +298,7 @@ function sendJson(response: ServerResponse, code: number, body: unknown): void {
 }
 
 /** Metrics of many pods compress twentyfold, which costs less than encrypting and sending them. */
-async function sendCompressed({ headers }: IncomingMessage, response: ServerResponse, { contentType, text }: NodeAnswer) {
+async function sendCompressed({ headers }: IncomingMessage, response: ServerResponse, { contentType, text }: NodeResponse) {
   const accepts = /\bgzip\b(?!;q=0(\.0*)?(,|$))/.test(String(headers['accept-encoding'] ?? ''));
   if (!accepts || text.length < compressBytesMin) return send(response, 200, contentType, text);
   const body = await pack(text, { level: 1 });

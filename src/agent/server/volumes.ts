@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { failure } from '../../machinery/values/status.ts';
 import type { LocalVolumes, Mirrors, VolumeBackups, VolumeTrash } from '../../storage/index.ts';
-import { type VolumeMoves, volumeAnswer } from '../../storage/index.ts';
+import { type VolumeMoves, volumeResponse } from '../../storage/index.ts';
 
 export interface VolumeSources {
   moves: Pick<VolumeMoves, 'open' | 'isStored' | 'lineage'>;
@@ -17,7 +17,7 @@ export interface VolumeSources {
   mirrors?: Pick<Mirrors, 'way' | 'stateOf'>;
 }
 
-interface Asked {
+interface VolumeRequest {
   request: IncomingMessage;
   response: ServerResponse;
   /** The PersistentVolume and the requested operation. */
@@ -26,10 +26,10 @@ interface Asked {
 }
 
 /** Throws StatusError until something was sent; after that the response is aborted. */
-export async function serveVolume(sources: VolumeSources, asked: Asked, signal: AbortSignal): Promise<void> {
+export async function serveVolume(sources: VolumeSources, requested: VolumeRequest, signal: AbortSignal): Promise<void> {
   const { moves, backups } = sources;
-  const { request, response, query } = asked;
-  const [name = '', what = ''] = asked.names;
+  const { request, response, query } = requested;
+  const [name = '', what = ''] = requested.names;
   const send = async (content: NodeJS.ReadableStream) => {
     response.writeHead(200, { 'content-type': 'application/octet-stream' });
     await pipeline(content, response, { signal });
@@ -65,12 +65,12 @@ export async function serveVolume(sources: VolumeSources, asked: Asked, signal: 
     return sendJson({});
   }
   if (route === 'GET way' && sources.mirrors) {
-    const { key, ...endpoint } = await sources.mirrors.way(name, Number(asked.names[2]));
+    const { key, ...endpoint } = await sources.mirrors.way(name, Number(requested.names[2]));
     return sendJson({ ...endpoint, key: Buffer.from(key).toString('hex') });
   }
   if (route === 'GET replica' && sources.mirrors) return sendJson({ state: await sources.mirrors.stateOf(name) });
   await using file = await moves.open(name);
-  const answer = request.method === 'GET' ? volumeAnswer(file, what, query, signal) : undefined;
-  if (!answer) throw failure(404, 'NotFound', `unknown volume endpoint: ${route}`);
-  await send(Readable.from(answer, { objectMode: false }));
+  const result = request.method === 'GET' ? volumeResponse(file, what, query, signal) : undefined;
+  if (!result) throw failure(404, 'NotFound', `unknown volume endpoint: ${route}`);
+  await send(Readable.from(result, { objectMode: false }));
 }

@@ -109,7 +109,7 @@ export class UsageHistory {
     await this.#month.append({ atMs: last.atMs, entries });
   }
 
-  async answer({ kind, namespace, name, sinceMs, points }: UsageQuery): Promise<History[]> {
+  async query({ kind, namespace, name, sinceMs, points }: UsageQuery): Promise<History[]> {
     const { clock, nodeName } = this.#options;
     const nowMs = clock.wallMs();
     const wanted: Wanted = (subject) =>

@@ -33,8 +33,8 @@ export interface PodCertificatesOptions {
   node: () => Pick<Node, 'metadata'>;
   /** The directory of the pod's volumes, where an earlier agent may have written certificates. */
   volumesDir: string;
-  /** Called when a signer has answered. */
-  onAnswer: () => void;
+  /** Called when a signer has responded. */
+  onResponse: () => void;
 }
 
 interface State {
@@ -50,7 +50,7 @@ const retryMs = 10_000;
 /** The retry delay of a denied renewal. */
 const refusedMs = 600_000;
 /** Most signers respond within this time. A pod that waits longer reports why. */
-const answerMs = 5_000;
+const responseMs = 5_000;
 
 export class PodCertificates {
   readonly #options: PodCertificatesOptions;
@@ -72,7 +72,7 @@ export class PodCertificates {
     const due = sourcesOf(pod).map(({ id }) => {
       const state = this.#states.get(id);
       if (!state) return 0;
-      if (state.asked) return isAnswered(state) ? 0 : Number.POSITIVE_INFINITY;
+      if (state.asked) return hasResponse(state) ? 0 : Number.POSITIVE_INFINITY;
       return state.refusal ? Number.POSITIVE_INFINITY : wallTimeOf(clock, state.refreshAtMs);
     });
     return Math.min(Number.POSITIVE_INFINITY, ...due);
@@ -90,11 +90,11 @@ export class PodCertificates {
     const states = sources.map(({ id, source }) => ({ source, state: this.#states.get(id)! }));
     const waiting = () => states.filter(({ state }) => !state.current && !state.refusal);
     const giveUp = new AbortController();
-    const untilMs = clock.monotonicMs() + answerMs;
-    const late = delayUnlessAborted(clock, answerMs, AbortSignal.any([signal, giveUp.signal]));
+    const untilMs = clock.monotonicMs() + responseMs;
+    const late = delayUnlessAborted(clock, responseMs, AbortSignal.any([signal, giveUp.signal]));
     for (;;) {
       const changed = this.#changed.promise;
-      for (const { source, state } of waiting()) if (isAnswered(state)) await this.#advance(pod, source, state, signal);
+      for (const { source, state } of waiting()) if (hasResponse(state)) await this.#advance(pod, source, state, signal);
       if (waiting().length === 0 || clock.monotonicMs() >= untilMs || signal.aborted) break;
       await Promise.race([changed, late]);
     }
@@ -112,10 +112,10 @@ export class PodCertificates {
 
   async #advance(pod: Pod, source: Source, state: State, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
-    if (isAnswered(state)) this.#take(state, source);
+    if (hasResponse(state)) this.#take(state, source);
     if (state.asked || state.refusal || clock.monotonicMs() < state.refreshAtMs) return;
     try {
-      state.asked = await this.#ask(pod, source, signal);
+      state.asked = await this.#request(pod, source, signal);
     } catch (error) {
       signal.throwIfAborted();
       state.refreshAtMs = clock.monotonicMs() + retryMs;
@@ -125,8 +125,8 @@ export class PodCertificates {
     }
   }
 
-  async #ask(pod: Pod, source: Source, signal: AbortSignal): Promise<NonNullable<State['asked']>> {
-    const { client, node, objects, onAnswer } = this.#options;
+  async #request(pod: Pod, source: Source, signal: AbortSignal): Promise<NonNullable<State['asked']>> {
+    const { client, node, objects, onResponse } = this.#options;
     const { name: podName, namespace = '', uid: podUID = '' } = pod.metadata;
     const { name: nodeName, uid: nodeUID = '' } = node().metadata;
     const serviceAccountName = pod.spec?.serviceAccountName || 'default';
@@ -152,7 +152,7 @@ export class PodCertificates {
     const onChange = () => {
       this.#changed.resolve();
       this.#changed = Promise.withResolvers();
-      onAnswer();
+      onResponse();
     };
     return { key, request: objects.holdOne(podCertificateRequests, namespace, metadata.name, onChange) };
   }
@@ -160,10 +160,10 @@ export class PodCertificates {
   #take(state: State, { signerName }: Source): void {
     const { clock, logger } = this.#options;
     const { key, request } = state.asked!;
-    const answer = request.get();
+    const response = request.get();
     request.release();
     delete state.asked;
-    const { conditions = [], certificateChain = '', beginRefreshAt } = answer?.status ?? {};
+    const { conditions = [], certificateChain = '', beginRefreshAt } = response?.status ?? {};
     // An unanswered request is deleted after a while, and then created again.
     const { type, reason, message } = conditions[0] ?? {};
     if (type === 'Issued') {
@@ -194,10 +194,10 @@ export class PodCertificates {
 }
 
 /** True also when the request is gone. */
-function isAnswered({ asked }: State): boolean {
+function hasResponse({ asked }: State): boolean {
   if (!asked?.request.isSynced()) return false;
-  const answer = asked.request.get();
-  return !answer || (answer.status?.conditions?.length ?? 0) > 0;
+  const response = asked.request.get();
+  return !response || (response.status?.conditions?.length ?? 0) > 0;
 }
 
 function sourcesOf(pod: Pod): { id: string; volume: string; source: Source }[] {

@@ -77,7 +77,7 @@ const modes: Mode[] = [
 export function impersonated(
   caller: User,
   rawHeaders: readonly string[],
-  asked: () => RequestAttributes,
+  requested: () => RequestAttributes,
   authorizer: Authorizer,
 ): Impersonated {
   const wanted = wantedBy(distinct(rawHeaders));
@@ -87,7 +87,7 @@ export function impersonated(
   // If a mode allows the request but not the user, report that. Otherwise report the missing `impersonate` permission.
   let constrainedRefusal: StatusError | undefined;
   for (const { name, anyNode } of modes.filter((mode) => mode.suits(wanted, caller))) {
-    if (onRequestRefusal(authorizer, caller, asked(), `impersonate-on:${name}:`)) continue;
+    if (onRequestRefusal(authorizer, caller, requested(), `impersonate-on:${name}:`)) continue;
     const constraint = `impersonate:${name}`;
     const missing = first([
       ...wanted.groups.map((group) => () => forbiddenGroupError(caller, constraint, group)),
@@ -109,11 +109,16 @@ function first(checks: (() => StatusError | undefined)[]): StatusError | undefin
   return undefined;
 }
 
-function onRequestRefusal(authorizer: Authorizer, user: User, asked: RequestAttributes, prefix: string): StatusError | undefined {
-  const verb = `${prefix}${asked.verb}`;
-  return 'path' in asked
-    ? pathRefusal(authorizer, { ...asked, user, verb })
-    : accessRefusal(authorizer, { ...asked, user, verb });
+function onRequestRefusal(
+  authorizer: Authorizer,
+  user: User,
+  request: RequestAttributes,
+  prefix: string,
+): StatusError | undefined {
+  const verb = `${prefix}${request.verb}`;
+  return 'path' in request
+    ? pathRefusal(authorizer, { ...request, user, verb })
+    : accessRefusal(authorizer, { ...request, user, verb });
 }
 
 /** Constrained impersonation cannot grant system:masters. */

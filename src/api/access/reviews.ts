@@ -14,17 +14,17 @@ import { missingRoles } from './rbac/authorizer.ts';
 import type { Access } from './rbac/escalation.ts';
 import { apiAudiences, type ServiceAccountTokens } from './tokens/service-account-tokens.ts';
 
-interface ResourceQuestion {
+interface ResourceAttributes {
   namespace?: string;
   verb?: string;
   group?: string;
   resource?: string;
   subresource?: string;
   name?: string;
-  fieldSelector?: FieldSelectorQuestion;
+  fieldSelector?: FieldSelectorAttributes;
 }
 
-interface FieldSelectorQuestion {
+interface FieldSelectorAttributes {
   requirements?: { key?: string; operator?: string; values?: string[] }[];
 }
 
@@ -33,7 +33,7 @@ interface AccessSpec {
   groups?: string[];
   uid?: string;
   extra?: Record<string, string[]>;
-  resourceAttributes?: ResourceQuestion;
+  resourceAttributes?: ResourceAttributes;
   nonResourceAttributes?: { path?: string; verb?: string };
 }
 
@@ -42,27 +42,31 @@ export interface ReviewContext extends OtherTokens {
   tokens: ServiceAccountTokens;
 }
 
-type Question = KubeObject & { spec?: object; status?: object };
+type Review = KubeObject & { spec?: object; status?: object };
 /** Returns the status of the review. */
-type Answer = (context: ReviewContext, target: Target, question: Question) => object | Promise<object>;
+type Reviewer = (context: ReviewContext, target: Target, review: Review) => object | Promise<object>;
 
-const answers: Record<string, Answer> = {
+const responses: Record<string, Reviewer> = {
   SelfSubjectReview: (_, { user }) => ({ userInfo: userInfo(user) }),
   TokenReview: reviewToken,
   SelfSubjectAccessReview: (context, { user, signal }, { spec }) => {
-    const asked = (spec ?? {}) as AccessSpec;
-    refuse('SelfSubjectAccessReview', attributeErrors(asked));
-    return answerAccess(context, user, asked, signal);
+    const requested = (spec ?? {}) as AccessSpec;
+    refuse('SelfSubjectAccessReview', attributeErrors(requested));
+    return reviewAccess(context, user, requested, signal);
   },
   SubjectAccessReview: (context, { signal }, { spec }) => {
-    const asked = (spec ?? {}) as AccessSpec;
-    refuse('SubjectAccessReview', [...attributeErrors(asked), ...subjectErrors(asked)]);
-    return answerAccess(context, userOf(asked), asked, signal);
+    const requested = (spec ?? {}) as AccessSpec;
+    refuse('SubjectAccessReview', [...attributeErrors(requested), ...subjectErrors(requested)]);
+    return reviewAccess(context, userOf(requested), requested, signal);
   },
   LocalSubjectAccessReview: (context, { namespace, signal }, { spec }) => {
-    const asked = (spec ?? {}) as AccessSpec;
-    refuse('LocalSubjectAccessReview', [...attributeErrors(asked), ...subjectErrors(asked), ...localErrors(asked, namespace)]);
-    return answerAccess(context, userOf(asked), asked, signal);
+    const requested = (spec ?? {}) as AccessSpec;
+    refuse('LocalSubjectAccessReview', [
+      ...attributeErrors(requested),
+      ...subjectErrors(requested),
+      ...localErrors(requested, namespace),
+    ]);
+    return reviewAccess(context, userOf(requested), requested, signal);
   },
   SelfSubjectRulesReview: (context, { user }, { spec }) => {
     const { namespace = '' } = (spec ?? {}) as { namespace?: string };
@@ -73,24 +77,24 @@ const answers: Record<string, Answer> = {
 
 export function isReview(target: Target): boolean {
   const { group, kind } = target.resolved.kind;
-  return (group === 'authentication.k8s.io' || group === 'authorization.k8s.io') && kind in answers;
+  return (group === 'authentication.k8s.io' || group === 'authorization.k8s.io') && kind in responses;
 }
 
 /** May change `body`. */
-export async function answerReview(
+export async function serveReview(
   context: ReviewContext,
   target: Target,
   body: unknown,
   options: WriteOptions,
 ): Promise<Outcome> {
-  const question = decodeInput(target.resolved, body, options) as Question;
-  checkIdentity(target, question);
-  const answer = answers[target.resolved.kind.kind] as Answer;
-  const { apiVersion, kind, metadata, spec } = question;
-  const status = await answer(context, target, question);
+  const review = decodeInput(target.resolved, body, options) as Review;
+  checkIdentity(target, review);
+  const response = responses[target.resolved.kind.kind] as Reviewer;
+  const { apiVersion, kind, metadata, spec } = review;
+  const status = await response(context, target, review);
   const creationTimestamp = timestamp(context.clock.wallMs());
   const shown = { apiVersion, kind, metadata: { ...metadata, creationTimestamp }, ...(spec ? { spec } : {}), status };
-  return { code: 201, object: fromStorage(target.resolved, shown as Question) };
+  return { code: 201, object: fromStorage(target.resolved, shown as Review) };
 }
 
 function userInfo({ name, uid, groups, extra }: User): object {
@@ -98,7 +102,7 @@ function userInfo({ name, uid, groups, extra }: User): object {
   return { username: name, ...(uid ? { uid } : {}), groups, ...more };
 }
 
-async function reviewToken(context: ReviewContext, target: Target, { spec }: Question): Promise<object> {
+async function reviewToken(context: ReviewContext, target: Target, { spec }: Review): Promise<object> {
   const { token = '', audiences = [] } = (spec ?? {}) as { token?: string; audiences?: string[] };
   if (token === '') throw badRequest('token is required for TokenReview in authentication');
   const wanted = audiences.length > 0 ? audiences : apiAudiences;
@@ -122,19 +126,19 @@ function userOf({ user = '', groups = [], uid, extra }: AccessSpec): User {
 }
 
 /** Only equality requirements affect the decision. */
-function requirementsOf({ requirements = [] }: FieldSelectorQuestion = {}): FieldRequirement[] {
+function requirementsOf({ requirements = [] }: FieldSelectorAttributes = {}): FieldRequirement[] {
   return requirements.flatMap(({ key, operator, values: [value, ...others] = [] }) =>
     key && operator === 'In' && value !== undefined && others.length === 0 ? [{ field: key, operator: '=', value }] : [],
   );
 }
 
-async function answerAccess(context: ReviewContext, user: User, asked: AccessSpec, signal?: AbortSignal): Promise<object> {
+async function reviewAccess(context: ReviewContext, user: User, requested: AccessSpec, signal?: AbortSignal): Promise<object> {
   const { access, store, tokens } = context;
   // Another node may have recorded the token a moment ago.
   if (tokens.issued.refuses(user)) await store.barrier(signal);
   if (tokens.issued.refuses(user)) return { allowed: false, denied: true, reason: 'the token of this user was revoked' };
   if (access.isRevoked?.(user)) return { allowed: false, denied: true, reason: 'the certificate of this user was revoked' };
-  const { resourceAttributes: of, nonResourceAttributes: path } = asked;
+  const { resourceAttributes: of, nonResourceAttributes: path } = requested;
   const decision: Decision = of
     ? access.authorizer.decide({
         user,
@@ -192,7 +196,9 @@ function localErrors({ resourceAttributes, nonResourceAttributes }: AccessSpec, 
     const detail = 'disallowed on this kind of request';
     return [{ type: 'Invalid', field: 'spec.nonResourceAttributes', value: nonResourceAttributes, detail }];
   }
-  const asked = resourceAttributes?.namespace ?? '';
-  if (asked === namespace) return [];
-  return [{ type: 'Invalid', field: 'spec.resourceAttributes.namespace', value: asked, detail: 'must match metadata.namespace' }];
+  const requested = resourceAttributes?.namespace ?? '';
+  if (requested === namespace) return [];
+  return [
+    { type: 'Invalid', field: 'spec.resourceAttributes.namespace', value: requested, detail: 'must match metadata.namespace' },
+  ];
 }

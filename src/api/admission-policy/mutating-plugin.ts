@@ -77,13 +77,19 @@ export function mutatingAdmissionPolicy(policies: BoundPolicies): AdmissionPlugi
   };
 }
 
-interface Asked {
+interface MutationRequest {
   request: AdmissionRequest;
   context: AdmissionContext;
   fail(why: string): void;
 }
 
-function invocationsOf({ found, binding, request, context, fail }: Asked & Pick<Invocation, 'found' | 'binding'>): Invocation[] {
+function invocationsOf({
+  found,
+  binding,
+  request,
+  context,
+  fail,
+}: MutationRequest & Pick<Invocation, 'found' | 'binding'>): Invocation[] {
   const { spec } = found.object;
   const namespace = namespaceOf(request, context);
   const version = matchedVersion(spec?.matchConstraints, request, namespace);
@@ -102,7 +108,7 @@ function invocationsOf({ found, binding, request, context, fail }: Asked & Pick<
 }
 
 /** Whether the policy changed the object. Mutations before a failed one are kept. */
-async function invoke({ found, params, version }: Invocation, { request, context, fail }: Asked): Promise<boolean> {
+async function invoke({ found, params, version }: Invocation, { request, context, fail }: MutationRequest): Promise<boolean> {
   const { spec } = found.object;
   const expressions = mutationsOf(found.record, found.object);
   const [broken] = expressions.errors;

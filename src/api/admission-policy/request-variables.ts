@@ -1,5 +1,5 @@
 /** Values of the variables that policy expressions can use. Their types are in ../expressions/declarations.ts. */
-import { CelAuthorizer, type CelAuthorizerAnswer, type CelAuthorizerQuestion, CelResourceCheck } from '../../cel/index.ts';
+import { CelAuthorizer, type CelAuthorizerDecision, type CelAuthorizerRequest, CelResourceCheck } from '../../cel/index.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { type FieldRequirement, parseFieldSelector } from '../../machinery/objects/selectors.ts';
 import { groupOf, type KindVersion } from '../../machinery/resources/kind.ts';
@@ -34,7 +34,7 @@ export function requestValues(facts: RequestFacts): Record<string, unknown> {
   const { request, authorizer } = facts;
   const { object, oldObject } = objectsIn(facts);
   const { user, resolved, namespace, name, subresource } = request.target;
-  const root = () => new CelAuthorizer((question) => answer(authorizer, user, question));
+  const root = () => new CelAuthorizer((request) => respond(authorizer, user, request));
   return {
     object: object ?? null,
     oldObject: oldObject ?? null,
@@ -76,13 +76,13 @@ function requestValue({ request, version }: RequestFacts): Record<string, unknow
   };
 }
 
-function answer(authorizer: Authorizer, user: User, question: CelAuthorizerQuestion): CelAuthorizerAnswer {
-  const { serviceAccount, verb } = question;
-  const asked = serviceAccount ? serviceAccountUser(serviceAccount) : user;
-  if ('path' in question) return authorizer.decidePath({ user: asked, verb, path: question.path });
-  const { group, resource, subresource, namespace, name, fieldSelector } = question;
+function respond(authorizer: Authorizer, user: User, request: CelAuthorizerRequest): CelAuthorizerDecision {
+  const { serviceAccount, verb } = request;
+  const requested = serviceAccount ? serviceAccountUser(serviceAccount) : user;
+  if ('path' in request) return authorizer.decidePath({ user: requested, verb, path: request.path });
+  const { group, resource, subresource, namespace, name, fieldSelector } = request;
   return authorizer.decide({
-    user: asked,
+    user: requested,
     verb,
     group,
     resource,

@@ -34,13 +34,13 @@ export class AdmissionChain {
   }
 
   async #change(request: AdmissionRequest, context: AdmissionContext): Promise<boolean> {
-    let asked = false;
+    let requested = false;
     for (const plugin of this.#mutating) {
       if (!plugin.handles(request)) continue;
       await plugin.mutate(request, context);
-      asked = true;
+      requested = true;
     }
-    return asked;
+    return requested;
   }
 
   /** Whether a write to this target must start with recent state. */

@@ -55,7 +55,7 @@ export interface AdmissionPlugin {
   name: string;
   handles(request: AdmissionRequest): boolean;
   /**
-   * True when the plugin is too expensive to repeat with fresher state. The write then starts with a barrier, and the plugin's first answer
+   * True when the plugin is too expensive to repeat with fresher state. The write then starts with a barrier, and the plugin's first response
    * is final.
    */
   needsRecent?(target: NamedTarget): boolean;

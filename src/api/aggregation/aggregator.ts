@@ -88,16 +88,16 @@ export class Aggregator {
   }
 
   /**
-   * Sends a GET request to the server of a group, at its preferred version, and returns the answer. `path` begins after the version.
+   * Sends a GET request to the server of a group, at its preferred version, and returns the response. `path` begins after the version.
    * Returns undefined when no extension server has the group. Rejects with the server's error message.
    */
   async read({ group, path }: { group: string; path: string }, user: User): Promise<unknown> {
     const service = this.#services.remotes().find(({ spec }) => spec.group === group);
     if (!service || this.#servedHere(group, service.spec.version)) return undefined;
     const { code, text } = await this.send({ method: 'GET', path: `/apis/${group}/${service.spec.version}${path}` }, user);
-    const answer = JSON.parse(text) as { message?: string };
-    if (code === 200) return answer;
-    throw serviceUnavailable(answer.message ?? `the extension API server of ${group} responded with status ${code}`);
+    const response = JSON.parse(text) as { message?: string };
+    if (code === 200) return response;
+    throw serviceUnavailable(response.message ?? `the extension API server of ${group} responded with status ${code}`);
   }
 
   /** Rejects with StatusError 503 unless an available extension server has the path. */
@@ -108,7 +108,7 @@ export class Aggregator {
     const content = body && Buffer.from(JSON.stringify(body));
     const described = content && { 'content-type': 'application/json', 'content-length': content.length };
     const headers = { ...forwarding.headers, accept: 'application/json', ...described };
-    const asked = {
+    const request = {
       method,
       path,
       headers,
@@ -116,7 +116,7 @@ export class Aggregator {
       bytesMax: responseBytesMax,
       signal: AbortSignal.timeout(readTimeoutMs),
     };
-    const response = await this.#options.upstreams.ask(forwarding.server, asked);
+    const response = await this.#options.upstreams.request(forwarding.server, request);
     return { code: response.code, text: response.body.toString('utf8') };
   }
 

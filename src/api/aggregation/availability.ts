@@ -52,32 +52,32 @@ export function serviceProblem({ spec }: RemoteService, store: StoreReader): Ava
   return missing('MissingEndpoints', `endpoints for ${where} have no addresses with port name ${JSON.stringify(portName)}`);
 }
 
-interface Asking extends ExtensionServerDeps {
+interface ProbeDeps extends ExtensionServerDeps {
   upstreams: Upstreams;
   signal: AbortSignal;
 }
 
 /** Requests discovery from each endpoint; one response is enough. Rejects only with the signal's reason. */
-export async function availabilityOf(service: RemoteService, asking: Asking): Promise<Availability> {
+export async function availabilityOf(service: RemoteService, asking: ProbeDeps): Promise<Availability> {
   const problem = serviceProblem(service, asking.store);
   if (problem) return problem;
   const server = extensionServer(service, asking);
   const endpoints = destinationsOfService(asking.store, service.spec.service).slice(0, probedMax);
-  const answers = endpoints.map((endpoint) => {
+  const responses = endpoints.map((endpoint) => {
     const key = `${server.key}@${JSON.stringify(endpoint)}`;
-    return answerOf(service, { ...server, key, destination: () => endpoint }, asking);
+    return responseOf(service, { ...server, key, destination: () => endpoint }, asking);
   });
-  const found = await Promise.all(answers);
+  const found = await Promise.all(responses);
   return found.find(({ status }) => status === 'True') ?? (found[0] as Availability);
 }
 
-async function answerOf({ spec }: RemoteService, server: Server, { upstreams, signal }: Asking): Promise<Availability> {
+async function responseOf({ spec }: RemoteService, server: Server, { upstreams, signal }: ProbeDeps): Promise<Availability> {
   const { group, version, service: reference } = spec;
   const path = `/apis/${group}/${version}`;
   const url = `https://${reference.name}.${reference.namespace}.svc:${reference.port}${path}`;
   const late = AbortSignal.timeout(checkMs);
   try {
-    const { code } = await upstreams.ask(server, {
+    const { code } = await upstreams.request(server, {
       method: 'GET',
       path,
       headers: { host: `${reference.name}.${reference.namespace}.svc`, ...remoteUserHeaders(systemUser) },

@@ -1,5 +1,5 @@
 /**
- * Discovery documents of extension API servers, fetched on demand and cached for a while. If a server does not answer, its last document is
+ * Discovery documents of extension API servers, fetched on demand and cached for a while. If a server does not respond, its last document is
  * used.
  */
 
@@ -13,7 +13,7 @@ import { type ExtensionServerDeps, extensionServer, remoteUserHeaders } from './
 
 /** Cache TTL. If a refresh fails, the last documents are served as stale. */
 const cacheTtlMs = 10_000;
-const askMs = 5_000;
+const requestTimeoutMs = 5_000;
 const responseBytesMax = 4 * 1024 * 1024;
 
 interface Listed {
@@ -77,7 +77,7 @@ export class RemoteDiscovery {
     });
   }
 
-  /** The OpenAPI v3 documents, without those of servers that do not answer. */
+  /** The OpenAPI v3 documents, without those of servers that do not respond. */
   async openApiDocuments(): Promise<Record<string, unknown>[]> {
     const documents = this.#services.remotes().map(async (service) => {
       const url = this.#known.get(service.metadata.name)?.openApi;
@@ -131,12 +131,12 @@ export class RemoteDiscovery {
 
   async #get(service: RemoteService, path: string): Promise<unknown> {
     const { upstreams } = this.#deps;
-    const { code, body } = await upstreams.ask(extensionServer(service, this.#deps), {
+    const { code, body } = await upstreams.request(extensionServer(service, this.#deps), {
       method: 'GET',
       path,
       headers: { accept: 'application/json', ...remoteUserHeaders(systemUser) },
       bytesMax: responseBytesMax,
-      signal: AbortSignal.timeout(askMs),
+      signal: AbortSignal.timeout(requestTimeoutMs),
     });
     if (code !== 200) throw new RangeError(`${path} returned status ${code}`);
     return JSON.parse(body.toString('utf8'));

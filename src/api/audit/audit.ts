@@ -94,18 +94,18 @@ export class RequestAudit {
   /** Sets the authenticated user, which the policy matches even under impersonation. Logs RequestReceived. */
   by(user: User | undefined): void {
     this.#user = user;
-    const { verb, path, receivedMs, resource: asked } = this.#request;
+    const { verb, path, receivedMs, resource: requested } = this.#request;
     this.#decision = decide(this.#options.policy, {
       user,
       verb,
       path,
-      ...(asked && {
+      ...(requested && {
         resource: {
-          group: asked.group,
-          resource: asked.resource,
-          subresource: asked.subresource ?? '',
-          namespace: asked.namespace ?? '',
-          name: asked.name ?? '',
+          group: requested.group,
+          resource: requested.resource,
+          subresource: requested.subresource ?? '',
+          namespace: requested.namespace ?? '',
+          name: requested.name ?? '',
         },
       }),
     });

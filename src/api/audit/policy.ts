@@ -75,13 +75,13 @@ function matches(rule: AuditRule, { user, verb, path, resource }: AuditAttribute
   return true;
 }
 
-function matchesResource(rule: AuditRule, asked: NonNullable<AuditAttributes['resource']>): boolean {
-  if (rule.namespaces.length > 0 && !rule.namespaces.includes(asked.namespace)) return false;
+function matchesResource(rule: AuditRule, request: NonNullable<AuditAttributes['resource']>): boolean {
+  if (rule.namespaces.length > 0 && !rule.namespaces.includes(request.namespace)) return false;
   if (rule.resources.length === 0) return true;
-  const { resource, subresource } = asked;
+  const { resource, subresource } = request;
   return rule.resources.some(({ group, resources, resourceNames }) => {
-    if (group !== asked.group) return false;
-    if (resourceNames.length > 0 && !resourceNames.includes(asked.name)) return false;
+    if (group !== request.group) return false;
+    if (resourceNames.length > 0 && !resourceNames.includes(request.name)) return false;
     if (resources.length === 0) return true;
     const full = subresource ? `${resource}/${subresource}` : resource;
     return resources.some((wanted) => [full, '*', `${resource}/*`, `*/${subresource || '*'}`].includes(wanted));

@@ -24,8 +24,8 @@ import { SiblingPods } from './sibling-pods.ts';
 import {
   type StreamEvents,
   streamEventTypes,
-  type ThreadAnswer,
   type ThreadRequest,
+  type ThreadResponse,
   type ThreadStream,
 } from './thread-protocol.ts';
 
@@ -150,11 +150,11 @@ export class ThreadClient implements Client {
 
   async #request<T>(request: ThreadRequest, signal: AbortSignal | undefined): Promise<T> {
     signal?.throwIfAborted();
-    const answer = await this.#rpc.call<ThreadAnswer>('request', { ...request, controller: currentWork()?.loop }, signal);
+    const response = await this.#rpc.call<ThreadResponse>('request', { ...request, controller: currentWork()?.loop }, signal);
     recordProgress();
-    if ('failure' in answer)
-      throw answer.check ? new AdmissionError(answer.failure, answer.check) : new StatusError(answer.failure);
-    return ('value' in answer ? parse(answer.value, answer.revision) : answer.object) as T;
+    if ('failure' in response)
+      throw response.check ? new AdmissionError(response.failure, response.check) : new StatusError(response.failure);
+    return ('value' in response ? parse(response.value, response.revision) : response.object) as T;
   }
 
   /** Returns the function that closes the stream. */

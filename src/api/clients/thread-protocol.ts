@@ -23,7 +23,7 @@ export type ThreadRequest = { resource: Resource; controller?: string | undefine
 );
 
 /** A stored object, an object as JSON, or an error. */
-export type ThreadAnswer =
+export type ThreadResponse =
   { value: Uint8Array; revision: number } | { object: unknown } | { failure: Status; check?: AdmissionCheck };
 
 /** A list, which ends with its revision, or a watch. */

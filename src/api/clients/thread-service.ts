@@ -21,7 +21,7 @@ import { backlogBytesMax, backlogMax } from '../reads/watch-backlog.ts';
 import { systemUser, type User } from '../requests/user.ts';
 import { controllerIdentities } from './controller-identities.ts';
 import { type InternalRequests, wantsOutline } from './internal-requests.ts';
-import { streamEventTypes, type ThreadAnswer, type ThreadRequest, type ThreadStream } from './thread-protocol.ts';
+import { streamEventTypes, type ThreadRequest, type ThreadResponse, type ThreadStream } from './thread-protocol.ts';
 import { EventFeed, type FeedStream } from './watch-feed.ts';
 
 const added = streamEventTypes.indexOf('ADDED');
@@ -61,9 +61,9 @@ class ClientService {
     this.#feed = new EventFeed(rpc, systemClock);
   }
 
-  async request(request: ThreadRequest): Promise<ThreadAnswer> {
+  async request(request: ThreadRequest): Promise<ThreadResponse> {
     try {
-      return await this.#answer(request);
+      return await this.#respond(request);
     } catch (error) {
       if (error instanceof AdmissionError) return { failure: error.status, check: error.check };
       if (error instanceof StatusError) return { failure: error.status };
@@ -105,7 +105,7 @@ class ClientService {
     this.#feed.end({ stream, revision, failure: failure?.status });
   }
 
-  async #answer(request: ThreadRequest): Promise<ThreadAnswer> {
+  async #respond(request: ThreadRequest): Promise<ThreadResponse> {
     const { resource, verb } = request;
     const identity = controllerIdentities.get(request.controller ?? '');
     const requests = identity ? this.#requestsOf(identity.user) : this.#requests;

@@ -29,16 +29,16 @@ export interface Summary {
 }
 
 /** The fields of an agent's `/stats/summary` that are read here. */
-interface Answer extends Omit<Summary, 'pods'> {
+interface SummaryResponse extends Omit<Summary, 'pods'> {
   pods: { podRef: { name: string; namespace: string }; containers: ContainerUsed[] }[];
 }
 
 export class AgentSummaries {
-  readonly #upstreams: Pick<Upstreams, 'ask'>;
+  readonly #upstreams: Pick<Upstreams, 'request'>;
   readonly #clock: Clock;
   readonly #recent = new Map<string, Promise<Summary | undefined>>();
 
-  constructor(upstreams: Pick<Upstreams, 'ask'>, clock: Clock) {
+  constructor(upstreams: Pick<Upstreams, 'request'>, clock: Clock) {
     this.#upstreams = upstreams;
     this.#clock = clock;
   }
@@ -56,7 +56,7 @@ export class AgentSummaries {
 
   #renew(nodeName: string): Promise<Summary | undefined> {
     const beganMs = this.#clock.monotonicMs();
-    const summary = this.#ask(nodeName).finally(() => {
+    const summary = this.#request(nodeName).finally(() => {
       const forMs = Math.max(cacheTtlMs, slowFactor * (this.#clock.monotonicMs() - beganMs));
       this.#clock.setTimer(forMs, () => this.#recent.delete(nodeName)).unref?.();
     });
@@ -64,18 +64,18 @@ export class AgentSummaries {
     return summary;
   }
 
-  async #ask(nodeName: string): Promise<Summary | undefined> {
+  async #request(nodeName: string): Promise<Summary | undefined> {
     const server = { key: `usage:${nodeName}`, destination: () => ({ type: 'agent' as const, nodeName }) };
-    const asked = {
+    const request = {
       method: 'GET',
       path: '/stats/summary?only_cpu_and_memory=true',
       headers: { host: 'agent' },
       bytesMax: responseBytesMax,
       signal: AbortSignal.timeout(requestTimeoutMs),
     };
-    const answer = await this.#upstreams.ask(server, asked).catch(() => undefined);
-    if (answer?.code !== 200) return undefined;
-    const { node, pods, windowMs } = JSON.parse(answer.body.toString('utf8')) as Answer;
+    const response = await this.#upstreams.request(server, request).catch(() => undefined);
+    if (response?.code !== 200) return undefined;
+    const { node, pods, windowMs } = JSON.parse(response.body.toString('utf8')) as SummaryResponse;
     return {
       node,
       windowMs,

@@ -24,7 +24,7 @@ export interface LiveQueriesOptions {
   /** This thread's CPU time. */
   cpuMs?: () => number;
   /** Returns the function that evaluates this query repeatedly. */
-  answerer(user: User, query: URLSearchParams): (signal: AbortSignal) => Promise<object>;
+  responder(user: User, query: URLSearchParams): (signal: AbortSignal) => Promise<object>;
 }
 
 interface Listener {
@@ -32,7 +32,7 @@ interface Listener {
   fail(error: unknown): void;
 }
 
-interface Question {
+interface LiveQuery {
   listeners: Set<Listener>;
   last: Buffer | undefined;
   end: AbortController;
@@ -40,7 +40,7 @@ interface Question {
 
 export class LiveQueries {
   readonly #options: LiveQueriesOptions;
-  readonly #open = new Map<string, Question>();
+  readonly #open = new Map<string, LiveQuery>();
   readonly #cpuMs: () => number;
   /** Until then, only the first result of a new query is computed. */
   #pausedUntilMs = 0;
@@ -54,41 +54,41 @@ export class LiveQueries {
   async follow(user: User, query: URLSearchParams, signal: AbortSignal, report: (line: Buffer) => void): Promise<void> {
     if (signal.aborted) return;
     const key = JSON.stringify([user, query.toString()]);
-    const question = this.#open.get(key) ?? this.#begin(key, user, query);
+    const live = this.#open.get(key) ?? this.#begin(key, user, query);
     const over = Promise.withResolvers<void>();
     const listener = { report, fail: over.reject };
     const leave = () => over.resolve();
-    question.listeners.add(listener);
+    live.listeners.add(listener);
     signal.addEventListener('abort', leave, { once: true });
-    if (question.last) report(question.last);
+    if (live.last) report(live.last);
     try {
       await over.promise;
     } finally {
       signal.removeEventListener('abort', leave);
-      question.listeners.delete(listener);
-      if (question.listeners.size === 0) this.#close(key, question);
+      live.listeners.delete(listener);
+      if (live.listeners.size === 0) this.#close(key, live);
     }
   }
 
-  #begin(key: string, user: User, query: URLSearchParams): Question {
-    const question: Question = { listeners: new Set(), last: undefined, end: new AbortController() };
-    this.#open.set(key, question);
-    this.#answer(question, this.#options.answerer(user, query)).catch((error: unknown) => {
-      this.#close(key, question);
-      for (const { fail } of question.listeners) fail(error);
+  #begin(key: string, user: User, query: URLSearchParams): LiveQuery {
+    const live: LiveQuery = { listeners: new Set(), last: undefined, end: new AbortController() };
+    this.#open.set(key, live);
+    this.#respond(live, this.#options.responder(user, query)).catch((error: unknown) => {
+      this.#close(key, live);
+      for (const { fail } of live.listeners) fail(error);
     });
-    return question;
+    return live;
   }
 
-  #close(key: string, question: Question): void {
-    if (this.#open.get(key) === question) this.#open.delete(key);
-    question.end.abort(new Error('no clients are left'));
+  #close(key: string, live: LiveQuery): void {
+    if (this.#open.get(key) === live) this.#open.delete(key);
+    live.end.abort(new Error('no clients are left'));
   }
 
   /** Ends only on an error or when the query's signal aborts. */
-  async #answer(question: Question, ask: (signal: AbortSignal) => Promise<object>): Promise<never> {
+  async #respond(live: LiveQuery, request: (signal: AbortSignal) => Promise<object>): Promise<never> {
     const { store, clock } = this.#options;
-    const { listeners, end } = question;
+    const { listeners, end } = live;
     let changed = new AbortController();
     const watch = store.watch('/registry/', store.revision, {
       onEvents: (events) => events.some(matters) && changed.abort(),
@@ -98,11 +98,11 @@ export class LiveQueries {
       for (;;) {
         changed = new AbortController();
         const beforeMs = this.#cpuMs();
-        const line = Buffer.from(`${JSON.stringify(await ask(end.signal))}\n`);
+        const line = Buffer.from(`${JSON.stringify(await request(end.signal))}\n`);
         const restMs = Math.min(pauseMsMax, pauseFactor * (this.#cpuMs() - beforeMs));
         this.#pausedUntilMs = Math.max(this.#pausedUntilMs, clock.monotonicMs()) + restMs;
-        if (!question.last?.equals(line)) for (const { report } of listeners) report(line);
-        question.last = line;
+        if (!live.last?.equals(line)) for (const { report } of listeners) report(line);
+        live.last = line;
         await delay(clock, intervalMsMin, end.signal);
         await delay(clock, pollIntervalMs, AbortSignal.any([end.signal, changed.signal])).catch(() =>
           end.signal.throwIfAborted(),

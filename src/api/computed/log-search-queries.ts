@@ -19,7 +19,7 @@ import {
 import { namespaces, nodes } from '../../machinery/resources/resources.ts';
 import { badRequest, isReason, notFound } from '../../machinery/values/status.ts';
 import type { User } from '../requests/user.ts';
-import { askAgent } from '../upstream/agents.ts';
+import { callAgent } from '../upstream/agents.ts';
 import { allNamespacesAccess, flagIn, type LogSources, logAccess, subjectsIn } from './log-access.ts';
 
 /** A slower node is reported as unreachable. */
@@ -40,7 +40,7 @@ export function logSearchQueries(sources: LogSources, removedSince: (sinceMs?: n
     if (conditionOf(node, 'Ready')?.status === 'Unknown') return missing('Unreachable');
     try {
       const body = Buffer.from(JSON.stringify(search));
-      return (await askAgent(sources.upstreams, { nodeName, path: '/log-search', body, timeoutMs, signal })) as Findings;
+      return (await callAgent(sources.upstreams, { nodeName, path: '/log-search', body, timeoutMs, signal })) as Findings;
     } catch (error) {
       if (isReason(error, 'NotFound')) return missing('Unsupported');
       return isReason(error, 'ServiceUnavailable') ? missing('Unreachable') : missing('Failed', errorMessage(error));

@@ -16,7 +16,7 @@ import { namespaces, nodes } from '../../machinery/resources/resources.ts';
 import { notFound } from '../../machinery/values/status.ts';
 import type { OwnPath } from '../requests/types.ts';
 import type { User } from '../requests/user.ts';
-import { askAgent } from '../upstream/agents.ts';
+import { callAgent } from '../upstream/agents.ts';
 import { type LogSources, logAccess, nameIn, subjectsIn } from './log-access.ts';
 
 /** A slower node is reported as unreachable. */
@@ -43,11 +43,11 @@ export class RetainedLogQueries {
     const of = subjectsIn(query);
 
     const { items: all } = await this.#sources.client.list(nodes, { resourceVersion: '0', signal });
-    const answers = await Promise.all(all.map((node) => this.#podsOn(node, agentPath(scope))));
+    const responses = await Promise.all(all.map((node) => this.#podsOn(node, agentPath(scope))));
     signal.throwIfAborted();
 
-    const found = answers.flatMap((pods) => pods ?? []);
-    const unreachable = all.filter((_, index) => !answers[index]).map(({ metadata }) => metadata.name);
+    const found = responses.flatMap((pods) => pods ?? []);
+    const unreachable = all.filter((_, index) => !responses[index]).map(({ metadata }) => metadata.name);
     if (!namespaceExists && found.length + unreachable.length === 0) throw notFound(namespaces, scope.name!);
     return {
       items: found.filter((pod) => isSelected(pod, of)).sort((a, b) => b.deletedAt.localeCompare(a.deletedAt)),
@@ -61,7 +61,7 @@ export class RetainedLogQueries {
     const options = new URLSearchParams([...query].filter(([key]) => key === 'tailLines' || key === 'timestamps'));
 
     const request = { nodeName: nameIn(query, 'node'), path: agentPath(scope, `/${run}`, options), timeoutMs: textTimeoutMs };
-    return (await askAgent(this.#sources.upstreams, request)) as RetainedText;
+    return (await callAgent(this.#sources.upstreams, request)) as RetainedText;
   }
 
   /** For callers that have checked the permission for one namespace only. */
@@ -75,7 +75,7 @@ export class RetainedLogQueries {
     if (conditionOf(node, 'Ready')?.status === 'Unknown') return undefined;
     try {
       const request = { nodeName: node.metadata.name, path, timeoutMs: listTimeoutMs };
-      return (await askAgent(this.#sources.upstreams, request)) as RetainedPod[];
+      return (await callAgent(this.#sources.upstreams, request)) as RetainedPod[];
     } catch {
       // The response names the node as missing.
       return undefined;

@@ -6,13 +6,13 @@
 
 import type { Clock } from '../../lib/time/clock.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import { type UsageAnswer, type UsageColumns, type UsageKind, usageKinds } from '../../machinery/metrics/usage.ts';
+import { type UsageColumns, type UsageKind, type UsageResponse, usageKinds } from '../../machinery/metrics/usage.ts';
 import { conditionOf } from '../../machinery/objects/conditions.ts';
 import { nodes as nodeResource } from '../../machinery/resources/resources.ts';
 import { badRequest } from '../../machinery/values/status.ts';
 import { type Authorizer, requireAccess } from '../requests/authorization.ts';
 import type { User } from '../requests/user.ts';
-import { askAgent } from '../upstream/agents.ts';
+import { callAgent } from '../upstream/agents.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 
 const resources: Record<UsageKind, string> = { nodes: 'nodes', pods: 'pods', volumes: 'persistentvolumeclaims' };
@@ -33,7 +33,7 @@ export interface UsageSources {
 }
 
 export function usageQueries({ authorizer, upstreams, client, clock }: UsageSources) {
-  return async (user: User, query: URLSearchParams, signal: AbortSignal): Promise<UsageAnswer> => {
+  return async (user: User, query: URLSearchParams, signal: AbortSignal): Promise<UsageResponse> => {
     const kind = query.get('of') as UsageKind;
     if (!usageKinds.includes(kind)) throw badRequest(`unknown value of=${kind ?? ''}: use ${usageKinds.join(', ')}`);
     const name = query.get('name') || undefined;
@@ -44,7 +44,7 @@ export function usageQueries({ authorizer, upstreams, client, clock }: UsageSour
     const attributes = { user, verb: name ? 'get' : 'list', group: '', resource: resources[kind] };
     requireAccess(authorizer, { ...attributes, ...(namespace ? { namespace } : {}), ...(name ? { name } : {}) });
 
-    const asked = new URLSearchParams({
+    const requested = new URLSearchParams({
       of: kind,
       ...(namespace ? { namespace } : {}),
       ...(name ? { name } : {}),
@@ -54,28 +54,28 @@ export function usageQueries({ authorizer, upstreams, client, clock }: UsageSour
     const nodes = (await client.list(nodeResource, { resourceVersion: '0', signal })).items.filter(
       ({ metadata }) => kind !== 'nodes' || !name || metadata.name === name,
     );
-    const answer: UsageAnswer = { items: [], missing: [] };
-    const ask = async (nodeName: string) => {
+    const response: UsageResponse = { items: [], missing: [] };
+    const request = async (nodeName: string) => {
       try {
-        const found = await askAgent(upstreams, { nodeName, path: `/usage?${asked}`, timeoutMs: requestTimeoutMs });
-        answer.items.push(...(found as UsageColumns[]));
+        const found = await callAgent(upstreams, { nodeName, path: `/usage?${requested}`, timeoutMs: requestTimeoutMs });
+        response.items.push(...(found as UsageColumns[]));
       } catch {
         // The node's condition gives the reason.
-        answer.missing.push(nodeName);
+        response.missing.push(nodeName);
       }
     };
     await Promise.all(
       nodes.map(async ({ metadata, status }) => {
         const silent = conditionOf({ status }, 'Ready')?.status === 'Unknown';
-        if (silent) answer.missing.push(metadata.name);
-        else await ask(metadata.name);
+        if (silent) response.missing.push(metadata.name);
+        else await request(metadata.name);
       }),
     );
     signal.throwIfAborted();
     const sortKey = (one: UsageColumns) => `${one.namespace ?? ''}/${one.name}`;
-    answer.items.sort((a, b) => sortKey(a).localeCompare(sortKey(b)) || (a.at[0] ?? 0) - (b.at[0] ?? 0));
-    answer.missing.sort();
-    return answer;
+    response.items.sort((a, b) => sortKey(a).localeCompare(sortKey(b)) || (a.at[0] ?? 0) - (b.at[0] ?? 0));
+    response.missing.sort();
+    return response;
   };
 }
 

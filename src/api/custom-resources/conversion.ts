@@ -48,7 +48,7 @@ export function webhookConversion(convert: WebhookConversion): ConversionClient 
   };
 }
 
-/** Converts through the client. Rejects with StatusError 500 when there is no client or the answer is invalid. */
+/** Converts through the client. Rejects with StatusError 500 when there is no client or the response is invalid. */
 export function convertThrough(definition: CustomResourceDefinition, client: ConversionClient | undefined) {
   return async (objects: KubeObject[], apiVersion: string, signal?: AbortSignal): Promise<KubeObject[]> => {
     const [first] = objects;

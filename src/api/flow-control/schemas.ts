@@ -82,9 +82,9 @@ function resourceTest(rule: NonNullable<Rule['resourceRules']>[number]): Test {
   const hasGroup = oneOf(rule.apiGroups);
   const hasResource = oneOf(rule.resources);
   const hasNamespace = oneOf(rule.namespaces ?? []);
-  return ({ verb, resource: asked }) => {
-    if (!asked || !hasVerb(verb) || !hasGroup(asked.group)) return false;
-    const { resource, subresource, namespace } = asked;
+  return ({ verb, resource: request }) => {
+    if (!request || !hasVerb(verb) || !hasGroup(request.group)) return false;
+    const { resource, subresource, namespace } = request;
     if (!hasResource(subresource ? `${resource}/${subresource}` : resource)) return false;
     return namespace ? hasNamespace(namespace) : rule.clusterScope === true;
   };

@@ -35,7 +35,7 @@ export async function deletedObjects(
   source: HistorySource,
   { table, present, clock }: { table: KindTable; present: StoreReader; clock: Clock },
   { namespace, sinceMs, limit }: { namespace: string | undefined; sinceMs: number; limit: number },
-  mayRead: (asked: NamedObject, revision: number) => boolean,
+  mayRead: (requested: NamedObject, revision: number) => boolean,
 ): Promise<DeletedObjects> {
   const found: Deletion[] = [];
   /** Deletions whose previous version has not been found yet. */
@@ -67,11 +67,11 @@ export async function deletedObjects(
       }
       if (seen.has(key)) continue;
       seen.add(key);
-      const asked = value || found.length > limit || present.get(key) ? undefined : namedBy(key, resourceOf);
-      if (!asked || (namespace !== undefined && asked.namespace !== namespace)) continue;
-      if (asked.namespace !== undefined && !present.get(namespaceKey(asked.namespace))) continue;
+      const requested = value || found.length > limit || present.get(key) ? undefined : namedBy(key, resourceOf);
+      if (!requested || (namespace !== undefined && requested.namespace !== namespace)) continue;
+      if (requested.namespace !== undefined && !present.get(namespaceKey(requested.namespace))) continue;
       const removal = { revision, atMs, user, program };
-      if (mayRead(asked, revision)) open.set(key, { ...asked, ...removal, revision: revision - 1, key, removal });
+      if (mayRead(requested, revision)) open.set(key, { ...requested, ...removal, revision: revision - 1, key, removal });
     }
   }
   // The remaining objects last changed before the scanned range. The history may not reach back that far.

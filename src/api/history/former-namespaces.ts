@@ -29,7 +29,7 @@ export function withFormerNamespaces(
   };
 }
 
-interface Asked {
+interface HistoryRequest {
   group: string;
   resource: string;
   namespace: string | undefined;
@@ -40,7 +40,7 @@ interface Asked {
  * The first revision of an object's history that the user may read: 0 for all, Infinity for none. A namespace has had its UID
  * since the revision that created it. Dates cannot show that, since they are rounded and clocks differ.
  */
-export function firstReadableRevision(authorizer: Authorizer, present: Reading, user: User, object: Asked): number {
+export function firstReadableRevision(authorizer: Authorizer, present: Reading, user: User, object: HistoryRequest): number {
   const everywhere = { user, verb: 'get', ...object, namespace: undefined };
   if (authorizer.decide(everywhere).allowed) return 0;
 

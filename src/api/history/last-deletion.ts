@@ -16,10 +16,10 @@ const momentOf = ({ revision, at }: RestoreRecord): Moment => ({ revision, atMs:
  */
 export async function beforeDeletion(
   { source, store: present, readTrash }: HistoryContext,
-  asked: NamedObject,
+  requested: NamedObject,
   firstRevision: number,
 ): Promise<Moment> {
-  const { resolved, namespace, name, title } = asked;
+  const { resolved, namespace, name, title } = requested;
   const key = keyOf(resolved.kind, namespace, name);
   const held = present.get(key);
   if (held && objectOf(held).metadata.deletionTimestamp)
@@ -42,7 +42,7 @@ export async function beforeDeletion(
   }
 
   const recorded = attempt ? momentOf(attempt) : deletion && { revision: deletion.revision - 1, atMs: deletion.atMs };
-  const [trashed] = recorded ? [] : await trashedClaims({ present, readTrash }, asked, firstRevision);
+  const [trashed] = recorded ? [] : await trashedClaims({ present, readTrash }, requested, firstRevision);
   const moment = trashed ? deletionMoment(trashed) : recorded;
   if (held) {
     const earlier =

@@ -48,12 +48,12 @@ export function authorizeRead(authorizer: Authorizer, user: User, { resolved: { 
 /** Omits everything before `firstRevision`. */
 export async function objectHistory(
   sources: DeletionSources,
-  asked: NamedObject,
+  requested: NamedObject,
   query: URLSearchParams,
   firstRevision: number,
 ): Promise<ObjectHistory> {
   const { source } = sources;
-  const { resolved, namespace, name, title } = asked;
+  const { resolved, namespace, name, title } = requested;
   const key = keyOf(resolved.kind, namespace, name);
   const sinceMs = Math.max(0, Number(query.get('since') ?? 0));
   const limit = Math.min(changesMax, Number(query.get('limit') || changesDefault));

@@ -32,9 +32,9 @@ export interface HistoryContext {
 }
 
 export function objectIn(query: URLSearchParams, user: User, { table, reads }: HistoryContext): NamedObject {
-  const asked = namedObject(table, query.get('of') ?? '', query.get('namespace') ?? '');
-  authorizeRead(reads, user, asked);
-  return asked;
+  const requested = namedObject(table, query.get('of') ?? '', query.get('namespace') ?? '');
+  authorizeRead(reads, user, requested);
+  return requested;
 }
 
 export async function momentIn(query: URLSearchParams, { source }: HistoryContext): Promise<Moment> {
@@ -47,9 +47,14 @@ export async function momentIn(query: URLSearchParams, { source }: HistoryContex
 
 export const shown = ({ revision, atMs }: Moment) => ({ revision, at: new Date(atMs).toISOString() });
 
-export function firstReadable({ authorizer, store }: HistoryContext, user: User, asked: NamedObject): number {
-  const { group, plural: resource } = asked.resolved.kind;
-  return firstReadableRevision(authorizer, store, user, { group, resource, namespace: asked.namespace, name: asked.name });
+export function firstReadable({ authorizer, store }: HistoryContext, user: User, requested: NamedObject): number {
+  const { group, plural: resource } = requested.resolved.kind;
+  return firstReadableRevision(authorizer, store, user, {
+    group,
+    resource,
+    namespace: requested.namespace,
+    name: requested.name,
+  });
 }
 
 /** The history's state at that moment. The trash stands in for it if only that still has the PVC. */

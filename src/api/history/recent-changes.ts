@@ -63,7 +63,7 @@ export class RecentChanges {
     this.#authorizer = authorizer;
   }
 
-  async answer(user: User, query: URLSearchParams): Promise<{ changes: RecentChange[] }> {
+  async respond(user: User, query: URLSearchParams): Promise<{ changes: RecentChange[] }> {
     const limit = Number(query.get('limit') ?? linesUsual);
     if (!(limit >= 1 && limit <= linesMax)) throw badRequest(`limit must be a number from 1 to ${linesMax}`);
     await this.#serially(() => this.#read());
@@ -71,8 +71,8 @@ export class RecentChanges {
     const near = this.#actions.filter(({ object }) => !namespace || object.namespace === namespace);
     const readable = near.filter(({ revision, object: { resource: full, namespace, name } }) => {
       const [resource = '', ...group] = full.split('.');
-      const asked = { group: group.join('.'), resource, namespace, name };
-      return revision >= firstReadableRevision(this.#authorizer, this.#store, user, asked);
+      const request = { group: group.join('.'), resource, namespace, name };
+      return revision >= firstReadableRevision(this.#authorizer, this.#store, user, request);
     });
     return { changes: summarizeActions(readable, limit) };
   }

@@ -76,7 +76,7 @@ export class RestoreRuns {
   }
 
   readonly own: OwnPaths = new Map<string, OwnPath>([
-    [restorationPath, { post: (...asked) => this.#handleRestore(...asked) }],
+    [restorationPath, { post: (...request) => this.#handleRestore(...request) }],
     [`${historyPath}/restorations`, { get: (user, _query, signal) => this.#list(user, signal) }],
   ]);
 
@@ -234,19 +234,19 @@ export class RestoreRuns {
   /** A client that acts as the original caller, and the system client for the volumes. */
   #clientsOf({ request, caller }: Exchange, user: User, id: string, signal: AbortSignal) {
     const { serve, isRevoked } = this.#options;
-    const asker = caller ?? user;
+    const requester = caller ?? user;
     const authenticate = () => {
-      if (isRevoked(asker)) throw unauthorized();
-      return asker;
+      if (isRevoked(requester)) throw unauthorized();
+      return requester;
     };
     const headers = { ...callerHeaders(request), 'audit-id': id };
     const client = callerClient(
-      (inner, answer) => serve(Object.assign(new Exchange(inner, answer), { isRestore: true }), authenticate),
+      (inner, response) => serve(Object.assign(new Exchange(inner, response), { isRestore: true }), authenticate),
       headers,
       signal,
     );
     const provisioner = callerClient(
-      (inner, answer) => serve(new Exchange(inner, answer), () => onBehalfOf(authorOf(user))),
+      (inner, response) => serve(new Exchange(inner, response), () => onBehalfOf(authorOf(user))),
       { 'audit-id': id },
       signal,
     );

@@ -24,21 +24,21 @@ const lately = 86_400_000;
 export function historyRoutes(context: HistoryContext): OwnPaths {
   const { source, table, store, authorizer, clock } = context;
   const recent = new RecentChanges(context);
-  const readableFrom = (user: User, asked: NamedObject) => firstReadable(context, user, asked);
-  const answers: Record<string, GetHandler> = {
+  const readableFrom = (user: User, requested: NamedObject) => firstReadable(context, user, requested);
+  const responses: Record<string, GetHandler> = {
     '/kontiki/history/recent': async (user, query, signal) => {
       await store.barrier(signal);
-      return recent.answer(user, query);
+      return recent.respond(user, query);
     },
     '/kontiki/history': async (user, query, signal) => {
-      const asked = objectIn(query, user, context);
+      const requested = objectIn(query, user, context);
       await store.barrier(signal);
-      return objectHistory(context, asked, query, readableFrom(user, asked));
+      return objectHistory(context, requested, query, readableFrom(user, requested));
     },
     '/kontiki/history/before-deletion': async (user, query, signal) => {
-      const asked = objectIn(query, user, context);
+      const requested = objectIn(query, user, context);
       await store.barrier(signal);
-      return shown(await beforeDeletion(context, asked, readableFrom(user, asked)));
+      return shown(await beforeDeletion(context, requested, readableFrom(user, requested)));
     },
     [deletedVolumesPath]: async (user, _query, signal) => {
       await store.barrier(signal);
@@ -51,31 +51,31 @@ export function historyRoutes(context: HistoryContext): OwnPaths {
       if (!Number.isFinite(sinceMs) || !(limit >= 1)) throw badRequest('since and limit must be numbers');
       await store.barrier(signal);
       const mayRead = (object: NamedObject, revision: number) => revision >= readableFrom(user, object);
-      const asked = { namespace: query.get('namespace') || undefined, sinceMs, limit };
-      return deletedObjects(source, { table, present: store, clock }, asked, mayRead);
+      const request = { namespace: query.get('namespace') || undefined, sinceMs, limit };
+      return deletedObjects(source, { table, present: store, clock }, request, mayRead);
     },
     '/kontiki/history/moment': async (_user, query) => shown(await momentIn(query, context)),
     '/kontiki/history/difference': async (user, query, signal) => {
-      const asked = objectIn(query, user, context);
+      const requested = objectIn(query, user, context);
       const then = await momentIn(query, context);
-      const key = keyOf(asked.resolved.kind, asked.namespace, asked.name);
+      const key = keyOf(requested.resolved.kind, requested.namespace, requested.name);
       await store.barrier(signal);
       const earlier = await source.stateAt(then.revision);
-      authorizeRead(withFormerNamespaces(authorizer, { earlier, present: store }), user, asked);
+      authorizeRead(withFormerNamespaces(authorizer, { earlier, present: store }), user, requested);
       const [before, after] = [earlier.get(key), store.get(key)];
       const fields = differences(before && objectOf(before), after && objectOf(after));
-      return { object: asked.title, ...shown(then), existed: before !== undefined, exists: after !== undefined, fields };
+      return { object: requested.title, ...shown(then), existed: before !== undefined, exists: after !== undefined, fields };
     },
     [restorationPath]: async (user, query, signal) => (await planning(context, user, query, signal))(),
   };
   const explained =
-    (answer: GetHandler): GetHandler =>
-    async (...asked) => {
+    (response: GetHandler): GetHandler =>
+    async (...requested) => {
       try {
-        return await answer(...asked);
+        return await response(...requested);
       } catch (error) {
         throw statusOf(error);
       }
     };
-  return new Map(Object.entries(answers).map(([path, answer]) => [path, { get: explained(answer) }]));
+  return new Map(Object.entries(responses).map(([path, response]) => [path, { get: explained(response) }]));
 }

@@ -37,16 +37,20 @@ export const deletionMoment = ({ summary, deletedAt }: TrashedClaim): Moment => 
 });
 
 /** An earlier state with just this PVC, in the current namespace. */
-export function sourcesFromTrash(present: TrashContext['present'], asked: NamedObject, trashed: TrashedClaim): RestoreSources {
+export function sourcesFromTrash(
+  present: TrashContext['present'],
+  requested: NamedObject,
+  trashed: TrashedClaim,
+): RestoreSources {
   const { node, handle, bytes, deletedAt, claimUid = '', summary } = trashed;
-  const volume = rebuilt(asked, trashed);
+  const volume = rebuilt(requested, trashed);
   const claim = claimImpliedBy(volume);
 
-  const key = keyOf(asked.resolved.kind, asked.namespace, asked.name);
+  const key = keyOf(requested.resolved.kind, requested.namespace, requested.name);
   const revision = summary.deletedRevision;
   const records = new Map<string, StoreRecord>();
   records.set(key, { key, value: encodeObject(claim), createRevision: revision, modRevision: revision });
-  const namespace = present.get(namespaceKey(asked.namespace ?? ''));
+  const namespace = present.get(namespaceKey(requested.namespace ?? ''));
   if (namespace) records.set(namespace.key, namespace);
 
   return {
@@ -54,7 +58,7 @@ export function sourcesFromTrash(present: TrashContext['present'], asked: NamedO
     present,
     findData: async () => new Map([[claimUid, { state: 'trashed', node, deletedAt, volume, handle, bytes }]]),
     notes: [
-      `the history no longer has PVC ${asked.name}: it comes back without its labels, annotations, owners, selector and data source`,
+      `the history no longer has PVC ${requested.name}: it comes back without its labels, annotations, owners, selector and data source`,
     ],
   };
 }

@@ -16,7 +16,7 @@ import { agentTrashPath, fromTrash, originalUid } from '../../machinery/volumes/
 import type { StoreReader } from '../../store/types.ts';
 import { storedObject } from '../objects/lookups.ts';
 import { objectOf, parseValue } from '../objects/stored-objects.ts';
-import { askAgent } from '../upstream/agents.ts';
+import { callAgent } from '../upstream/agents.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 
 /** Undefined when the node is unreachable. */
@@ -41,7 +41,7 @@ export interface TrashContext {
   clock: Clock;
 }
 
-const answerMs = 5_000;
+const responseMs = 5_000;
 /** `kubectl delete` returns before the volume has reached the trash. A volume that takes longer counts as unavailable. */
 const deletionMs = 20_000;
 const pollMs = 100;
@@ -54,8 +54,8 @@ const nodePrefix = '/registry/core/nodes/';
 export const trashReader =
   (upstreams: Upstreams): ReadTrash =>
   (nodeName) =>
-    askAgent(upstreams, { nodeName, path: agentTrashPath, timeoutMs: answerMs }).then(
-      (answer) => answer as TrashedVolume[],
+    callAgent(upstreams, { nodeName, path: agentTrashPath, timeoutMs: responseMs }).then(
+      (response) => response as TrashedVolume[],
       // The caller reports the node as unreachable.
       () => undefined,
     );
@@ -88,8 +88,8 @@ export async function findFormerData(
   context: TrashContext,
   signal: AbortSignal,
 ): Promise<Map<string, FormerData>> {
-  const answers = new Map<string, ReturnType<ReadTrash>>();
-  const readTrash: ReadTrash = (node) => answers.get(node) ?? answers.set(node, context.readTrash(node)).get(node)!;
+  const responses = new Map<string, ReturnType<ReadTrash>>();
+  const readTrash: ReadTrash = (node) => responses.get(node) ?? responses.set(node, context.readTrash(node)).get(node)!;
   const isPending = (claim: PersistentVolumeClaim) => beingReclaimed(claim, context.present) !== undefined;
   await poll({ clock: context.clock, intervalMs: pollMs, timeoutMs: deletionMs, signal }, () => !claims.some(isPending));
   const found = new Map<string, FormerData>();

@@ -58,14 +58,14 @@ export function observeExchange(audit: RequestAudit, exchange: Exchange, clock: 
   exchange.setHeader('audit-id', audit.id);
   exchange.observer = {
     onRequestBody: (body) => audit.requestBody(body, () => parsed(body, exchange)),
-    onResponseBody: (body, contentType) => audit.responseBody(body, () => parsedAnswer(asBuffer(body), contentType)),
+    onResponseBody: (body, contentType) => audit.responseBody(body, () => parsedResponse(asBuffer(body), contentType)),
     onOpened: (code) => audit.started(clock.wallMs(), code),
   };
   const end = () => audit.complete(clock.wallMs(), exchange.code);
   exchange.whenOver(end);
 }
 
-function parsedAnswer(body: Buffer, contentType: string): unknown {
+function parsedResponse(body: Buffer, contentType: string): unknown {
   return contentType === protobufType ? decodeProtobuf(body) : JSON.parse(body.toString('utf8'));
 }
 

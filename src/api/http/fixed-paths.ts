@@ -213,14 +213,14 @@ export class FixedPaths {
     const url = this.#ownOpenApiPaths()[path]?.serverRelativeURL;
     if (!url) return false;
     const hash = url.slice(url.indexOf('=') + 1);
-    const asked = exchange.query.get('hash');
+    const requested = exchange.query.get('hash');
     exchange.setHeader('vary', 'accept');
-    if (asked && asked !== hash) {
+    if (requested && requested !== hash) {
       exchange.relay(301, { location: url });
       exchange.end();
       return true;
     }
-    if (asked) exchange.setHeader('cache-control', `public, immutable, max-age=${maxAgeSeconds}`);
+    if (requested) exchange.setHeader('cache-control', `public, immutable, max-age=${maxAgeSeconds}`);
     if (isKnown(exchange, hash)) return true;
     const document = () => openApiV3Document(path.replace(/^apis?\//, ''), [...this.#table.kinds]);
     await exchange.send(

@@ -188,8 +188,8 @@ export class RequestHandler {
     line.caller = caller;
     audit?.by(caller);
     if (!impersonates(request.headers)) return caller;
-    const asked = () => this.#asked(line)?.attributes ?? pathAttributes(line);
-    const { user, constraint } = impersonated(caller, request.rawHeaders, asked, this.#options.authorizer);
+    const requested = () => this.#requested(line)?.attributes ?? pathAttributes(line);
+    const { user, constraint } = impersonated(caller, request.rawHeaders, requested, this.#options.authorizer);
     line.impersonated = user;
     audit?.setImpersonatedUser(user, constraint);
     return user;
@@ -220,7 +220,7 @@ export class RequestHandler {
   failed(line: RequestLine, request: IncomingMessage, { code }: StatusError): void {
     this.#options.recorder?.failed(line, request, code, () => {
       try {
-        return this.#asked(line)?.attributes;
+        return this.#requested(line)?.attributes;
       } catch {
         // An invalid request is recorded by its path.
         return undefined;
@@ -236,10 +236,10 @@ export class RequestHandler {
     audit?: RequestAudit,
   ): Promise<AuthorizedRoute | undefined> {
     const { table, authorizer, store } = this.#options;
-    const asked = this.#asked(line);
-    if (!asked) return undefined;
-    const { route, verb } = asked;
-    const attributes = { ...asked.attributes, user };
+    const requested = this.#requested(line);
+    if (!requested) return undefined;
+    const { route, verb } = requested;
+    const attributes = { ...requested.attributes, user };
     const decided = (decision: Decision) => {
       audit?.decided(decision);
       if (!decision.allowed) this.#options.onRefused?.(attributes);
@@ -247,19 +247,19 @@ export class RequestHandler {
     const objects = watchedObjectsOf(route, verb, line.query);
     if (objects) {
       for (const { namespace, name } of objects) requireAccess(authorizer, { ...attributes, namespace, name }, decided);
-      return { ...asked, route: { ...route, objects } };
+      return { ...requested, route: { ...route, objects } };
     }
     requireAccess(authorizer, attributes, decided);
     // A WebSocket begins with GET, but whoever may only read must not get a shell.
     if (verb === 'get' && isPodStream(route)) requireAccess(authorizer, { ...attributes, verb: 'create' }, decided);
-    if (route.resolved || route.group === '') return asked;
+    if (route.resolved || route.group === '') return requested;
     // The kind may have just been defined through another peer.
     await store.barrier(signal);
-    return { ...asked, route: parseResourcePath(line.path, table) ?? route };
+    return { ...requested, route: parseResourcePath(line.path, table) ?? route };
   }
 
   /** The requested resource and its authorization attributes; undefined for other paths. */
-  #asked({ method, path, query }: RequestLine): AuthorizedRoute | undefined {
+  #requested({ method, path, query }: RequestLine): AuthorizedRoute | undefined {
     const route = parseResourcePath(path, this.#options.table);
     if (!route) return undefined;
     const verb = verbOf(method, route, { watch: isTrue(query.get('watch')) });
@@ -275,9 +275,9 @@ export class RequestHandler {
     const { exchange, user, signal, deadline, lasts, audit } = serving;
     const { resources, aggregator, upstreams, clock, store, flowControl } = this.#options;
     const startMs = clock.monotonicMs();
-    const asked = await this.authorize(exchange, user, signal, audit);
-    if (!asked) return this.#servePath(serving);
-    const { route, verb } = asked;
+    const requested = await this.authorize(exchange, user, signal, audit);
+    if (!requested) return this.#servePath(serving);
+    const { route, verb } = requested;
     const long = verb === 'watch' || route.subresource === 'log' || route.subresource === 'proxy';
     if (long) lasts();
     else this.#applyCallerTimeout(serving);
@@ -298,7 +298,7 @@ export class RequestHandler {
         if (long) leave = this.#untilDeadline(leave);
       }
       waited = sinceStart();
-      if (long) this.served(exchange, exchange.request, asked);
+      if (long) this.served(exchange, exchange.request, requested);
       // The metrics API is the only built-in group that an extension server can replace.
       const isLocal = route.resolved && route.resolved.kind.group !== podMetrics.group;
       const elsewhere = isLocal ? undefined : aggregator.forwarding(exchange.path, searchOf(exchange.request), user);
@@ -319,10 +319,10 @@ export class RequestHandler {
     } finally {
       leave?.();
       // A response that broke off has delivered its first part.
-      if (!long && (code === undefined || exchange.started)) this.served(exchange, exchange.request, asked);
+      if (!long && (code === undefined || exchange.started)) this.served(exchange, exchange.request, requested);
       // The end of a log waits for its reader, who may use a pager.
       if (long && route.subresource !== 'log') deadline.start();
-      // Without a code the client disconnected before the answer.
+      // Without a code the client disconnected before the response.
       counted.end(code ?? exchange.code ?? 0, sinceStart(), waited);
     }
   }
@@ -360,11 +360,11 @@ export class RequestHandler {
     if (!order && method !== 'GET' && method !== 'HEAD') throw methodNotAllowed();
     const request = { ...attributes, resource: undefined };
     const leave = await this.#enter(exchange, { rule: flowControl.ruleOf(request), request, width: 1 }, signal);
-    const respond = async (answer: object | AsyncIterable<Uint8Array>) => {
-      if (!(Symbol.asyncIterator in answer)) return sendJson(exchange, 200, answer);
+    const respond = async (response: object | AsyncIterable<Uint8Array>) => {
+      if (!(Symbol.asyncIterator in response)) return sendJson(exchange, 200, response);
       lasts();
       leave();
-      return exchange.stream(200, 'application/octet-stream', whileWanted(answer, signal));
+      return exchange.stream(200, 'application/octet-stream', whileWanted(response, signal));
     };
     try {
       if (order) {

@@ -38,10 +38,10 @@ export async function serveHealth(exchange: Exchange, path: string, checks: read
 async function sendAll(exchange: Exchange, root: string, checks: readonly HealthCheck[]): Promise<void> {
   const { query } = exchange;
   const excluded = new Set(query.getAll('exclude').filter((name) => name !== ''));
-  const asked = checks.filter(({ name }) => !excluded.has(name));
+  const requests = checks.filter(({ name }) => !excluded.has(name));
   const failed = new Set<string>();
   await Promise.all(
-    asked.map(async ({ name, failure }) => {
+    requests.map(async ({ name, failure }) => {
       if ((await failure()) !== undefined) failed.add(name);
     }),
   );

@@ -41,7 +41,7 @@ export function holdConnection(request: IncomingMessage, clock: Clock): () => vo
   function pingLater(session: Http2Session): void {
     state.nextPing = clock.setTimer(pingEveryMs, () => {
       if (session.destroyed) return;
-      // The answer does not matter: the client only has to hear something.
+      // The response does not matter: the client only has to hear something.
       session.ping(() => undefined);
       pingLater(session);
     });

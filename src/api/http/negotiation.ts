@@ -20,7 +20,7 @@ export type View =
   | { type: 'network'; namesOnly: boolean; mayCompress: boolean };
 
 /** The parts of a request that determine the response format. */
-export type Asked = Pick<Exchange, 'query' | 'header'>;
+export type NegotiatedRequest = Pick<Exchange, 'query' | 'header'>;
 
 /**
  * Kontiki's own clients get objects as stored. All others get what kube-apiserver would write. kubectl before 1.34 needs a special
@@ -28,10 +28,10 @@ export type Asked = Pick<Exchange, 'query' | 'header'>;
  */
 export type Reader = 'own' | 'external' | 'oldKubectl';
 
-export function readerOf(asked: Pick<Asked, 'header'>): Reader {
-  const agent = asked.header('user-agent');
+export function readerOf(request: Pick<NegotiatedRequest, 'header'>): Reader {
+  const agent = request.header('user-agent');
   // The dashboard sets a header of its own, except on WebSockets.
-  const isDashboard = asked.header(dashboardHeader) !== '' || asked.header('origin') === `https://${asked.header('host')}`;
+  const isDashboard = request.header(dashboardHeader) !== '' || request.header('origin') === `https://${request.header('host')}`;
   if (isDashboard || /^kontiki(-agent|-dns)?$/.test(agent)) return 'own';
   return Number(/^kubectl[^/]*\/v1\.(\d+)/.exec(agent)?.[1]) < 34 ? 'oldKubectl' : 'external';
 }
@@ -85,7 +85,7 @@ function rangesOf(header: string): readonly MediaRange[] {
  * The first supported form in the header, tables only where `tables` is set. Protobuf comes last whatever the header prefers, because objects
  * are stored as JSON. StatusError 406 when there is none.
  */
-export function negotiate(exchange: Asked, resolved: ResolvedKind | undefined, { tables = true } = {}): Form {
+export function negotiate(exchange: NegotiatedRequest, resolved: ResolvedKind | undefined, { tables = true } = {}): Form {
   const formOf = (encoding: Form['encoding'], view: View): Form => ({
     view,
     encoding,
@@ -119,8 +119,8 @@ export function negotiate(exchange: Asked, resolved: ResolvedKind | undefined, {
 }
 
 /** For errors and discovery, which are not otherwise negotiated. */
-export function acceptsOnlyProtobuf(asked: Pick<Asked, 'header'>): boolean {
-  const encodings = rangesOf(asked.header('accept')).flatMap(({ type }) => encodingOf(type) ?? []);
+export function acceptsOnlyProtobuf(request: Pick<NegotiatedRequest, 'header'>): boolean {
+  const encodings = rangesOf(request.header('accept')).flatMap(({ type }) => encodingOf(type) ?? []);
   return encodings.length > 0 && encodings.every((encoding) => encoding === 'protobuf');
 }
 

@@ -12,10 +12,10 @@ import { textOfHeader } from '../requests/header-text.ts';
 import type { FieldValidation, WriteOptions } from '../requests/types.ts';
 import { readBody } from './body.ts';
 import { decodeObject } from './decoding.ts';
-import { type Asked, isTrue, readerOf } from './negotiation.ts';
+import { isTrue, type NegotiatedRequest, readerOf } from './negotiation.ts';
 
 /** A negative limit means no limit. StatusError 400 when it is not a number. */
-export function listRequest({ query }: Asked): ListRequest {
+export function listRequest({ query }: NegotiatedRequest): ListRequest {
   return {
     labelSelector: query.get('labelSelector') ?? '',
     fieldSelector: query.get('fieldSelector') ?? '',
@@ -27,7 +27,7 @@ export function listRequest({ query }: Asked): ListRequest {
 }
 
 /** Checks the options for initial events, which only watches may have. StatusError 422. */
-export function checkInitialEvents({ query }: Asked, watches: boolean): void {
+export function checkInitialEvents({ query }: NegotiatedRequest, watches: boolean): void {
   const initial = query.has('sendInitialEvents');
   const match = query.get('resourceVersionMatch') ?? '';
   const errors: FieldError[] = [];

@@ -11,13 +11,13 @@ export function requestWidth(
   query: () => URLSearchParams,
 ): number {
   if ((verb !== 'list' && verb !== 'watch') || !resolved || name !== undefined) return 1;
-  const asked = query();
-  if (verb === 'watch' && !beginsWithAll(asked)) return 1;
-  const fields = asked.get('fieldSelector') ?? '';
+  const requested = query();
+  if (verb === 'watch' && !beginsWithAll(requested)) return 1;
+  const fields = requested.get('fieldSelector') ?? '';
   if (/(^|,)metadata\.name=/.test(fields)) return 1;
   const { records, remaining } = store.list(prefixOf(resolved.kind, namespace), { limit: 1 });
-  const selects = fields !== '' || Boolean(asked.get('labelSelector'));
-  return widthOfList({ stored: records.length + remaining, limit: Number(asked.get('limit')) || undefined, selects });
+  const selects = fields !== '' || Boolean(requested.get('labelSelector'));
+  return widthOfList({ stored: records.length + remaining, limit: Number(requested.get('limit')) || undefined, selects });
 }
 
 function beginsWithAll(query: URLSearchParams): boolean {

@@ -29,7 +29,7 @@ import type { Upstreams } from '../upstream/upstream.ts';
 import { isUnclaimed } from '../writes/unclaimed-definitions.ts';
 import { mediaType, readBody, unsupportedMediaType } from './body.ts';
 import { decodeObject, decodePatch } from './decoding.ts';
-import { type Asked, type Form, isTrue, nameOfView, negotiate } from './negotiation.ts';
+import { type Form, isTrue, type NegotiatedRequest, nameOfView, negotiate } from './negotiation.ts';
 import { checkInitialEvents, deleteOptions, integer, listRequest, programOf, writeOptions } from './options.ts';
 import { type ObjectResponse, sendList, sendObject } from './responses.ts';
 import { isPodStream, type ResourceRoute } from './routes.ts';
@@ -218,8 +218,8 @@ export class ResourceHandler {
     const form = negotiate(exchange, target.resolved);
     integer(exchange.query.get('timeoutSeconds'));
     checkInitialEvents(exchange, false);
-    const answer = await this.#registry.list(target, listRequest(exchange));
-    await this.#sendList(exchange, target, form, answer);
+    const response = await this.#registry.list(target, listRequest(exchange));
+    await this.#sendList(exchange, target, form, response);
   }
 
   async #watch({ exchange, route, signal, onWatching }: ResourceRequest, target: Target): Promise<void> {
@@ -229,24 +229,24 @@ export class ResourceHandler {
 
   /** A watch over a WebSocket. Returns the function that runs it, to be called after the handshake. StatusError as for any watch. */
   async watchFor(
-    asked: Asked,
+    requested: NegotiatedRequest,
     { route, user, signal }: Omit<ResourceRequest, 'exchange'>,
   ): Promise<(output: WatchOutput) => Promise<void>> {
     const { resolved, namespace } = route;
     if (!resolved || route.subresource || !verbsOf(resolved.kind).includes('watch')) throw methodNotAllowed();
     const within = resolved.kind.namespaced ? namespace : undefined;
-    return this.#prepareWatch(asked, { route, signal }, { resolved, namespace: within, user, signal });
+    return this.#prepareWatch(requested, { route, signal }, { resolved, namespace: within, user, signal });
   }
 
   async #prepareWatch(
-    asked: Asked,
+    requested: NegotiatedRequest,
     { route, signal, onWatching }: Pick<ResourceRequest, 'route' | 'signal' | 'onWatching'>,
     target: Target,
   ): Promise<(output: WatchOutput, gathering?: ConnectionBatch) => Promise<void>> {
-    const form = negotiate(asked, target.resolved);
-    const { query } = asked;
-    const list = listRequest(asked);
-    checkInitialEvents(asked, true);
+    const form = negotiate(requested, target.resolved);
+    const { query } = requested;
+    const list = listRequest(requested);
+    checkInitialEvents(requested, true);
     const byName = route.name === undefined ? undefined : `metadata.name=${route.name}`;
     const fieldSelector = [list.fieldSelector, byName].filter(Boolean).join(',');
     const initial = query.get('sendInitialEvents');
@@ -283,8 +283,8 @@ export class ResourceHandler {
     if (warnings.length > 0) exchange.addHeader('warning', warningHeaders(warnings));
     const { items, resourceVersion } = await this.#registry.deleteCollection(target, listRequest(exchange), options);
     const entries = items.map((object) => Entry.made(toStorage(target.resolved, object)));
-    const answer = { entries, revision: Number(resourceVersion) };
-    await this.#sendList(exchange, target, form, answer);
+    const response = { entries, revision: Number(resourceVersion) };
+    await this.#sendList(exchange, target, form, response);
   }
 
   async #log({ exchange, signal }: ResourceRequest, target: NamedTarget): Promise<void> {

@@ -60,7 +60,7 @@ export async function sendObject(
   if (form.view.type === 'network') return send(networkPart(one, form.view.namesOnly));
   const { resourceVersion } = one.metadata;
   const as = shownAs(resolved, one);
-  // Columns read the storage version. A subresource may answer with another kind.
+  // Columns read the storage version. A subresource may respond with another kind.
   const isServedForm = one.kind === resolved.kind.kind && one.apiVersion === apiVersionOf(resolved);
   const source = isServedForm ? toStorage(resolved, one) : one;
   const shown = table(as.kind, { resourceVersion }, [tableRow(as, source, form.view.include, nowMs)]);

@@ -102,7 +102,7 @@ export class Listeners {
     this.#clock = options.clock ?? systemClock;
     this.#handshakeMs = options.handshakeMs ?? usualHandshakeMs;
     for (const server of [this.#forMembers, this.#forReadsOfMembers]) {
-      this.#serve(server, (request, answer) => (signal) => this.#userOfMember(request, answer, signal), true);
+      this.#serve(server, (request, response) => (signal) => this.#userOfMember(request, response, signal), true);
     }
     this.#keepSessions(this.#forReadsOfMembers);
   }
@@ -142,7 +142,7 @@ export class Listeners {
       requestCert: true,
       rejectUnauthorized: false,
       handshakeTimeout: this.#handshakeMs,
-      // HTTP/2 does this itself. Without it, a small part of an answer may wait until the client has acknowledged the previous one.
+      // HTTP/2 does this itself. Without it, a small part of a response may wait until the client has acknowledged the previous one.
       noDelay: true,
       settings: http2Settings,
       // Node.js passes on all HTTP server options, but its types list only some.
@@ -150,9 +150,9 @@ export class Listeners {
     }) as Http2WithHttp1;
     this.#keepSessions(server);
     server.on('tlsClientError', (error) => this.#logger.debug({ error }, 'a TLS handshake failed'));
-    this.#serve(server, (request, answer) => async (signal) => {
+    this.#serve(server, (request, response) => async (signal) => {
       const user = await this.#service.userOf(request, connectionOf(request), signal);
-      this.#service.admitToken?.(user, streamOf(answer));
+      this.#service.admitToken?.(user, streamOf(response));
       const connection = wholeConnectionOf(request);
       return this.#service.admit?.(user, connection, connection, signal) ?? user;
     });
@@ -241,13 +241,13 @@ export class Listeners {
     socket.once('close', () => this.#forwarded.delete(socket));
   }
 
-  async #userOfMember(request: IncomingMessage, answer: ServerResponse | Duplex, signal: AbortSignal): Promise<User> {
+  async #userOfMember(request: IncomingMessage, response: ServerResponse | Duplex, signal: AbortSignal): Promise<User> {
     const { user, namesUsers } = this.#members.get(wholeConnectionOf(request))!;
     if (!namesUsers) return user;
     const named = memberUser(request) ?? (await this.#service.userOf(request, connectionOf(request), signal));
-    this.#service.admitToken?.(named, streamOf(answer));
+    this.#service.admitToken?.(named, streamOf(response));
     // Other requests on this connection may belong to other users.
-    return this.#service.admit?.(named, wholeConnectionOf(request), answer, signal) ?? named;
+    return this.#service.admit?.(named, wholeConnectionOf(request), response, signal) ?? named;
   }
 
   async #listenLocally(path: string, authenticate: (request: IncomingMessage) => Authenticate): Promise<void> {
@@ -325,7 +325,7 @@ export class Listeners {
 
   #serve(
     server: http.Server | http2.Http2Server | Http2WithHttp1,
-    authenticate: (request: IncomingMessage, answer: ServerResponse | Duplex) => Authenticate,
+    authenticate: (request: IncomingMessage, response: ServerResponse | Duplex) => Authenticate,
     fromMembers = false,
   ): void {
     const events = server as http.Server;
@@ -359,7 +359,7 @@ export class Listeners {
 }
 
 /** An HTTP/2 response does not tell whether it is closed. */
-const streamOf = (answer: ServerResponse | Duplex): OpenRequest => (answer as { stream?: Duplex }).stream ?? answer;
+const streamOf = (response: ServerResponse | Duplex): OpenRequest => (response as { stream?: Duplex }).stream ?? response;
 
 /** The parser reports the error again for each further piece of the request. */
 function refuseHeaders(socket: Duplex, clock: Clock): void {
@@ -368,7 +368,7 @@ function refuseHeaders(socket: Duplex, clock: Clock): void {
   const body = JSON.stringify(failure(431, 'RequestEntityTooLarge', message).status);
   const head = `HTTP/1.1 431 Request Header Fields Too Large\r\nConnection: close\r\nContent-Type: application/json`;
   socket.end(`${head}\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
-  // Closing while the client still sends would reset the connection, and discard the answer.
+  // Closing while the client still sends would reset the connection, and discard the response.
   const timer = clock.setTimer(closeGraceMs, () => socket.destroy());
   socket.once('close', () => timer.cancel());
 }

@@ -55,7 +55,7 @@ export async function handleUpgrade(
   const signal = AbortSignal.any([gone.signal, closing]);
   const line = requestLine(request);
   const audit = handler.audit(line, request);
-  // Undefined when the client disconnects before the answer.
+  // Undefined when the client disconnects before the response.
   let code: number | undefined;
   if (audit) socket.once('close', () => handler.ended(audit, code));
   const took = () => {
@@ -111,8 +111,8 @@ export async function handleUpgrade(
   }
 }
 
-async function counted(asked: AuthorizedRoute | undefined, run: () => Promise<void>): Promise<void> {
-  const count = asked && countRequest({ ...asked, long: true });
+async function counted(requested: AuthorizedRoute | undefined, run: () => Promise<void>): Promise<void> {
+  const count = requested && countRequest({ ...requested, long: true });
   try {
     await run();
   } finally {

@@ -10,11 +10,11 @@ import { protobufType } from '../protobuf/decoding.ts';
 import type { RequestLine } from '../requests/exchange.ts';
 import { tokenProtocolPrefix } from '../requests/user.ts';
 import { acceptWebSocket, normalClosure, offeredProtocols } from '../streams/websocket.ts';
-import type { Asked } from './negotiation.ts';
+import type { NegotiatedRequest } from './negotiation.ts';
 import type { WatchOutput } from './watch-stream.ts';
 
 /** The upgrade request's query and headers, for the watch's options. */
-export function askedBy({ query }: RequestLine, { headers }: IncomingMessage): Asked {
+export function askedBy({ query }: RequestLine, { headers }: IncomingMessage): NegotiatedRequest {
   return {
     query,
     header: (name) => {

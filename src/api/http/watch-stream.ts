@@ -44,8 +44,8 @@ const writeBytes = 64 * 1024;
 const timeoutMinMs = 30 * 60_000;
 
 /** A watch without `timeoutSeconds` lasts 30 to 60 minutes, so that a restarted peer's clients do not all reconnect at once. */
-export function watchTimeoutMs(asked: number | undefined, random: Random): number {
-  if (asked !== undefined && asked > 0) return Math.min(asked, 2 ** 31 / 1000 - 1) * 1000;
+export function watchTimeoutMs(requested: number | undefined, random: Random): number {
+  if (requested !== undefined && requested > 0) return Math.min(requested, 2 ** 31 / 1000 - 1) * 1000;
   return timeoutMinMs + Math.floor(random.float() * timeoutMinMs);
 }
 

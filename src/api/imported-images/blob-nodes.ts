@@ -13,7 +13,7 @@ import { agentBlobsPath, type BlobInventory } from '../../machinery/pods/importe
 import { serviceUnavailable } from '../../machinery/values/status.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { storedList } from '../objects/lookups.ts';
-import { askAgent } from '../upstream/agents.ts';
+import { callAgent } from '../upstream/agents.ts';
 import type { Upstreams } from '../upstream/upstream.ts';
 import type { StoredBlob } from './catalog.ts';
 import type { Inventories } from './placement.ts';
@@ -49,10 +49,10 @@ export class BlobNodes {
 
   async inventories(blobs: readonly { id: string }[], signal: AbortSignal): Promise<Inventories> {
     const body = Buffer.from(JSON.stringify(blobs.map(({ id }) => id)));
-    const ask = async (nodeName: string): Promise<[string, BlobInventory][]> => {
+    const request = async (nodeName: string): Promise<[string, BlobInventory][]> => {
       try {
         const query = { nodeName, path: `${agentBlobsPath}/inventory`, body, timeoutMs: inventoryMs };
-        return [[nodeName, (await askAgent(this.#upstreams, query)) as BlobInventory]];
+        return [[nodeName, (await callAgent(this.#upstreams, query)) as BlobInventory]];
       } catch (error) {
         this.#logger.debug({ nodeName, error: errorMessage(error) }, 'failed to list the image blobs of a node');
         return [];
@@ -60,29 +60,29 @@ export class BlobNodes {
     };
 
     const slots = new Semaphore(nodesAtOnce);
-    const answers = await Promise.all(this.ready().map((nodeName) => slots.run(signal, () => ask(nodeName))));
-    return new Map(answers.flat());
+    const responses = await Promise.all(this.ready().map((nodeName) => slots.run(signal, () => request(nodeName))));
+    return new Map(responses.flat());
   }
 
   async writeChunk(nodeName: string, { id, sizeBytes }: StoredBlob, offsetBytes: number, gzipped: Buffer): Promise<void> {
     const path = `${agentBlobsPath}/chunk?id=${id}&size=${sizeBytes}&offset=${offsetBytes}`;
-    await askAgent(this.#upstreams, { nodeName, path, body: gzipped, timeoutMs: writeMs });
+    await callAgent(this.#upstreams, { nodeName, path, body: gzipped, timeoutMs: writeMs });
   }
 
   async remove(nodeName: string, ids: readonly string[]): Promise<void> {
     const body = Buffer.from(JSON.stringify(ids));
-    await askAgent(this.#upstreams, { nodeName, path: `${agentBlobsPath}/remove`, body, timeoutMs: writeMs });
+    await callAgent(this.#upstreams, { nodeName, path: `${agentBlobsPath}/remove`, body, timeoutMs: writeMs });
   }
 
   /** Removes images from the nodes' image stores. Returns the references that some node may still have. */
   async removePulled(references: readonly string[], signal: AbortSignal): Promise<Set<string>> {
     const body = Buffer.from(JSON.stringify(references));
-    const ask = async (node: Node): Promise<readonly string[]> => {
+    const request = async (node: Node): Promise<readonly string[]> => {
       if (!isReady(node)) return references;
 
       const nodeName = node.metadata.name;
       try {
-        return (await askAgent(this.#upstreams, { nodeName, path: '/images/pruned', body, timeoutMs: inventoryMs })) as string[];
+        return (await callAgent(this.#upstreams, { nodeName, path: '/images/pruned', body, timeoutMs: inventoryMs })) as string[];
       } catch (error) {
         // A slow removal continues on the node.
         this.#logger.debug({ nodeName, error: errorMessage(error) }, 'failed to remove pruned images from a node');
@@ -91,7 +91,7 @@ export class BlobNodes {
     };
 
     const slots = new Semaphore(nodesAtOnce);
-    const kept = await Promise.all(this.all().map((node) => slots.run(signal, () => ask(node))));
+    const kept = await Promise.all(this.all().map((node) => slots.run(signal, () => request(node))));
     return new Set(kept.flat());
   }
 

@@ -60,8 +60,8 @@ function pathItem({ parameters, ...operations }: JsonObject): JsonObject {
 
 function operation({ parameters = [], requestBody, responses, ...rest }: JsonObject): JsonObject {
   const others = (Array.isArray(parameters) ? parameters : []).map(parameter);
-  const answers = Object.values(isObject(responses) ? responses : {});
-  const produces = [...new Set(answers.flatMap((answer) => Object.keys(contentOf(answer))))];
+  const results = Object.values(isObject(responses) ? responses : {});
+  const produces = [...new Set(results.flatMap((response) => Object.keys(contentOf(response))))];
   const body = isObject(requestBody)
     ? [{ name: 'body', in: 'body', ...(requestBody.required ? { required: true } : {}), schema: bodySchema(requestBody) }]
     : [];
@@ -70,9 +70,9 @@ function operation({ parameters = [], requestBody, responses, ...rest }: JsonObj
     ...(body.length > 0 ? { consumes: Object.keys(contentOf(requestBody)) } : {}),
     ...(produces.length > 0 ? { produces } : {}),
     parameters: [...body, ...others],
-    responses: mapped(responses, (answer) => {
-      const { content, ...said } = answer;
-      return content ? { ...said, schema: bodySchema(answer) } : said;
+    responses: mapped(responses, (response) => {
+      const { content, ...said } = response;
+      return content ? { ...said, schema: bodySchema(response) } : said;
     }),
   };
 }

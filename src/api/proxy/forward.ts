@@ -49,7 +49,7 @@ export async function forward(
   forwarding: Forwarding,
   signal: AbortSignal,
 ): Promise<void> {
-  const response = await answerTo(upstreams, exchange, forwarding, signal);
+  const response = await responseTo(upstreams, exchange, forwarding, signal);
   refuseRedirect(response, forwarding);
   const { headers, body } = await withOwnLinks(response, exchange.method, forwarding);
   exchange.relay(response.statusCode ?? 502, headers);
@@ -96,7 +96,7 @@ async function withOwnLinks(
   return { headers, body: page };
 }
 
-async function answerTo(
+async function responseTo(
   upstreams: Upstreams,
   exchange: Exchange,
   { server, path, headers, site }: Forwarding,
@@ -109,7 +109,7 @@ async function answerTo(
   const send = () => {
     // A body can be sent only once, so it needs a fresh connection.
     const outgoing = upstreams.start(server, { method, path, headers: all, signal, fresh: bodied });
-    const answered = new Promise<IncomingMessage>((resolve, reject) => {
+    const responded = new Promise<IncomingMessage>((resolve, reject) => {
       outgoing.on('response', (response) => {
         // Node.js takes a broken connection for the end of a body without a length.
         outgoing.on('error', (error) => response.complete || response.destroy(error));
@@ -119,7 +119,7 @@ async function answerTo(
     });
     if (bodied) request.pipe(outgoing);
     else outgoing.end();
-    return { outgoing, answered: abortable(answered, signal) };
+    return { outgoing, answered: abortable(responded, signal) };
   };
   const first = send();
   try {
@@ -153,20 +153,20 @@ export async function forwardUpgrade(
     upgrade: request.headers.upgrade,
   };
   const outgoing = upstreams.start(server, { method: request.method ?? 'GET', path, headers: all, signal, fresh: true });
-  const answered = new Promise<{ response: IncomingMessage; stream?: Duplex; first?: Buffer }>((resolve, reject) => {
+  const responded = new Promise<{ response: IncomingMessage; stream?: Duplex; first?: Buffer }>((resolve, reject) => {
     outgoing.on('upgrade', (response, stream, first) => resolve({ response, stream, first }));
     outgoing.on('response', (response) => resolve({ response }));
     outgoing.on('error', reject);
   });
   outgoing.end();
-  let answer: Awaited<typeof answered>;
+  let result: Awaited<typeof responded>;
   try {
-    answer = await abortable(answered, signal);
+    result = await abortable(responded, signal);
   } catch (error) {
     if (signal.aborted || error instanceof StatusError) throw error;
     throw serviceUnavailable(`error trying to reach service: ${failureText(error, server)}`);
   }
-  const { response, stream, first } = answer;
+  const { response, stream, first } = result;
   if (!stream) {
     refuseRedirect(response, forwarding);
     socket.write(headOf(response, site?.path, ['Connection: close']));

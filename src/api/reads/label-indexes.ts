@@ -16,7 +16,7 @@ const labelsMax = 64;
 const unusedMsMax = 60_000;
 const valueLengthMax = 63;
 
-interface Asked {
+interface IndexRequest {
   atMs: number;
   /** Built on the second request: users often list only once. */
   index?: { keys: SetMap<string>; watch: Watch };
@@ -26,7 +26,7 @@ export class LabelIndexes {
   readonly #store: StoreReader;
   readonly #clock: Clock;
   /** The indexes, by the prefix of the collection and the name of the label. */
-  readonly #asked = new Map<string, Asked>();
+  readonly #requested = new Map<string, IndexRequest>();
 
   constructor(store: StoreReader, clock: Clock) {
     this.#store = store;
@@ -39,7 +39,7 @@ export class LabelIndexes {
     if (demanded.length === 0) return undefined;
     const { revision, remaining } = this.#store.list(prefix, { limit: 1 });
     if (remaining < indexedFrom) return undefined;
-    for (const [id, asked] of this.#asked) if (this.#isUnused(asked)) this.#forget(id);
+    for (const [id, requested] of this.#requested) if (this.#isUnused(requested)) this.#forget(id);
     const found = demanded.flatMap(([name, value]) => this.#indexOf(prefix, name)?.get(value) ?? []);
     const [rarest] = found.sort((a, b) => a.size - b.size);
     // Sorting and looking up many keys is slower than a full scan.
@@ -50,21 +50,24 @@ export class LabelIndexes {
   #indexOf(prefix: string, name: string): SetMap<string> | undefined {
     const id = `${prefix} ${name}`;
     const atMs = this.#clock.monotonicMs();
-    const asked = this.#asked.get(id);
-    if (!asked) {
-      if (this.#asked.size < labelsMax) this.#asked.set(id, { atMs });
+    const requested = this.#requested.get(id);
+    if (!requested) {
+      if (this.#requested.size < labelsMax) this.#requested.set(id, { atMs });
       return undefined;
     }
-    asked.atMs = atMs;
-    asked.index ??= this.#buildIndex(prefix, name, { isUnused: () => this.#isUnused(asked), end: () => this.#forget(id) });
-    return asked.index.keys;
+    requested.atMs = atMs;
+    requested.index ??= this.#buildIndex(prefix, name, {
+      isUnused: () => this.#isUnused(requested),
+      end: () => this.#forget(id),
+    });
+    return requested.index.keys;
   }
 
   #buildIndex(
     prefix: string,
     name: string,
     { isUnused, end }: { isUnused(): boolean; end(): void },
-  ): NonNullable<Asked['index']> {
+  ): NonNullable<IndexRequest['index']> {
     const keys = new SetMap<string>();
     const membersIn = membersNamed(name);
     const add = (record: StoreRecord) => {
@@ -85,12 +88,12 @@ export class LabelIndexes {
     return { keys, watch };
   }
 
-  #isUnused({ atMs }: Asked): boolean {
+  #isUnused({ atMs }: IndexRequest): boolean {
     return this.#clock.monotonicMs() - atMs > unusedMsMax;
   }
 
   #forget(id: string): void {
-    this.#asked.get(id)?.index?.watch.cancel();
-    this.#asked.delete(id);
+    this.#requested.get(id)?.index?.watch.cancel();
+    this.#requested.delete(id);
   }
 }

@@ -146,7 +146,7 @@ class Relaying {
     const held = await this.#bodyBuffers.take(exchange.request);
     try {
       if (!held.whole && headers['content-length'] === undefined) headers['transfer-encoding'] = 'chunked';
-      if (!held.whole) return await copied(await this.#ask(exchange, headers, { begun: held.begun }), response, exchange);
+      if (!held.whole) return await copied(await this.#request(exchange, headers, { begun: held.begun }), response, exchange);
       const body = Buffer.concat(held.begun);
       await this.#writeOnce(exchange, response, { ...headers, 'content-length': String(body.length) }, body);
     } finally {
@@ -161,11 +161,11 @@ class Relaying {
     if (since === undefined) return;
     await this.#attempts(exchange, async (attempt) => {
       headers[relayedWriteHeader] = encodeRelayedWrite({ id, attempt, since });
-      const answer = await this.#ask(exchange, headers, { begun: [body], whole: true, fresh: attempt > 1 });
-      const held = await this.#bodyBuffers.take(answer).catch((error: Error) => Promise.reject(unknownOutcome(error.message)));
+      const result = await this.#request(exchange, headers, { begun: [body], whole: true, fresh: attempt > 1 });
+      const held = await this.#bodyBuffers.take(result).catch((error: Error) => Promise.reject(unknownOutcome(error.message)));
       try {
-        if (!held.whole) return await copied(answer, response, exchange, held.begun);
-        response.writeHead(answer.statusCode ?? 502, endToEnd(answer));
+        if (!held.whole) return await copied(result, response, exchange, held.begun);
+        response.writeHead(result.statusCode ?? 502, endToEnd(result));
         response.end(Buffer.concat(held.begun));
       } finally {
         held.release();
@@ -179,9 +179,9 @@ class Relaying {
     if (this.#seen && nowMs - this.#seen.atMs < revisionAgeMsMax) return this.#seen.revision;
     await this.#attempts(exchange, async (attempt) => {
       const to = { method: 'GET', path: revisionPath };
-      const answer = await this.#ask(exchange, { host: 'kontiki' }, { to, whole: true, fresh: attempt > 1 });
-      answer.resume();
-      const revision = answer.headers[revisionHeader];
+      const response = await this.#request(exchange, { host: 'kontiki' }, { to, whole: true, fresh: attempt > 1 });
+      response.resume();
+      const revision = response.headers[revisionHeader];
       if (revision === undefined) throw serviceUnavailable('the upstream control-plane node did not report its revision');
       this.#seen = { revision: Number(revision), atMs: nowMs };
     });
@@ -191,9 +191,11 @@ class Relaying {
   async #pass(exchange: Exchange, response: ServerResponse, headers: OutgoingHttpHeaders): Promise<void> {
     await this.#attempts(exchange, async (attempt) => {
       const { method, url = '/' } = exchange.request;
-      const answer =
-        method === 'GET' ? this.#reads.get(url, headers, exchange.signal) : this.#ask(exchange, headers, { fresh: attempt > 1 });
-      await copied(await answer, response, exchange);
+      const result =
+        method === 'GET'
+          ? this.#reads.get(url, headers, exchange.signal)
+          : this.#request(exchange, headers, { fresh: attempt > 1 });
+      await copied(await result, response, exchange);
     });
   }
 
@@ -218,10 +220,10 @@ class Relaying {
    * Sends the request and resolves with the response headers. `begun` is the buffered part of the body; `whole` means that it is
    * complete. `fresh` uses a new connection, since all idle ones may go to the failed node. `to` overrides the path.
    */
-  async #ask(
+  async #request(
     exchange: Exchange,
     headers: OutgoingHttpHeaders,
-    { begun = [], whole = false, fresh = false, to = { method: exchange.method, path: exchange.request.url } }: Asking,
+    { begun = [], whole = false, fresh = false, to = { method: exchange.method, path: exchange.request.url } }: SendOptions,
   ): Promise<IncomingMessage> {
     const { request, signal } = exchange;
     const socket = fresh ? await this.#connect(signal) : undefined;
@@ -256,7 +258,7 @@ class Relaying {
   }
 }
 
-interface Asking {
+interface SendOptions {
   begun?: readonly Buffer[];
   whole?: boolean;
   fresh?: boolean;
@@ -289,25 +291,25 @@ function endToEnd({ rawHeaders, headers }: Pick<ResponseStream, 'rawHeaders' | '
 
 /** Resolves when the response is complete or either side disconnects. In that case the client sees that it is incomplete. */
 function copied(
-  answer: ResponseStream,
+  result: ResponseStream,
   response: ServerResponse,
   exchange: Exchange,
   begun: readonly Buffer[] = [],
 ): Promise<void> {
   return new Promise((resolve) => {
-    response.writeHead(answer.statusCode ?? 502, endToEnd(answer));
+    response.writeHead(result.statusCode ?? 502, endToEnd(result));
     response.flushHeaders();
     for (const chunk of begun) response.write(chunk);
     const over = () => {
-      if (!answer.complete) exchange.destroy();
-      answer.destroy();
+      if (!result.complete) exchange.destroy();
+      result.destroy();
       resolve();
     };
-    answer.once('close', over);
-    answer.on('error', over);
+    result.once('close', over);
+    result.on('error', over);
     response.once('close', over);
     // HTTP/2 also emits 'end' for a truncated response.
-    answer.pipe(response, { end: false });
-    answer.once('end', () => answer.complete && response.end());
+    result.pipe(response, { end: false });
+    result.once('end', () => result.complete && response.end());
   });
 }

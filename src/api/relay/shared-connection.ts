@@ -34,8 +34,8 @@ export class SharedConnection {
     return new Promise((resolve, reject) => {
       stream.once('response', (headers, _flags, rawHeaders: string[]) => {
         const isWhole = () => stream.readableEnded && !stream.aborted && stream.rstCode === http2.constants.NGHTTP2_NO_ERROR;
-        const answer = Object.assign(stream, { statusCode: headers[':status'], headers, rawHeaders, complete: false });
-        resolve(Object.defineProperty(answer, 'complete', { get: isWhole }));
+        const response = Object.assign(stream, { statusCode: headers[':status'], headers, rawHeaders, complete: false });
+        resolve(Object.defineProperty(response, 'complete', { get: isWhole }));
       });
       stream.on('error', reject);
       stream.once('close', () => reject(new Error('the connection was lost')));
@@ -67,13 +67,13 @@ export class SharedConnection {
       session.once('goaway', forget);
       session.once('close', forget);
       const late = this.#clock.setTimer(openMs, () => session.destroy());
-      const hasAnswered = await new Promise<boolean>((resolve) => {
+      const hasResponded = await new Promise<boolean>((resolve) => {
         session.once('remoteSettings', () => resolve(true));
         session.once('close', () => resolve(false));
         session.on('error', () => resolve(false));
       });
       late.cancel();
-      if (!hasAnswered) throw new Error('the connection was lost');
+      if (!hasResponded) throw new Error('the connection was lost');
       session.setLocalWindowSize(allBytesMax);
       return session;
     } catch (error) {

@@ -107,7 +107,7 @@ export type GetHandler = (user: User, query: URLSearchParams, signal: AbortSigna
 export interface OwnPath {
   get?: GetHandler;
   /** GET with `watch=true`: emits each new result as a line of JSON. */
-  follow?: (...asked: [...Parameters<GetHandler>, send: (line: Buffer) => void]) => Promise<void>;
+  follow?: (...requested: [...Parameters<GetHandler>, send: (line: Buffer) => void]) => Promise<void>;
   post?: PostHandler;
   /** `post` gets the body as a Buffer. */
   takesBytes?: boolean;

@@ -33,7 +33,7 @@ export interface AgentTarget {
   userName?: string;
 }
 
-/** The connection ended before the agent had answered. */
+/** The connection ended before the agent had responded. */
 export class NodeUnreachableError extends StatusError {}
 
 /**
@@ -47,19 +47,19 @@ export async function openAgentStream(target: AgentTarget): Promise<Duplex> {
     [explicitEofHeader]: explicitEofValue,
     [streamUserHeader]: encodeURIComponent(target.userName?.toWellFormed() ?? ''),
   };
-  const answer = await ask(target, 'POST', headers);
-  if ('stream' in answer) return answer.stream;
-  throw await statusErrorOf(answer.response);
+  const response = await send(target, 'POST', headers);
+  if ('stream' in response) return response.stream;
+  throw await statusErrorOf(response.response);
 }
 
 /** Sends a GET and returns the response stream. Rejects like `openAgentStream`. Destroy the stream to end the request. */
 export async function openAgentDownload(target: AgentTarget): Promise<IncomingMessage> {
-  const answer = await ask(target, 'GET', { connection: 'close' });
-  if ('stream' in answer) {
-    answer.stream.destroy();
+  const result = await send(target, 'GET', { connection: 'close' });
+  if ('stream' in result) {
+    result.stream.destroy();
     throw serviceUnavailable('the node upgraded the connection to an unexpected protocol');
   }
-  const { response } = answer;
+  const { response } = result;
   if (response.statusCode !== 200) throw await statusErrorOf(response);
   const onAbort = () => response.destroy(target.signal.reason);
   target.signal.addEventListener('abort', onAbort, { once: true });
@@ -67,9 +67,9 @@ export async function openAgentDownload(target: AgentTarget): Promise<IncomingMe
   return response;
 }
 
-type Answer = { stream: Duplex } | { response: IncomingMessage };
+type AgentResponse = { stream: Duplex } | { response: IncomingMessage };
 
-async function ask(target: AgentTarget, method: string, headers: Record<string, string>): Promise<Answer> {
+async function send(target: AgentTarget, method: string, headers: Record<string, string>): Promise<AgentResponse> {
   const { agents, nodeName, path, signal, isHeld = true } = target;
   signal.throwIfAborted();
   const connection = await agents.connect(nodeName, signal, { isHeld });
@@ -86,7 +86,7 @@ async function ask(target: AgentTarget, method: string, headers: Record<string, 
   }
 }
 
-function exchange(connection: Duplex, path: string, method: string, headers: Record<string, string>): Promise<Answer> {
+function exchange(connection: Duplex, path: string, method: string, headers: Record<string, string>): Promise<AgentResponse> {
   return new Promise((resolve, reject) => {
     const request = httpRequest({ createConnection: () => connection, method, path, headers: { host: 'agent', ...headers } });
     request.on('upgrade', (response, socket, head) => {

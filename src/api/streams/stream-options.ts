@@ -27,14 +27,14 @@ export interface SessionOptions {
 }
 
 /** The requested container, or the pod's only one. StatusError 400 when the choice is not clear. */
-export function chooseContainer(pod: Pod, asked: string | null): string {
+export function chooseContainer(pod: Pod, requested: string | null): string {
   const { name } = pod.metadata;
   const containers = (pod.spec?.containers ?? []).map((container) => container.name);
   const inits = (pod.spec?.initContainers ?? []).map((container) => container.name);
   const ephemeral = (pod.spec?.ephemeralContainers ?? []).map((container) => container.name);
-  if (asked) {
-    if ([...containers, ...inits, ...ephemeral].includes(asked)) return asked;
-    throw badRequest(`container ${asked} is not valid for pod ${name}`);
+  if (requested) {
+    if ([...containers, ...inits, ...ephemeral].includes(requested)) return requested;
+    throw badRequest(`container ${requested} is not valid for pod ${name}`);
   }
   const [only, ...others] = containers;
   if (only !== undefined && others.length === 0) return only;

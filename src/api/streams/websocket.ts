@@ -134,7 +134,7 @@ export class WebSocketSession implements ClientSession {
     socket.on('error', () => socket.terminate());
     socket.on('close', () => input.gone());
     if (this.#dialect.halfClose) {
-      this.#ready = this.#answered();
+      this.#ready = this.#responded();
       return;
     }
     // Older clients expect an empty first message.
@@ -143,7 +143,7 @@ export class WebSocketSession implements ClientSession {
   }
 
   /** Resolves when the client has answered a ping, has disconnected, or takes too long. */
-  #answered(): Promise<void> {
+  #responded(): Promise<void> {
     const socket = this.#socket;
     return new Promise((resolve) => {
       const timer = this.#clock.setTimer(readyTimeoutMs, done);

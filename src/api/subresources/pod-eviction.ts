@@ -43,7 +43,7 @@ export async function evictPod(
   if (name && name !== target.name) throw badRequest('name in URL does not match name in Eviction object');
   const { dryRun, ...deletion } = eviction.deleteOptions ?? {};
   await context.admission.admit(admissionRequest({ operation: 'CREATE', target, object: eviction, options }), context);
-  const asked = Array.isArray(dryRun) && dryRun.includes('All');
+  const requested = Array.isArray(dryRun) && dryRun.includes('All');
   let node: string | undefined;
   const begin = (pod: Pod) => {
     guardLastReplica(context.store, target.user, pod);
@@ -52,7 +52,7 @@ export async function evictPod(
     markEvicted(pod, timestamp(context.clock.wallMs()));
     return charges;
   };
-  const isTrial = options.dryRun || asked;
+  const isTrial = options.dryRun || requested;
   const recordDecision = (decision: Decision | undefined) => {
     const metadata = { namespace: target.namespace ?? '', name: target.name };
     if (decision && !isTrial) context.record?.(pods, { metadata }, decision);

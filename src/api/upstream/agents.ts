@@ -16,8 +16,8 @@ export interface AgentQuery {
 }
 
 /** Returns the agent's JSON response. Rejects with StatusError. */
-export async function askAgent(upstreams: Upstreams, asked: AgentQuery): Promise<unknown> {
-  const { nodeName, path, body, timeoutMs, signal } = asked;
+export async function callAgent(upstreams: Upstreams, requested: AgentQuery): Promise<unknown> {
+  const { nodeName, path, body, timeoutMs, signal } = requested;
   const timeout = AbortSignal.timeout(timeoutMs);
   const server = { key: `agent:${nodeName}`, destination: () => ({ type: 'agent', nodeName }) as const };
   const request = {
@@ -28,13 +28,13 @@ export async function askAgent(upstreams: Upstreams, asked: AgentQuery): Promise
     bytesMax: responseBytesMax,
     signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
   };
-  const answer = await upstreams.ask(server, request).catch((error: unknown) => {
+  const response = await upstreams.request(server, request).catch((error: unknown) => {
     throw serviceUnavailable(`the agent of node ${nodeName} is not responding: ${errorMessage(error)}`);
   });
-  const text = answer.body.toString('utf8');
-  if (answer.code === 200) return JSON.parse(text);
+  const text = response.body.toString('utf8');
+  if (response.code === 200) return JSON.parse(text);
   const status = parseStatus(text);
   throw status
     ? new StatusError(status)
-    : serviceUnavailable(`the agent of node ${nodeName} responded with status ${answer.code}`);
+    : serviceUnavailable(`the agent of node ${nodeName} responded with status ${response.code}`);
 }

@@ -55,7 +55,7 @@ export interface Server {
   isHeld?: boolean;
 }
 
-export interface Asked {
+export interface UpstreamRequest {
   method: string;
   /** The path with its query. */
   path: string;
@@ -100,8 +100,8 @@ export class Upstreams {
   }
 
   /** Returns a request to which the caller writes the body. Aborted by the signal. */
-  start(asked: Server, { method, path, headers: wanted, signal, fresh }: Asked): ClientRequest {
-    const server = fresh ? { ...asked, key: `${asked.key}#${this.#fresh++}` } : asked;
+  start(requested: Server, { method, path, headers: wanted, signal, fresh }: UpstreamRequest): ClientRequest {
+    const server = fresh ? { ...requested, key: `${requested.key}#${this.#fresh++}` } : requested;
     const headers = fresh ? { connection: 'close', ...wanted } : wanted;
     const request = server.tls ? https.request : http.request;
     const agent = server.tls ? this.#secure : this.#plain;
@@ -114,18 +114,21 @@ export class Upstreams {
    * Sends a body and reads the whole response. Retries once if the server had closed a reused connection. Rejects with RangeError
    * when the response exceeds `bytesMax`.
    */
-  async ask(server: Server, asked: Asked & { body?: Buffer; bytesMax: number }): Promise<{ code: number; body: Buffer }> {
-    let request = this.start(server, asked);
+  async request(
+    server: Server,
+    requested: UpstreamRequest & { body?: Buffer; bytesMax: number },
+  ): Promise<{ code: number; body: Buffer }> {
+    let request = this.start(server, requested);
     let response: IncomingMessage;
     try {
-      response = await abortable(answerOf(request, asked.body), asked.signal);
+      response = await abortable(responseOf(request, requested.body), requested.signal);
     } catch (error) {
       if (!request.reusedSocket || errorCode(error) !== 'ECONNRESET') throw error;
-      request = this.start(server, asked);
-      response = await abortable(answerOf(request, asked.body), asked.signal);
+      request = this.start(server, requested);
+      response = await abortable(responseOf(request, requested.body), requested.signal);
     }
-    const tooLarge = () => new RangeError(`the response exceeds ${asked.bytesMax} bytes`);
-    return { code: response.statusCode ?? 0, body: await readWhole(response, asked.bytesMax, tooLarge) };
+    const tooLarge = () => new RangeError(`the response exceeds ${requested.bytesMax} bytes`);
+    return { code: response.statusCode ?? 0, body: await readWhole(response, requested.bytesMax, tooLarge) };
   }
 
   async #connect(server: Server): Promise<Duplex> {
@@ -134,7 +137,7 @@ export class Upstreams {
   }
 }
 
-function answerOf(request: ClientRequest, body: Buffer = Buffer.alloc(0)): Promise<IncomingMessage> {
+function responseOf(request: ClientRequest, body: Buffer = Buffer.alloc(0)): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     request.on('response', resolve);
     request.on('error', reject);

@@ -31,15 +31,15 @@ export function reviewRequest(request: AdmissionRequest, version: KindVersion, u
   const user = target.user.inAdmission ?? target.user;
   const { kind } = target.resolved;
   const namespace = isNamespaceKind(kind) ? name : target.namespace;
-  const asked = target.resolved.version;
+  const requested = target.resolved.version;
   const seen = (object: KubeObject | undefined) => (object ? shownObject(request, version, object) : null);
   return {
     uid,
     kind: kindOf(request, version),
     resource: resourceOf(request, version),
     ...(subresource ? { subResource: subresource } : {}),
-    requestKind: kindOf(request, asked),
-    requestResource: resourceOf(request, asked),
+    requestKind: kindOf(request, requested),
+    requestResource: resourceOf(request, requested),
     ...(subresource ? { requestSubResource: subresource } : {}),
     name,
     ...(namespace ? { namespace } : {}),
@@ -84,13 +84,13 @@ export function reviewBody(version: string, request: ReviewRequest): object {
 }
 
 /** Reads the response. Throws ApiError 'HookFailed' when it does not match the request. */
-export function readReview(answer: unknown, asked: { version: string; uid: string; phase: Phase }): ReviewResponse {
-  const { version, uid, phase } = asked;
+export function readReview(result: unknown, request: { version: string; uid: string; phase: Phase }): ReviewResponse {
+  const { version, uid, phase } = request;
   const refuse = (why: string) => new ApiError('HookFailed', `received invalid webhook response: ${why}`);
-  if (!isObject(answer) || !isObject(answer.response)) throw refuse('webhook response was absent');
-  const response = answer.response as ReviewResponse;
+  if (!isObject(result) || !isObject(result.response)) throw refuse('webhook response was absent');
+  const response = result.response as ReviewResponse;
   if (version !== 'v1') return { ...response, ...(response.patch ? { patchType: 'JSONPatch' } : {}) };
-  const got = `${String(answer.apiVersion ?? '')}, Kind=${String(answer.kind ?? '')}`;
+  const got = `${String(result.apiVersion ?? '')}, Kind=${String(result.kind ?? '')}`;
   if (response.uid !== uid) {
     throw refuse(`expected response.uid=${JSON.stringify(uid)}, got ${JSON.stringify(response.uid ?? '')}`);
   }

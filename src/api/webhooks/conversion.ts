@@ -38,11 +38,11 @@ export function createConversion({ client, random }: { client: Pick<HookClient, 
     }
     const uid = newUid(random);
     const request = { uid, desiredAPIVersion: apiVersion, objects: sent };
-    const question = { kind: 'ConversionReview', apiVersion: `${group}/${version}`, request };
+    const query = { kind: 'ConversionReview', apiVersion: `${group}/${version}`, request };
     let converted: KubeObject[];
     try {
-      const answer = await client.post(hook.clientConfig, question, { timeoutSeconds, signal });
-      converted = readConversion(answer, { version, uid });
+      const response = await client.post(hook.clientConfig, query, { timeoutSeconds, signal });
+      converted = readConversion(response, { version, uid });
       if (converted.length !== sent.length) {
         throw refused(`webhook returned ${converted.length} objects, expected ${sent.length}`);
       }
@@ -51,24 +51,24 @@ export function createConversion({ client, random }: { client: Pick<HookClient, 
       if (!(error instanceof ApiError)) throw error;
       throw failed(error.message);
     }
-    const answers = converted.values();
+    const responses = converted.values();
     let index = 0;
     return objects.map((object) => {
       if (object.apiVersion === apiVersion) return object;
-      return withMetadata(sent[index++] as KubeObject, answers.next().value as KubeObject);
+      return withMetadata(sent[index++] as KubeObject, responses.next().value as KubeObject);
     });
   };
 }
 
 const refused = (why: string) => new ApiError('HookFailed', `invalid converted object: ${why}`);
 
-function readConversion(answer: unknown, { version, uid }: { version: string; uid: string }): KubeObject[] {
+function readConversion(result: unknown, { version, uid }: { version: string; uid: string }): KubeObject[] {
   const refuse = (why: string) => new ApiError('HookFailed', `received invalid webhook response: ${why}`);
-  if (!isObject(answer) || !isObject(answer.response)) throw refuse('no response provided');
-  const got = `${String(answer.apiVersion ?? '')}, Kind=${String(answer.kind ?? '')}`;
+  if (!isObject(result) || !isObject(result.response)) throw refuse('no response provided');
+  const got = `${String(result.apiVersion ?? '')}, Kind=${String(result.kind ?? '')}`;
   const wanted = `${group}/${version}, Kind=ConversionReview`;
   if (got !== wanted) throw refuse(`expected webhook response of ${wanted}, got ${got}`);
-  const response = answer.response as ConversionResponse;
+  const response = result.response as ConversionResponse;
   if (version === 'v1' && response.uid !== uid) {
     throw refuse(`expected response.uid=${JSON.stringify(uid)}, got ${JSON.stringify(response.uid ?? '')}`);
   }

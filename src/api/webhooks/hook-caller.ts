@@ -56,7 +56,7 @@ export class HookCaller {
   }
 
   /** Undefined when the webhook is not called. Rejects with StatusError when that cannot be determined. */
-  async questionFor(
+  async requestFor(
     { webhook, record }: Hook,
     request: AdmissionRequest,
     context: AdmissionContext,
@@ -68,33 +68,33 @@ export class HookCaller {
     const found = matchingVersion(webhook, { operation, kind, version, subresource, namespace });
     if (!found || !namespaceMatchesHook(webhook.namespaceSelector, request, context)) return undefined;
     if (!objectMatches(webhook.objectSelector, [object, oldObject])) return undefined;
-    const question = { version: found, request: await requestIn(request, found) };
-    return workOn(this.#options.crashGuard, record, () => this.#conditionsHold(webhook, question)) ? question : undefined;
+    const query = { version: found, request: await requestIn(request, found) };
+    return workOn(this.#options.crashGuard, record, () => this.#conditionsHold(webhook, query)) ? query : undefined;
   }
 
   /**
    * The webhook's response; undefined when it failed and failures are ignored. StatusError when it denies the request, or fails and
    * failures count as denial.
    */
-  async ask(hook: Hook, question: HookInput, at: HookPosition): Promise<ReviewResponse | undefined> {
+  async request(hook: Hook, query: HookInput, at: HookPosition): Promise<ReviewResponse | undefined> {
     const { webhook } = hook;
-    const { request } = question;
+    const { request } = query;
     const { name, sideEffects = '' } = webhook;
     if (request.dryRun && !dryRunEffects.has(sideEffects)) {
       throw badRequest(`admission webhook ${JSON.stringify(name)} does not support dry run`);
     }
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
-    const asked = (refusal?: { code: number; byWebhook: boolean }) =>
+    const requested = (refusal?: { code: number; byWebhook: boolean }) =>
       recordHookCall({ name, phase: this.#phase, operation: request.operation }, (clock.monotonicMs() - startMs) / 1000, refusal);
     let response: ReviewResponse;
     try {
-      response = await this.#review(hook, question);
+      response = await this.#review(hook, query);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       const failed = `failed calling webhook ${JSON.stringify(name)}: ${error.message}`;
       const ignored = webhook.failurePolicy === 'Ignore';
-      asked(ignored ? undefined : { code: 500, byWebhook: false });
+      requested(ignored ? undefined : { code: 500, byWebhook: false });
       if (!ignored) throw internalError(failed);
       recordHookFailOpen(name, this.#phase);
       noteFailedOpen(request.notes, this.#phase, at, name);
@@ -108,7 +108,7 @@ export class HookCaller {
       request.notes.add(`${name}/${key}`, String(value));
     for (const text of response.warnings ?? []) request.warnings.push(text);
     const denial = response.allowed ? undefined : deniedBy(name, response.status);
-    asked(denial && { code: denial.code, byWebhook: true });
+    requested(denial && { code: denial.code, byWebhook: true });
     if (denial) throw denial;
     return response;
   }
@@ -119,14 +119,14 @@ export class HookCaller {
     const version = reviewVersion(hook);
     const { clientConfig, timeoutSeconds = defaultSeconds } = hook.webhook;
     const body = reviewBody(version, reviewRequest(request, shown, uid));
-    let answer: unknown;
+    let response: unknown;
     try {
-      answer = await client.post(clientConfig, body, { timeoutSeconds, signal: request.target.signal });
+      response = await client.post(clientConfig, body, { timeoutSeconds, signal: request.target.signal });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       throw new ApiError('HookFailed', `failed to call webhook: ${errorMessage(error)}`, {}, error);
     }
-    return readReview(answer, { version, uid, phase: this.#phase });
+    return readReview(response, { version, uid, phase: this.#phase });
   }
 
   #conditionsHold(webhook: Hook['webhook'], { request, version }: HookInput): boolean {

@@ -36,7 +36,7 @@ export class HookClient {
   /** The decoded response. Rejects with ApiError 'HookFailed', or with the signal's reason. */
   async post(
     config: ClientConfig,
-    question: object,
+    request: object,
     { timeoutSeconds, signal }: { timeoutSeconds: number; signal: AbortSignal | undefined },
   ): Promise<unknown> {
     const { upstreams, clock } = this.#options;
@@ -44,7 +44,7 @@ export class HookClient {
     url.searchParams.set('timeout', `${timeoutSeconds}s`);
     const late = new AbortController();
     const timer = clock.setTimer(timeoutSeconds * 1000, () => late.abort(new Error('context deadline exceeded')));
-    const body = Buffer.from(JSON.stringify(question));
+    const body = Buffer.from(JSON.stringify(request));
     const headers = {
       host: url.host,
       accept: 'application/json, */*',
@@ -53,7 +53,7 @@ export class HookClient {
       'user-agent': 'kube-apiserver-admission',
     };
     try {
-      const answer = await upstreams.ask(server, {
+      const response = await upstreams.request(server, {
         method: 'POST',
         path: `${url.pathname}${url.search}`,
         headers,
@@ -61,8 +61,8 @@ export class HookClient {
         bytesMax: responseBytesMax,
         signal: signal ? AbortSignal.any([late.signal, signal]) : late.signal,
       });
-      if (answer.code < 200 || answer.code > 299) throw new ApiError('HookFailed', refusalText(answer));
-      return decode(answer.body);
+      if (response.code < 200 || response.code > 299) throw new ApiError('HookFailed', refusalText(response));
+      return decode(response.body);
     } catch (error) {
       signal?.throwIfAborted();
       if (error instanceof ApiError) throw error;

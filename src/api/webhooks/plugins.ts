@@ -33,13 +33,13 @@ export function validatingWebhooks({ index, caller }: Parts): AdmissionPlugin {
     needsRecent: needsRecent(index),
     /** All in parallel. If several refuse, the caller gets the error of the first in order. */
     async validate(request, context) {
-      const questions = await Promise.all(
-        index.hooks.map(async (hook) => ({ hook, question: await caller.questionFor(hook, request, context) })),
+      const requests = await Promise.all(
+        index.hooks.map(async (hook) => ({ hook, question: await caller.requestFor(hook, request, context) })),
       );
-      const asked = questions
+      const pending = requests
         .flatMap(({ hook, question }) => (question ? [{ hook, question }] : []))
-        .map(({ hook, question }, position) => caller.ask(hook, question, { round: 0, index: position }));
-      const refused = (await Promise.allSettled(asked)).find((result) => result.status === 'rejected');
+        .map(({ hook, question }, position) => caller.request(hook, question, { round: 0, index: position }));
+      const refused = (await Promise.allSettled(pending)).find((result) => result.status === 'rejected');
       if (refused) throw refused.reason;
     },
   };
@@ -65,7 +65,7 @@ export function mutatingWebhooks({ index, caller }: Parts): AdmissionPlugin {
         for (const id of first.invoked) first.again.add(id);
       }
       const hooks = [...index.hooks.entries()].filter(([, { id }]) => !first || first.again.has(id));
-      const { invoked, again, changed } = await askInOrder(caller, { hooks, round: first ? 1 : 0, request, context });
+      const { invoked, again, changed } = await callInOrder(caller, { hooks, round: first ? 1 : 0, request, context });
       if (first || !request.object) return;
       rounds.set(request, { invoked, again, after: copyJson(request.object) });
       // The built-in plugins must see a webhook's changes.
@@ -82,7 +82,7 @@ interface Round {
   context: AdmissionContext;
 }
 
-async function askInOrder(
+async function callInOrder(
   caller: HookCaller,
   { hooks, round, request, context }: Round,
 ): Promise<{ invoked: Set<string>; again: Set<string>; changed: boolean }> {
@@ -90,14 +90,14 @@ async function askInOrder(
   const again = new Set<string>();
   let changed = false;
   for (const [index, hook] of hooks) {
-    const question = await caller.questionFor(hook, request, context);
-    if (!question) continue;
+    const query = await caller.requestFor(hook, request, context);
+    if (!query) continue;
     const at = { round, index };
     let mutated = false;
     try {
-      const response = await caller.ask(hook, question, at);
+      const response = await caller.request(hook, query, at);
       if (response && hasOperations(response)) {
-        mutated = await applyAnswer(hook, request, question, response);
+        mutated = await applyResponse(hook, request, query, response);
         notePatch(request.notes, at, hook, response);
       }
     } finally {
@@ -118,7 +118,7 @@ function hasOperations({ patch }: ReviewResponse): boolean {
 }
 
 /** Replaces the object by the patched one. False when nothing changed. Rejects with StatusError 500 when the patch does not apply. */
-async function applyAnswer(
+async function applyResponse(
   { webhook }: Hook,
   request: AdmissionRequest,
   { version, request: { object: shown } }: HookInput,

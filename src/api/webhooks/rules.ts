@@ -7,7 +7,7 @@ import { matchesVersion, matchesWrite, selectsAll } from '../objects/admission-r
 import { isReview } from '../objects/reviews.ts';
 import type { Webhook } from './types.ts';
 
-export interface Asked {
+export interface MatchedRequest {
   operation: string;
   kind: KindDefinition;
   /** The version in the caller's request. */
@@ -29,11 +29,11 @@ export function isExempt(kind: KindDefinition): boolean {
  * The version in which the webhook gets the object: the caller's if a rule matches it, otherwise (matchPolicy Equivalent) another version
  * of the same objects. Undefined when no rule matches.
  */
-export function matchingVersion(webhook: Webhook, asked: Asked): KindVersion | undefined {
-  const rules = (webhook.rules ?? []).filter((rule) => matchesWrite(rule, asked));
-  const matches = (version: KindVersion) => rules.some((rule) => matchesVersion(rule, asked.kind, version));
-  if (matches(asked.version)) return asked.version;
-  return webhook.matchPolicy === 'Exact' ? undefined : asked.kind.versions.find(matches);
+export function matchingVersion(webhook: Webhook, requested: MatchedRequest): KindVersion | undefined {
+  const rules = (webhook.rules ?? []).filter((rule) => matchesWrite(rule, requested));
+  const matches = (version: KindVersion) => rules.some((rule) => matchesVersion(rule, requested.kind, version));
+  if (matches(requested.version)) return requested.version;
+  return webhook.matchPolicy === 'Exact' ? undefined : requested.kind.versions.find(matches);
 }
 
 /** Whether the webhook may apply to any write of the kind. */

@@ -24,7 +24,7 @@ import { finished } from './update.ts';
 import { type Plan, type WriteContext, withAdmitted, writeLoop } from './write-loop.ts';
 
 /** The deletion of these built-in kinds returns the object; others return a Status. Typed clients refuse the wrong one. */
-const answersWithObject = new Set([
+const respondsWithObject = new Set([
   'csidrivers',
   'csinodes',
   'deviceclasses',
@@ -61,7 +61,7 @@ export async function deleteObject<T extends KubeObject>(
     uid = objectOf(record).metadata.uid;
     return planDeletion(context, target, record, options, begin as Begin<KubeObject> | undefined);
   });
-  const withObject = kind.definitionKey === undefined && answersWithObject.has(kind.plural);
+  const withObject = kind.definitionKey === undefined && respondsWithObject.has(kind.plural);
   if (!done.removed || withObject) return outcomeOf(target.resolved, done, 200);
   return success(target.resolved, target.name, { uid: uid ?? done.object.metadata.uid, code: 200 });
 }

@@ -112,21 +112,21 @@ export function updateTracker(
   checkManager(options, optionsKind);
   return (current, next, given) => {
     if (options.fieldManager === restoreManager && !target.subresource)
-      return askedEntries(current ? entriesOf(current) : [], given);
+      return requestedEntries(current ? entriesOf(current) : [], given);
 
     const facts = writeFacts(context, target, options, 'Update');
     if (!current) return trackUpdate(undefined, next, [], facts);
-    const entries = target.subresource ? entriesOf(current) : askedEntries(entriesOf(current), given);
+    const entries = target.subresource ? entriesOf(current) : requestedEntries(entriesOf(current), given);
     return entries.length > 0 ? trackUpdate(current, next, entries, facts) : entries;
   };
 }
 
 /** Callers may set managedFields themselves. Invalid or empty lists are ignored. */
-function askedEntries(entries: readonly ManagedEntry[], given: unknown): readonly ManagedEntry[] {
+function requestedEntries(entries: readonly ManagedEntry[], given: unknown): readonly ManagedEntry[] {
   if (given === undefined || isDeepStrictEqual(given, entries)) return entries;
-  const asked = decodeEntries(given);
-  if (asked === 'reset') return [];
-  return Array.isArray(asked) && asked.length > 0 ? asked : entries;
+  const requested = decodeEntries(given);
+  if (requested === 'reset') return [];
+  return Array.isArray(requested) && requested.length > 0 ? requested : entries;
 }
 
 export function setManaged({ metadata }: KubeObject, entries: readonly unknown[]): void {

@@ -43,14 +43,14 @@ export interface S3Request {
 
 export const xmlHeaders = { 'content-type': 'application/xml' };
 
-/** For a server that has not answered yet, whose address may be wrong, and for a damaged object. */
+/** For a server that has not responded yet, whose address may be wrong, and for a damaged object. */
 const quickAttempts = 5;
 const retryMs = 500;
 const retryMsMax = 5_000;
 const silenceMsMax = 60_000;
 const responseBytesMax = 8 << 20;
 
-type Read<T> = (answer: IncomingMessage, asked: S3Request) => Promise<T>;
+type Read<T> = (response: IncomingMessage, request: S3Request) => Promise<T>;
 
 export class S3Client {
   readonly #options: S3ClientOptions;
@@ -59,7 +59,7 @@ export class S3Client {
   readonly #hasEndpoint: boolean;
   readonly #inHost: boolean;
   readonly #agent: HttpAgent;
-  /** The server has answered, so an outage is worth waiting for. */
+  /** The server has responded, so an outage is worth waiting for. */
   #wasUp = false;
 
   constructor(options: S3ClientOptions) {
@@ -84,18 +84,18 @@ export class S3Client {
    * Resolves with the unread response. TargetError 'NoSuchBackup' for a missing object, 'NoPlace' for a missing bucket, or
    * 'Server'.
    */
-  send(asked: S3Request): Promise<IncomingMessage> {
-    return this.#retried(asked, this.#readHead);
+  send(request: S3Request): Promise<IncomingMessage> {
+    return this.#retried(request, this.#readHead);
   }
 
   /** The whole response body, which must be short. */
-  text(asked: S3Request): Promise<string> {
-    return this.#retried(asked, this.#readText);
+  text(request: S3Request): Promise<string> {
+    return this.#retried(request, this.#readText);
   }
 
   /** Like `text`, without retries. For checks, which a user waits for. */
-  once(asked: S3Request): Promise<string> {
-    return this.#attempt(asked, this.#readText);
+  once(request: S3Request): Promise<string> {
+    return this.#attempt(request, this.#readText);
   }
 
   /** A whole page of ListObjectsV2. */
@@ -104,30 +104,30 @@ export class S3Client {
   }
 
   /** A proxy without a route may respond with an empty page or one of its own, which must not pass for a damaged backup. */
-  readonly #readHead: Read<IncomingMessage> = async (answer, { method }) => {
-    const { etag, 'content-length': length, 'content-type': type } = answer.headers;
-    if (method !== 'GET' || etag !== undefined || (length !== '0' && !type?.startsWith('text/html'))) return answer;
-    answer.destroy();
-    throw this.#notS3(answer);
+  readonly #readHead: Read<IncomingMessage> = async (response, { method }) => {
+    const { etag, 'content-length': length, 'content-type': type } = response.headers;
+    if (method !== 'GET' || etag !== undefined || (length !== '0' && !type?.startsWith('text/html'))) return response;
+    response.destroy();
+    throw this.#notS3(response);
   };
 
-  readonly #readText: Read<string> = async (answer, asked) => {
-    const text = await readText(answer);
-    if (rootOf(text) === 'Error') throw this.#refusal(answer, text, asked);
+  readonly #readText: Read<string> = async (response, request) => {
+    const text = await readText(response);
+    if (rootOf(text) === 'Error') throw this.#refusal(response, text, request);
     return text;
   };
 
-  readonly #readListing: Read<string> = async (answer, asked) => {
-    const text = await this.#readText(answer, asked);
-    if (!/^List(Bucket|Objects)/.test(rootOf(text) ?? '')) throw this.#notS3(answer);
+  readonly #readListing: Read<string> = async (response, request) => {
+    const text = await this.#readText(response, request);
+    if (!/^List(Bucket|Objects)/.test(rootOf(text) ?? '')) throw this.#notS3(response);
     if (isWhole(text)) return text;
     throw new TargetError('Server', `a listing from ${this.#url.origin} was cut off; check the network`, { isTransient: true });
   };
 
-  async #retried<T>(asked: S3Request, read: Read<T>): Promise<T> {
+  async #retried<T>(request: S3Request, read: Read<T>): Promise<T> {
     const { clock, onRetry } = this.#options;
     const delayMs = (attempt: number) => backoffMs(attempt - 1, retryMs, retryMsMax);
-    const attempt = () => this.#attempt(asked, read);
+    const attempt = () => this.#attempt(request, read);
     try {
       return await retry({ clock, delayMs, attemptsMax: quickAttempts, isRetryable: isTransient, onRetry }, attempt);
     } catch (error) {
@@ -135,8 +135,8 @@ export class S3Client {
     }
 
     // A server that lists an object but cannot send it has no outage.
-    const readsObject = asked.key !== '' && ['GET', 'HEAD'].includes(asked.method);
-    if (readsObject && (await succeeds(this.#isListed(asked.key)))) return attempt().catch(rethrowAsDamage);
+    const readsObject = request.key !== '' && ['GET', 'HEAD'].includes(request.method);
+    if (readsObject && (await succeeds(this.#isListed(request.key)))) return attempt().catch(rethrowAsDamage);
 
     const endMs = clock.monotonicMs() + outageMsMax;
     const isRetryable = (error: unknown) => isTransient(error) && clock.monotonicMs() < endMs;
@@ -149,11 +149,11 @@ export class S3Client {
     }
   }
 
-  async #attempt<T>(asked: S3Request, read: Read<T>): Promise<T> {
+  async #attempt<T>(request: S3Request, read: Read<T>): Promise<T> {
     try {
-      const answer = await this.#request(asked);
-      if ((answer.statusCode ?? 0) >= 300) throw await this.#errorOf(answer, asked);
-      const result = await read(answer, asked);
+      const response = await this.#request(request);
+      if ((response.statusCode ?? 0) >= 300) throw await this.#errorOf(response, request);
+      const result = await read(response, request);
       this.#wasUp = true;
       return result;
     } catch (error) {
@@ -226,15 +226,15 @@ export class S3Client {
     return new TargetError('Server', `${origin} ${why}`, { isTransient: true }, error);
   }
 
-  async #errorOf(answer: IncomingMessage, asked: S3Request): Promise<TargetError> {
-    const text = await readText(answer).catch(() => '');
-    if (answer.statusCode !== 404 || textsOf(text, 'Code').length > 0) return this.#refusal(answer, text, asked);
+  async #errorOf(response: IncomingMessage, request: S3Request): Promise<TargetError> {
+    const text = await readText(response).catch(() => '');
+    if (response.statusCode !== 404 || textsOf(text, 'Code').length > 0) return this.#refusal(response, text, request);
 
     // A proxy also responds with 404, such as Traefik while the server restarts. So only a listing proves that an object is gone.
-    const { method, key, query } = asked;
-    if (query?.['list-type'] || ['PUT', 'POST'].includes(method)) return this.#notS3(answer);
+    const { method, key, query } = request;
+    if (query?.['list-type'] || ['PUT', 'POST'].includes(method)) return this.#notS3(response);
     const isListed = await this.#isListed(key);
-    return isListed && !query ? this.#notS3(answer) : missingObject(this.#options.bucket, key);
+    return isListed && !query ? this.#notS3(response) : missingObject(this.#options.bucket, key);
   }
 
   #refusal({ statusCode: status = 0, headers }: IncomingMessage, body: string, { method, key }: S3Request): TargetError {
@@ -282,7 +282,7 @@ function rethrowAsDamage(error: unknown): never {
   throw new TargetError('Damaged', `${error.message}; check the disks of the S3 server`, {}, error);
 }
 
-async function readText(answer: IncomingMessage): Promise<string> {
+async function readText(response: IncomingMessage): Promise<string> {
   const tooLarge = () => new TargetError('Server', 'the response of the S3 server is too large');
-  return (await readWhole(answer, responseBytesMax, tooLarge)).toString();
+  return (await readWhole(response, responseBytesMax, tooLarge)).toString();
 }

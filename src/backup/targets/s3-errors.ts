@@ -22,7 +22,7 @@ export interface RefusalContext {
   wasAccepted: boolean;
 }
 
-/** 520 to 524 are Cloudflare's, for a server behind it that does not answer. */
+/** 520 to 524 are Cloudflare's, for a server behind it that does not respond. */
 const transientStatuses = [408, 429, 500, 502, 503, 504, 520, 521, 522, 523, 524];
 /** The responses for an object that is corrupt on the server's disk. The second is MinIO's. Throttling is `SlowDown`. */
 const unreadableCodes = ['InternalError', 'SlowDownRead'];

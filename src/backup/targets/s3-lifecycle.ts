@@ -22,7 +22,7 @@ export async function examineLifecycle(
 }
 
 async function isVersioned(client: S3Client, sampleKey: () => Promise<string | undefined>): Promise<boolean> {
-  // Many accounts may not ask, and some servers cannot answer.
+  // Many accounts may not ask, and some servers cannot respond.
   const versioning = await client.once({ method: 'GET', key: '', query: { versioning: '' } }).catch(() => '');
   if (rootOf(versioning) === 'VersioningConfiguration') return textsOf(versioning, 'Status')[0] === 'Enabled';
 

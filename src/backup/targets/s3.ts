@@ -86,18 +86,18 @@ export class S3Target implements BackupTarget {
     let [at, etag] = [0, undefined as string | undefined];
     for (let left = resumesMax; ; left--) {
       const headers: Record<string, string> = at === 0 ? {} : { range: `bytes=${at}-`, 'if-match': etag ?? '' };
-      const answer = await this.#client.send({ method: 'GET', key, headers });
-      if (at > 0 && answer.statusCode !== 206) {
-        answer.destroy();
+      const response = await this.#client.send({ method: 'GET', key, headers });
+      if (at > 0 && response.statusCode !== 206) {
+        response.destroy();
         throw new TargetError(
           'Server',
           `the connection to the S3 server was lost, and the download of ${name} cannot be resumed`,
         );
       }
-      etag = answer.headers.etag;
-      const end = at + Number(answer.headers['content-length']);
+      etag = response.headers.etag;
+      const end = at + Number(response.headers['content-length']);
       try {
-        for await (const piece of answer as AsyncIterable<Buffer>) {
+        for await (const piece of response as AsyncIterable<Buffer>) {
           at += piece.length;
           left = resumesMax;
           yield piece;
@@ -178,17 +178,17 @@ export class S3Target implements BackupTarget {
         if (found?.bytes === body.length) return void tags.push(found.etag);
 
         const query = { partNumber: String(tags.length + 1), uploadId };
-        const answer = await this.#client.send({ method: 'PUT', key, query, body });
-        answer.resume();
-        tags.push(answer.headers.etag ?? '');
+        const response = await this.#client.send({ method: 'PUT', key, query, body });
+        response.resume();
+        tags.push(response.headers.etag ?? '');
       };
       await send(first.value as Uint8Array);
       await send(second.value);
       for await (const part of parts) await send(part);
       const list = tags.map((tag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${tag}</ETag></Part>`);
       const body = Buffer.from(`<CompleteMultipartUpload>${list.join('')}</CompleteMultipartUpload>`);
-      const answer = await this.#client.text({ method: 'POST', key, query: { uploadId }, headers: xmlHeaders, body });
-      if (textsOf(answer, 'ETag').length === 0) throw new TargetError('Server', 'the S3 server did not complete the upload');
+      const response = await this.#client.text({ method: 'POST', key, query: { uploadId }, headers: xmlHeaders, body });
+      if (textsOf(response, 'ETag').length === 0) throw new TargetError('Server', 'the S3 server did not complete the upload');
     } catch (error) {
       if (!resumption) await this.#abort(key, uploadId).catch(() => undefined);
       throw error;

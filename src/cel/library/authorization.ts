@@ -5,7 +5,7 @@ import { type Overload, overload } from '../functions.ts';
 import { CelOpaque } from '../values.ts';
 
 /** An authorization check. `serviceAccount` is set when the subject is not the requesting user. */
-export type CelAuthorizerQuestion = { verb: string; serviceAccount?: { namespace: string; name: string } } & (
+export type CelAuthorizerRequest = { verb: string; serviceAccount?: { namespace: string; name: string } } & (
   | { path: string }
   | {
       group: string;
@@ -18,7 +18,7 @@ export type CelAuthorizerQuestion = { verb: string; serviceAccount?: { namespace
     }
 );
 
-export interface CelAuthorizerAnswer {
+export interface CelAuthorizerDecision {
   allowed: boolean;
   reason: string;
   /** Set when the check failed. */
@@ -26,18 +26,18 @@ export interface CelAuthorizerAnswer {
 }
 
 /** Synchronous, because authorization uses only memory. */
-export type AskAuthorizer = (question: CelAuthorizerQuestion) => CelAuthorizerAnswer;
+export type Authorize = (request: CelAuthorizerRequest) => CelAuthorizerDecision;
 
 type ServiceAccount = { namespace: string; name: string } | undefined;
-type ResourceFields = Omit<Extract<CelAuthorizerQuestion, { group: string }>, 'verb' | 'serviceAccount'>;
+type ResourceFields = Omit<Extract<CelAuthorizerRequest, { group: string }>, 'verb' | 'serviceAccount'>;
 
 abstract class Check extends CelOpaque {
-  readonly ask: AskAuthorizer;
+  readonly authorize: Authorize;
   readonly serviceAccount: ServiceAccount;
 
-  constructor(ask: AskAuthorizer, serviceAccount?: ServiceAccount) {
+  constructor(authorize: Authorize, serviceAccount?: ServiceAccount) {
     super();
-    this.ask = ask;
+    this.authorize = authorize;
     this.serviceAccount = serviceAccount;
   }
 
@@ -59,7 +59,7 @@ class PathCheck extends Check {
   readonly subject: string;
 
   constructor(from: Check, path: string) {
-    super(from.ask, from.serviceAccount);
+    super(from.authorize, from.serviceAccount);
     this.subject = path;
   }
 }
@@ -69,7 +69,7 @@ class GroupCheck extends Check {
   readonly subject: string;
 
   constructor(from: Check, group: string) {
-    super(from.ask, from.serviceAccount);
+    super(from.authorize, from.serviceAccount);
     this.subject = group;
   }
 }
@@ -80,7 +80,7 @@ export class CelResourceCheck extends Check {
   readonly subject: ResourceFields;
 
   constructor(from: Check, fields: Partial<ResourceFields> & { group: string; resource: string }) {
-    super(from.ask, from.serviceAccount);
+    super(from.authorize, from.serviceAccount);
     this.subject = { subresource: '', namespace: '', name: '', fieldSelector: '', labelSelector: '', ...fields };
   }
 
@@ -91,11 +91,11 @@ export class CelResourceCheck extends Check {
 
 class Decision extends CelOpaque {
   readonly typeName = 'kubernetes.authorization.Decision';
-  readonly answer: CelAuthorizerAnswer;
+  readonly answer: CelAuthorizerDecision;
 
-  constructor(answer: CelAuthorizerAnswer) {
+  constructor(response: CelAuthorizerDecision) {
     super();
-    this.answer = answer;
+    this.answer = response;
   }
 
   get form(): string {
@@ -111,7 +111,7 @@ function filled(text: string, what: string): string {
 function forServiceAccount(authorizer: CelAuthorizer, namespace: string, name: string): CelAuthorizer {
   if (isDns1123Subdomain(name).length > 0) throw evaluationError('Invalid service account name');
   if (isDns1123Label(namespace).length > 0) throw evaluationError('Invalid service account namespace');
-  return new CelAuthorizer(authorizer.ask, { namespace, name });
+  return new CelAuthorizer(authorizer.authorize, { namespace, name });
 }
 
 const resourceFields = ['subresource', 'namespace', 'name', 'fieldSelector', 'labelSelector'] as const;
@@ -142,12 +142,14 @@ export const authorization: readonly Overload[] = [
   overload(
     'pathcheck_check',
     'PathCheck.check(string): Decision',
-    ({ ask, serviceAccount, subject }: PathCheck, verb: string) => new Decision(ask({ verb, serviceAccount, path: subject })),
+    ({ authorize, serviceAccount, subject }: PathCheck, verb: string) =>
+      new Decision(authorize({ verb, serviceAccount, path: subject })),
   ),
   overload(
     'resourcecheck_check',
     'ResourceCheck.check(string): Decision',
-    ({ ask, serviceAccount, subject }: CelResourceCheck, verb: string) => new Decision(ask({ verb, serviceAccount, ...subject })),
+    ({ authorize, serviceAccount, subject }: CelResourceCheck, verb: string) =>
+      new Decision(authorize({ verb, serviceAccount, ...subject })),
   ),
   overload(
     'decision_allowed',

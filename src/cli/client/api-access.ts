@@ -96,7 +96,7 @@ export function openApi({ namespace, ...options }: AccessOptions, source = sourc
       throw error instanceof CliError ? error : accessError(error, server);
     }
   };
-  const ask: Api['ask'] = async <T>(method: Method, path: string, body?: object, timeoutMs?: number) => {
+  const request: Api['request'] = async <T>(method: Method, path: string, body?: object, timeoutMs?: number) => {
     const tooLarge = () => commandFailed('the response is too large');
     const signal = timeoutMs ? AbortSignal.timeout(timeoutMs) : undefined;
     try {
@@ -107,7 +107,15 @@ export function openApi({ namespace, ...options }: AccessOptions, source = sourc
         : error;
     }
   };
-  return { url: server.url, namespace: namespace ?? meant(context), client, server, stream, ask, close: () => client.close() };
+  return {
+    url: server.url,
+    namespace: namespace ?? meant(context),
+    client,
+    server,
+    stream,
+    request,
+    close: () => client.close(),
+  };
 }
 
 function partsIn({ kubeconfig }: Source, options: AccessOptions) {

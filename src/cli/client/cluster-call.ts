@@ -60,7 +60,7 @@ export function callClusterAt<Name extends JsonCall>(
 export async function callApi<Name extends JsonCall>(api: Api, name: Name, rest: CallArguments<Name>): Promise<ResponseOf<Name>> {
   const [body, timeoutMs] = rest;
   const request = { call: name, body: encodeCallRequest(name, body) };
-  return decodeCallResponse(name, await api.ask('POST', controlPath, request, timeoutMs).catch(refusedBy(api)));
+  return decodeCallResponse(name, await api.request('POST', controlPath, request, timeoutMs).catch(refusedBy(api)));
 }
 
 export async function streamFromCluster(options: AccessOptions, name: StreamCall): Promise<ByteStream> {
@@ -73,8 +73,8 @@ export async function streamFromCluster(options: AccessOptions, name: StreamCall
 
 async function streamFrom(api: Api & { close(): void }, order: object): Promise<AsyncIterable<Uint8Array>> {
   try {
-    const answer = await api.stream('POST', controlPath, order);
-    return answer.once('close', () => api.close()) as AsyncIterable<Uint8Array>;
+    const response = await api.stream('POST', controlPath, order);
+    return response.once('close', () => api.close()) as AsyncIterable<Uint8Array>;
   } catch (error) {
     api.close();
     return refusedBy(api)(error);
@@ -101,9 +101,9 @@ export const refusedBy =
 async function daemonOr<T>(options: AccessOptions, ofDaemon: () => Promise<T>, ofApi: () => Promise<T>): Promise<T> {
   if (selectsIdentity(options)) return ofApi();
   try {
-    const answer = await ofDaemon();
+    const response = await ofDaemon();
     if (options.config === undefined) noteClusterChoice('node');
-    return answer;
+    return response;
   } catch (error) {
     const choice = error instanceof CliError && isForOthers(error, options) ? 'kubeconfig' : 'node';
     if (options.config === undefined) noteClusterChoice(choice);

@@ -21,13 +21,13 @@ import { noClusterText, noteClusterChoice } from './this-host.ts';
 export const queriesAsUser = (options: AccessOptions): boolean =>
   options.config === undefined && Boolean(process.env.KUBECONFIG || selectsIdentity(options));
 
-/** `question` is the last path segment, below /kontiki in the API. The namespace defaults to that of the user's context. */
-export async function queryCluster<Question extends 'why' | 'what-if' | 'usage'>(
-  question: Question,
+/** `endpoint` is the last path segment, below /kontiki in the API. The namespace defaults to that of the user's context. */
+export async function queryCluster<Endpoint extends 'why' | 'what-if' | 'usage'>(
+  endpoint: Endpoint,
   query: Record<string, string>,
   options: AccessOptions,
-): Promise<ResponseOf<`POST /${Question}`>> {
-  const name = `POST /${question}` as const;
+): Promise<ResponseOf<`POST /${Endpoint}`>> {
+  const name = `POST /${endpoint}` as const;
   const { config, namespace } = options;
   let refusal: CliError | undefined;
   const socket = queriesAsUser(options) || isRemote(options) ? undefined : socketOf(config);
@@ -44,8 +44,8 @@ export async function queryCluster<Question extends 'why' | 'what-if' | 'usage'>
   }
   if (socket && config === undefined) noteClusterChoice('kubeconfig');
   try {
-    const pathIn = (namespace: string) => `/kontiki/${question}?${new URLSearchParams({ ...query, namespace })}`;
-    const response = await withApi(options, (api) => api.ask('GET', pathIn(api.namespace)), sourceOfUser(options));
+    const pathIn = (namespace: string) => `/kontiki/${endpoint}?${new URLSearchParams({ ...query, namespace })}`;
+    const response = await withApi(options, (api) => api.request('GET', pathIn(api.namespace)), sourceOfUser(options));
     return decodeCallResponse(name, response);
   } catch (error) {
     if (errorCode(error) !== 'NoKubeconfig') throw error;

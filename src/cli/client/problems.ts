@@ -9,7 +9,7 @@ export const problemsTimeoutMs = 3_000;
 const unknownList = (reason: string): ProblemList => ({ items: [], more: 0, unknown: [{ check: 'the cluster', reason }] });
 
 /** Never fails: these commands have more to show. */
-export async function readProblems(local: LocalState | undefined, ask: () => Promise<ProblemList>): Promise<ProblemList> {
+export async function readProblems(local: LocalState | undefined, request: () => Promise<ProblemList>): Promise<ProblemList> {
   if (local?.noQuorum && !local.holdsState) return unknownList('this node stores no objects, and has no quorum');
-  return ask().catch((error: unknown) => unknownList(errorMessage(error)));
+  return request().catch((error: unknown) => unknownList(errorMessage(error)));
 }

@@ -43,10 +43,10 @@ export const refusal =
     throw commandFailed(`the API server at ${url} is not Kontiki: choose another cluster with --context`, error);
   };
 
-/** The status of the control-plane node that answers. */
+/** The status of the control-plane node that responds. */
 export async function readStatus(api: Api): Promise<DaemonStatus> {
   return decodeCallResponse(
     'GET /status',
-    await api.ask('POST', controlPath, { call: 'GET /status' }, statusTimeoutMs).catch(refusal(api)),
+    await api.request('POST', controlPath, { call: 'GET /status' }, statusTimeoutMs).catch(refusal(api)),
   );
 }

@@ -10,7 +10,7 @@ import type { Api } from '../client/api-access.ts';
 
 const logLines = 20;
 /** The rollback waits for the diagnosis, so a slower part is left out. */
-const answerMsMax = 15_000;
+const responseMsMax = 15_000;
 
 export interface Diagnosis {
   text: string;
@@ -21,12 +21,12 @@ export interface Diagnosis {
   log?: { pod: string; container: string };
 }
 
-/** The answer of `kontiki why`. `of` is such as `deployment/web`. */
+/** The response of `kontiki why`. `of` is such as `deployment/web`. */
 export async function diagnosisOf(api: Api, of: string): Promise<Diagnosis> {
   try {
     const query = new URLSearchParams({ of, namespace: api.namespace });
-    const answer = await api.stream('GET', `/kontiki/why?${query}`, undefined, AbortSignal.timeout(answerMsMax));
-    return (await json(answer)) as Diagnosis;
+    const response = await api.stream('GET', `/kontiki/why?${query}`, undefined, AbortSignal.timeout(responseMsMax));
+    return (await json(response)) as Diagnosis;
   } catch (error) {
     return { text: `cannot diagnose ${of}: ${errorMessage(error)}\n` };
   }
@@ -57,7 +57,7 @@ async function lastLinesOf(api: Api, { pod, service, status }: ServiceContainer)
   const previous = Boolean(status?.state?.running && status.lastState?.terminated);
   const query = { container: service, tailLines: `${logLines}`, previous: `${previous}` };
   try {
-    const log = (await text(await logStream(api, pod, query, AbortSignal.timeout(answerMsMax)))).trimEnd();
+    const log = (await text(await logStream(api, pod, query, AbortSignal.timeout(responseMsMax)))).trimEnd();
     if (!log) return `the log of ${pod.metadata.name} is empty\n`;
     return `the log of ${pod.metadata.name} ends with:\n${log.replace(/^/gm, `${service} | `)}\n`;
   } catch (error) {

@@ -217,8 +217,8 @@ export interface PeerRow {
 /** A daemon that does not respond within a second is shown without a role. */
 export function peerRows(state: LabState): Promise<PeerRow[]> {
   const rowOf = async (peer: LabPeer): Promise<PeerRow> => {
-    const answer = isAlive(peer) ? await statusOf(peer) : undefined;
-    const role = answer && roleOf(answer.consensus.role);
+    const response = isAlive(peer) ? await statusOf(peer) : undefined;
+    const role = response && roleOf(response.consensus.role);
     return { name: peer.name, pid: pidOf(peer), role, alive: isAlive(peer), apiPort: peer.localPort };
   };
   return Promise.all(state.peers.map(rowOf));

@@ -47,9 +47,9 @@ export const withFullRestore = (command: Command): Command =>
 /** Throws CliError 'Usage'. */
 export function timeOf({ at }: RestoreOptions, nowMs: number): number | undefined {
   if (at === undefined) return undefined;
-  const asked = momentOf(at, nowMs);
-  if ('revision' in asked) throw usageError('--at must be a time, not a revision');
-  return asked.atMs;
+  const requested = momentOf(at, nowMs);
+  if ('revision' in requested) throw usageError('--at must be a time, not a revision');
+  return requested.atMs;
 }
 
 /** Throws CliError 'Usage' for options that would have no effect. */

@@ -19,7 +19,7 @@ import { callDaemon } from '../client/control-client.ts';
 import { peerWith } from '../client/local-cluster.ts';
 import { checkAndInstall } from '../install/install-commands.ts';
 import { runningInit } from '../install/running-init.ts';
-import { untilDaemonAnswers } from '../nodes/daemon-start.ts';
+import { untilDaemonResponds } from '../nodes/daemon-start.ts';
 import { joinCommand } from '../nodes/member-commands.ts';
 import { nodeArguments } from '../nodes/node-options.ts';
 import { CliError } from '../terminal/errors.ts';
@@ -90,7 +90,7 @@ async function startDaemon({ config, progress }: HostRestore, { configFile, keys
     }
   }
 
-  if (!(await untilDaemonAnswers(paths, startMsMax, () => hasExited)))
+  if (!(await untilDaemonResponds(paths, startMsMax, () => hasExited)))
     throw new CliError(
       'NotReady',
       `the state is restored, but the daemon did not start: see ${logs}, then run this command again`,

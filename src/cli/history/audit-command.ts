@@ -64,7 +64,7 @@ async function audit(first: string | undefined, name: string | undefined, { user
     (api) => {
       const namespace = of === undefined ? options.namespace : api.namespace;
       const query = { ...period, limit, ...(user && { user }), ...(namespace && { namespace }), ...(of && { of }) };
-      return api.ask<AuditReport>('GET', `${auditPath}?${new URLSearchParams(query)}`);
+      return api.request<AuditReport>('GET', `${auditPath}?${new URLSearchParams(query)}`);
     },
     { ...source, kubeconfig: presentOf(source.kubeconfig) },
   );

@@ -76,7 +76,7 @@ async function history(first: string, name: string | undefined, { since, limit, 
   const isJson = wantsJson(options);
   const sinceMs = since === undefined ? 0 : sinceOf(since, Date.now());
   const query = { of: objectName(first, name), since: String(sinceMs), limit, ...(status && { status: 'true' }) };
-  const found = await withHistory(options, (api) => ask<ObjectHistory>(api, '/kontiki/history', query));
+  const found = await withHistory(options, (api) => request<ObjectHistory>(api, '/kontiki/history', query));
   if (isJson) print(found);
   else stdout.write(historyText(found));
 }
@@ -84,7 +84,7 @@ async function history(first: string, name: string | undefined, { since, limit, 
 async function diff(first: string, name: string | undefined, { at, ...options }: Options): Promise<void> {
   const isJson = wantsJson(options);
   const query = { of: objectName(first, name), ...queryOf(momentOf(at, Date.now())) };
-  const found = await withHistory(options, (api) => ask<Difference>(api, '/kontiki/history/difference', query));
+  const found = await withHistory(options, (api) => request<Difference>(api, '/kontiki/history/difference', query));
   if (isJson) return print(found);
   const { object, existed, exists, fields } = found;
   const when = `${timeText(found.at)} (revision ${found.revision})`;
@@ -117,7 +117,7 @@ async function restore(
   const given = at === undefined ? undefined : queryOf(momentOf(at, Date.now()));
   await withApi(options, async (api) => {
     const query = { of, ...(given ?? (await beforeDeletion(api, of))), except, ...(newPorts && { newPorts: 'true' }) };
-    const plan = await ask<Restoration>(api, restorationPath, query);
+    const plan = await request<Restoration>(api, restorationPath, query);
     const { object, steps, clashes = [], withoutData = [], backups = [] } = plan;
     stdout.write(restorePlanText(plan, full === true));
     if (clashes.some(({ reason }) => reason === 'deletion')) throw commandFailed(deletionFix);
@@ -125,14 +125,14 @@ async function restore(
     if (clashes.some(({ reason }) => reason === 'volume')) throw commandFailed(volumeFix);
     if (clashes.some(({ isRefused }) => isRefused)) throw commandFailed(clashFix);
     if (dryRun) {
-      const trial = ask<DryRunResult>(api, restorationPath, { ...query, dryRun: 'true' }, 'POST');
+      const trial = request<DryRunResult>(api, restorationPath, { ...query, dryRun: 'true' }, 'POST');
       return showDryRun(await withProgress(`dry run for ${object}`, trial));
     }
     if (!(await confirmed(yes, 'Apply these changes?', process.stdin.isTTY === true))) return say('nothing was changed');
     const wanted = { ...query, plan: plan.plan ?? '', id: randomUUID() };
     let progress = '';
     const work = awaitRestore(
-      () => ask<RestorationRun>(api, restorationPath, wanted, 'POST'),
+      () => request<RestorationRun>(api, restorationPath, wanted, 'POST'),
       isLost,
       (run) => {
         progress = `: ${runText(run)}`;
@@ -163,7 +163,7 @@ async function warnOfPlacement(api: Api, { steps }: Restoration): Promise<void> 
 }
 
 async function beforeDeletion(api: Api, of: string): Promise<{ revision: string }> {
-  const { revision } = await ask<HistoryMoment>(api, '/kontiki/history/before-deletion', { of }).catch((error: Error) => {
+  const { revision } = await request<HistoryMoment>(api, '/kontiki/history/before-deletion', { of }).catch((error: Error) => {
     if (!isReason(error.cause, 'NotFound')) throw error;
     throw commandFailed(`${error.message}; to restore it as of a given time: --at 1h`, error);
   });
@@ -178,7 +178,7 @@ function isLost(error: unknown): boolean {
 
 /** Lists the user's recent restores and their outcomes. */
 async function listRecentRestores(api: Api): Promise<void> {
-  const { items } = await ask<{ items: RestorationRun[] }>(api, '/kontiki/history/restorations', {});
+  const { items } = await request<{ items: RestorationRun[] }>(api, '/kontiki/history/restorations', {});
   const rows = items.map((run) => [timeText(run.began), run.namespace ?? '', run.object, timeText(run.at), runText(run, 'it')]);
   stdout.write(textTable([['STARTED', 'NAMESPACE', 'OBJECT', 'AS OF', 'STATE'], ...rows]));
 }
@@ -199,7 +199,7 @@ function showDryRun({ refused }: DryRunResult): void {
 /** Resolves a time to a revision, which is the same on every node. */
 export function momentAt(source: Source, at: string): Promise<HistoryMoment> {
   const query = queryOf(momentOf(at, Date.now()));
-  return withHistory({}, (api) => ask<HistoryMoment>(api, '/kontiki/history/moment', query), source);
+  return withHistory({}, (api) => request<HistoryMoment>(api, '/kontiki/history/moment', query), source);
 }
 
 /** Only the live API serves history. */
@@ -208,9 +208,14 @@ function withHistory<T>(options: AccessOptions, use: (api: Api) => Promise<T>, s
 }
 
 /** List values become repeated query parameters. */
-function ask<T>(api: Api, path: string, query: Record<string, string | string[]>, method: 'GET' | 'POST' = 'GET'): Promise<T> {
+function request<T>(
+  api: Api,
+  path: string,
+  query: Record<string, string | string[]>,
+  method: 'GET' | 'POST' = 'GET',
+): Promise<T> {
   const words = Object.entries({ ...query, namespace: api.namespace }).flatMap(([name, value]) =>
     [value].flat().map((one): [string, string] => [name, one]),
   );
-  return api.ask(method, `${path}?${new URLSearchParams(words)}`);
+  return api.request(method, `${path}?${new URLSearchParams(words)}`);
 }

@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { type BlobDescriptor, chunkBytesMax, importPaths, type MissingBlob } from '../../machinery/pods/imported-images.ts';
 import { readableBytes } from '../../machinery/values/words.ts';
-import { askImages, type ImagesTarget } from './images-api.ts';
+import { type ImagesTarget, requestImages } from './images-api.ts';
 
 export interface LocalBlob extends BlobDescriptor {
   isLayer: boolean;
@@ -20,7 +20,7 @@ const progressMs = 2_000;
 
 export async function uploadBlobs(target: ImagesTarget, blobs: readonly LocalBlob[], observer: UploadObserver): Promise<void> {
   const announced = blobs.map(({ digest, sizeBytes }) => ({ digest, sizeBytes }));
-  const missing = await askImages<MissingBlob[]>(target, importPaths.begin, {}, { blobs: announced });
+  const missing = await requestImages<MissingBlob[]>(target, importPaths.begin, {}, { blobs: announced });
 
   for (const blob of blobs) {
     const { digest, sizeBytes, isLayer } = blob;
@@ -34,7 +34,7 @@ export async function uploadBlobs(target: ImagesTarget, blobs: readonly LocalBlo
     let reportedMs = performance.now();
     for await (const chunk of chunksOf(blob, offset)) {
       const packed = await promisify(gzip)(chunk, { level: 3, chunkSize: 256 * 1024 });
-      await askImages(target, importPaths.chunk, { digest, offset: String(offset) }, packed);
+      await requestImages(target, importPaths.chunk, { digest, offset: String(offset) }, packed);
       observer.onSent(packed.length);
       offset += chunk.length;
 

@@ -16,7 +16,7 @@ import {
 import type { Api } from '../client/api-access.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { type LocalBlob, uploadBlobs } from './blob-upload.ts';
-import { askImages, importedName, requireNamespace, statusOf } from './images-api.ts';
+import { importedName, requestImages, requireNamespace, statusOf } from './images-api.ts';
 import { type ImageSource, localArchive, plainBytes, plainContent } from './local-archive.ts';
 
 export type { ImageSource };
@@ -53,7 +53,7 @@ const attemptsMax = 6;
 const retryMs = 1_000;
 
 export function clusterPlatforms(api: Api, namespace: string): Promise<string[]> {
-  return askImages({ api, namespace }, importPaths.platforms);
+  return requestImages({ api, namespace }, importPaths.platforms);
 }
 
 /** What every node of that platform can run, best first. */
@@ -67,7 +67,7 @@ export async function resolveImported(api: Api, namespace: string, name: string)
   if ((namespaceOfImage(name) ?? namespace) !== namespace) return undefined;
 
   const { repository, version } = importedName(name);
-  const all = await askImages<ImageVersion[]>({ api, namespace }, importPaths.list);
+  const all = await requestImages<ImageVersion[]>({ api, namespace }, importPaths.list);
   const found = all.find((one) => one.repository === repository && [one.digest, ...one.tags].includes(version));
   return found && `${importedRepository(namespace, repository)}@${found.digest}`;
 }
@@ -171,7 +171,7 @@ async function sendImage(api: Api, request: ImportRequest, name: string, images:
   const { digest, platforms, nodes, replicas } = await withRetries(request, async () => {
     await uploadBlobs(target, blobs, { progress, onSent });
     const configs = images.map(({ id }) => id);
-    return askImages<ImageVersion>(target, importPaths.commit, {}, { repository, tag, configs, builtFor });
+    return requestImages<ImageVersion>(target, importPaths.commit, {}, { repository, tag, configs, builtFor });
   });
   if (replicas === 1) progress('only one node stores the image; it is copied when another one is available');
 

@@ -14,7 +14,7 @@ export interface ImagesTarget {
 }
 
 /** Longer than the server's own limit. After it the connection counts as lost. */
-const answerMs = 90_000;
+const responseMs = 90_000;
 
 /** The server's response that caused the error, if any. */
 export function statusOf(error: unknown): StatusError | undefined {
@@ -22,7 +22,7 @@ export function statusOf(error: unknown): StatusError | undefined {
 }
 
 /** A request with a body is a POST. */
-export async function askImages<T>(
+export async function requestImages<T>(
   { api, namespace, signal }: ImagesTarget,
   path: string,
   parameters: Record<string, string> = {},
@@ -30,7 +30,7 @@ export async function askImages<T>(
 ): Promise<T> {
   const query = new URLSearchParams(parameters);
   if (namespace !== undefined) query.set('namespace', namespace);
-  const until = AbortSignal.any([AbortSignal.timeout(answerMs), ...(signal ? [signal] : [])]);
+  const until = AbortSignal.any([AbortSignal.timeout(responseMs), ...(signal ? [signal] : [])]);
 
   try {
     return (await json(await api.stream(body ? 'POST' : 'GET', `${path}?${query}`, body, until))) as T;

@@ -10,7 +10,7 @@ import { print, say, wantsJson } from '../terminal/output.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
 import { importAll } from './cluster-import.ts';
 import { formatVersions } from './image-text.ts';
-import { askImages, importedName, requireNamespace } from './images-api.ts';
+import { importedName, requestImages, requireNamespace } from './images-api.ts';
 import { type Engine, type ImageSource, isOciLayout } from './local-archive.ts';
 
 export interface ImageOptions extends AccessOptions {
@@ -61,7 +61,7 @@ export async function importIntoNamespace(argument: string, options: ImageOption
 export async function listNamespace(options: ImageOptions): Promise<void> {
   const isJson = wantsJson(options);
   const versions = await withApi(options, (api) =>
-    askImages<ImageVersion[]>({ api, namespace: options.allNamespaces ? undefined : api.namespace }, importPaths.list),
+    requestImages<ImageVersion[]>({ api, namespace: options.allNamespaces ? undefined : api.namespace }, importPaths.list),
   );
   if (isJson) print(versions);
   else stdout.write(formatVersions(versions));
@@ -71,11 +71,11 @@ export function removeFromNamespace(name: string, options: ImageOptions): Promis
   return withApi(options, (api) => {
     requireNamespace(name, api.namespace);
     const parameters = { ...importedName(name), force: String(options.force === true) };
-    return askImages({ api, namespace: api.namespace }, importPaths.remove, parameters, {});
+    return requestImages({ api, namespace: api.namespace }, importPaths.remove, parameters, {});
   });
 }
 
 export function pruneNamespace(options: ImageOptions): Promise<Removal> {
   const parameters = { all: String(options.all === true) };
-  return withApi(options, (api) => askImages({ api, namespace: api.namespace }, importPaths.prune, parameters, {}));
+  return withApi(options, (api) => requestImages({ api, namespace: api.namespace }, importPaths.prune, parameters, {}));
 }

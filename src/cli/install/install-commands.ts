@@ -13,7 +13,7 @@ import { offerToOpenPorts, type PortHost, readClosedPorts } from '../nodes/host-
 import { type GivenToken, joiningOf } from '../nodes/joining.ts';
 import { type NodeOptions, nodeKeysOf, withNodeOptions } from '../nodes/node-options.ts';
 import { warnOfPodNetwork } from '../nodes/pod-network-warning.ts';
-import { answerOf } from '../nodes/reachability.ts';
+import { responseOf } from '../nodes/reachability.ts';
 import { guardReplicas, reset } from '../nodes/reset-command.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { usageError } from '../terminal/errors.ts';
@@ -56,7 +56,7 @@ export async function checkAndInstall(join: Joined | undefined, keys: NodeKeys, 
 
     // Hosts that are provisioned in parallel may be ready before the first node is.
     const endpoint = join && reachedAt === undefined ? endpointOf(join.address) : undefined;
-    const isEarly = endpoint !== undefined && (await answerOf(endpoint.host, endpoint.port)) !== 'open';
+    const isEarly = endpoint !== undefined && (await responseOf(endpoint.host, endpoint.port)) !== 'open';
     return await install(join, checked, isEarly);
   } catch (error) {
     if (isFirstUnpack && !isInstalled()) await removeUnpackedBuilds('/var/cache/kontiki');

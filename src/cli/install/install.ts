@@ -16,7 +16,7 @@ import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { logExcerpt } from '../../lib/logging/log-text.ts';
 import { removeScratch } from '../../lib/removal.ts';
 import { systemClock } from '../../lib/time/clock.ts';
-import { forgetFailure, recordedFailure, untilDaemonAnswers } from '../nodes/daemon-start.ts';
+import { forgetFailure, recordedFailure, untilDaemonResponds } from '../nodes/daemon-start.ts';
 import { CliError, commandFailed, usageError } from '../terminal/errors.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { stderr } from '../terminal/streams.ts';
@@ -152,7 +152,7 @@ async function start(
     if (failure !== undefined)
       return { failure: recordedFailure() ?? `${failure}\n${journalSince(since)}`.trim(), isReady: false };
   }
-  const isReady = waitMs === 0 || (await untilDaemonAnswers(paths, waitMs, () => recordedFailure() !== undefined));
+  const isReady = waitMs === 0 || (await untilDaemonResponds(paths, waitMs, () => recordedFailure() !== undefined));
   return { failure: isReady ? undefined : recordedFailure(), isReady };
 }
 

@@ -11,7 +11,7 @@ import { linuxFiles } from '../../host/linux/index.ts';
 import { ownAddresses } from '../../host/linux/network.ts';
 import { canonical } from '../../lib/net/addresses.ts';
 import { parseToken } from '../../records/cli.ts';
-import { answerOf } from '../nodes/reachability.ts';
+import { responseOf } from '../nodes/reachability.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
 import { stderr } from '../terminal/streams.ts';
 import type { Joined } from './service-files.ts';
@@ -45,7 +45,7 @@ export async function preflight(
     await checkStart({ ...config, witness: config.witness || join?.witness === true }, identity, join !== undefined);
   if (!join) checkFamilies(config);
   // Without `member add`, it is unknown whether the cluster connects to this host instead.
-  if (!endpoint || reachedAt === undefined || (await answerOf(endpoint.host, endpoint.port)) === 'open') return keys;
+  if (!endpoint || reachedAt === undefined || (await responseOf(endpoint.host, endpoint.port)) === 'open') return keys;
   if (ownAddresses().includes(endpoint.host)) {
     const cause = `the cluster's address ${endpoint.host} is also an address of this host, as with VirtualBox's NAT`;
     throw commandFailed(`${cause}: on that node, name the interface that leads here: kontiki install --interface NAME`);

@@ -26,8 +26,8 @@ export function addAlertsCommand(program: Command): void {
       const record = await readAlerts(options);
       if (isJson) return print(alertRecordCodec.encode(record));
 
-      const ask = () => callCluster(options, 'GET /problems', undefined, problemsTimeoutMs);
-      stdout.write(alertsText(record, Date.now(), await readProblems(localStateFor(options), ask)));
+      const request = () => callCluster(options, 'GET /problems', undefined, problemsTimeoutMs);
+      stdout.write(alertsText(record, Date.now(), await readProblems(localStateFor(options), request)));
     });
 }
 

@@ -54,7 +54,7 @@ export function showDeletedPodLogs(object: string | undefined, options: PodLogOp
   return withApi(options, async (api) => {
     const { namespace } = api;
     const { deletedNamespace } = options;
-    const found = await api.ask<RetainedList>('GET', `${retainedLogsPath}?${queryOf({ namespace, of, deletedNamespace })}`);
+    const found = await api.request<RetainedList>('GET', `${retainedLogsPath}?${queryOf({ namespace, of, deletedNamespace })}`);
     const { items, unreachable } = found;
     if (unreachable.length > 0) say(`warning: logs on unreachable nodes are missing: ${unreachable.join(', ')}`, stderr);
     if (options.list) return isJson ? print(found) : stdout.write(podTable(items));
@@ -79,7 +79,10 @@ async function readLogs(api: Api, pods: RetainedPod[], { container, tail = defau
   const logs: (RetainedRun & RetainedText & { pod: string })[] = [];
   for (const pod of pods) {
     for (const run of pod.runs.filter((each) => container === undefined || each.container === container)) {
-      const text = await api.ask<RetainedText>('GET', retainedTextUrl(pod, run, { tailLines: Number(tail), deletedNamespace }));
+      const text = await api.request<RetainedText>(
+        'GET',
+        retainedTextUrl(pod, run, { tailLines: Number(tail), deletedNamespace }),
+      );
       logs.push({ pod: pod.name, ...run, ...text });
     }
   }

@@ -41,7 +41,7 @@ export function searchLogs(object: string | undefined, options: SearchOptions): 
     const { allNamespaces, deletedNamespace } = options;
     const scope = allNamespaces ? { allNamespaces } : { namespace: api.namespace, deletedNamespace };
     const query = queryOf({ ...scope, of, container, sinceTime, untilTime, grep, ignoreCase, tailLines });
-    const result = await api.ask<LogSearchResult>('GET', `${logSearchPath}?${query}`);
+    const result = await api.request<LogSearchResult>('GET', `${logSearchPath}?${query}`);
     const { truncated, containers } = result;
     const lines = truncated && tailLines === undefined ? pageOf(result.lines) : result.lines;
     const where = allNamespaces ? 'any namespace' : `namespace ${api.namespace}`;

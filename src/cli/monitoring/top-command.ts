@@ -51,17 +51,17 @@ async function top(first = 'nodes', second: string | undefined, options: TopOpti
   const points = String(Math.min(pointsMax, width));
   const query = { of: kind, sinceSeconds: String(seconds), points, ...(name ? { name } : {}) };
   const scope = options.allNamespaces && !name ? { ...options, namespace: '' } : options;
-  const answer = await withProgress(`fetching the usage of ${name ?? kind}`, queryCluster('usage', query, scope)).catch(
+  const response = await withProgress(`fetching the usage of ${name ?? kind}`, queryCluster('usage', query, scope)).catch(
     (error: Error) => {
       if (kind !== 'nodes' || !isReason(error.cause, 'Forbidden')) throw error;
       throw commandFailed('you may not see the nodes; for your namespace, run kontiki top pods or kontiki top volumes', error);
     },
   );
-  if (json) return print(answer);
+  if (json) return print(response);
   const to = Math.floor(Date.now() / 1_000);
   const unicode = /utf-?8/i.test(process.env.LC_ALL || process.env.LC_CTYPE || process.env.LANG || '');
   const view = { from: to - seconds, to, width, marks: unicode ? 'blocks' : 'letters' } as const;
-  stdout.write(usageText(answer, name ?? kind, view, name !== undefined));
+  stdout.write(usageText(response, name ?? kind, view, name !== undefined));
 }
 
 function kindOf(word: string): UsageKind {

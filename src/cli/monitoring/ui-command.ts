@@ -32,12 +32,12 @@ The link works once and expires after 15 minutes. Your browser warns about the c
 kubectl config view --minify --raw -o 'jsonpath={.clusters[0].cluster.certificate-authority-data}' | base64 -d > kontiki-ca.crt`;
 
 async function ui(options: UiOptions): Promise<void> {
-  await withApi(options, async ({ url, ask }) => {
+  await withApi(options, async ({ url, request }) => {
     if (options.signOut) {
-      const { ended } = await ask<{ ended: number }>('DELETE', '/ui/session?all');
+      const { ended } = await request<{ ended: number }>('DELETE', '/ui/session?all');
       return say(`signed out of ${counted(ended, 'session')}`);
     }
-    const { code } = await ask<{ code: string }>('POST', '/ui/codes');
+    const { code } = await request<{ code: string }>('POST', '/ui/codes');
     const link = new URL(`/ui/#code=${code}`, url).href;
     stdout.write(`${link}\n`);
     if (options.open && hasDesktop()) await openInBrowser(link);

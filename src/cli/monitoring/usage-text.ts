@@ -1,5 +1,5 @@
 /** The output of `kontiki top`: a line of sparklines per object, or wide charts for a single one. Pure. */
-import type { UsageAnswer, UsageColumns } from '../../machinery/metrics/usage.ts';
+import type { UsageColumns, UsageResponse } from '../../machinery/metrics/usage.ts';
 import { curve, fullness, lastOf, type Marks, type Span, shownFields, valueText } from './usage-curves.ts';
 
 export interface View extends Span {
@@ -14,7 +14,7 @@ const gap = 2;
 /** CPU, memory and disk always stay, if necessary without curves. Other columns are dropped for them. */
 const columnsMin = 3;
 
-export function usageText({ items, missing }: UsageAnswer, what: string, view: View, one: boolean): string {
+export function usageText({ items, missing }: UsageResponse, what: string, view: View, one: boolean): string {
   const nothing = `no usage data for ${what} in this period: each node samples usage once a minute while its agent is running\n`;
   const silent = missing.length > 0 ? `no data from ${missing.join(', ')}: unreachable, or nothing recorded\n` : '';
   if (items.length === 0) return nothing + silent;

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander';
 import { whatIfCodec } from '../../machinery/codecs.ts';
-import type { WhatIfAnswer } from '../../what-if/what-if-answer.ts';
-import type { AppliedAnswer } from '../../what-if/what-if-applied.ts';
+import type { AppliedResponse } from '../../what-if/what-if-applied.ts';
+import type { WhatIfResponse } from '../../what-if/what-if-response.ts';
 import { type AccessOptions, withAccess, withApi, withNamespace } from '../client/api-access.ts';
 import { queryCluster } from '../client/cluster-query.ts';
 import { kustomizationHere, manifestFiles } from '../client/manifest-files.ts';
@@ -43,7 +43,7 @@ export function addWhatIfCommand(program: Command): void {
 }
 
 /** Parses the query from the arguments; undefined if they are not one. */
-export function questionOf(words: readonly string[]): Record<string, string> | undefined {
+export function requestOf(words: readonly string[]): Record<string, string> | undefined {
   const [first, ...rest] = words;
   const last = words.at(-1) ?? '';
   if (first === 'scale' && (rest.length === 2 || rest.length === 3)) {
@@ -65,22 +65,24 @@ function nodeOf([first, name, ...more]: readonly string[]): string | undefined {
 async function whatIf(words: string[], options: WhatIfOptions): Promise<void> {
   const isJson = wantsJson(options);
   const applies = words.length === 1 && words[0] === 'apply' && (options.filename ?? options.kustomize) !== undefined;
-  const question = questionOf(words);
-  if (!applies && (!question || options.filename || options.kustomize))
+  const request = requestOf(words);
+  if (!applies && (!request || options.filename || options.kustomize))
     throw usageError(
       'usage: kontiki what-if NODE fails, what-if drain NODE, what-if scale deploy/NAME COUNT, or what-if apply -f FILE',
     );
-  const asked: Promise<WhatIfAnswer> = question ? queryCluster('what-if', question, options) : applied(options);
-  const { text, ...answer } = await withProgress('simulating the change', asked);
-  if (isJson) print(whatIfCodec.encode(answer));
+  const pending: Promise<WhatIfResponse> = request ? queryCluster('what-if', request, options) : applied(options);
+  const { text, ...response } = await withProgress('simulating the change', pending);
+  if (isJson) print(whatIfCodec.encode(response));
   else stdout.write(text);
 }
 
 /** All input is read first, so that errors in a file are found without a cluster. */
-async function applied({ filename = [], kustomize, ...options }: WhatIfOptions): Promise<AppliedAnswer> {
+async function applied({ filename = [], kustomize, ...options }: WhatIfOptions): Promise<AppliedResponse> {
   const manifests = [...(await manifestFiles(filename)), ...(kustomize === undefined ? [] : kustomizationHere(kustomize))];
   if (manifests.length === 0) throw usageError(`${[...filename, kustomize ?? []].flat().join(', ')} has no manifests`);
 
-  const response = await withApi(options, (api) => api.ask('POST', '/kontiki/what-if', { namespace: api.namespace, manifests }));
-  return whatIfCodec.decode<AppliedAnswer>(response);
+  const response = await withApi(options, (api) =>
+    api.request('POST', '/kontiki/what-if', { namespace: api.namespace, manifests }),
+  );
+  return whatIfCodec.decode<AppliedResponse>(response);
 }

@@ -3,8 +3,8 @@
 import type { Command } from 'commander';
 import { errorMessage } from '../../lib/errors.ts';
 import { whyCodec } from '../../machinery/codecs.ts';
-import { unanswered, withQuorumFirst } from '../../machinery/diagnosis/quorum-answers.ts';
-import type { Answer } from '../../why/index.ts';
+import { unanswered, withQuorumFirst } from '../../machinery/diagnosis/quorum-responses.ts';
+import type { WhyResponse } from '../../why/index.ts';
 import { type AccessOptions, withAccess, withNamespace } from '../client/api-access.ts';
 import { queriesAsUser, queryCluster } from '../client/cluster-query.ts';
 import { isStarting, localStateFor } from '../client/local-state.ts';
@@ -50,7 +50,7 @@ FROM: a pod, node/NAME, or outside. TO: a Service, pod/NAME, node/NAME, or an IP
 const endpointType = /^(po|pods?|no|nodes?|svc|services?)$/;
 
 /** The query for the words after `why`. Throws CliError 'Usage'. */
-export function whyQuestion(object: string, args: readonly string[]): Record<string, string> {
+export function whyRequest(object: string, args: readonly string[]): Record<string, string> {
   if (object !== 'connection') {
     if (args.length > 1) throw usageError('usage: kontiki why TYPE/NAME, or kontiki why TYPE NAME');
     return { of: objectName(object, args[0]) };
@@ -66,14 +66,14 @@ export function whyQuestion(object: string, args: readonly string[]): Record<str
   return { from, to };
 }
 
-async function ask(question: Record<string, string>, options: WhyOptions): Promise<Answer> {
+async function request(query: Record<string, string>, options: WhyOptions): Promise<WhyResponse> {
   const local = queriesAsUser(options) ? undefined : localStateFor(options);
   const loss = local?.noQuorum;
-  if (!loss) return queryCluster('why', question, options);
+  if (!loss) return queryCluster('why', query, options);
 
-  const onlyQuorum = (reason: string) => withQuorumFirst(unanswered(question.of ?? 'Connection', reason), loss, Date.now());
+  const onlyQuorum = (reason: string) => withQuorumFirst(unanswered(query.of ?? 'Connection', reason), loss, Date.now());
   if (!local.holdsState) return onlyQuorum('this node stores no objects: for more, run this on a control-plane node');
-  return queryCluster('why', question, options).catch((error: unknown) => {
+  return queryCluster('why', query, options).catch((error: unknown) => {
     if (!isStarting(error)) throw error;
     return onlyQuorum(errorMessage(error));
   });
@@ -81,9 +81,9 @@ async function ask(question: Record<string, string>, options: WhyOptions): Promi
 
 async function why(object: string, args: string[], options: WhyOptions): Promise<void> {
   const isJson = wantsJson(options);
-  const question = whyQuestion(object, args);
-  const asked = ask(question, options);
-  const { text, ...answer } = await withProgress(`examining ${question.of ?? 'the connection'}`, asked);
-  if (isJson) print(whyCodec.encode(answer));
+  const query = whyRequest(object, args);
+  const pending = request(query, options);
+  const { text, ...response } = await withProgress(`examining ${query.of ?? 'the connection'}`, pending);
+  if (isJson) print(whyCodec.encode(response));
   else stdout.write(text);
 }

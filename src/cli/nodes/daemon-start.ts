@@ -32,15 +32,15 @@ export const recordedFailure = (): string | undefined => readIfExists(failureFil
 export const forgetFailure = (): void => rmSync(failureFile, { force: true });
 
 /** Resolves with false after `timeoutMs`, or as soon as `hasFailed`. */
-export async function untilDaemonAnswers(paths: NodePaths, timeoutMs: number, hasFailed = () => false): Promise<boolean> {
+export async function untilDaemonResponds(paths: NodePaths, timeoutMs: number, hasFailed = () => false): Promise<boolean> {
   const timeout = AbortSignal.timeout(timeoutMs);
   while (!timeout.aborted && !hasFailed()) {
     // An error is also a response, and the caller's own request reports it.
-    const answers = await callDaemon(paths.controlSocket, 'GET /status').then(
+    const responds = await callDaemon(paths.controlSocket, 'GET /status').then(
       () => true,
       (error: unknown) => errorCode(error) !== 'DaemonNotRunning' && !isStarting(error),
     );
-    if (answers) return true;
+    if (responds) return true;
     await delay(systemClock, pollMs);
   }
   return false;

@@ -114,8 +114,8 @@ async function checkHostAndCluster(options: AccessOptions, isJson: boolean): Pro
   );
   const ofCluster = remote.map((one): Finding => (one.state === 'problem' ? { ...one, state: 'warning' } : one));
 
-  const hasAnswered = remote.some(({ state }) => state !== 'unknown');
-  const isBrief = !isJson && hasAnswered && hostState() === 'empty';
+  const hasResponded = remote.some(({ state }) => state !== 'unknown');
+  const isBrief = !isJson && hasResponded && hostState() === 'empty';
   const nearby = nearbyCluster();
   report([...(isBrief ? [hostSummary(ofHost)] : ofHost), ...(nearby ? [localCluster(nearby)] : []), ...ofCluster], isJson);
 }

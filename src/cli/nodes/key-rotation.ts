@@ -19,15 +19,15 @@ const namedMax = 20;
 const copyAgain = 'your existing copies of cluster.key decrypt only earlier backups: copy it again from a control-plane node';
 
 export async function replaceAllKeys(access: AccessOptions): Promise<void> {
-  const asked = callCluster(access, 'POST /rotation', undefined, timeoutMs);
-  const { isReplaced } = await withProgress('rotating the keys', asked);
+  const pending = callCluster(access, 'POST /rotation', undefined, timeoutMs);
+  const { isReplaced } = await withProgress('rotating the keys', pending);
   stdout.write(`${[stateText(isReplaced), copyAgain].join('\n')}\n`);
 }
 
 export async function removeStolen(name: string, { since, ...access }: AccessOptions & { since?: string }): Promise<void> {
   const body = { name, stolen: true, ...(since !== undefined && { sinceMs: sinceOf(since, Date.now()) }) };
-  const asked = callCluster(access, 'POST /members/remove', body, timeoutMs);
-  const removed = await withProgress(`removing ${name} and rotating the keys`, asked);
+  const pending = callCluster(access, 'POST /members/remove', body, timeoutMs);
+  const removed = await withProgress(`removing ${name} and rotating the keys`, pending);
   stdout.write(takenBackText(removed as StolenNodeReport));
   const ended = await withProgress(
     'issuing new service account tokens to pods, which takes a minute or two',

@@ -163,9 +163,9 @@ export function addMemberCommands(program: Command): void {
         ...(nodes !== undefined && { nodes: nodesOf(nodes) }),
         ...(worker && { forWorkers: true }),
       };
-      const answer = await callCluster(options, 'POST /tokens', body);
-      if (isJson) print(answer);
-      else stdout.write(`${answer.token}\n`);
+      const response = await callCluster(options, 'POST /tokens', body);
+      if (isJson) print(response);
+      else stdout.write(`${response.token}\n`);
     });
   withOutput(withAccess(token.command('list').description('list join tokens. Their secrets are not stored')))
     .runs('anywhere')
@@ -287,10 +287,10 @@ async function change(
   { force, abandonReplicas, abandonLocalVolumes, ...options }: ChangeOptions,
 ): Promise<void> {
   const body = { name, force: force === true, abandonReplicas, abandonLocalVolumes };
-  const asked = callCluster(options, `POST /members/${what}`, body, changeTimeoutMs);
-  const answered = what === 'demote' ? asked.catch((error: unknown) => demotionDespite(error, name, options)) : asked;
-  const answer = await withProgress(`asking the leader to ${what} ${name}`, answered);
-  stdout.write(`${answer.message}\n`);
+  const pending = callCluster(options, `POST /members/${what}`, body, changeTimeoutMs);
+  const responded = what === 'demote' ? pending.catch((error: unknown) => demotionDespite(error, name, options)) : pending;
+  const response = await withProgress(`asking the leader to ${what} ${name}`, responded);
+  stdout.write(`${response.message}\n`);
 }
 
 /** A node that was asked to demote itself may restart before it has responded. Throws `error` unless the demotion is recorded. */

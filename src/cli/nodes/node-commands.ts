@@ -41,7 +41,7 @@ import { withProgress } from '../terminal/progress.ts';
 import { writeSecretFile } from '../terminal/secret-file.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
 import { nodeStatusCodec } from './codecs.ts';
-import { recordingFailure, untilDaemonAnswers } from './daemon-start.ts';
+import { recordingFailure, untilDaemonResponds } from './daemon-start.ts';
 import { type GivenToken, joiningOf } from './joining.ts';
 import { replaceAllKeys } from './key-rotation.ts';
 import { type NodeOptions, nodeKeysOf, withNodeOptions } from './node-options.ts';
@@ -94,11 +94,11 @@ export function addNodeCommands(program: Command): void {
       if (output !== 'text' && output !== 'json') throw usageError('-o must be text or json');
       const config = loadConfig(options.config);
       const api = apiUnless(() => isNode(config), options);
-      const answer = await (api ? remoteStatus(api) : status(config));
-      if (output === 'json') print(nodeStatusCodec.encode(answer));
-      else stdout.write(statusText(answer));
+      const response = await (api ? remoteStatus(api) : status(config));
+      if (output === 'json') print(nodeStatusCodec.encode(response));
+      else stdout.write(statusText(response));
       // Scripts repeat this command until the daemon serves.
-      if (answer.starting) process.exitCode = 1;
+      if (response.starting) process.exitCode = 1;
     });
   withOutput(withConfig(program.command('kubeconfig').description('print a new administrator kubeconfig')))
     .addOption(serverOption('user'))
@@ -124,15 +124,15 @@ export function addNodeCommands(program: Command): void {
       if (kubeconfig !== undefined && at !== undefined) return show(readFileSync(kubeconfig, 'utf8'), dirname(kubeconfig));
       // Scripts call this right after `docker run`.
       if (!selectsIdentity({ kubeconfig, context }) && isContainer())
-        await untilDaemonAnswers(pathsOf(loadConfig(config).dataDir), containerStartMs);
+        await untilDaemonResponds(pathsOf(loadConfig(config).dataDir), containerStartMs);
       const local = peerWith(config)?.state;
       const server = named ?? (local && `https://127.0.0.1:${local.port}`);
-      const answer = await callClusterAt({ config, kubeconfig, context }, 'POST /kubeconfig', (apiUrl) => [
+      const response = await callClusterAt({ config, kubeconfig, context }, 'POST /kubeconfig', (apiUrl) => [
         { server: server || apiUrl, isCallersUrl: !server },
       ]);
-      show(answer.kubeconfig);
-      if (answer.unusedVip) stderr.write(`${unusedVipNote(answer.unusedVip)}\n`);
-      if (answer.only) stderr.write(`${oneNodeNote(answer.only)}\n`);
+      show(response.kubeconfig);
+      if (response.unusedVip) stderr.write(`${unusedVipNote(response.unusedVip)}\n`);
+      if (response.only) stderr.write(`${oneNodeNote(response.only)}\n`);
     });
   const key = program.command('key').topic('Cluster management', 6).description("rotate the cluster's keys and CA");
   const rotating = 'rotate the service account signing key. Tokens signed by the last three keys stay valid';
@@ -241,9 +241,9 @@ async function revisionAt({ config, kubeconfig }: { config?: string; kubeconfig?
 }
 
 /** The nodes that the cluster cannot afford to lose. Undefined on a worker, or on a timeout, as without a quorum. */
-async function lossesOf(answer: Promise<ResponseOf<'POST /why'>>): Promise<NodeStatus['losses']> {
+async function lossesOf(response: Promise<ResponseOf<'POST /why'>>): Promise<NodeStatus['losses']> {
   try {
-    const { failures = [] } = await answer;
+    const { failures = [] } = await response;
     return failures.filter(({ harm }) => harm !== 'none');
   } catch (error) {
     if (error instanceof CliError) return undefined;
@@ -272,10 +272,10 @@ async function completed(
   return { ...known, problems: await problems, ...(losses && { losses }), needed: neededOfTwo(members) };
 }
 
-/** The status of the control-plane node that answers. */
+/** The status of the control-plane node that responds. */
 async function remoteStatus(api: Api): Promise<NodeStatus> {
   const failures = async () =>
-    decodeCallResponse('POST /why', await api.ask('GET', '/kontiki/why?of=failures', undefined, lossesMsMax));
+    decodeCallResponse('POST /why', await api.request('GET', '/kontiki/why?of=failures', undefined, lossesMsMax));
   return completed(await readStatus(api), (name, ...rest) => callApi(api, name, rest), failures);
 }
 

@@ -11,10 +11,10 @@ const peerPort = 7420;
 const attemptsMax = 3;
 
 /** A `probeTcpPort`, retried while there is no response. */
-export async function answerOf(host: string, port: number): ReturnType<typeof probeTcpPort> {
+export async function responseOf(host: string, port: number): ReturnType<typeof probeTcpPort> {
   for (let attempt = 1; ; attempt++) {
-    const answer = await probeTcpPort(host, port);
-    if (answer !== undefined || attempt === attemptsMax) return answer;
+    const response = await probeTcpPort(host, port);
+    if (response !== undefined || attempt === attemptsMax) return response;
   }
 }
 
@@ -26,7 +26,7 @@ export async function reachableHosts(targets: readonly string[]): Promise<Map<st
     const [address] = hostname ? await addressesOf(hostPort(hostname, peerPort)) : [];
     // A loopback address is a forwarded SSH port.
     if (!address || unreachable.check(address, address.includes(':') ? 'ipv6' : 'ipv4')) return;
-    if (await answerOf(address, peerPort)) reachable.set(target, address);
+    if (await responseOf(address, peerPort)) reachable.set(target, address);
   };
   await Promise.all(targets.map(examine));
   return reachable;

@@ -16,7 +16,7 @@ import { callApi, refusedBy } from '../client/cluster-call.ts';
 /** After this, the problems or the checklist are unknown. */
 export const clusterCheckMs = 10_000;
 
-/** Throws CliError if the kubeconfig leads to no Kontiki cluster that answers. */
+/** Throws CliError if the kubeconfig leads to no Kontiki cluster that responds. */
 export function examineRemoteCluster(options: AccessOptions): Promise<Finding[]> {
   return withApi(options, examine, sourceOfUser(options));
 }
@@ -24,7 +24,7 @@ export function examineRemoteCluster(options: AccessOptions): Promise<Finding[]>
 async function examine(api: Api): Promise<Finding[]> {
   const path = `/kontiki/why?${new URLSearchParams({ of: 'problems', namespace: api.namespace })}`;
   const list = await api
-    .ask<ProblemList & { noQuorum?: QuorumLoss }>('GET', path, undefined, clusterCheckMs)
+    .request<ProblemList & { noQuorum?: QuorumLoss }>('GET', path, undefined, clusterCheckMs)
     .catch(refusedBy(api));
   const problems = examineProblems(list);
   // An outage is no time for advice.

@@ -17,7 +17,7 @@ import { usageError } from '../terminal/errors.ts';
 import { textTable, withConfig } from '../terminal/output.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { stderr, stdout } from '../terminal/streams.ts';
-import { askCluster, judgeReset } from './reset-guard.ts';
+import { judgeReset, queryCluster } from './reset-guard.ts';
 
 interface ResetOptions {
   config?: string;
@@ -55,7 +55,7 @@ export async function guardReplicas(options: ResetOptions): Promise<void> {
   const config = loadConfig(file);
   const replicas = (await loadReset()).replicasOf(config);
   if (replicas.length === 0) return;
-  const cluster = await withProgress('checking the replicas on this node', askCluster(config));
+  const cluster = await withProgress('checking the replicas on this node', queryCluster(config));
   stdout.write(judgeReset(config.nodeName, replicas, cluster, deleteVolumes));
 }
 

@@ -1,6 +1,6 @@
 /**
  * Keeps `kontiki reset` from taking the last in-sync replica of a volume. The daemon is stopped by then, so the other nodes are asked. A reset
- * that keeps the volumes is part of disaster recovery and continues without an answer; one that deletes them does not.
+ * that keeps the volumes is part of disaster recovery and continues without a response; one that deletes them does not.
  */
 
 import { readMembershipFile } from '../../cluster/membership/cli.ts';
@@ -74,7 +74,7 @@ function namesOf(replicas: readonly StoredVolume[]): string {
 }
 
 /** Asks with the node's own credentials, and then with the user's: a worker or a removed node has none. Returns the reason if both fail. */
-export async function askCluster(config: NodeConfig): Promise<ClusterView | string> {
+export async function queryCluster(config: NodeConfig): Promise<ClusterView | string> {
   const asNode = async () => {
     const own = sourceOfNode(pathsOf(config.dataDir).kubeconfig);
     return firstResponse([own, ...otherApisOf(config).map((server) => ({ ...own, cluster: { server } }))]);
@@ -102,7 +102,7 @@ function otherApisOf(config: NodeConfig): string[] {
 async function firstResponse(sources: readonly Source[]): Promise<ClusterView> {
   const done = new AbortController();
   const signal = AbortSignal.any([done.signal, AbortSignal.timeout(timeoutMs)]);
-  const ask = async (source: Source): Promise<ClusterView> => {
+  const request = async (source: Source): Promise<ClusterView> => {
     const { client, close } = openApi({}, source);
     try {
       const volumes = await client.list(r.persistentVolumes, { signal });
@@ -112,7 +112,7 @@ async function firstResponse(sources: readonly Source[]): Promise<ClusterView> {
     }
   };
   try {
-    return await Promise.any(sources.map(ask));
+    return await Promise.any(sources.map(request));
   } finally {
     done.abort();
   }

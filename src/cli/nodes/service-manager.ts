@@ -6,7 +6,7 @@ import { notifySystemd } from '../../host/linux/notify-systemd.ts';
 import { startedAgent } from '../client/agent-start.ts';
 
 const run = promisify(execFile);
-const answerMs = 5_000;
+const responseMs = 5_000;
 
 export interface ServiceManager {
   /** Reports readiness once the agent is listening, too. */
@@ -36,7 +36,7 @@ export function takeNotifySocket(): ServiceManager {
     extendStopTimeout: (ms) => notify(`EXTEND_TIMEOUT_USEC=${ms * 1_000}`),
     async restart() {
       if (!socket) throw new Error('systemd did not start this daemon');
-      await run('systemctl', ['restart', '--no-block', 'kontiki'], { timeout: answerMs });
+      await run('systemctl', ['restart', '--no-block', 'kontiki'], { timeout: responseMs });
     },
   };
 }

@@ -24,11 +24,11 @@ export interface Message {
 
 /** The hostname or address behind a destination, which may be an alias in ssh's configuration. Undefined if ssh does not report it. */
 export async function sshHostname(target: string): Promise<string | undefined> {
-  const asked = promisify(execFile)('ssh', ['-G', ...sshDestination(target)], { timeout: configLookupMs });
-  asked.child.stdin?.end();
+  const pending = promisify(execFile)('ssh', ['-G', ...sshDestination(target)], { timeout: configLookupMs });
+  pending.child.stdin?.end();
   // The session reports what is wrong with ssh or its configuration.
-  const answer = await asked.catch(() => undefined);
-  return /^hostname (\S+)$/m.exec(answer?.stdout ?? '')?.[1];
+  const response = await pending.catch(() => undefined);
+  return /^hostname (\S+)$/m.exec(response?.stdout ?? '')?.[1];
 }
 
 export class SshSession {

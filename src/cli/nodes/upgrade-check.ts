@@ -33,14 +33,14 @@ function withClusterApi<T>(access: AccessOptions, use: (api: Api) => Promise<T>)
 const kubeconfigOf = (config: string | undefined) => pathsOf(loadConfig(config).dataDir).kubeconfig;
 
 /** The first request only lists the nodes. After this time, the check fails. */
-const answerMsMax = 15_000;
+const responseMsMax = 15_000;
 
 export function checkUpgrade(access: AccessOptions, clock: Clock = systemClock): Promise<UpgradeCheck> {
   return withClusterApi(access, async (api) => {
     const survey = surveyOf(api.client);
-    const versions = await waitAtMost(clock, answerMsMax, versionsOf(survey));
+    const versions = await waitAtMost(clock, responseMsMax, versionsOf(survey));
     if (!versions)
-      throw commandFailed(`the API server did not respond within ${answerMsMax / 1000} s: run kontiki doctor on its node`);
+      throw commandFailed(`the API server did not respond within ${responseMsMax / 1000} s: run kontiki doctor on its node`);
     if (versions.length === 0) throw commandFailed('this cluster has no Kontiki node: choose another one with --context');
 
     // Builds of one release differ only in their suffix.

@@ -53,10 +53,10 @@ export function addBackupKeyCommands(backup: Command): void {
 }
 
 const say = (text: string) => stderr.write(`${text}\n`);
-const current = (api: Api) => api.ask<Current>('GET', backupKeyPath);
+const current = (api: Api) => api.request<Current>('GET', backupKeyPath);
 
 async function put(api: Api, recipient: string, { revision }: Current): Promise<void> {
-  await api.ask('POST', backupKeyPath, { recipient, revision });
+  await api.request('POST', backupKeyPath, { recipient, revision });
 }
 
 async function show({ output, ...options }: AccessOptions & { output?: string }): Promise<void> {

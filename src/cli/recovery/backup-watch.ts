@@ -51,7 +51,7 @@ export const viewOfVolumes =
 export const viewOfReports =
   (api: Api): ViewBackup =>
   async ({ namespace, uid }) => {
-    const { items } = await api.ask<VolumeReports>('GET', `${volumesPath}?${new URLSearchParams({ namespace })}`);
+    const { items } = await api.request<VolumeReports>('GET', `${volumesPath}?${new URLSearchParams({ namespace })}`);
     const own = items.find((report) => report.uid === uid);
     const isNodeBusy = items.some(
       ({ backup, health }) => backup.progress && !['Unavailable', 'RestorePending', 'Lost'].includes(health),

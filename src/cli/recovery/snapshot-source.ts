@@ -106,8 +106,8 @@ export async function snapshotSource(named: string, config: NodeConfig, access?:
   return to === undefined ? { name: named } : one(to, named, config);
 }
 
-async function latestAt(asked: string | undefined, config: NodeConfig, access?: AccessOptions): Promise<SnapshotSource> {
-  const opened = await openBackupTarget(asked, config, access);
+async function latestAt(requested: string | undefined, config: NodeConfig, access?: AccessOptions): Promise<SnapshotSource> {
+  const opened = await openBackupTarget(requested, config, access);
   const { to, target } = opened;
   const stored = await statesIn(target);
   const candidates = await (await loadSuccession()).latestOfEachCluster(target);
@@ -134,7 +134,7 @@ export async function refuseShared(target: BackupTarget, clusterId: string, list
 }
 
 async function ofRunningCluster(names: readonly string[], { status }: OpenedTarget): Promise<string | undefined> {
-  // Without an answer, the user is asked to choose.
+  // Without a response, the user is asked to choose.
   const own = backupOf((await status())?.last?.name ?? '')?.id;
   return names.find((name) => backupOf(name)?.id === own);
 }

@@ -105,7 +105,7 @@ export async function targetOfDaemon(
     yield* decodeReply(await requestStream(pathsOf(dataDir).controlSocket, 'POST /backup/target', { ...body, node: nodeName }));
   }
   const location = locationOf(place);
-  // Other checks report a daemon that does not answer.
+  // Other checks report a daemon that does not respond.
   const description = (await json(call({ verb: 'describe' })).catch(() => undefined)) as TargetDescription | undefined;
   return description?.target?.location === location ? new RelayedTarget((request) => call({ ...request, location })) : undefined;
 }

@@ -69,7 +69,7 @@ async function backUpClaims(api: Api, claims: readonly Claim[], view: ViewBackup
   for (const claim of claims) {
     const key = keyOf(claim);
     const tell: Report = (line) => report(`${key}: ${line}`);
-    const { name, storedBytes = 0, error } = await awaitAnswer(() => view(claim), request, tell);
+    const { name, storedBytes = 0, error } = await awaitResponse(() => view(claim), request, tell);
     if (error === undefined) tell(name ? `saved as ${name}; uploaded ${readableBytes(storedBytes)}` : 'saved');
     else failures.push(`the backup of PVC ${key} failed: ${error}`);
     saved.push({ claim: key, name, storedBytes });
@@ -90,7 +90,7 @@ async function withdraw(api: Api, claim: Claim, request: string): Promise<void> 
   if (current?.metadata.annotations?.[backupRequest] === request) await requestBackup(api, claim, null);
 }
 
-export async function awaitAnswer(
+export async function awaitResponse(
   view: () => Promise<BackupView | undefined>,
   request: string,
   report: Report,

@@ -111,7 +111,7 @@ async function relayedNode(api: Api): Promise<BackupNode> {
 
 /** Backups start as soon as there is a target. */
 async function requireKeyChoice(api: Api): Promise<void> {
-  if ((await api.ask<Partial<BackupKey>>('GET', backupKeyPath)).sinceMs !== undefined) return;
+  if ((await api.request<Partial<BackupKey>>('GET', backupKeyPath)).sinceMs !== undefined) return;
   throw usageError(
     'first create the recovery key: kontiki backup key create recovery.key; or, for no encryption: kontiki backup key off',
   );

@@ -31,13 +31,13 @@ export interface ListedVolume {
 export const leftBehind = 'LeftBehind';
 /** A volume that a full restore has yet to fill, and the files that it may get. */
 export const restorePending = 'RestorePending';
-const answerMs = 5_000;
+const responseMs = 5_000;
 
 /** Volumes on the nodes' disks that the cluster does not know. Unreachable nodes are listed on standard error. */
 export async function leftVolumes(api: Api): Promise<ListedVolume[]> {
   const { items } = await api.client.list(nodes);
   const ready = items.filter(isReady);
-  const ask = async (node: string) => {
+  const request = async (node: string) => {
     const found = await storedVolumesOn(api, node);
     return found.map(({ handle, claim = null, bytes, pendingFor }) => {
       return {
@@ -51,7 +51,7 @@ export async function leftVolumes(api: Api): Promise<ListedVolume[]> {
     });
   };
   const found = ready.map(({ metadata: { name } }) =>
-    ask(name).catch((error: unknown) => {
+    request(name).catch((error: unknown) => {
       stderr.write(`volumes without a PVC on ${name} are not shown: ${errorMessage(error)}\n`);
       return [];
     }),
@@ -62,7 +62,7 @@ export async function leftVolumes(api: Api): Promise<ListedVolume[]> {
 export async function storedVolumesOn({ stream }: Pick<Api, 'stream'>, node: string): Promise<StoredVolume[]> {
   // Otherwise the command would not exit until the node responds.
   const stop = new AbortController();
-  const asked = stream('GET', `/api/v1/nodes/${node}/proxy/volumes`, undefined, stop.signal).then((answer) => json(answer));
-  const late = delay(answerMs, undefined, { ref: false }).then(() => Promise.reject(new Error('the node is unreachable')));
-  return (await Promise.race([asked, late]).finally(() => stop.abort())) as StoredVolume[];
+  const pending = stream('GET', `/api/v1/nodes/${node}/proxy/volumes`, undefined, stop.signal).then((response) => json(response));
+  const late = delay(responseMs, undefined, { ref: false }).then(() => Promise.reject(new Error('the node is unreachable')));
+  return (await Promise.race([pending, late]).finally(() => stop.abort())) as StoredVolume[];
 }

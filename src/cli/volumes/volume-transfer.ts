@@ -46,7 +46,7 @@ export function downloadVolume(api: Api, volume: PersistentVolume, target: strin
   const isDevice = isStandardOutput(target) || target.startsWith('/dev/');
 
   return download(target, async () => {
-    const { recipient } = await api.ask<BackupFormats>('GET', `/api/v1/nodes/${node}/proxy/volumes/-/formats`);
+    const { recipient } = await api.request<BackupFormats>('GET', `/api/v1/nodes/${node}/proxy/volumes/-/formats`);
     const image = await wholeImage(
       () => api.stream('GET', `${path}?extents=true`),
       isDevice ? largeTemporaryDir() : dirname(target),

@@ -25,8 +25,8 @@ export interface PurgeTarget extends Pick<ListedVolume, 'claim' | 'volume' | 'no
   handle: string;
 }
 
-export async function readTrash(api: Pick<Api, 'ask'>): Promise<DeletedVolumes> {
-  return deletedVolumesCodec.decode<DeletedVolumes>(await api.ask('GET', deletedVolumesPath));
+export async function readTrash(api: Pick<Api, 'request'>): Promise<DeletedVolumes> {
+  return deletedVolumesCodec.decode<DeletedVolumes>(await api.request('GET', deletedVolumesPath));
 }
 
 /** Empty for a user who may read only the trash of a namespace. */
@@ -97,7 +97,7 @@ export async function purge(name: string | undefined, options: VolumeOptions & {
     }
     for (const { node, handle, volume } of targets) {
       await api
-        .ask('POST', `/api/v1/nodes/${node}/proxy/volumes/${encodeURIComponent(handle)}/purge`)
+        .request('POST', `/api/v1/nodes/${node}/proxy/volumes/${encodeURIComponent(handle)}/purge`)
         .catch(forAdministrators())
         .then(
           () => say(`erased ${volume} on ${node}`),

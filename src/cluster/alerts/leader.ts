@@ -82,7 +82,7 @@ export class AlertReconciler extends Reconciler {
     await this.#ping(signal);
   }
 
-  /** One at a time, since `why` refuses more than a few questions at once. */
+  /** One at a time, since `why` refuses more than a few requests at once. */
   async #explainNew(alerts: readonly Alert[], known: ReadonlySet<Alert>, seen: Findings, signal: AbortSignal): Promise<Alert[]> {
     const explained = new Map<Alert, Alert>();
     for (const alert of alerts.filter((one) => !known.has(one) && one.endedMs === undefined).slice(0, explainedMax)) {

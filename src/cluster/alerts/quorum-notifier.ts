@@ -124,10 +124,10 @@ export class QuorumNotifier extends Reconciler {
     if (clock.monotonicMs() < this.#dueMs + rank * turnMs) return;
 
     let alert = this.#alert;
-    for (const answer of await Promise.allSettled(survivors.map((other) => other.alert(signal)))) {
+    for (const response of await Promise.allSettled(survivors.map((other) => other.alert(signal)))) {
       // A duplicate is better than silence.
-      if (answer.status === 'rejected') logger.debug({ error: answer.reason }, "failed to read another node's quorum alert");
-      else if (answer.value) alert = withDeliveriesOf(alert, answer.value);
+      if (response.status === 'rejected') logger.debug({ error: response.reason }, "failed to read another node's quorum alert");
+      else if (response.value) alert = withDeliveriesOf(alert, response.value);
     }
     if (!isDeepStrictEqual(alert, this.#alert)) this.#set(alert);
     // It outlasts the outage by `quietMs`. A node that was only cut off would now report a loss that the cluster never had.

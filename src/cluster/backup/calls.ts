@@ -12,11 +12,11 @@ import type { BackupRecords } from './record.ts';
 export type ReadInventory = (signal: AbortSignal) => Promise<BackupInventory>;
 
 type RecordRequest = Exclude<BackupRecordRequest, { name: 'inventory' }>;
-type Answer<Request extends RecordRequest> = Awaited<ReturnType<BackupRecords[Request['name']]>>;
+type RecordResponse<Request extends RecordRequest> = Awaited<ReturnType<BackupRecords[Request['name']]>>;
 
 export function remoteBackupRecords(relay: Pick<RpcClient, 'call'>): BackupRecords {
-  const call = async <Request extends RecordRequest>(request: Request, signal: AbortSignal): Promise<Answer<Request>> =>
-    (await relay.call('POST /cluster/backups', request, signal)).answer as Answer<Request>;
+  const call = async <Request extends RecordRequest>(request: Request, signal: AbortSignal): Promise<RecordResponse<Request>> =>
+    (await relay.call('POST /cluster/backups', request, signal)).answer as RecordResponse<Request>;
   return {
     read: (signal) => call({ name: 'read', argument: null }, signal),
     moveTurn: (argument, signal) => call({ name: 'moveTurn', argument }, signal),

@@ -1,4 +1,4 @@
-/** What stops the pruning of backups, as the nodes have reported it, and the owner's answer (ADR 94). Pure. */
+/** What stops the pruning of backups, as the nodes have reported it, and the owner's response (ADR 94). Pure. */
 import { type Hold, heldMs, isOpen } from '../../backup/hold.ts';
 import type { Acceptance } from '../../backup/target.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';

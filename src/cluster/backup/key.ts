@@ -17,11 +17,16 @@ export async function currentBackupKey(store: ClusterStore, signal: AbortSignal)
 }
 
 /**
- * `asked`: `{recipient, revision}`. An empty `recipient` disables encryption. StatusError 400 for an invalid one, 409 when
+ * `requested`: `{recipient, revision}`. An empty `recipient` disables encryption. StatusError 400 for an invalid one, 409 when
  * `revision` is stale.
  */
-export async function setBackupKey(store: ClusterStore, asked: unknown, nowMs: number, signal: AbortSignal): Promise<BackupKey> {
-  const { recipient, revision } = (asked ?? {}) as { recipient?: unknown; revision?: unknown };
+export async function setBackupKey(
+  store: ClusterStore,
+  requested: unknown,
+  nowMs: number,
+  signal: AbortSignal,
+): Promise<BackupKey> {
+  const { recipient, revision } = (requested ?? {}) as { recipient?: unknown; revision?: unknown };
   if (typeof recipient !== 'string' || (recipient !== '' && !(await isRecipient(recipient))))
     throw badRequest('recipient must be the public key of a recovery key: age1 followed by 58 characters');
   if (typeof revision !== 'number' || !Number.isSafeInteger(revision))

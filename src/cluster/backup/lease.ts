@@ -56,13 +56,13 @@ export class BackupLease {
     const signal = AbortSignal.any([stop, lost.signal]);
     let renewedMs = this.#clock.monotonicMs();
     const renew = async () => {
-      const askedMs = this.#clock.monotonicMs();
+      const requestedMs = this.#clock.monotonicMs();
       const next = { ...lease, beat: lease.beat + 1 };
       if (!(await this.#records.moveTurn({ from: lease, to: next }, signal))) {
         lost.abort(new NodeError('BackupFailed', 'another node has taken over the backup'));
         signal.throwIfAborted();
       }
-      [lease, renewedMs] = [next, askedMs];
+      [lease, renewedMs] = [next, requestedMs];
     };
     // One renewal at a time, since each builds on the previous one.
     let last: Promise<void> = Promise.resolve();

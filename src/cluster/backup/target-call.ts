@@ -23,7 +23,7 @@ export interface TargetCallOptions {
   clock: Clock;
 }
 
-/** If the node of the last backup does not answer within this time, this node serves. */
+/** If the node of the last backup does not respond within this time, this node serves. */
 const peerTimeoutMs = 5_000;
 
 export function targetHandlers(options: TargetCallOptions): Handlers<'POST /backup/target'> {

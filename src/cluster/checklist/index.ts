@@ -47,7 +47,7 @@ async function readChecklist(node: Needs): Promise<Checklist> {
   const nodes = storedList<Node>(store, 'core/nodes');
   const members = await administration.list();
   const [hosts, reach] = await Promise.all([
-    Promise.all(members.filter(({ witness }) => !witness).map((member) => askHost(api, member))),
+    Promise.all(members.filter(({ witness }) => !witness).map((member) => queryHost(api, member))),
     observe(node, nodes),
   ]);
 
@@ -100,9 +100,10 @@ function networkOf({ config: { nodeIp, nodeExternalIp }, host: { network } }: Ne
   return !isPublic && network.subnets().some(({ range }) => isWithin(range, nodeIp)) ? 'lan' : 'rented';
 }
 
-async function askHost(api: Api, { name, verdict }: MemberView) {
-  const asked = verdict === 'dead' ? undefined : api.askAgent({ nodeName: name, path: '/firewall', timeoutMs: agentTimeoutMs });
-  // The item names the nodes that did not answer.
-  const answer = (await asked?.catch(() => undefined)) as { deniesByDefault?: boolean } | undefined;
-  return { name, hasFirewall: answer?.deniesByDefault };
+async function queryHost(api: Api, { name, verdict }: MemberView) {
+  const pending =
+    verdict === 'dead' ? undefined : api.callAgent({ nodeName: name, path: '/firewall', timeoutMs: agentTimeoutMs });
+  // The item names the nodes that did not respond.
+  const response = (await pending?.catch(() => undefined)) as { deniesByDefault?: boolean } | undefined;
+  return { name, hasFirewall: response?.deniesByDefault };
 }

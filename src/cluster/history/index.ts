@@ -78,7 +78,7 @@ export function historyPart(node: WithHistory & Pick<Needs, 'local' | 'remote'>)
       const ids = history?.peers ?? [];
       return membersIn(local).filter(({ id }) => ids.includes(id));
     },
-    ask: async (peer, signal) => (await node.remote(peer).call('GET /past/reach', undefined, signal)).reach,
+    request: async (peer, signal) => (await node.remote(peer).call('GET /past/reach', undefined, signal)).reach,
     clock,
     logger,
   });

@@ -76,7 +76,7 @@ export class HistoryReconciler {
   /** A full disk has erased the history, and no file records that yet. */
   #wasErased = false;
   /** The nodes still to ask for missing history; undefined while the members are unknown. */
-  #toAsk: string[] | undefined;
+  #toQuery: string[] | undefined;
 
   constructor(options: HistoryReconcilerOptions) {
     const { store, archive, missed, isTrusted, clock, logger } = options;
@@ -84,7 +84,7 @@ export class HistoryReconciler {
     this.#settings = options.settings;
     this.#settled = new SettledClock(clock);
     const onRestored = () => {
-      this.#toAsk = undefined;
+      this.#toQuery = undefined;
     };
     const onDue = () => this.#flushSoon();
     const bytesMax = () => this.#limits()?.bytesMax;
@@ -213,7 +213,7 @@ export class HistoryReconciler {
     const { low } = disk.state;
     const files = archive.all.filter(({ kind }) => !low || kind !== 'marker');
     this.#wasErased = low;
-    this.#toAsk = undefined;
+    this.#toQuery = undefined;
     if (files.length === 0) return;
 
     await destroy(`${files.length} history files`, { reason: low ? { type: 'disk-pressure' } : retention, logger }, async () => {
@@ -247,7 +247,7 @@ export class HistoryReconciler {
     const { logger, disk } = this.#options;
     const why = 'the disk may be failing';
     logger.error({ name }, `dropping an unreadable history file: ${why}; fetching it from other nodes`);
-    this.#toAsk = undefined;
+    this.#toQuery = undefined;
     try {
       // The history needs a base state.
       if (kind === 'state') await this.#recorder.flush();
@@ -259,14 +259,14 @@ export class HistoryReconciler {
   }
 
   #complete(signal: AbortSignal): Promise<void> {
-    return this.#serially(() => this.#askOthers(signal));
+    return this.#serially(() => this.#queryOthers(signal));
   }
 
   /** Asks each control-plane node once, until nothing is missing. An unreachable one is asked again. */
-  async #askOthers(signal: AbortSignal): Promise<void> {
-    if (!this.#options.status() || !this.#limits() || this.#toAsk?.length === 0) return;
-    this.#toAsk = this.peers.filter((peer) => this.#toAsk?.includes(peer) ?? true);
-    for (const peer of this.#toAsk) {
+  async #queryOthers(signal: AbortSignal): Promise<void> {
+    if (!this.#options.status() || !this.#limits() || this.#toQuery?.length === 0) return;
+    this.#toQuery = this.peers.filter((peer) => this.#toQuery?.includes(peer) ?? true);
+    for (const peer of this.#toQuery) {
       try {
         await this.#copyFrom(this.#options.open(peer), signal);
       } catch (error) {
@@ -275,7 +275,7 @@ export class HistoryReconciler {
         // A node whose history directory is unusable refuses, and is not asked again.
         if (errorCode(error) !== 'MemberRefused') continue;
       }
-      this.#toAsk = this.#toAsk?.filter((other) => other !== peer);
+      this.#toQuery = this.#toQuery?.filter((other) => other !== peer);
     }
   }
 

@@ -10,7 +10,7 @@ export interface ReachSources {
   nodeName: string;
   own: () => HistoryReach | undefined;
   peers: () => readonly { id: string; nodeName: string }[];
-  ask: (peer: string, signal: AbortSignal) => Promise<HistoryReach | undefined>;
+  request: (peer: string, signal: AbortSignal) => Promise<HistoryReach | undefined>;
   clock: Clock;
   logger: Logger;
 }
@@ -21,13 +21,13 @@ const timeoutMs = 10_000;
 const waitMs = 500;
 
 /** A node that does not respond keeps its last report. */
-export function reachCollector({ nodeName, own, peers, ask, clock, logger }: ReachSources): () => Promise<NodeReach[]> {
+export function reachCollector({ nodeName, own, peers, request, clock, logger }: ReachSources): () => Promise<NodeReach[]> {
   const reports = new Map<string, HistoryReach | undefined>();
-  let askedMs = Number.NEGATIVE_INFINITY;
+  let requestedMs = Number.NEGATIVE_INFINITY;
 
   async function refresh({ id }: { id: string }): Promise<void> {
     try {
-      reports.set(id, await ask(id, timeoutSignal(clock, timeoutMs)));
+      reports.set(id, await request(id, timeoutSignal(clock, timeoutMs)));
     } catch (error) {
       logger.debug({ peer: id, error }, 'failed to read the reach of the history of a node');
     }
@@ -35,8 +35,8 @@ export function reachCollector({ nodeName, own, peers, ask, clock, logger }: Rea
 
   return async () => {
     const others = peers();
-    if (others.length > 0 && clock.monotonicMs() - askedMs >= refreshMs) {
-      askedMs = clock.monotonicMs();
+    if (others.length > 0 && clock.monotonicMs() - requestedMs >= refreshMs) {
+      requestedMs = clock.monotonicMs();
       for (const known of reports.keys()) if (!others.some(({ id }) => id === known)) reports.delete(known);
       // Only the timeout rejects.
       await abortable(Promise.all(others.map(refresh)), timeoutSignal(clock, waitMs)).catch(() => undefined);

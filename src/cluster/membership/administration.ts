@@ -42,7 +42,7 @@ export interface MemberAdministrationOptions {
   clientFor(author: string): Client;
   status: () => Promise<ConsensusStatus>;
   /** Asks a connected member. */
-  ask: (peer: string, request: Uint8Array) => Promise<Uint8Array>;
+  sendRequest: (peer: string, request: Uint8Array) => Promise<Uint8Array>;
   /** Revokes the credentials that were on the node's disk, if any. */
   onRemoved?: (nodeName: string, signal: AbortSignal) => Promise<void>;
   /** Whether `onRemoved` has yet to revoke any. */
@@ -257,12 +257,12 @@ export class MemberAdministration {
 
   /** This peer's status with the leader's ID, last index and follower progress, if the leader has responded (`known`). */
   async #leadersStatus(): Promise<{ status: ConsensusStatus; known: boolean }> {
-    const { status: ownStatus, ask } = this.#options;
+    const { status: ownStatus, sendRequest } = this.#options;
     const status = await ownStatus();
     if (status.role === 'leader') return { status, known: true };
     if (status.leader === undefined) return { status, known: false };
     // When the leader does not respond, its progress is shown as unknown.
-    const reply = await ask(status.leader, encodePeerRequest({ type: 'progress' })).catch(() => undefined);
+    const reply = await sendRequest(status.leader, encodePeerRequest({ type: 'progress' })).catch(() => undefined);
     const leader = reply && decodePeerResponse('progress', reply)?.leader;
     return leader ? { status: { ...status, id: status.leader, ...leader }, known: true } : { status, known: false };
   }

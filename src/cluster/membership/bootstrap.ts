@@ -49,8 +49,8 @@ export async function openCluster(
   const { cluster: store } = state;
   let clusterKeys = new ClusterKeyFile(host.files, paths.clusterKey);
   const openEncryption = async () => {
-    const [file, ownId, ask] = [paths.clusterKey, identity.id, membership.ask];
-    clusterKeys = await openClusterKey({ file, ownId, ask, store, host, logger, signal });
+    const [file, ownId, sendRequest] = [paths.clusterKey, identity.id, membership.sendRequest];
+    clusterKeys = await openClusterKey({ file, ownId, sendRequest, store, host, logger, signal });
     return new Encryption({ store, clusterKeys: clusterKeys.find, resources: config.encryption.resources, logger });
   };
   const founded = identity.founder ? await bootstrapCluster(context, store, openEncryption, self, signal) : undefined;

@@ -55,12 +55,12 @@ function withQuorumLoss(members: MemberView[], noQuorum: QuorumLoss | undefined)
 
 export function membershipCallsPart(node: PartContext & Needs) {
   const { config, api, state, administration, shared, removeStolen, host, clock } = node;
-  const { joinService, inviter, questions: asks } = node.membership;
+  const { joinService, inviter, responder } = node.membership;
   const { encryption, ca } = node.opened;
   const { store } = encryption;
   const applied = () => state.local.applied.index;
   const handlers = {
-    ...clusterRoutes({ store, applied, asks, ca, settings: () => shared.news(), client: api.client, host, clock }),
+    ...clusterRoutes({ store, applied, responder, ca, settings: () => shared.news(), client: api.client, host, clock }),
     'GET /members': async () => withQuorumLoss(await administration.list(), await node.quorum.check()),
     'POST /members/check-removal': ({ name, force }, signal) =>
       administration.checkRemoval(required(name, 'name'), force === true, signal),

@@ -34,13 +34,13 @@ export function chooseControlPlane({ status, recorded }: MembershipView, graceMs
     const isAlive = peer === status.id || deadForMs === undefined || deadForMs < timeoutMs;
     if (isAlive && (wanted === 'auto' || wanted === 'voter')) willing.push(peer);
   }
-  const asked = (peer: PeerId) => recorded.get(peer)?.wanted === 'voter';
+  const requested = (peer: PeerId) => recorded.get(peer)?.wanted === 'voter';
   const effort = (peer: PeerId) => {
     if (voters.includes(peer)) return 0;
     const needs = learners.includes(peer)
       ? 1
       : { held: 2, witness: 2, called: 3, none: 4, dismissed: 5 }[recorded.get(peer)?.log ?? 'held'];
-    return asked(peer) ? needs : needs + 10;
+    return requested(peer) ? needs : needs + 10;
   };
   const match = (peer: PeerId) => status.progress[peer]?.match ?? 0;
   // The smallest control-plane node sets the budget of the state.
@@ -50,6 +50,6 @@ export function chooseControlPlane({ status, recorded }: MembershipView, graceMs
   );
   const chosen = new Set([...witnesses, ...sorted.slice(0, controlPlaneSize(willing.length))]);
   for (const peer of sorted)
-    if (voters.includes(peer) || (asked(peer) && chosen.size - witnesses.length < votersMax)) chosen.add(peer);
+    if (voters.includes(peer) || (requested(peer) && chosen.size - witnesses.length < votersMax)) chosen.add(peer);
   return chosen;
 }

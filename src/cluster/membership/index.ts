@@ -2,7 +2,7 @@
 export { joinOffer, membershipCallsPart } from './calls.ts';
 export { hostOverlaps, isWithin } from './cidrs.ts';
 export { HealthTable } from './health-table.ts';
-export { askForClusterKey } from './join/cluster-key.ts';
+export { requestClusterKey } from './join/cluster-key.ts';
 export { isExpired } from './join/tokens.ts';
 export { decommission } from './leave/decommission.ts';
 export { announcePart, joinPart, openClusterPart, votersPart } from './part.ts';

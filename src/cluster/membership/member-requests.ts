@@ -32,14 +32,14 @@ export class MemberResponder implements PeerResponder {
     this.#options = options;
   }
 
-  answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
+  respond(from: string, bytes: Uint8Array): Promise<Uint8Array> {
     return this.respondFor(this.#options.id, from, bytes);
   }
 
   async respondFor(id: string, from: string, bytes: Uint8Array): Promise<Uint8Array> {
     const { joinService } = this.#options;
-    const question = readPeerMessage(bytes);
-    switch (question?.type) {
+    const request = readPeerMessage(bytes);
+    switch (request?.type) {
       case 'standing':
         return Buffer.from(JSON.stringify(await this.#standing(from)));
       case 'logged':
@@ -53,13 +53,13 @@ export class MemberResponder implements PeerResponder {
       case 'ca':
         return Buffer.from(JSON.stringify(await this.#ca()));
       case 'members':
-        return Buffer.from(JSON.stringify(await this.#members(from, String(question.nonce))));
+        return Buffer.from(JSON.stringify(await this.#members(from, String(request.nonce))));
       case 'holds':
-        return Buffer.from(JSON.stringify(await this.#holds(String(question.peer))));
+        return Buffer.from(JSON.stringify(await this.#holds(String(request.peer))));
       case 'replace':
-        return Buffer.from(JSON.stringify(await this.#replace(from, question.member)));
+        return Buffer.from(JSON.stringify(await this.#replace(from, request.member)));
       default:
-        return await joinService.answer(id, from, bytes);
+        return await joinService.respond(id, from, bytes);
     }
   }
 

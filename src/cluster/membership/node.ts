@@ -12,7 +12,7 @@ import { NodeError } from '../../lib/node-error.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { type MemberRecord, memberPrefix } from '../../records/cluster-records.ts';
 import { caOf } from '../../records/pki.ts';
-import type { AskPeer } from '../../rpc/peer-requests.ts';
+import type { SendPeerRequest } from '../../rpc/peer-requests.ts';
 import type { DaemonContext } from '../context.ts';
 import { records } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
@@ -27,9 +27,9 @@ import { MemberResponder } from './member-requests.ts';
 import { multiaddrOf } from './multiaddr.ts';
 import { greetIfMoved } from './rejoin/clone-check.ts';
 import { memberSearch } from './rejoin/member-search.ts';
-import { askConfirmed } from './replace/confirmed-index.ts';
+import { requestConfirmed } from './replace/confirmed-index.ts';
 import { logDamage } from './replace/log-damage.ts';
-import { askForReplacement } from './replace/replacement.ts';
+import { requestReplacement } from './replace/replacement.ts';
 import { ClusterRelay } from './workers/cluster-relay.ts';
 
 const retryMs = 500;
@@ -53,9 +53,9 @@ export interface OwnMembershipOptions extends DaemonContext {
 export class OwnMembership {
   readonly joinService: JoinService;
   readonly inviter: Inviter;
-  readonly questions: MemberResponder;
+  readonly responder: MemberResponder;
   /** Sends a request to whichever peer listens at an address. */
-  readonly ask: AskPeer;
+  readonly sendRequest: SendPeerRequest;
   readonly #options: OwnMembershipOptions;
   readonly #joiner: Joiner;
   readonly #encryption = deferred<Encryption>();
@@ -71,14 +71,22 @@ export class OwnMembership {
   constructor(options: OwnMembershipOptions) {
     const { identity, state, paths, host, clock, logger } = options;
     this.#options = options;
-    this.ask = (address, request, peer) => state.peer.call('ask', { address, request, peer });
+    this.sendRequest = (address, request, peer) => state.peer.call('request', { address, request, peer });
     const decrypted = this.#encryption.promise.then(({ store }) => store);
     this.joinService = new JoinService(decrypted, host);
     const { signal } = this.#closing;
     const { network } = host;
-    this.inviter = new Inviter({ ownId: identity.id, store: decrypted, ask: this.ask, network, clock, logger, signal });
+    this.inviter = new Inviter({
+      ownId: identity.id,
+      store: decrypted,
+      sendRequest: this.sendRequest,
+      network,
+      clock,
+      logger,
+      signal,
+    });
     this.#joiner = new Joiner(clock);
-    this.questions = new MemberResponder({
+    this.responder = new MemberResponder({
       id: identity.id,
       store: state.cluster,
       clock,
@@ -88,7 +96,7 @@ export class OwnMembership {
       ca: async () => caOf(await decrypted),
       clusterKeys: () => readClusterKeys(host.files, paths.clusterKey),
     });
-    state.onPeerRequest((from, request) => this.#joiner.answer(from, request) ?? this.questions.answer(from, request));
+    state.onPeerRequest((from, request) => this.#joiner.respond(from, request) ?? this.responder.respond(from, request));
   }
 
   /**
@@ -106,7 +114,17 @@ export class OwnMembership {
     const damage = identity.replacement?.reason ?? (await this.#startConsensus(self, members));
     if (damage !== undefined) {
       const strangers = async () => (await state.peer.call('neighbors', null)).strangers;
-      await askForReplacement({ paths, identity, self, members, reason: damage, ask: this.ask, strangers, host, logger });
+      await requestReplacement({
+        paths,
+        identity,
+        self,
+        members,
+        reason: damage,
+        sendRequest: this.sendRequest,
+        strangers,
+        host,
+        logger,
+      });
       return 'replaced';
     }
     this.#watch(members);
@@ -192,7 +210,16 @@ export class OwnMembership {
       const routes = foreignRoutes(config, host.network);
       const isTooOldAt = (at: string) => state.peer.call('isTooOldAt', at);
       const { random } = host;
-      members = await this.#joiner.join({ address, token, self, networks, routes, ask: this.ask, isTooOldAt, random });
+      members = await this.#joiner.join({
+        address,
+        token,
+        self,
+        networks,
+        routes,
+        sendRequest: this.sendRequest,
+        isTooOldAt,
+        random,
+      });
     } else if (!identity.member) {
       identity.founder = true;
     }
@@ -211,8 +238,8 @@ export class OwnMembership {
     try {
       const expectsLog = identity.logged === true;
       const [confirmed] = await Promise.all([
-        expectsLog ? askConfirmed(identity.id, members, this.ask, clock) : undefined,
-        greetIfMoved(self, members, this.ask, clock),
+        expectsLog ? requestConfirmed(identity.id, members, this.sendRequest, clock) : undefined,
+        greetIfMoved(self, members, this.sendRequest, clock),
       ]);
       await state.peer.call('start', { members, bootstrap: identity.founder, expectsLog, confirmed });
     } catch (error) {
@@ -252,7 +279,7 @@ export class OwnMembership {
     dismissal.start();
     const search = memberSearch({
       ...this.#options,
-      ask: this.ask,
+      sendRequest: this.sendRequest,
       members: () => this.#known(),
       neighbors: () => state.peer.call('neighbors', null),
       onFound: (found) => this.#adopt(found),

@@ -100,7 +100,7 @@ export function votersPart(node: Node<'state' | 'encryption' | 'health' | 'api'>
     client: api.client(),
     clientFor: (author) => api.client(onBehalfOf(author)),
     clock,
-    ask: (member, request) => peer.call('askMember', { peer: member, request }),
+    sendRequest: (member, request) => peer.call('requestFromMember', { peer: member, request }),
     status: () => state.status(),
     hasCredentials: (nodeName) => api.certificates.live().some(({ node, purpose }) => node === nodeName && purpose === 'machine'),
     // Revokes the admin kubeconfig on the removed node's disk.

@@ -138,8 +138,8 @@ function promotion(view: MembershipView, { holding, candidates, target }: VoterP
   const { voters } = view.status.membership;
   const [peer] = candidates;
   if (peer === undefined) return undefined;
-  const asked = view.recorded.get(peer)?.wanted === 'voter' && holding.length < votersMax;
-  if (holding.length >= target && !asked) return undefined;
+  const requested = view.recorded.get(peer)?.wanted === 'voter' && holding.length < votersMax;
+  if (holding.length >= target && !requested) return undefined;
   // Two voters always need each other. This is accepted on the way to three voters, or when an administrator wants it.
   const safe = voters.length === 1 ? isSafe(view, [...voters, peer]) : staysQuorum(view, voters, voters.length + 1);
   return safe ? { type: 'promote', peer } : undefined;
@@ -210,8 +210,8 @@ function candidatesOf(view: MembershipView): PeerId[] {
     return willing && isLive(view, peer) && match > 0 && match + caughtUpEntries >= status.lastIndex;
   });
   const sorted = byProgress(view, able);
-  const asked = (peer: PeerId) => recorded.get(peer)?.wanted === 'voter';
-  const rank = (peer: PeerId) => (isWitness(view, peer) ? 2 : asked(peer) ? 0 : 1);
+  const requested = (peer: PeerId) => recorded.get(peer)?.wanted === 'voter';
+  const rank = (peer: PeerId) => (isWitness(view, peer) ? 2 : requested(peer) ? 0 : 1);
   return sorted.sort((a, b) => rank(a) - rank(b));
 }
 

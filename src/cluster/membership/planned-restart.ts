@@ -68,7 +68,7 @@ export async function announceRestart(
  */
 export async function announceStop<T>(awayFile: string, host: DowntimeHost, announce: () => Promise<T>): Promise<T> {
   const untilMs = Math.floor(host.bootClock.monotonicMs()) + restartGraceMs;
-  const answer = await announce();
+  const response = await announce();
   host.files.write(uptimeFileOf(awayFile), String(untilMs));
-  return answer;
+  return response;
 }

@@ -12,12 +12,12 @@ export async function reachableMembers(
   network: Pick<HostNetwork, 'probe'>,
   members: readonly Pick<MemberRecord, 'nodeName' | 'addresses'>[],
 ): Promise<{ nodeName: string; address: string }[]> {
-  const asked = members.slice(0, membersMax).flatMap(({ nodeName, addresses }) => {
+  const requests = members.slice(0, membersMax).flatMap(({ nodeName, addresses }) => {
     const address = addresses.map(endpointOf).find((endpoint) => endpoint !== undefined);
     return address ? [{ nodeName, ...address }] : [];
   });
-  const answers = await Promise.all(asked.map(({ host, port }) => network.probe(host, port)));
-  return asked
-    .filter((_, position) => answers[position] === 'open')
+  const responses = await Promise.all(requests.map(({ host, port }) => network.probe(host, port)));
+  return requests
+    .filter((_, position) => responses[position] === 'open')
     .map(({ nodeName, host, port }) => ({ nodeName, address: `${host}:${port}` }));
 }

@@ -7,7 +7,7 @@ import type { Member, PeerRunner } from '../../peer/peer-protocol.ts';
 import { PeerThread } from '../../peer/peer-thread-handle.ts';
 import type { ProgramFacts } from '../../records/cluster-records.ts';
 import type { MemberUpdate } from '../../rpc/messages/membership.ts';
-import type { AskPeer } from '../../rpc/peer-requests.ts';
+import type { SendPeerRequest } from '../../rpc/peer-requests.ts';
 import type { PartContext } from '../part.ts';
 import { allNodesSynced } from './api-service.ts';
 import { watchForRemoval } from './leave/removal-watch.ts';
@@ -56,7 +56,7 @@ export async function workerPeerPart(
       onStateJudged: () => undefined,
       onHealth: () => undefined,
       onFatal: node.onFatal,
-      onAsk: (from, request) => relay.answer(id, from, request, timeoutSignal(clock, forwardTimeoutMs, signal)),
+      onRequest: (from, request) => relay.respond(id, from, request, timeoutSignal(clock, forwardTimeoutMs, signal)),
     },
     host.alignedClock,
     node.loadPeer(),
@@ -65,8 +65,8 @@ export async function workerPeerPart(
   const self = await ownRecord(node, peer, 'none');
   const hint = join && multiaddrOf(join.address);
   if (hint && !self.addresses.includes(hint)) peer.hintAddress(hint);
-  const ask: AskPeer = (address, request, member) => peer.call('ask', { address, request, peer: member });
-  await greetIfMoved(self, known.list, ask, clock);
+  const sendRequest: SendPeerRequest = (address, request, member) => peer.call('request', { address, request, peer: member });
+  await greetIfMoved(self, known.list, sendRequest, clock);
   await peer.call('start', { members: known.list, bootstrap: false, expectsLog: false });
 
   const updateListeners: Parameters<Updates>[0][] = [];
@@ -78,7 +78,7 @@ export async function workerPeerPart(
     });
   updates(({ members }) => setMembers(members));
   const neighbors = () => peer.call('neighbors', null);
-  node.run(memberSearch({ ...node, ask, members: () => known.list, neighbors, onFound: setMembers }));
+  node.run(memberSearch({ ...node, sendRequest, members: () => known.list, neighbors, onFound: setMembers }));
 
   async function announceShutdown(): Promise<void> {
     const announce = () => relay.announceAway(config.nodeName, incarnation, timeoutSignal(clock, announceTimeoutMs));

@@ -56,13 +56,13 @@ export function certificateSigner(
       const flags = (usages.includes('key encipherment') ? keyEncipherment : 0) | digitalSignature;
       const signedBy = { ...ca };
       const own = [new x509.KeyUsagesExtension(flags, true), new x509.ExtendedKeyUsageExtension(extended)];
-      const asked = {
+      const requested = {
         subject: new Uint8Array(request.subjectName.toArrayBuffer()),
         publicKey: new Uint8Array(request.publicKey.rawData),
         seconds: Math.min(expirationSeconds, secondsMax),
         extensions: [...own, ...(names ? [names] : [])].map(({ rawData }) => new Uint8Array(rawData)),
       };
-      const certificate = signCertificate(signedBy, asked, host);
+      const certificate = signCertificate(signedBy, requested, host);
       if (usages.includes('client auth')) await record(certificate, signedBy.cert, origin);
       return certificate;
     },

@@ -7,10 +7,10 @@ import type { ClusterKeyFile } from '../../data-dir/cluster-key-file.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Clock } from '../../lib/time/clock.ts';
-import type { AskPeer } from '../../rpc/peer-requests.ts';
+import type { SendPeerRequest } from '../../rpc/peer-requests.ts';
 import { decodeKeys, encryptionKeysKey } from '../../store/index.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import { askForClusterKey } from '../membership/index.ts';
+import { requestClusterKey } from '../membership/index.ts';
 import { Reconciler, records } from '../part.ts';
 import { rotationRecord, storedKeyRecords } from './record.ts';
 
@@ -22,7 +22,7 @@ export interface ClusterKeySyncOptions {
   /** The store, without encryption. */
   store: ClusterStore;
   ownId: string;
-  ask: AskPeer;
+  sendRequest: SendPeerRequest;
   clock: Clock;
   logger: Logger;
 }
@@ -34,7 +34,7 @@ export function clusterKeySync(options: ClusterKeySyncOptions): Reconciler {
   /** Resolves once the key is on this node's disk. */
   async function fetchKey(name: string): Promise<void> {
     if (keys.find(name)) return;
-    keys.add(await askForClusterKey({ ...options, file: keys.path }, name));
+    keys.add(await requestClusterKey({ ...options, file: keys.path }, name));
     if (!keys.find(name)) throw new NodeError('ClusterKeyMissing', `no other node has provided cluster key ${name} yet`);
   }
 

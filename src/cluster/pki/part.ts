@@ -57,7 +57,7 @@ export function keyRotationPart(node: Node<'api' | 'opened' | 'state' | 'members
   const { api, opened, membership, health, agent, renewal, host, clock, logger } = node;
   const { encryption, ca } = opened;
   const common = { keys: opened.clusterKeys, store: node.state.cluster, ownId: node.identity.id, logger };
-  node.run(clusterKeySync({ ...common, ask: membership.ask, clock }));
+  node.run(clusterKeySync({ ...common, sendRequest: membership.sendRequest, clock }));
   node.whileLeading(() => [new RotationTask({ ...common, encryption, api, nodeHealth: health, host, clock: host.alignedClock })]);
   const keys = new CurrentKeys({ store: encryption.store, ca, clock, logger });
   keys.onChange(() => {

@@ -28,7 +28,7 @@ export interface NodeState {
   store: StoreReader;
   /** Decrypts nothing. */
   local: StoreReader;
-  api: Pick<Api, 'client' | 'askAgent' | 'diskPressure'> & { certificates: Pick<Api['certificates'], 'live'> };
+  api: Pick<Api, 'client' | 'callAgent' | 'diskPressure'> & { certificates: Pick<Api['certificates'], 'live'> };
   members: () => Promise<MemberView[]>;
   health: Pick<NodeHealth, 'list' | 'get'>;
   manifests: () => readonly ManifestStatus[];

@@ -8,7 +8,7 @@ import { isWitness } from '../../records/cluster-records.ts';
 import { membersIn } from '../../records/recorded-members.ts';
 import type { MemberView } from '../../rpc/messages/membership.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import type { WhatIfAnswer } from '../../what-if/what-if-answer.ts';
+import type { WhatIfResponse } from '../../what-if/what-if-response.ts';
 import { hostFactsOf } from '../reboot-record.ts';
 import { turnNodes } from '../turns.ts';
 import type { ClusterView } from './obstacles.ts';
@@ -18,7 +18,7 @@ export interface RebootSources {
   api: Pick<Api, 'client'>;
   health: NodeHealth;
   members(): Promise<MemberView[]>;
-  whatIf(change: 'drain' | 'fails', nodeName: string, signal: AbortSignal): Promise<WhatIfAnswer>;
+  whatIf(change: 'drain' | 'fails', nodeName: string, signal: AbortSignal): Promise<WhatIfResponse>;
   /** The setting `reboots.window`. */
   window(): string | undefined;
   newId(): string;

@@ -40,7 +40,7 @@ export class StateReplica {
   readonly #clock: Clock;
   readonly #guard: StateGuard;
   readonly #logger: Logger;
-  readonly #questions = deferred<PeerThreadEvents['onAsk']>();
+  readonly #requests = deferred<PeerThreadEvents['onRequest']>();
   readonly #roleListeners = new Set<(status: ConsensusStatus) => void>();
   #lastStatus: ConsensusStatus | undefined;
   #reportedHashes: ReturnType<Store['stateHashes']>;
@@ -93,7 +93,7 @@ export class StateReplica {
           this.#lastStatus = status;
           this.#notifyRole();
         },
-        onAsk: async (from, request) => (await this.#questions.promise)(from, request),
+        onRequest: async (from, request) => (await this.#requests.promise)(from, request),
         onHealth,
         onFatal,
       },
@@ -116,9 +116,9 @@ export class StateReplica {
     return this.peer.call('status', null, signal);
   }
 
-  /** `answer` gets other peers' requests outside of consensus, including those received before this call. */
-  onPeerRequest(answer: PeerThreadEvents['onAsk']): void {
-    this.#questions.resolve(answer);
+  /** `respond` gets other peers' requests outside of consensus, including those received before this call. */
+  onPeerRequest(respond: PeerThreadEvents['onRequest']): void {
+    this.#requests.resolve(respond);
   }
 
   /**

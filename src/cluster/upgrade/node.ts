@@ -155,7 +155,7 @@ export class NodeUpgrade extends Reconciler {
       if (problem !== undefined) {
         logger.error({ problem }, 'rolling back: a new pod does not start with this version');
         // A node that starts no pods cannot stay, so the check only warns.
-        const previous = await this.#askPrevious(signal);
+        const previous = await this.#queryPrevious(signal);
         const warning = previous.problem ? `; the previous version reports: ${cutText(previous.problem, detailMax)}` : '';
         const detail = cutText(`a new pod did not start: ${problem}`, detailMax) + warning;
         await program.goBack();
@@ -183,12 +183,12 @@ export class NodeUpgrade extends Reconciler {
     const isUpgraded = changed.includes(id) && program.build === files[program.facts.architecture]?.build;
     if (!isUpgraded || check === undefined || check === this.#rollback?.check) return;
 
-    this.#rollback = { check, ...(await this.#askPrevious(signal)) };
+    this.#rollback = { check, ...(await this.#queryPrevious(signal)) };
     this.#hasNews = true;
   }
 
   /** The previous binary's version, and what it refuses. */
-  async #askPrevious(signal: AbortSignal): Promise<{ version?: string; problem?: string }> {
+  async #queryPrevious(signal: AbortSignal): Promise<{ version?: string; problem?: string }> {
     const { program, settings } = this.#options;
     let version: string | undefined;
     try {

@@ -9,7 +9,7 @@ import { runsNew } from './plan.ts';
 import { type UpgradeRecord, upgradeRecord } from './record.ts';
 
 /** A node that takes longer is a reason to refuse. A witness polls every 10 s. */
-const answerMs = 50_000;
+const responseMs = 50_000;
 const pollMs = 250;
 
 export interface RollbackCheckOptions {
@@ -32,16 +32,16 @@ export async function rollbackProblems(
     membersIn(store).filter(
       ({ id, nodeName, program }) => record.changed.includes(id) && runsNew(record, program) && !isDead(nodeName),
     );
-  const answerOf = ({ program }: MemberRecord) => (program?.rollback?.check === check ? program.rollback : undefined);
+  const responseOf = ({ program }: MemberRecord) => (program?.rollback?.check === check ? program.rollback : undefined);
 
   await upgradeRecord.update(store, (present) => ({ ...present, rollbackCheck: check }), signal);
-  await poll({ clock, intervalMs: pollMs, timeoutMs: answerMs, signal }, () => upgraded().every(answerOf));
+  await poll({ clock, intervalMs: pollMs, timeoutMs: responseMs, signal }, () => upgraded().every(responseOf));
   const members = upgraded();
   // Otherwise nodes would repeat the check at each start.
   await upgradeRecord.update(store, ({ rollbackCheck, ...rest }) => (rollbackCheck === check ? rest : undefined), signal);
 
   return members.flatMap((member) => {
-    const { problem } = answerOf(member) ?? { problem: 'it did not answer in time' };
+    const { problem } = responseOf(member) ?? { problem: 'it did not answer in time' };
     return problem?.split('\n').map((line) => `node ${member.nodeName}: ${line}`) ?? [];
   });
 }

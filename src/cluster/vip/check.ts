@@ -22,7 +22,7 @@ export async function vipProblem(address: string, checked: CheckedNetwork): Prom
 
   const link = await checked.assigner.linkTo(ip);
   if (!link) return elsewhere(ip, checked);
-  const by = await checked.assigner.answererOf(ip, link);
+  const by = await checked.assigner.responderOf(ip, link);
   return by === undefined ? undefined : { type: 'taken', by };
 }
 

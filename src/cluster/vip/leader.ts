@@ -34,7 +34,7 @@ const announceIntervalMs = 700;
 export interface VipHolderOptions {
   /** True when a quorum has confirmed, after this call, that this node is the leader in that term. */
   leads: (term: number, signal: AbortSignal) => Promise<boolean>;
-  assigner: Pick<VipAssigner, 'prepare' | 'linkTo' | 'answererOf' | 'assign' | 'release' | 'announce'>;
+  assigner: Pick<VipAssigner, 'prepare' | 'linkTo' | 'responderOf' | 'assign' | 'release' | 'announce'>;
   /** Called while this node is the leader but not in the IP's subnet. */
   transferLeadership: (ip: string) => Promise<void>;
   /** Also serves the API at the IP. Returns the function that stops this. */
@@ -137,19 +137,19 @@ export class VipHolder extends Reconciler {
     }
     const found = this.#found;
     if (!found) return;
-    const askedMs = clock.monotonicMs();
+    const requestedMs = clock.monotonicMs();
     if (!(await confirmed())) return;
     // The next round may be quicker.
-    if (this.#isLate(askedMs)) return this.now();
+    if (this.#isLate(requestedMs)) return this.now();
     // If the interface cannot get the IP, it is looked up again.
     if (!this.#held) this.#found = undefined;
-    await this.#assign({ ...found, confirmedMs: askedMs });
+    await this.#assign({ ...found, confirmedMs: requestedMs });
     this.#found = found;
     // The assignment may have outlasted our term, so confirm again.
-    if (this.#isLate(askedMs) && !(await confirmed())) await this.#release();
+    if (this.#isLate(requestedMs) && !(await confirmed())) await this.#release();
   }
 
-  readonly #isLate = (askedMs: number) => this.#options.clock.monotonicMs() - askedMs > lateMs;
+  readonly #isLate = (requestedMs: number) => this.#options.clock.monotonicMs() - requestedMs > lateMs;
 
   /** The interface for the IP, once no other host holds it. */
   async #probeForConflict(ip: string, sinceMs: number, isLeader: () => Promise<boolean>): Promise<Link | undefined> {
@@ -157,7 +157,7 @@ export class VipHolder extends Reconciler {
     // A node that was paused may not know yet that another node is the leader and holds the IP.
     if (clock.monotonicMs() - sinceMs < waitMs || !(await isLeader())) return undefined;
     const link = await assigner.linkTo(ip);
-    const by = link && (await assigner.answererOf(ip, link));
+    const by = link && (await assigner.responderOf(ip, link));
     if (link && by === undefined) {
       this.#problem = undefined;
       return link;

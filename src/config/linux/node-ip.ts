@@ -77,7 +77,7 @@ function hostNetwork({ nodeInterface, givenRanges }: NodeConfig): HostNetwork {
 
 async function routeSource(...words: string[]): Promise<string | undefined> {
   // It fails if there is no route.
-  const answer = await promisify(execFile)('ip', ['-json', ...words], { timeout: routeLookupMs }).catch(() => undefined);
-  const source = (JSON.parse(answer?.stdout || '[]') as { prefsrc?: string }[])[0]?.prefsrc;
+  const response = await promisify(execFile)('ip', ['-json', ...words], { timeout: routeLookupMs }).catch(() => undefined);
+  const source = (JSON.parse(response?.stdout || '[]') as { prefsrc?: string }[])[0]?.prefsrc;
   return source && stableAddress(source);
 }

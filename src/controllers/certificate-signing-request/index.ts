@@ -43,13 +43,15 @@ export function certificateSigningRequestController(context: ControllerContext):
     const has = (type: string) => status?.conditions?.some((condition) => condition.type === type) ?? false;
     if (status?.certificate || has('Denied') || has('Failed')) return;
     const pem = Buffer.from(spec.request, 'base64').toString('latin1');
-    const asked = await certificates.read(pem);
+    const requested = await certificates.read(pem);
     if (!has('Approved')) {
-      const permission = asked && approvalNeeds(spec, asked);
+      const permission = requested && approvalNeeds(spec, requested);
       if (permission && (await isAllowed(spec, permission, signal))) await approve(request, signal);
       return;
     }
-    const refusal = asked ? refusalOf(spec, asked, certificates.reservedNames) : 'the certificate request cannot be parsed';
+    const refusal = requested
+      ? refusalOf(spec, requested, certificates.reservedNames)
+      : 'the certificate request cannot be parsed';
     if (refusal !== undefined) return update(request, 'status', [failed(refusal)], {}, signal);
     const { usages = [], expirationSeconds, username = '' } = spec;
     const wanted = { usages, request: { uid: request.metadata.uid ?? '', username } };

@@ -20,10 +20,10 @@ export const keptMs = { pending: 24 * hourMs, decided: hourMs };
 /** Why a built-in signer must not sign the request, if at all. `reserved` are common names that are never issued. */
 export function refusalOf(
   { signerName, usages = [] }: CertificateSigningRequest['spec'],
-  asked: RequestedCertificate,
+  request: RequestedCertificate,
   reserved: readonly string[],
 ): string | undefined {
-  const { commonName, organizations, dnsNames, ipAddresses, emailAddresses, uris } = asked;
+  const { commonName, organizations, dnsNames, ipAddresses, emailAddresses, uris } = request;
   const names = dnsNames.length + ipAddresses.length;
   const others = emailAddresses.length + uris.length;
   if (commonName === '') return 'subject common name is required';
@@ -56,9 +56,9 @@ function usagesAre(given: readonly string[], needed: readonly string[], allowed:
 }
 
 /** The permission that auto-approves a node's own request; undefined for other requests. */
-export function approvalNeeds(spec: CertificateSigningRequest['spec'], asked: RequestedCertificate) {
-  if (spec.signerName !== nodeClientSigner || refusalOf(spec, asked, []) !== undefined) return undefined;
-  return spec.username === asked.commonName ? 'selfnodeclient' : 'nodeclient';
+export function approvalNeeds(spec: CertificateSigningRequest['spec'], request: RequestedCertificate) {
+  if (spec.signerName !== nodeClientSigner || refusalOf(spec, request, []) !== undefined) return undefined;
+  return spec.username === request.commonName ? 'selfnodeclient' : 'nodeclient';
 }
 
 /** Milliseconds until the request is deleted; 0: now. */

@@ -102,11 +102,11 @@ export class DriverServices {
     return undefined;
   }
 
-  /** Whether the driver supports node expansion. Rejects with GrpcError if the first node does not answer. */
+  /** Whether the driver supports node expansion. Rejects with GrpcError if the first node does not respond. */
   async growsOnNodes(driver: string): Promise<boolean> {
     const [node] = this.nodesOf(driver);
     if (!node || !this.#context.options.callDriver) return false;
-    return rpcCapabilitiesOf(await this.#ask(driver, node, 'csi.v1.Node/NodeGetCapabilities', {}, probeTimeoutMs)).has(
+    return rpcCapabilitiesOf(await this.#request(driver, node, 'csi.v1.Node/NodeGetCapabilities', {}, probeTimeoutMs)).has(
       nodeCapabilities.expand,
     );
   }
@@ -121,7 +121,7 @@ export class DriverServices {
     if (busy >= callsMax) throw new GrpcError('Unavailable', `too many in-flight calls to the CSI driver (${busy})`);
     this.#busy.set(driver, busy + 1);
     try {
-      return await this.#ask(driver, node, name, request, callMs);
+      return await this.#request(driver, node, name, request, callMs);
     } catch (error) {
       // The service may have moved.
       if (isGrpcError(error, 'Unavailable', 'Unimplemented')) this.#known.delete(`${driver}/${node}`);
@@ -145,18 +145,18 @@ export class DriverServices {
     const key = `${driver}/${node}`;
     const known = this.#known.get(key);
     if (known && clock.monotonicMs() < known.untilMs) return known.service;
-    const service = await this.#askAbilities(driver, node);
+    const service = await this.#queryAbilities(driver, node);
     this.#known.set(key, { untilMs: clock.monotonicMs() + knownMs, service });
     return service;
   }
 
-  async #askAbilities(driver: string, node: string): Promise<Service | undefined> {
-    const { capabilities = [] } = await this.#ask(driver, node, 'csi.v1.Identity/GetPluginCapabilities', {}, probeTimeoutMs);
+  async #queryAbilities(driver: string, node: string): Promise<Service | undefined> {
+    const { capabilities = [] } = await this.#request(driver, node, 'csi.v1.Identity/GetPluginCapabilities', {}, probeTimeoutMs);
     const services = new Set(capabilities.map(({ service }) => service?.type));
     if (!services.has(pluginServices.controller)) return undefined;
     try {
       const abilities = rpcCapabilitiesOf(
-        await this.#ask(driver, node, 'csi.v1.Controller/ControllerGetCapabilities', {}, probeTimeoutMs),
+        await this.#request(driver, node, 'csi.v1.Controller/ControllerGetCapabilities', {}, probeTimeoutMs),
       );
       return { driver, node, abilities, hasTopology: services.has(pluginServices.topology) };
     } catch (error) {
@@ -166,7 +166,7 @@ export class DriverServices {
     }
   }
 
-  #ask<Name extends CallName>(driver: string, node: string, name: Name, request: RequestOf<Name>, timeoutMs: number) {
+  #request<Name extends CallName>(driver: string, node: string, name: Name, request: RequestOf<Name>, timeoutMs: number) {
     return callThrough(this.#context.options.callDriver!, { driver, node, name, request, timeoutMs });
   }
 }

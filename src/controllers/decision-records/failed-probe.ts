@@ -23,7 +23,7 @@ export function mayHaveFailed({ spec }: Pod, { container, exitCode, reason }: Re
   return Boolean(livenessProbe ?? startupProbe) && endedByOthers.includes(exitCode ?? 0) && reason !== 'OOMKilled';
 }
 
-export async function askForProbe(client: Client, { metadata }: Pod, container: string, signal: AbortSignal) {
+export async function requestProbe(client: Client, { metadata }: Pod, container: string, signal: AbortSignal) {
   const fieldSelector = `involvedObject.kind=Pod,involvedObject.name=${metadata.name}`;
   const { items } = await client.list(events, { namespace: metadata.namespace ?? '', fieldSelector, signal });
   return failedProbe(items, container);

@@ -9,7 +9,7 @@ import * as r from '../../machinery/resources/resources.ts';
 import type { Controller, ControllerContext } from '../context.ts';
 import { controllerOf } from '../ownership.ts';
 import { timeMs } from '../pod-state.ts';
-import { askForProbe, mayHaveFailed } from './failed-probe.ts';
+import { mayHaveFailed, requestProbe } from './failed-probe.ts';
 import { podDecisions } from './pods.ts';
 import {
   deploymentRollout,
@@ -23,13 +23,13 @@ import {
 } from './workloads.ts';
 
 /** Concurrent event lookups. Beyond this limit, the failed probe is not recorded. */
-const askedMax = 4;
+const requestsMax = 4;
 /** A new leader sees all ReplicaSets and revisions as added; those older than this are not new. */
 const newMs = 60_000;
 
 export function decisionRecordsController(context: ControllerContext): Controller {
   const { client, clock, logger, signal, nodes, nodeHealth, pods, deployments, replicaSets, record } = context;
-  let asked = 0;
+  let requested = 0;
   const around = {
     node: (name: string) => nodes.get(undefined, name),
     health: (nodeName: string) => nodeHealth.get(nodeName),
@@ -39,22 +39,22 @@ export function decisionRecordsController(context: ControllerContext): Controlle
   };
   pods.onChange((change) => {
     for (const decision of podDecisions(change, around)) {
-      const probed = decision.type === 'restarted' && asked < askedMax && mayHaveFailed(change.object, decision);
+      const probed = decision.type === 'restarted' && requested < requestsMax && mayHaveFailed(change.object, decision);
       if (probed) void recordWithProbe(change.object, decision);
       else record(r.pods, change.object, decision);
     }
   });
 
   async function recordWithProbe(pod: Pod, decision: Restarted): Promise<void> {
-    asked += 1;
+    requested += 1;
     try {
-      const probe = await askForProbe(client, pod, decision.container, signal);
+      const probe = await requestProbe(client, pod, decision.container, signal);
       record(r.pods, pod, probe ? { ...decision, probe } : decision);
     } catch (error) {
       logger.debug({ error, pod: pod.metadata.name }, 'failed to determine which probe failed');
       record(r.pods, pod, decision);
     } finally {
-      asked -= 1;
+      requested -= 1;
     }
   }
 

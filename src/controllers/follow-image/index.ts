@@ -40,10 +40,10 @@ export function followImageController(context: ControllerContext): Controller {
     }
     const leftMs = (checkedMs.get(key) ?? Number.NEGATIVE_INFINITY) + intervalMs - clock.monotonicMs();
     if (leftMs > 0) return queue.addAfter(key, leftMs);
-    const asked = samplePods(workload, pods.list(namespace));
-    if (asked.length === 0) return queue.addAfter(key, againMs);
+    const requests = samplePods(workload, pods.list(namespace));
+    if (requests.length === 0) return queue.addAfter(key, againMs);
     const moved = await Promise.all(
-      asked.map(({ metadata, spec }) => movedTags(workload, { node: spec?.nodeName ?? '', namespace, name: metadata.name })),
+      requests.map(({ metadata, spec }) => movedTags(workload, { node: spec?.nodeName ?? '', namespace, name: metadata.name })),
     );
     const changed = newlyMoved(workload, moved.flat());
     // A conflict retries the key at once, since it is not marked as checked yet.

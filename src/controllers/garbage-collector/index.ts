@@ -140,7 +140,7 @@ export function garbageCollector(context: ControllerContext): Controller {
     if (seen) return stateOfOwner(seen.object);
     const live = await ifFound(client.get(source.resource, name, { ...within, signal }));
     if (live?.metadata.uid === uid) return stateOfOwner(live!);
-    // NotFound is also the answer for a kind or version that is not served. Only a list that succeeds shows that the owner is gone.
+    // NotFound is also the response for a kind or version that is not served. Only a list that succeeds shows that the owner is gone.
     const { items } = await client.list(source.resource, { fieldSelector: `metadata.name=${name}`, signal });
     const listed = items.find(({ metadata }) => metadata.uid === uid);
     if (listed && listed.metadata.namespace === namespace) return stateOfOwner(listed);

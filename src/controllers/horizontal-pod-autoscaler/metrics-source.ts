@@ -72,7 +72,7 @@ export class MetricsSource {
 
   async ofPods({ name, selector }: Metric): Promise<Map<string, Sample>> {
     const query = { labelSelector: this.#options.selector, metricLabelSelector: selectorText(selector) };
-    const items = await this.#ask(customGroup, this.#pathOf('pods', '*', name), query);
+    const items = await this.#request(customGroup, this.#pathOf('pods', '*', name), query);
     const samples = items.map(({ value, timestamp, windowSeconds, window, describedObject }): [string, Sample] => {
       const seconds = windowSeconds ?? window;
       const windowMs = seconds === undefined ? usualWindowMs : seconds * 1000;
@@ -91,14 +91,14 @@ export class MetricsSource {
       : of === 'namespaces'
         ? pathOf('namespaces', object, 'metrics', name)
         : pathOf(of, object, name);
-    const [item] = await this.#ask(customGroup, path, { metricLabelSelector: selectorText(selector) });
+    const [item] = await this.#request(customGroup, path, { metricLabelSelector: selectorText(selector) });
     return quantityMilli(item?.value ?? 0);
   }
 
   /** The sum of an external metric over all its series, in thousandths. */
   async external({ name, selector }: Metric): Promise<number> {
     const path = pathOf('namespaces', this.#options.namespace, name);
-    const items = await this.#ask(externalGroup, path, { labelSelector: selectorText(selector) });
+    const items = await this.#request(externalGroup, path, { labelSelector: selectorText(selector) });
     return items.reduce((sum, { value }) => sum + quantityMilli(value), 0);
   }
 
@@ -111,9 +111,9 @@ export class MetricsSource {
     if (!usesMetricsServer) return client.list(r.podMetrics, { namespace, labelSelector, signal });
 
     const path = `/namespaces/${namespace}/pods?${new URLSearchParams({ labelSelector })}`;
-    const answer = (await extensionMetrics?.({ group: r.podMetrics.group, path })) as { items?: PodMetrics[] } | undefined;
-    if (!answer) throw new Error(`${disabledText('metrics-api')}: install metrics-server`);
-    return { items: answer.items ?? [] };
+    const response = (await extensionMetrics?.({ group: r.podMetrics.group, path })) as { items?: PodMetrics[] } | undefined;
+    if (!response) throw new Error(`${disabledText('metrics-api')}: install metrics-server`);
+    return { items: response.items ?? [] };
   }
 
   #podMetrics(): Promise<PodMetrics[]> {
@@ -128,22 +128,22 @@ export class MetricsSource {
     return this.#usage;
   }
 
-  async #ask(group: string, path: string, query: Record<string, string>): Promise<NonNullable<MetricValues['items']>> {
+  async #request(group: string, path: string, query: Record<string, string>): Promise<NonNullable<MetricValues['items']>> {
     const { extensionMetrics, signal } = this.#options;
     const word = group.slice(0, group.indexOf('.'));
     const given = Object.entries(query).filter(([, value]) => value !== '');
     const search = given.length > 0 ? `?${new URLSearchParams(given)}` : '';
-    let answer: MetricValues | undefined;
+    let response: MetricValues | undefined;
     try {
-      answer = (await extensionMetrics?.({ group, path: `${path}${search}` })) as MetricValues | undefined;
+      response = (await extensionMetrics?.({ group, path: `${path}${search}` })) as MetricValues | undefined;
     } catch (error) {
       signal.throwIfAborted();
       throw new Error(`unable to fetch metrics from ${word} metrics API: ${errorMessage(error)}`);
     }
-    if (!answer)
+    if (!response)
       throw new Error(`unable to fetch metrics from ${word} metrics API: no ${word} metrics API (${group}) registered`);
-    if (!answer.items?.length) throw new Error(`no metrics returned from ${word} metrics API`);
-    return answer.items;
+    if (!response.items?.length) throw new Error(`no metrics returned from ${word} metrics API`);
+    return response.items;
   }
 }
 

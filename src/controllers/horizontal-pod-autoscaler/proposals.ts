@@ -136,8 +136,8 @@ async function byExternal({ metric, target }: NonNullable<HpaMetric['external']>
   return { replicas, name: `external metric ${metric.name}(${goSelector(metric.selector as LabelSelector)})`, status };
 }
 
-function asked<T>({ name }: { name: string }, of: string, answer: Promise<T>): Promise<T> {
-  return answer.catch((error: unknown) => {
+function asked<T>({ name }: { name: string }, of: string, response: Promise<T>): Promise<T> {
+  return response.catch((error: unknown) => {
     throw new Error(`unable to get metric ${name}${of}: ${errorMessage(error)}`);
   });
 }

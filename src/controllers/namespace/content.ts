@@ -32,10 +32,10 @@ export function extensionContent(servers: ExtensionServers, resource: Resource):
 
   async function send(method: string, path: string, body?: object): Promise<unknown> {
     const { code, text } = await servers.send({ method, path, body });
-    const answer = tryParse(text);
-    if (code >= 200 && code < 300) return answer;
+    const response = tryParse(text);
+    if (code >= 200 && code < 300) return response;
 
-    const { reason = 'InternalError', message = `its extension API server responded with status ${code}` } = (answer ??
+    const { reason = 'InternalError', message = `its extension API server responded with status ${code}` } = (response ??
       {}) as Partial<Status>;
     throw failure(code, reason, message);
   }

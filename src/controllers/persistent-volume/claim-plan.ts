@@ -68,9 +68,9 @@ function planSize({ spec, status }: PersistentVolumeClaim, volume: PersistentVol
   const wanted = spec?.resources?.requests?.storage;
   if (!localVolumeOf(volume) || !isProvisioned(volume) || !wanted || status?.phase !== 'Bound') return undefined;
   const has = volume.spec?.capacity?.storage ?? '0';
-  const asked = volume.metadata.annotations?.[wantedSize];
+  const requested = volume.metadata.annotations?.[wantedSize];
   if (compareQuantities(wanted, has) > 0) {
-    return asked === wanted ? { step: 'none' } : { step: 'grow', volume, size: wanted };
+    return requested === wanted ? { step: 'none' } : { step: 'grow', volume, size: wanted };
   }
   return compareQuantities(has, status.capacity?.storage ?? '0') > 0 ? { step: 'grown', volume } : undefined;
 }

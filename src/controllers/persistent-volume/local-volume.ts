@@ -31,9 +31,9 @@ export function whyNotLocal(
   if (source && !original) return `data source ${source.kind} "${source.name}" does not exist or is not ready`;
   if (original && !localVolumeOf(original)) return `data source ${source?.name} is not a node-local volume`;
   if (original && modeOf(original) !== modeOf(claim)) return `the data source ${source?.name} has volumeMode ${modeOf(original)}`;
-  const [asked, needed] = [spec?.resources?.requests?.storage ?? '0', original?.spec?.capacity?.storage ?? '0'];
-  if (compareQuantities(asked, needed) < 0)
-    return `requested volume size ${asked} is less than the size ${needed} for the source`;
+  const [requested, needed] = [spec?.resources?.requests?.storage ?? '0', original?.spec?.capacity?.storage ?? '0'];
+  if (compareQuantities(requested, needed) < 0)
+    return `requested volume size ${requested} is less than the size ${needed} for the source`;
   if (spec?.selector) return 'claim.Spec.Selector is not supported';
   if (storageClass.volumeBindingMode === 'WaitForFirstConsumer') return undefined;
   return 'the StorageClass must have volumeBindingMode WaitForFirstConsumer, because the volume is created on the node of its pod';

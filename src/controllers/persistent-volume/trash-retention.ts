@@ -1,4 +1,4 @@
-/** Decides how long a volume's data stays in the trash. Agents read neither PVCs, classes nor settings, so the volume carries the answer. Pure. */
+/** Decides how long a volume's data stays in the trash. Agents read neither PVCs, classes nor settings, so the volume carries the result. Pure. */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../machinery/kinds/kind-types.ts';
 import { localVolumeOf } from '../../machinery/volumes/local.ts';
 import { isSnapshot } from '../../machinery/volumes/snapshots.ts';

@@ -42,8 +42,8 @@ export function claimProtectionController(context: ControllerContext): Controlle
   /** A namespace's PVCs are often deleted together. One pod list covers all that were deleted before it. */
   async function isUsedSinceDeletion(claim: PersistentVolumeClaim, signal: AbortSignal): Promise<boolean> {
     const { namespace = '', resourceVersion } = claim.metadata;
-    const isAnswered = listed?.namespace === namespace && listed.revision >= Number(resourceVersion);
-    if (isAnswered && !listed?.used.has(keyOf(claim))) return false;
+    const hasResponse = listed?.namespace === namespace && listed.revision >= Number(resourceVersion);
+    if (hasResponse && !listed?.used.has(keyOf(claim))) return false;
     const list = await client.list(r.pods, { namespace, signal });
     const used = new Set(list.items.flatMap((pod) => claimKeysOf(pod).filter((key) => uses(pod, key))));
     listed = { namespace, revision: Number(list.resourceVersion), used };

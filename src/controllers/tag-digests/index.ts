@@ -15,14 +15,14 @@ import { objectController } from '../queue-controller.ts';
 /** Minimum delay before resolving a tag again, after the registry was down or the tag moved back. */
 const againMs = 10 * 60_000;
 /** Twice as many images as the store has digests for. Beyond this, the oldest are resolved again. */
-const askedMax = 10_000;
+const requestsMax = 10_000;
 
 export function tagDigestsController(context: ControllerContext): Controller {
   const { client, clock, pods, options } = context;
   /** When an image may be resolved again, by image and digest. */
-  const dueMs = new BoundedMap<string, number>('tag lookups', askedMax);
+  const dueMs = new BoundedMap<string, number>('tag lookups', requestsMax);
   /** Each image's digest at its last successful lookup. */
-  const last = new BoundedMap<string, string>('resolved tags', askedMax);
+  const last = new BoundedMap<string, string>('resolved tags', requestsMax);
   const controller = objectController(context, r.pods, { name: 'tag-digests', concurrency: 2, reconcile });
   const { queue } = controller;
   const leftMs = (one: Tagged) => Math.max(0, (dueMs.get(markOf(one)) ?? 0) - clock.monotonicMs());

@@ -51,7 +51,7 @@ export interface PodVolume {
 
 /**
  * The node where all volumes of a pending pod get replicas, out of those where it fits. The node that has most of them wins, so every volume
- * of the pod comes to the same answer, and keeps it while the replicas are built.
+ * of the pod comes to the same result, and keeps it while the replicas are built.
  */
 export function siteFor(fitting: readonly string[], volumes: readonly PodVolume[]): string | undefined {
   const missing = (node: string) => volumes.filter(({ holders }) => !holders.includes(node));

@@ -25,7 +25,7 @@ import { keptTag } from '../../records/tag-record.ts';
 import { authorize } from '../../rpc/authorize.ts';
 import type { ControlPlaneHandlers, FindMakers } from '../../rpc/table.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import { answerStandIn } from './stand-in.ts';
+import { serveStandIn } from './stand-in.ts';
 
 const retryAfterSeconds = 10;
 
@@ -71,8 +71,11 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
   const own = new Map<string, OwnPath>([
     ['/kontiki/snapshot', { post: snapshot }],
     [backupKeyPath, backupKeyRoute(store, clock)],
-    [backupsPath, { get: (...asked) => backups().schedule.get(...asked), post: (...asked) => backups().schedule.post(...asked) }],
-    [recoveryPointsPath, { get: (...asked) => backups().points.get(...asked) }],
+    [
+      backupsPath,
+      { get: (...requested) => backups().schedule.get(...requested), post: (...request) => backups().schedule.post(...request) },
+    ],
+    [recoveryPointsPath, { get: (...requested) => backups().points.get(...requested) }],
     [
       '/kontiki/join-token',
       { post: async (_body, signal, { user }) => joinOffer(config, joinService, {}, await makers(user, signal)()) },
@@ -88,7 +91,7 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
     [
       cachedTagPath,
       {
-        get: async (_user, query) => (query.has('pod') ? answerStandIn(store, query) : keptTag(store, query.get('image') ?? '')),
+        get: async (_user, query) => (query.has('pod') ? serveStandIn(store, query) : keptTag(store, query.get('image') ?? '')),
       },
     ],
     [imageNodesPath, { get: async (_user, query) => imageNodes(store, query.get('image') ?? '') }],
@@ -107,12 +110,12 @@ export function ownPathsOf(context: OwnPathsContext): OwnPaths {
 
 async function administered(
   routes: ControlPlaneHandlers,
-  asked: unknown,
+  requested: unknown,
   signal: AbortSignal,
   makers: FindMakers,
   author: string,
 ): Promise<object | AsyncIterable<Uint8Array>> {
-  const { call, body } = (asked ?? {}) as { call?: unknown; body?: unknown };
+  const { call, body } = (requested ?? {}) as { call?: unknown; body?: unknown };
   const route = authorize(routes, String(call), 'admin');
   if (!route) throw badRequest(`unknown call ${String(call)}`);
   try {
@@ -123,9 +126,9 @@ async function administered(
 }
 
 /** A refusal is the caller's mistake, not the server's. */
-async function explained<T>(answer: Promise<T>): Promise<T> {
+async function explained<T>(response: Promise<T>): Promise<T> {
   try {
-    return await answer;
+    return await response;
   } catch (error) {
     throw errorCode(error) === 'AccessRefused' ? badRequest(errorMessage(error)) : error;
   }

@@ -6,7 +6,7 @@ import type { StandIn } from '../../machinery/pods/stored-images.ts';
 import type { Resource } from '../../machinery/resources/resources.ts';
 import type { StoreReader } from '../../store/types.ts';
 
-export function answerStandIn(store: Pick<StoreReader, 'get' | 'list'>, query: URLSearchParams): StandIn {
+export function serveStandIn(store: Pick<StoreReader, 'get' | 'list'>, query: URLSearchParams): StandIn {
   const [namespace, pod = ''] = (query.get('pod') ?? '').split('/');
   const prefixOf = <T extends KubeObject>({ group, resource }: Resource<T>) =>
     `/registry/${group || 'core'}/${resource}/${namespace}/`;

@@ -64,7 +64,7 @@ export function startControllerManager(
     },
   };
   const rpc = new ThreadRpc(port, handlers as Record<string, (argument: never) => unknown>, ['streamEvents']);
-  const ask = <Method extends keyof LeaderCalls>(method: Method, argument: Parameters<LeaderCalls[Method]>[0]) =>
+  const send = <Method extends keyof LeaderCalls>(method: Method, argument: Parameters<LeaderCalls[Method]>[0]) =>
     rpc.call<Awaited<ReturnType<LeaderCalls[Method]>>>(method, argument);
   const client = new ThreadClient(rpc);
 
@@ -85,23 +85,23 @@ export function startControllerManager(
     backsUpAllVolumes: given.backsUpAllVolumes,
     disabled: given.disabled,
     isFencingEnabled: given.isFencingEnabled,
-    apiAddresses: () => ask('apiAddresses', null),
-    isMember: (nodeName) => ask('isMember', nodeName),
-    policyWarnings: (policy) => ask('policyWarnings', policy),
-    extensionMetrics: (asked) => ask('extensionMetrics', asked),
+    apiAddresses: () => send('apiAddresses', null),
+    isMember: (nodeName) => send('isMember', nodeName),
+    policyWarnings: (policy) => send('policyWarnings', policy),
+    extensionMetrics: (request) => send('extensionMetrics', request),
     extensionServers: {
-      deletableResources: () => ask('extensionResources', null),
-      send: (request) => ask('sendToExtension', request),
+      deletableResources: () => send('extensionResources', null),
+      send: (request) => send('sendToExtension', request),
     },
-    callDriver: (call) => ask('callDriver', call),
-    driverVolumesOn: (nodeName) => ask('driverVolumesOn', nodeName),
-    movedTags: (pod) => ask('movedTags', pod),
-    keepImages: (list) => ask('keepImages', list),
-    keepTag: (image) => ask('keepTag', image),
+    callDriver: (call) => send('callDriver', call),
+    driverVolumesOn: (nodeName) => send('driverVolumesOn', nodeName),
+    movedTags: (pod) => send('movedTags', pod),
+    keepImages: (list) => send('keepImages', list),
+    keepTag: (image) => send('keepTag', image),
     certificates: {
       reservedNames: given.reservedNames,
-      read: (pem) => ask('readRequest', pem),
-      sign: (pem, wanted) => ask('signRequest', { pem, wanted }),
+      read: (pem) => send('readRequest', pem),
+      sign: (pem, wanted) => send('signRequest', { pem, wanted }),
     },
   };
 

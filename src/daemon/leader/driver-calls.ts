@@ -10,29 +10,29 @@ const listTimeoutMs = 10_000;
 const registryTimeoutMs = 120_000;
 
 export function driverCalls(
-  api: Pick<Api, 'askAgent'>,
+  api: Pick<Api, 'callAgent'>,
 ): Pick<LeaderCalls, 'callDriver' | 'driverVolumesOn' | 'movedTags' | 'keepImages'> {
   return {
     async callDriver({ node, driver, name, request, timeoutMs }) {
       const path = `/csi/${encodeURIComponent(driver)}/${name}?timeoutMs=${timeoutMs}`;
-      return (await api.askAgent({ nodeName: node, path, body: request, timeoutMs: timeoutMs + marginMs })) as RelayedResponse;
+      return (await api.callAgent({ nodeName: node, path, body: request, timeoutMs: timeoutMs + marginMs })) as RelayedResponse;
     },
     async driverVolumesOn(nodeName) {
-      const answer = await api.askAgent({ nodeName, path: '/csi', timeoutMs: listTimeoutMs });
-      return (answer as { volumes: Awaited<ReturnType<LeaderCalls['driverVolumesOn']>> }).volumes;
+      const response = await api.callAgent({ nodeName, path: '/csi', timeoutMs: listTimeoutMs });
+      return (response as { volumes: Awaited<ReturnType<LeaderCalls['driverVolumesOn']>> }).volumes;
     },
     async keepImages({ node, images }) {
       const body = Buffer.from(JSON.stringify(images));
-      const report = await api.askAgent({ nodeName: node, path: '/standby-images', body, timeoutMs: listTimeoutMs });
+      const report = await api.callAgent({ nodeName: node, path: '/standby-images', body, timeoutMs: listTimeoutMs });
       return report as Awaited<ReturnType<LeaderCalls['keepImages']>>;
     },
     async movedTags({ node, namespace, name }) {
-      const answer = await api.askAgent({
+      const response = await api.callAgent({
         nodeName: node,
         path: `/moved-tags/${namespace}/${name}`,
         timeoutMs: registryTimeoutMs,
       });
-      return answer as Awaited<ReturnType<LeaderCalls['movedTags']>>;
+      return response as Awaited<ReturnType<LeaderCalls['movedTags']>>;
     },
   };
 }

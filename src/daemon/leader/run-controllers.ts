@@ -127,7 +127,7 @@ export async function runControllers(options: RunControllersOptions, signal: Abo
   let last: ControllerProgress = { reports: [], failures: [] };
   const watch = new Watchdog({
     clock,
-    ask: async () => {
+    request: async () => {
       last = await rpc.call<ControllerProgress>('progress', null);
       const stuck = last.reports.find(({ ageMs }) => ageMs > reconcileTimeoutMs);
       if (stuck) ended.reject(stallError(`a reconcile has been blocked for ${Math.round(stuck.ageMs / 1000)} s`, stuck.work, []));

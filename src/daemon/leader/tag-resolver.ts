@@ -14,7 +14,7 @@ import type { LeaderCalls } from './controller-protocol.ts';
 
 export interface TagResolverOptions {
   store: ClusterStore;
-  api: Pick<Api, 'askAgent'>;
+  api: Pick<Api, 'callAgent'>;
   nodeName: string;
   logger: Logger;
 }
@@ -31,7 +31,7 @@ export function tagResolver({ store, api, nodeName, logger }: TagResolverOptions
     const body = Buffer.from(JSON.stringify(wanted));
     let resolved: CachedTag;
     try {
-      resolved = (await api.askAgent({ nodeName, path: '/tag-digest', body, timeoutMs: registryTimeoutMs })) as CachedTag;
+      resolved = (await api.callAgent({ nodeName, path: '/tag-digest', body, timeoutMs: registryTimeoutMs })) as CachedTag;
     } catch (error) {
       logger.debug({ image: name, error: errorMessage(error) }, 'failed to resolve an image tag to a digest');
       return false;

@@ -233,20 +233,20 @@ export class AgentProcess implements AgentHandle {
 
   #startWatchdog(child: ChildProcess): Watchdog {
     const { clock, logger } = this.#options;
-    let answer = deferred<void>();
+    let response = deferred<void>();
     this.#lastResponse = noResponse;
     child.on('message', (message: AgentMessage) => {
       if (message === podsEnded) return this.#podsEnded?.resolve();
       if ('trialPod' in message) return this.#trialPod?.resolve(message.trialPod.problem);
       this.#lastResponse = message;
-      answer.resolve();
+      response.resolve();
     });
     const watch = new Watchdog({
       clock,
-      ask: () => {
-        answer = deferred();
+      request: () => {
+        response = deferred();
         send(child, 'how are you');
-        return answer.promise;
+        return response.promise;
       },
       activity: () => activityOf(child.pid),
       onSilent: () => {

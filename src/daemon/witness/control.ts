@@ -24,19 +24,19 @@ export interface WitnessControlOptions {
 export function serveControl({ host, path, status, open, onBroken }: WitnessControlOptions): Promise<Listener> {
   return host.sockets.listen(path, (socket) => {
     socket.on('error', onBroken);
-    void serve(socket).catch((error: unknown) => answer(socket, '503 Service Unavailable', { error: errorMessage(error) }));
+    void serve(socket).catch((error: unknown) => respond(socket, '503 Service Unavailable', { error: errorMessage(error) }));
   });
   async function serve(socket: Duplex): Promise<void> {
     const head = await readHead(socket, host.clock);
     if (head.toString('latin1').startsWith('GET /status '))
-      return answer(socket, '200 OK', encodeCallResponse('GET /status', await status()));
+      return respond(socket, '200 OK', encodeCallResponse('GET /status', await status()));
     const stream = await open();
     stream.write(head);
     join(socket, stream, onBroken);
   }
 }
 
-function answer(socket: Duplex, code: string, value: unknown): void {
+function respond(socket: Duplex, code: string, value: unknown): void {
   const body = JSON.stringify(value);
   const head = ['content-type: application/json', `content-length: ${Buffer.byteLength(body)}`, 'connection: close'];
   socket.end(`HTTP/1.1 ${code}\r\n${head.join('\r\n')}\r\n\r\n${body}`);

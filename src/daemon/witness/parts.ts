@@ -3,7 +3,7 @@
 import { RemovalWatch } from '../../cluster/membership/leave/removal-watch.ts';
 import { membershipFileWriter } from '../../cluster/membership/membership-file.ts';
 import { memberSearch } from '../../cluster/membership/rejoin/member-search.ts';
-import { askConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
+import { requestConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
 import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
 import { Reconciler } from '../../cluster/part.ts';
 import { QuorumMonitor } from '../../cluster/quorum/node.ts';
@@ -26,7 +26,13 @@ import { createPeer, type Peer, type RaftOptions } from '../../peer/peer.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
 import { quorumContact } from '../../peer/quorum-contact.ts';
 import { readAck } from '../../peer/voter-relay.ts';
-import { type AskPeer, decodePeerResponse, encodePeerRequest, helloResponse, readPeerMessage } from '../../rpc/peer-requests.ts';
+import {
+  decodePeerResponse,
+  encodePeerRequest,
+  helloResponse,
+  readPeerMessage,
+  type SendPeerRequest,
+} from '../../rpc/peer-requests.ts';
 import type { RpcClient } from '../../rpc/table.ts';
 import type { Transport } from '../../transport/types.ts';
 import type { Scope } from '../role.ts';
@@ -39,7 +45,7 @@ import type { WitnessOptions } from './witness-options.ts';
 const limits = { logEntriesMax: 4_000, logBytesMax: 4 << 20, logFullBytes: 32 << 20 };
 const membersIntervalMs = 10_000;
 const rebootPollMs = 10_000;
-const askTimeoutMs = 3_000;
+const requestTimeoutMs = 3_000;
 /** For a forwarded request. The caller waits for 10 s. */
 const forwardTimeoutMs = 8_000;
 /** After this, the status is returned without the latest upgrade. */
@@ -72,10 +78,10 @@ export interface WitnessLater {
   memberList?: Reconciler;
 }
 
-type Node = WitnessContext & { later: WitnessLater; peer: Peer; ask: AskPeer; remote(id?: string): RpcClient };
+type Node = WitnessContext & { later: WitnessLater; peer: Peer; sendRequest: SendPeerRequest; remote(id?: string): RpcClient };
 
 /** Starts Raft and gossip. */
-export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
+export async function peerPart(node: Omit<Node, 'peer' | 'sendRequest' | 'remote'>) {
   const { options, paths, identity, transport, later, host, logger, logEntriesMax = limits.logEntriesMax } = node;
   const { clock, files } = host;
   const members = readSavedMembers(files, paths.members) ?? [];
@@ -90,7 +96,7 @@ export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
       sources.sort((a, b) => Number(a === leader) - Number(b === leader));
       const from = sources[fetches++ % sources.length];
       if (from === undefined) throw new Error('no other node is connected');
-      return await readOffered(from, await transport.openStream(from, 'state', timeoutSignal(clock, askTimeoutMs)));
+      return await readOffered(from, await transport.openStream(from, 'state', timeoutSignal(clock, requestTimeoutMs)));
     },
     snapshotFiles: node.snapshotFiles,
     limits: { entriesMax: logEntriesMax },
@@ -98,9 +104,10 @@ export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
     logger,
   });
   const log = await node.openLog();
-  const ask: AskPeer = (address, request, id) => transport.ask(address, request, timeoutSignal(clock, askTimeoutMs), id);
+  const sendRequest: SendPeerRequest = (address, request, id) =>
+    transport.request(address, request, timeoutSignal(clock, requestTimeoutMs), id);
   const expectsLog = identity.logged === true;
-  const confirmed = expectsLog ? await askConfirmed(identity.id, members, ask, clock) : undefined;
+  const confirmed = expectsLog ? await requestConfirmed(identity.id, members, sendRequest, clock) : undefined;
 
   /** A witness whose log is lost or damaged must no longer vote under its identity. Its next start requests a new one. */
   async function fail(error: unknown): Promise<void> {
@@ -137,18 +144,18 @@ export async function peerPart(node: Omit<Node, 'peer' | 'ask' | 'remote'>) {
       await readAck(stream, signal);
       return stream;
     });
-  return { peer, ask, remote };
+  return { peer, sendRequest, remote };
 }
 
 /** A witness cannot read the state, so it polls other nodes for the members that hold the log. */
 export function memberListPart({ options, paths, identity, transport, peer, host, logger, signal, run }: Node) {
   const writeNote = membershipFileWriter({ host, clock: host.clock, config: options, identity, logger, signal });
 
-  async function askMembers(id: string): Promise<Member[]> {
-    const reply = await transport.askMember(
+  async function queryMembers(id: string): Promise<Member[]> {
+    const reply = await transport.requestFromMember(
       id,
       encodePeerRequest({ type: 'log-members' }),
-      timeoutSignal(host.clock, askTimeoutMs),
+      timeoutSignal(host.clock, requestTimeoutMs),
     );
     const members = decodePeerResponse('log-members', reply)?.members;
     if (!members) throw new Error(`${id} has no member list`);
@@ -157,8 +164,8 @@ export function memberListPart({ options, paths, identity, transport, peer, host
 
   /** A dead node may still count as connected, and waiting for it would keep its replacement out. */
   function firstResponse(ids: readonly string[]): Promise<Member[] | undefined> {
-    // Without an answer, the next run asks again.
-    return Promise.any(ids.map(askMembers)).catch(() => undefined);
+    // Without a response, the next run asks again.
+    return Promise.any(ids.map(queryMembers)).catch(() => undefined);
   }
 
   async function reconcile(): Promise<void> {
@@ -193,7 +200,14 @@ export function memberListPart({ options, paths, identity, transport, peer, host
 }
 
 /** Serves nodes that join or restart. */
-export function questionsPart({ identity, transport, peer, remote, memberList, host }: Node & { memberList: Reconciler }): void {
+export function peerRequestsPart({
+  identity,
+  transport,
+  peer,
+  remote,
+  memberList,
+  host,
+}: Node & { memberList: Reconciler }): void {
   const encode = (value: object) => Buffer.from(JSON.stringify(value));
   const refusal = (why: string) =>
     encode({ type: 'refused', message: `${identity.nodeName} is a witness, which ${why}: use another node of the cluster` });
@@ -206,7 +220,7 @@ export function questionsPart({ identity, transport, peer, remote, memberList, h
     return Buffer.from(answer, 'base64');
   }
 
-  transport.onAsk(async (from, request) => {
+  transport.onRequest(async (from, request) => {
     switch (readPeerMessage(request)?.type) {
       case 'hello':
         return encode(helloResponse);
@@ -225,7 +239,7 @@ export function questionsPart({ identity, transport, peer, remote, memberList, h
   });
 }
 
-export function removalPart({ paths, identity, transport, peer, ask, host, logger, run, exit }: Node): void {
+export function removalPart({ paths, identity, transport, peer, sendRequest, host, logger, run, exit }: Node): void {
   const refusers = async () => peer.members().filter(({ id }) => transport.refusedBy().includes(id));
   function onRemoved(reportedBy: string): void {
     try {
@@ -237,7 +251,7 @@ export function removalPart({ paths, identity, transport, peer, ask, host, logge
     logger.error({ toldBy: reportedBy }, removedMessage(identity.nodeName));
     void exit('removed');
   }
-  run(new RemovalWatch({ clock: host.alignedClock, logger, refusers, ask, onRemoved }));
+  run(new RemovalWatch({ clock: host.alignedClock, logger, refusers, sendRequest, onRemoved }));
 }
 
 export function memberSearchPart(node: Node): void {
@@ -278,7 +292,7 @@ export async function controlPart(node: Node & { quorum: QuorumMonitor }): Promi
         ...(upgrade && { upgrade }),
       };
     },
-    open: () => peer.relay.open('door-control', timeoutSignal(host.clock, askTimeoutMs)),
+    open: () => peer.relay.open('door-control', timeoutSignal(host.clock, requestTimeoutMs)),
     onBroken: (error) => logger.debug({ error: errorMessage(error) }, 'control API request aborted'),
   });
   defer(() => control.close());

@@ -7,7 +7,7 @@ import {
   memberSearchPart,
   memoryPart,
   peerPart,
-  questionsPart,
+  peerRequestsPart,
   quorumPart,
   rebootPart,
   removalPart,
@@ -19,7 +19,7 @@ import {
 export const witness = new Role<WitnessContext, WitnessLater>()
   .add(peerPart)
   .add(memberListPart)
-  .add(questionsPart)
+  .add(peerRequestsPart)
   .add(removalPart)
   .add(memberSearchPart)
   .add(addressPart)

@@ -5,17 +5,17 @@ const silenceMsMax = 60_000;
 const pauseMs = 1_000;
 
 /**
- * `ask` posts the same restore with the same ID each time: the first call starts it, the others poll. The server takes a second
+ * `request` posts the same restore with the same ID each time: the first call starts it, the others poll. The server takes a second
  * or two per response. `isLost` detects a missing response; another node may then know more.
  */
 export async function awaitRestore(
-  ask: () => Promise<RestorationRun>,
+  request: () => Promise<RestorationRun>,
   isLost: (error: unknown) => boolean,
   onProgress: (run: RestorationRun) => void,
 ): Promise<RestorationRun> {
   for (let silentSince: number | undefined; ;) {
     try {
-      const run = await ask();
+      const run = await request();
       if (run.state !== 'running') return run;
       silentSince = undefined;
       onProgress(run);

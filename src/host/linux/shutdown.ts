@@ -10,7 +10,7 @@ import { systemClock } from '../../lib/time/clock.ts';
 import { execFile } from './processes/spawn.ts';
 
 const run = promisify(execFile);
-const answerMs = 5_000;
+const responseMs = 5_000;
 const ownUnit = 'kontiki.service';
 export const stopOrderPrefix = 'kontiki-stop-order-';
 /** Most services start soon after the boot. */
@@ -20,7 +20,7 @@ const reorderMs = { first: 5_000, max: 300_000 };
 export async function isHostShuttingDown(systemctl = 'systemctl'): Promise<boolean> {
   if (process.env.KONTIKI_CONTAINER) return true;
   // It exits non-zero unless the system is healthy, but always prints the state.
-  const { stdout } = await run(systemctl, ['is-system-running'], { timeout: answerMs }).catch((error) => {
+  const { stdout } = await run(systemctl, ['is-system-running'], { timeout: responseMs }).catch((error) => {
     if (errorCode(error) === 'ENOENT') return { stdout: '' };
     return error as { stdout: string };
   });
@@ -43,7 +43,7 @@ export function keepStopOrder(logger: Logger): RepeatingTask {
 
 /** A transient unit has the order. `After=` in the daemon's own unit would also delay its start, and needs the services' names. */
 export async function setStopOrder(signal: AbortSignal): Promise<void> {
-  const options = { timeout: answerMs, signal };
+  const options = { timeout: responseMs, signal };
   async function units(...words: string[]): Promise<string[]> {
     const { stdout } = await run('systemctl', [...words, '--plain', '--no-legend', '--full'], options);
     return stdout.match(/(?<=^\s*)\S+/gm) ?? [];

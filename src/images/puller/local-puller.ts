@@ -7,7 +7,7 @@ import { inheritParents } from '../layers/parents.ts';
 import { unpackLayer } from '../layers/unpack.ts';
 import { Endpoints } from '../registry/endpoints.ts';
 import { LayerSources, type LayerSourcesOptions } from '../sharing/layer-sources.ts';
-import { askPeer } from '../sharing/peer-streams.ts';
+import { queryPeer } from '../sharing/peer-streams.ts';
 import { BlobWriter, readGrowing } from './blob-file.ts';
 import type { Input, Progress, Puller, Result, TaskName } from './tasks.ts';
 
@@ -35,8 +35,8 @@ export function localPuller({ clock, logger }: { clock: Clock; logger: Logger })
     relay: (input, signal, report) => writeBlob(input.file, signal, report, (writer) => receiveRelay(input, writer, signal)),
 
     copy: ({ pull, streamsSocket, own, holders, diffId, file, ...waiting }, signal, report) => {
-      const ask: LayerSourcesOptions['ask'] = (...args) => askPeer(streamsSocket, ...args);
-      const known = sources.get(pull) ?? new LayerSources({ own, ask, clock, logger });
+      const request: LayerSourcesOptions['request'] = (...args) => queryPeer(streamsSocket, ...args);
+      const known = sources.get(pull) ?? new LayerSources({ own, request, clock, logger });
       sources.set(pull, known);
       for (const { node, busy } of holders) known.add(node, [diffId], busy);
 
@@ -70,8 +70,8 @@ async function writeBlob(
 async function receiveRelay({ streamsSocket, node, query, blob }: Input<'relay'>, writer: BlobWriter, signal: AbortSignal) {
   const ended = new AbortController();
   try {
-    const question = { ...query, from: writer.sizeBytes };
-    const { head, rest } = await askPeer<object>(streamsSocket, node, question, AbortSignal.any([signal, ended.signal]));
+    const request = { ...query, from: writer.sizeBytes };
+    const { head, rest } = await queryPeer<object>(streamsSocket, node, request, AbortSignal.any([signal, ended.signal]));
     while (writer.sizeBytes < blob.sizeBytes) {
       const part = head && (await rest.some(blob.sizeBytes - writer.sizeBytes));
       if (!part) throw new ImageError('ImagePull', `${node.nodeName} has stopped sending blob ${blob.digest}`);

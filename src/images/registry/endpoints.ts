@@ -123,7 +123,7 @@ export class Endpoints {
   readonly #clock: Clock;
   readonly #logger: Logger;
   #left: Endpoint[];
-  #asked: Registry | undefined;
+  #requested: Registry | undefined;
   readonly #failures: string[];
   /** The registry's own failure. It decides whether a stored image may stand in, even if a mirror fails later. */
   #verdict: ImageError | undefined;
@@ -146,7 +146,7 @@ export class Endpoints {
 
   /** The endpoint that got the latest request. */
   get asked(): string | undefined {
-    return this.#asked?.base;
+    return this.#requested?.base;
   }
 
   snapshot(): EndpointsSnapshot {
@@ -159,7 +159,7 @@ export class Endpoints {
     for (const endpoint of this.#left) {
       // Another request has dropped this endpoint since the loop began.
       if (!this.#left.includes(endpoint)) continue;
-      this.#asked = endpoint.registry;
+      this.#requested = endpoint.registry;
       try {
         const digest = await endpoint.registry.digest(tagOrDigest, signal);
         if (digest !== undefined) return digest;
@@ -180,10 +180,10 @@ export class Endpoints {
     return this.#first(signal, (registry) => registry.blob(descriptor, signal));
   }
 
-  /** Works like Registry.download. `onAsk` gets each endpoint that is tried. */
-  download(blob: Descriptor, sink: BlobSink, signal: AbortSignal, onAsk?: (endpoint: string) => void): Promise<void> {
+  /** Works like Registry.download. `onRequest` gets each endpoint that is tried. */
+  download(blob: Descriptor, sink: BlobSink, signal: AbortSignal, onRequest?: (endpoint: string) => void): Promise<void> {
     return (blob.urls ? this.#followedBy(blob.urls) : this).#first(signal, (registry) => {
-      onAsk?.(registry.base);
+      onRequest?.(registry.base);
       return registry.download(blob, sink, signal);
     });
   }
@@ -195,12 +195,12 @@ export class Endpoints {
     return new Endpoints({ snapshot, clock: this.#clock, logger: this.#logger });
   }
 
-  async #first<T>(signal: AbortSignal, ask: (registry: Registry) => Promise<T>): Promise<T> {
+  async #first<T>(signal: AbortSignal, request: (registry: Registry) => Promise<T>): Promise<T> {
     for (;;) {
       const endpoint = this.#left[0]!;
-      this.#asked = endpoint.registry;
+      this.#requested = endpoint.registry;
       try {
-        return await ask(endpoint.registry);
+        return await request(endpoint.registry);
       } catch (error) {
         this.#giveUp(endpoint, error, signal);
       }

@@ -83,13 +83,13 @@ export class Stall extends Error {
 }
 
 /** Throws Unreachable, or TransientError when the connection breaks. Dispose of the response. */
-export async function askRegistry(url: URL, { tls, clock, stallMs, ...request }: RegistryRequest): Promise<RegistryResponse> {
+export async function callRegistry(url: URL, { tls, clock, stallMs, ...request }: RegistryRequest): Promise<RegistryResponse> {
   const stalled = new AbortController();
   const timer = clock.setTimer(stallMs, () => stalled.abort(new Stall(stallMs)));
   const signal = AbortSignal.any([request.signal, stalled.signal]);
-  let asked = url;
+  let requested = url;
   const authorizationFor = (target: URL) => {
-    asked = target;
+    requested = target;
     return request.authorizationFor?.(target);
   };
 
@@ -98,7 +98,7 @@ export async function askRegistry(url: URL, { tls, clock, stallMs, ...request }:
     return new RegistryResponse(await client.send(url, { ...request, authorizationFor, signal }), clock, stallMs);
   } catch (error) {
     // After a redirect, a firewall often blocks only the storage.
-    const why = `${url.origin}: ${asked.origin === url.origin ? '' : `redirected to ${asked.origin}: `}${failureText(error)}`;
+    const why = `${url.origin}: ${requested.origin === url.origin ? '' : `redirected to ${requested.origin}: `}${failureText(error)}`;
     throw new (isBrokenConnection(error) ? TransientError : Unreachable)(why, { namesServer: true, cause: error });
   } finally {
     timer.cancel();

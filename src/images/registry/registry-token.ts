@@ -6,7 +6,7 @@ import { tryParse } from '../../lib/collections/json.ts';
 import { sharesCredentials } from '../../lib/http/client.ts';
 import { retryAfterMs } from '../../lib/http/retry-after.ts';
 import type { PullCredentials } from '../types.ts';
-import { askRegistry, RateLimit, type RegistryRequest, type RegistryResponse, TransientError } from './registry-connections.ts';
+import { callRegistry, RateLimit, type RegistryRequest, type RegistryResponse, TransientError } from './registry-connections.ts';
 import { reasonOf } from './registry-refusal.ts';
 
 export interface Challenge {
@@ -65,14 +65,14 @@ export async function requestToken(
     isExposed &&
     `the token service ${url.origin} does not use TLS, so it gets no credentials: configure the registry with an https:// realm`;
 
-  await using response = await askTokenService(url, { ...request, credentials });
+  await using response = await callTokenService(url, { ...request, credentials });
   if (!response.isOk) {
     const { status } = response;
     const reason = await reasonOf(response);
     if (status === 408 || status === 429 || status >= 500) {
-      const answered = `the token service ${url.origin} returned status ${status}${reason}`;
+      const responded = `the token service ${url.origin} returned status ${status}${reason}`;
       const waitMs = retryAfterMs(response, request.connection.clock.wallMs());
-      throw new (status === 429 ? RateLimit : TransientError)(answered, { retryAfterMs: waitMs });
+      throw new (status === 429 ? RateLimit : TransientError)(responded, { retryAfterMs: waitMs });
     }
     const why = credentials
       ? 'the token service rejected the credentials'
@@ -81,14 +81,14 @@ export async function requestToken(
   }
 
   const body = await response.bytes(responseBytesMax);
-  const answer = tryParse(String(body)) as { token?: unknown; access_token?: unknown } | null | undefined;
-  const token = answer?.access_token || answer?.token;
+  const result = tryParse(String(body)) as { token?: unknown; access_token?: unknown } | null | undefined;
+  const token = result?.access_token || result?.token;
   if (typeof token === 'string' && token !== '') return { token, ...(withheld && { withheld }) };
   return { why: 'the token service response contains no token' };
 }
 
 /** By GET. A refresh token needs OAuth's POST, and so does a password at a service that has no GET. */
-async function askTokenService(
+async function callTokenService(
   realm: URL,
   { parameters, scope, credentials, connection }: TokenRequest,
 ): Promise<RegistryResponse> {
@@ -97,7 +97,7 @@ async function askTokenService(
   const post = (grant: Record<string, string>) => {
     const body = String(new URLSearchParams({ ...grant, client_id: 'kontiki', ...service, scope: scopes.join(' ') }));
     const headers = { 'content-type': 'application/x-www-form-urlencoded' };
-    return askRegistry(realm, { method: 'POST', body, headers, ...connection });
+    return callRegistry(realm, { method: 'POST', body, headers, ...connection });
   };
   if (credentials?.username === identityTokenUser)
     return post({ grant_type: 'refresh_token', refresh_token: credentials.password });
@@ -107,7 +107,7 @@ async function askTokenService(
   for (const each of scopes) url.searchParams.append('scope', each);
   const authorizationFor = (target: URL) =>
     credentials && sharesCredentials(url, target) ? basicAuthorization(credentials) : undefined;
-  const response = await askRegistry(url, { authorizationFor, ...connection });
+  const response = await callRegistry(url, { authorizationFor, ...connection });
   if (!credentials || ![404, 405].includes(response.status)) return response;
 
   await response[Symbol.asyncDispose]();

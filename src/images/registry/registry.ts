@@ -16,7 +16,7 @@ import { type Descriptor, digestOf, manifestBytesMax, manifestTypes } from '../m
 import { formatReference, type Reference, tagOrDigestOf } from '../reference.ts';
 import type { PullCredentials } from '../types.ts';
 import {
-  askRegistry,
+  callRegistry,
   DigestMismatch,
   RateLimit,
   type RegistryResponse,
@@ -85,7 +85,7 @@ interface FailureFields {
   namesServer?: boolean;
 }
 
-/** How often one request is sent to the registry itself without progress. Then the pull fails with ErrImagePull, which quotes every endpoint's answer. */
+/** How often one request is sent to the registry itself without progress. Then the pull fails with ErrImagePull, which quotes every endpoint's response. */
 const triesMax = 5;
 /** A mirror gets few tries, since there is another endpoint after it. */
 const mirrorTriesMax = 2;
@@ -101,10 +101,10 @@ const challengersMax = 3;
 
 const manifestAccept = [...manifestTypes, '*/*'].join(', ');
 
-/** The answer to a Range request is unusable, so the next attempt asks for the whole blob. */
+/** The response to a Range request is unusable, so the next attempt asks for the whole blob. */
 class WrongRange extends TransientError {}
 
-/** Where in the blob the answer to a Range request begins. Undefined if its headers contradict each other. */
+/** Where in the blob the response to a Range request begins. Undefined if its headers contradict each other. */
 function rangeStart({ status, headers }: RegistryResponse, sizeBytes: number): number | undefined {
   const range = /^bytes (\d+)-(\d+)\//.exec(headers['content-range'] ?? '');
   if (!range && status === 206) return undefined;
@@ -153,7 +153,7 @@ export class Registry {
    */
   async digest(tagOrDigest: string, signal: AbortSignal): Promise<string | undefined> {
     const attempt = async () => {
-      await using response = await this.#ask('HEAD', `manifests/${tagOrDigest}`, { accept: manifestAccept }, signal);
+      await using response = await this.#request('HEAD', `manifests/${tagOrDigest}`, { accept: manifestAccept }, signal);
       return response.isOk ? response.headers['docker-content-digest']?.toString() : undefined;
     };
     return this.#retry(signal, () =>
@@ -215,7 +215,7 @@ export class Registry {
     const headers = { accept: '*/*', ...(isRanged && { range: `bytes=${sink.sizeBytes}-` }) };
     const wrongRange = () => new WrongRange(`the registry sent a wrong range of blob ${digest}`);
 
-    await using response = await this.#ask('GET', path, headers, signal);
+    await using response = await this.#request('GET', path, headers, signal);
     if (isRanged && response.status === 416) throw wrongRange();
     await this.#checkStatus(response, path);
     const start = isRanged ? rangeStart(response, sizeBytes) : 0;
@@ -275,7 +275,7 @@ export class Registry {
   }
 
   async #getWhole(path: string, accept: string, bytesMax: number, signal: AbortSignal): Promise<Buffer> {
-    await using response = await this.#ask('GET', path, { accept }, signal);
+    await using response = await this.#request('GET', path, { accept }, signal);
     await this.#checkStatus(response, path);
     const bytes = await response.bytes(bytesMax);
     if (!bytes) throw this.#tooLarge(path, bytesMax);
@@ -283,7 +283,7 @@ export class Registry {
   }
 
   /** Always begins at the registry, since the signed URL of an earlier redirect may have expired. */
-  async #ask(
+  async #request(
     method: 'GET' | 'HEAD',
     path: string,
     headers: Record<string, string>,
@@ -310,7 +310,7 @@ export class Registry {
     const challengers = new Set<string>();
     let mayHaveExpired = session.hasServed;
     for (;;) {
-      const response = await askRegistry(url, request);
+      const response = await callRegistry(url, request);
       const { origin } = response.url;
       const isChallenge = response.status === 401 && !challengers.has(origin) && challengers.size < challengersMax;
       // Storage answers an expired signature with 403, and some registries an expired token.
@@ -348,30 +348,30 @@ export class Registry {
       const isAsked = path === `manifests/${tagOrDigestOf(this.#options.reference)}`;
       throw this.#refuseImage(`${isAsked ? '' : `${path} `}not found${reason}`, { refusal: isAsked ? 'not-found' : 'damaged' });
     }
-    const answered = `${this.base} returned status ${status}${reason}`;
+    const responded = `${this.base} returned status ${status}${reason}`;
     if (status === 408 || status === 429 || status >= 500) {
       const waitMs = retryAfterMs(response, this.#options.clock.wallMs());
-      throw new (status === 429 ? RateLimit : TransientError)(answered, { retryAfterMs: waitMs, namesServer: true });
+      throw new (status === 429 ? RateLimit : TransientError)(responded, { retryAfterMs: waitMs, namesServer: true });
     }
-    throw this.#refuseImage(answered, { namesServer: true });
+    throw this.#refuseImage(responded, { namesServer: true });
   }
 
   /** The Authorization header that answers a challenge. Another server than the one that was asked gets no credentials. */
-  async #authorize(asked: URL, { url, headers }: RegistryResponse, signal: AbortSignal): Promise<string | undefined> {
+  async #authorize(requested: URL, { url, headers }: RegistryResponse, signal: AbortSignal): Promise<string | undefined> {
     const { clock, endpoint } = this.#options;
-    const credentials = sharesCredentials(asked, url) ? endpoint.credentials : undefined;
-    const insecure = asked.protocol === 'http:';
+    const credentials = sharesCredentials(requested, url) ? endpoint.credentials : undefined;
+    const insecure = requested.protocol === 'http:';
     const challenges = parseChallenges(headers['www-authenticate'] ?? '');
     const bearer = challenges.find(({ scheme }) => scheme === 'bearer');
     if (!bearer) return credentials && basicAuthorization(credentials);
     const scope = `repository:${this.#repository}:pull`;
     const { parameters } = bearer;
     const connection = { tls: endpoint.tls, clock, stallMs: this.#stallMs, signal };
-    const answer = await requestToken({ parameters, scope, credentials, insecure, connection });
-    if ('why' in answer) throw this.#refuseImage(answer.why, answer.isDenied ? { refusal: 'denied' } : {});
+    const response = await requestToken({ parameters, scope, credentials, insecure, connection });
+    if ('why' in response) throw this.#refuseImage(response.why, response.isDenied ? { refusal: 'denied' } : {});
 
-    this.#session.withheld = answer.withheld;
-    return `Bearer ${answer.token}`;
+    this.#session.withheld = response.withheld;
+    return `Bearer ${response.token}`;
   }
 
   #tooLarge(path: string, bytesMax: number): ImageError {

@@ -116,8 +116,8 @@ export class Downloads {
   }
 
   /** Undefined unless the token proves that the requester knows the secret. */
-  find(id: string, token: string, asker: Requester): Download | undefined {
+  find(id: string, token: string, requester: Requester): Download | undefined {
     const download = this.#current.get(id);
-    return download && layerToken(download.secret, asker) === token ? download : undefined;
+    return download && layerToken(download.secret, requester) === token ? download : undefined;
   }
 }

@@ -19,7 +19,7 @@ import {
   peersQuery,
 } from './messages.ts';
 import { type Offer, offerOf, trustedOffers } from './offer.ts';
-import { type Answer, askPeer, askPeerThread } from './peer-streams.ts';
+import { queryPeer, queryPeerThread, type StreamResponse } from './peer-streams.ts';
 
 export interface ImagePeerClientOptions {
   streamsSocket: string;
@@ -62,7 +62,7 @@ export interface LayerPeers {
 }
 
 /** Nodes per query. In a larger cluster, those whose Nodes list the image come first. */
-const askedMax = 16;
+const requestsMax = 16;
 /** Limit on unconnected nodes to try. In a large cluster more nodes list an image than are needed. */
 const soughtMax = 16;
 /** The API may be in the middle of a leader change. */
@@ -79,7 +79,7 @@ export class ImagePeerClient {
     this.#options = options;
   }
 
-  /** The registry's last answer for the tag: `repository@sha256:…`. Undefined if unknown. */
+  /** The registry's last response for the tag: `repository@sha256:…`. Undefined if unknown. */
   async meaningOf(name: string, signal: AbortSignal): Promise<string | undefined> {
     try {
       return await this.#options.readTag(name, AbortSignal.any([signal, AbortSignal.timeout(tagMs)]));
@@ -100,8 +100,8 @@ export class ImagePeerClient {
     const { own, others } = await this.#nodes(signal, likely);
     const offers = await this.#offersOf(wanted, own, selectPeers(others, likely, this.#options.random), waitMs, signal);
     if (!isWitness || (digest === undefined ? trustedOffers(offers) : offers).length > 0) return offers;
-    const asked = new Set(offers.map(({ peer }) => peer.id));
-    const more = (await this.#nodes(signal, new Set(), name)).others.filter(({ id }) => !asked.has(id));
+    const requested = new Set(offers.map(({ peer }) => peer.id));
+    const more = (await this.#nodes(signal, new Set(), name)).others.filter(({ id }) => !requested.has(id));
     return [...offers, ...(await this.#offersOf(wanted, own, more, waitMs, signal))];
   }
 
@@ -125,7 +125,7 @@ export class ImagePeerClient {
   ): Promise<Offer[]> {
     const found = await this.#each(nodes, waitMs, signal, async (node, one) => {
       const proof = secrets === undefined ? {} : { proof: accessProof(secrets, { from: own, to: node.id }, name) };
-      const { head } = await this.ask<HeldImage>(node, { image: name, ...proof }, one);
+      const { head } = await this.request<HeldImage>(node, { image: name, ...proof }, one);
       return head ? offerOf(node, head, digest) : undefined;
     });
     return found.flatMap(([, offer]) => offer ?? []);
@@ -140,10 +140,10 @@ export class ImagePeerClient {
   ): Promise<LayerPeers> {
     const likely = new Set(offered.map(({ nodeName }) => nodeName));
     const { own, others } = await this.#nodes(signal, likely);
-    const asked = selectPeers(others, likely, this.#options.random);
-    const found = await this.#each(asked, waitMs, signal, async (node, one) => {
+    const requests = selectPeers(others, likely, this.#options.random);
+    const found = await this.#each(requests, waitMs, signal, async (node, one) => {
       const layers = diffIds.map((diffId) => layerToken(diffId, { from: own, to: node.id }));
-      return (await this.ask<HeldLayers>(node, { layers, onlyPublic }, one)).head;
+      return (await this.request<HeldLayers>(node, { layers, onlyPublic }, one)).head;
     });
 
     const holdersOf = (diffId: string) =>
@@ -152,13 +152,13 @@ export class ImagePeerClient {
     const excluded = new Set<string>();
     const usable = (nodes: readonly ImagePeer[]) => nodes.filter(({ id }) => !excluded.has(id));
     const offersOf = async (download: Download, offersSignal: AbortSignal) => {
-      const nodes = usable(asked);
-      const answers = await this.#each(nodes, downloadTimeoutMs, offersSignal, async (node, one) => {
-        return (await this.ask<DownloadOffer>(node, { download: download.id }, one)).head?.state;
+      const nodes = usable(requests);
+      const responses = await this.#each(nodes, downloadTimeoutMs, offersSignal, async (node, one) => {
+        return (await this.request<DownloadOffer>(node, { download: download.id }, one)).head?.state;
       });
-      for (const node of nodes) if (!answers.some(([answering]) => answering === node)) excluded.add(node.id);
+      for (const node of nodes) if (!responses.some(([answering]) => answering === node)) excluded.add(node.id);
 
-      const inState = (wanted: DownloadOffer['state']) => answers.flatMap(([node, state]) => (state === wanted ? [node] : []));
+      const inState = (wanted: DownloadOffer['state']) => responses.flatMap(([node, state]) => (state === wanted ? [node] : []));
       const higher = others.filter(({ id }) => download.leaders.has(id));
       const [leader] = usable([...inState('downloading'), ...inState('waiting'), ...higher]);
       return { holders: inState('stored').map((node) => ({ node, busy: 0 })), leader };
@@ -166,26 +166,26 @@ export class ImagePeerClient {
     return { streamsSocket: this.#options.streamsSocket, own, holdersOf, offersOf, exclude: ({ id }) => excluded.add(id) };
   }
 
-  /** See askPeer. */
-  ask<T>(node: ImagePeer, question: ImageQuery, signal: AbortSignal): Promise<Answer<T>> {
-    return askPeer(this.#options.streamsSocket, node, question, signal);
+  /** See queryPeer. */
+  request<T>(node: ImagePeer, request: ImageQuery, signal: AbortSignal): Promise<StreamResponse<T>> {
+    return queryPeer(this.#options.streamsSocket, node, request, signal);
   }
 
   /** See peersQuery. */
   async #nodes(signal: AbortSignal, likely: ReadonlySet<string>, image = ''): Promise<ImagePeers> {
     const sought = shuffled(likely, this.#options.random).slice(0, soughtMax);
-    const answered = new AbortController();
+    const responded = new AbortController();
     try {
-      const question = `${peersQuery} ${sought.join()} ${image}`.trimEnd();
-      const both = AbortSignal.any([signal, answered.signal]);
-      return (await askPeerThread<ImagePeers>(this.#options.streamsSocket, question, both)).head!;
+      const request = `${peersQuery} ${sought.join()} ${image}`.trimEnd();
+      const both = AbortSignal.any([signal, responded.signal]);
+      return (await queryPeerThread<ImagePeers>(this.#options.streamsSocket, request, both)).head!;
     } catch (error) {
       signal.throwIfAborted();
       // The daemon is starting or stopping.
       this.#options.logger.debug({ error: errorMessage(error) }, 'failed to list the other nodes');
       return { own: '', others: [] };
     } finally {
-      answered.abort();
+      responded.abort();
     }
   }
 
@@ -194,15 +194,15 @@ export class ImagePeerClient {
     nodes: readonly ImagePeer[],
     waitMs: number,
     signal: AbortSignal,
-    ask: (node: ImagePeer, signal: AbortSignal) => Promise<T>,
+    request: (node: ImagePeer, signal: AbortSignal) => Promise<T>,
   ): Promise<[ImagePeer, T][]> {
     const { clock, logger } = this.#options;
     const over = new AbortController();
     const timer = clock.setTimer(waitMs, () => over.abort(new Error('request timed out')));
     try {
-      const answers = nodes.map(async (node): Promise<[ImagePeer, T][]> => {
+      const responses = nodes.map(async (node): Promise<[ImagePeer, T][]> => {
         try {
-          return [[node, await ask(node, AbortSignal.any([signal, over.signal]))]];
+          return [[node, await request(node, AbortSignal.any([signal, over.signal]))]];
         } catch (error) {
           // This includes releases that do not support the query.
           logger.debug(
@@ -212,7 +212,7 @@ export class ImagePeerClient {
           return [];
         }
       });
-      return (await Promise.all(answers)).flat();
+      return (await Promise.all(responses)).flat();
     } finally {
       timer.cancel();
       // Closes the streams, which are not read to the end.
@@ -226,7 +226,7 @@ export class ImagePeerClient {
 export function selectPeers(nodes: readonly ImagePeer[], likely: ReadonlySet<string>, random: Random): ImagePeer[] {
   const mixed = shuffled(nodes, random);
   const isLikely = ({ nodeName }: ImagePeer) => likely.has(nodeName);
-  return [...mixed.filter(isLikely), ...mixed.filter((node) => !isLikely(node))].slice(0, askedMax);
+  return [...mixed.filter(isLikely), ...mixed.filter((node) => !isLikely(node))].slice(0, requestsMax);
 }
 
 function shuffled<T>(list: Iterable<T>, random: Random): T[] {

@@ -31,7 +31,7 @@ const sentAtOnce = { all: 6, one: 3 };
 const stallMs = 30_000;
 /** Streams of all kinds. More are refused. */
 const streamsMax = 256;
-const questionMs = 5_000;
+const requestTimeoutMs = 5_000;
 const chunkBytes = 256 * 1024;
 
 export class ImageShareServer {
@@ -73,14 +73,14 @@ export class ImageShareServer {
     });
     // Readers and writers get the same error.
     socket.on('error', () => undefined);
-    const timer = clock.setTimer(questionMs, () => socket.destroy());
+    const timer = clock.setTimer(requestTimeoutMs, () => socket.destroy());
     try {
       const source = new ByteSource(socket, () => new Error('the request is truncated'));
-      const asker = JSON.parse(String(await source.line(queryBytesMax))) as Requester;
-      const question = parseImageQuery(String(await source.line(queryBytesMax)));
+      const requester = JSON.parse(String(await source.line(queryBytesMax))) as Requester;
+      const request = parseImageQuery(String(await source.line(queryBytesMax)));
       timer.cancel();
-      if (!question) throw new Error(`invalid request from ${asker.from}`);
-      await this.#answer(question, asker, socket, gone.signal);
+      if (!request) throw new Error(`invalid request from ${requester.from}`);
+      await this.#respond(request, requester, socket, gone.signal);
       // The requester may leave its side open.
       socket.destroySoon();
     } catch (error) {
@@ -91,32 +91,32 @@ export class ImageShareServer {
     }
   }
 
-  async #answer(question: ImageQuery, asker: Requester, socket: Socket, signal: AbortSignal) {
+  async #respond(request: ImageQuery, requester: Requester, socket: Socket, signal: AbortSignal) {
     const { images } = this.#options;
-    if ('image' in question) {
-      socket.end(lineOf((await images.image(question, asker)) ?? null));
-    } else if ('has' in question) {
-      socket.end(lineOf(images.has(question.has, asker)));
-    } else if ('download' in question) {
-      socket.end(lineOf(images.download(question.download, asker) ?? null));
-    } else if ('relay' in question) {
-      const content = images.relay(question, asker, signal);
+    if ('image' in request) {
+      socket.end(lineOf((await images.image(request, requester)) ?? null));
+    } else if ('has' in request) {
+      socket.end(lineOf(images.has(request.has, requester)));
+    } else if ('download' in request) {
+      socket.end(lineOf(images.download(request.download, requester) ?? null));
+    } else if ('relay' in request) {
+      const content = images.relay(request, requester, signal);
       if (!content) return void socket.end(lineOf(null));
       // It takes no slot, since it lasts as long as a download over a slow line.
       socket.write(lineOf({}));
       await this.#pace([content], socket, signal);
-    } else if ('layers' in question) {
-      const found = await images.layersOf(question.layers, asker, question.onlyPublic);
+    } else if ('layers' in request) {
+      const found = await images.layersOf(request.layers, requester, request.onlyPublic);
       const held: HeldLayers = { present: found.flatMap((diffId, at) => (diffId === undefined ? [] : [at])), busy: this.#busy };
       socket.end(lineOf(held));
     } else {
-      const [diffId] = await images.layersOf([question.layer], asker);
+      const [diffId] = await images.layersOf([request.layer], requester);
       if (diffId === undefined) return void socket.end(lineOf(null));
       this.#busy++;
       try {
-        const own = this.#slotsOf.get(asker.from) ?? new Semaphore(sentAtOnce.one);
-        this.#slotsOf.set(asker.from, own);
-        const send = () => this.#send(diffId, question.from, socket, signal);
+        const own = this.#slotsOf.get(requester.from) ?? new Semaphore(sentAtOnce.one);
+        this.#slotsOf.set(requester.from, own);
+        const send = () => this.#send(diffId, request.from, socket, signal);
         await own.run(signal, () => this.#slots.run(signal, send));
       } finally {
         this.#busy--;
@@ -155,4 +155,4 @@ export class ImageShareServer {
   }
 }
 
-const lineOf = (answer: unknown) => `${JSON.stringify(answer)}\n`;
+const lineOf = (response: unknown) => `${JSON.stringify(response)}\n`;

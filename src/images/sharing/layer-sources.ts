@@ -16,12 +16,12 @@ import type { Clock } from '../../lib/time/clock.ts';
 import { noteDeadChunk } from '../dead-chunks.ts';
 import { layerLimits } from '../layers/unpack.ts';
 import { type ImagePeer, type ImageQuery, type LayerHead, layerToken } from './messages.ts';
-import type { Answer } from './peer-streams.ts';
+import type { StreamResponse } from './peer-streams.ts';
 
 export interface LayerSourcesOptions {
   /** This node's transport identity. */
   own: string;
-  ask: (node: ImagePeer, question: ImageQuery, signal: AbortSignal) => Promise<Answer<LayerHead>>;
+  request: (node: ImagePeer, request: ImageQuery, signal: AbortSignal) => Promise<StreamResponse<LayerHead>>;
   clock: Clock;
   logger: Logger;
 }
@@ -140,7 +140,7 @@ export class LayerSources {
     { queueTimeoutMs, progress, slowest }: Waiting & { slowest: typeof usualPace },
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { own, ask, clock, logger } = this.#options;
+    const { own, request, clock, logger } = this.#options;
     const { id, nodeName } = node;
     this.#busy.set(id, (this.#busy.get(id) ?? 0) + 1);
     const stalled = new AbortController();
@@ -149,7 +149,7 @@ export class LayerSources {
     let timer = giveUpAfter(queueTimeoutMs);
     const both = AbortSignal.any([signal, stalled.signal]);
     try {
-      const { head, rest } = await ask(node, { layer: layerToken(diffId, { from: own, to: id }), from: part.bytes }, both);
+      const { head, rest } = await request(node, { layer: layerToken(diffId, { from: own, to: id }), from: part.bytes }, both);
       const sizeBytes = head?.sizeBytes ?? Number.NaN;
       if (!(sizeBytes >= part.bytes && sizeBytes <= 2 * layerLimits.bytesMax)) return false;
       // The first bytes show that the wait in the queue is over.

@@ -111,14 +111,14 @@ export function layerToken(diffId: string, { from, to }: Pick<Requester, 'from' 
 /** The requester's access to an image that is imported or open to these marks. Undefined: none. */
 export function accessOf(
   marks: readonly string[] | 'imported' | undefined,
-  asker: Requester,
+  requester: Requester,
   { image, proof }: { image: string; proof?: string },
 ): Access | undefined {
   // No registry would serve it to the requester, which may be compromised.
-  if (marks === 'imported') return asker.speaksForCluster ? 'imported' : undefined;
+  if (marks === 'imported') return requester.speaksForCluster ? 'imported' : undefined;
   if (!marks) return undefined;
   if (marks.includes(anonymousMark)) return 'everybody';
-  const isShown = (mark: string) => proof !== undefined && equal(accessProof(mark, asker, image), proof);
+  const isShown = (mark: string) => proof !== undefined && equal(accessProof(mark, requester, image), proof);
   return marks.some(isShown) ? 'proven' : undefined;
 }
 

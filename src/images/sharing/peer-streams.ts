@@ -4,7 +4,7 @@ import { ByteSource } from '../byte-source.ts';
 import { configBytesMax, manifestBytesMax } from '../manifest.ts';
 import { type ImagePeer, type ImageQuery, imagesService } from './messages.ts';
 
-export interface Answer<T> {
+export interface StreamResponse<T> {
   /** Null: not found. */
   head: T | null;
   /** What follows the first line. */
@@ -14,17 +14,17 @@ export interface Answer<T> {
 /** A config and several manifests, in base64 and JSON. */
 const responseBytesMax = 2 * (configBytesMax + 4 * manifestBytesMax);
 
-/** Rejects when there is no answer. The stream ends with the signal. */
-export function askPeer<T>(
+/** Rejects when there is no response. The stream ends with the signal. */
+export function queryPeer<T>(
   streamsSocket: string,
   node: ImagePeer,
-  question: ImageQuery,
+  request: ImageQuery,
   signal: AbortSignal,
-): Promise<Answer<T>> {
-  return askPeerThread(streamsSocket, `${node.id} ${imagesService}\n${JSON.stringify(question)}`, signal);
+): Promise<StreamResponse<T>> {
+  return queryPeerThread(streamsSocket, `${node.id} ${imagesService}\n${JSON.stringify(request)}`, signal);
 }
 
-export async function askPeerThread<T>(streamsSocket: string, text: string, signal: AbortSignal): Promise<Answer<T>> {
+export async function queryPeerThread<T>(streamsSocket: string, text: string, signal: AbortSignal): Promise<StreamResponse<T>> {
   const socket = connect({ path: streamsSocket, allowHalfOpen: true, signal });
   // Readers get the same error.
   socket.on('error', () => undefined);

@@ -40,20 +40,20 @@ export class ServedImages {
   }
 
   /** Undefined if the image is missing or the requester has no access. */
-  async image(question: { image: string; proof?: string }, asker: Requester): Promise<HeldImage | undefined> {
+  async image(request: { image: string; proof?: string }, requester: Requester): Promise<HeldImage | undefined> {
     const { records, marks } = this.#options;
-    const id = records.resolve(question.image);
+    const id = records.resolve(request.image);
     if (id === undefined) return undefined;
-    const access = accessOf(openTo(id, this.#options), asker, question);
+    const access = accessOf(openTo(id, this.#options), requester, request);
     const config = access && (await records.config(id));
     if (!config) return undefined;
-    const documents = await this.#documents(question.image, id);
+    const documents = await this.#documents(request.image, id);
     return { access, config: config.toString('base64'), ...(documents && { documents }), addedAtMs: marks.times(id).addedAtMs };
   }
 
   /** Whether the image is present, regardless of who may use it. */
-  has(image: string, asker: Requester): boolean {
-    return asker.speaksForCluster && this.#options.records.resolve(image) !== undefined;
+  has(image: string, requester: Requester): boolean {
+    return requester.speaksForCluster && this.#options.records.resolve(image) !== undefined;
   }
 
   /** A tag can have had several digests that mean this image; the last one is as good as any. */
@@ -66,10 +66,10 @@ export class ServedImages {
   }
 
   /** The diffIDs of the layers that are present, each at the index of its token. */
-  async layersOf(tokens: readonly string[], asker: Requester, onlyPublic = false): Promise<(string | undefined)[]> {
+  async layersOf(tokens: readonly string[], requester: Requester, onlyPublic = false): Promise<(string | undefined)[]> {
     const { layers } = this.#options;
     const served = onlyPublic ? [...publicLayers(this.#options)] : layers.all();
-    const byToken = new Map(served.map((diffId) => [layerToken(diffId, asker), diffId]));
+    const byToken = new Map(served.map((diffId) => [layerToken(diffId, requester), diffId]));
     return Promise.all(
       tokens.map(async (token) => {
         const diffId = byToken.get(token);
@@ -80,18 +80,18 @@ export class ServedImages {
   }
 
   /** See Downloads. */
-  download(id: string, asker: Requester): DownloadOffer | undefined {
+  download(id: string, requester: Requester): DownloadOffer | undefined {
     const { downloads, layers } = this.#options;
-    return downloads.offer(id, asker, (diffId) => layers.has(diffId));
+    return downloads.offer(id, requester, (diffId) => layers.has(diffId));
   }
 
   /** The rest of a blob that this node is downloading. Undefined if there is none, or the requester has no access. */
   relay(
-    question: { relay: string; token: string; from: number },
-    asker: Requester,
+    request: { relay: string; token: string; from: number },
+    requester: Requester,
     signal: AbortSignal,
   ): AsyncIterable<Buffer> | undefined {
-    return this.#options.downloads.find(question.relay, question.token, asker)?.read(question.from, signal);
+    return this.#options.downloads.find(request.relay, request.token, requester)?.read(request.from, signal);
   }
 
   /** Keeps the layer until `send` finishes. */

@@ -12,7 +12,7 @@ import { trustSystemCas } from '../net/system-trust.ts';
 export type ProxyAddress = URL | string;
 
 /** A tunnel that takes longer to open fails. */
-const answerMsMax = 30_000;
+const responseMsMax = 30_000;
 /** By SOCKS address type. */
 const ipAddressBytes = new Map([
   [1, 4],
@@ -28,7 +28,7 @@ const portOf = ({ port, protocol }: URL) => Number(port || (protocol === 'https:
 export async function openTunnel(proxy: ProxyAddress, server: URL, callerSignal: AbortSignal): Promise<Socket> {
   callerSignal.throwIfAborted();
   const late = new AbortController();
-  const timer = setTimeout(() => late.abort(new Error('the proxy did not respond')), answerMsMax);
+  const timer = setTimeout(() => late.abort(new Error('the proxy did not respond')), responseMsMax);
   const signal = AbortSignal.any([callerSignal, late.signal]);
   const url = proxy instanceof URL ? proxy : new URL('http://localhost');
   let socket: Socket | undefined;

@@ -1,4 +1,4 @@
-/** A process that runs many lookups at once, for lookup.ts. It is killed as soon as nobody waits for an answer. */
+/** A process that runs many lookups at once, for lookup.ts. It is killed as soon as nobody waits for a response. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { LookupAddress, LookupAllOptions } from 'node:dns';
 import { abortable } from '../async/deferred.ts';

@@ -29,7 +29,7 @@ export function lookUp(name: string, signal: AbortSignal): Promise<LookupAddress
     if (!running) return inThisThread(name);
 
     if (!overflow || overflow.hasEnded) overflow = new LookupProcess();
-    // Without the process, as when memory is short, a late answer is better than none.
+    // Without the process, as when memory is short, a late response is better than none.
     return (await overflow.lookUp(name, options, wanted)) ?? dns.promises.lookup(name, options);
   });
 }

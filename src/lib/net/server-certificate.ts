@@ -10,10 +10,10 @@ export const probeCertificate: CertificateProbe = (host, port, ca) =>
   new Promise((resolve) => {
     // Nothing is sent after the handshake.
     const socket = connect({ host, port, ca, rejectUnauthorized: false, checkServerIdentity: () => undefined });
-    const end = (answer: Awaited<ReturnType<CertificateProbe>>) => {
+    const end = (response: Awaited<ReturnType<CertificateProbe>>) => {
       clearTimeout(timer);
       socket.destroy();
-      resolve(answer);
+      resolve(response);
     };
     const timer = setTimeout(end, timeoutMs, undefined);
     socket.once('secureConnect', () => end(socket.authorized ? socket.getPeerX509Certificate() : 'foreign'));

@@ -43,7 +43,7 @@ export function isUnknownCaError(error: unknown): boolean {
   return unknownCa.test(`${errorCode(error) ?? ''} ${errorMessage(error)}`);
 }
 
-/** True if a TLS client got an answer in another protocol, such as plain HTTP. */
+/** True if a TLS client got a response in another protocol, such as plain HTTP. */
 export function isNotTlsError(error: unknown): boolean {
   return /WRONG[_ ]VERSION[_ ]NUMBER|PACKET[_ ]LENGTH/i.test(`${errorCode(error) ?? ''} ${errorMessage(error)}`);
 }

@@ -9,9 +9,9 @@ export type TcpPortProbe = (host: string, port: number) => Promise<'open' | 'ref
 export const probeTcpPort: TcpPortProbe = (host, port) =>
   new Promise((resolve) => {
     const socket = connect({ host, port, timeout: timeoutMs });
-    const end = (answer: Awaited<ReturnType<TcpPortProbe>>) => {
+    const end = (response: Awaited<ReturnType<TcpPortProbe>>) => {
       socket.destroy();
-      resolve(answer);
+      resolve(response);
     };
     socket.once('connect', () => end('open'));
     socket.once('timeout', () => end(undefined));

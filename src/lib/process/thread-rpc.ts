@@ -58,12 +58,12 @@ export class ThreadRpc {
       return Promise.reject(new KontikiError('Busy', `more than ${callsMax} in-flight calls to the other thread`));
     }
     const call = ++this.#lastCall;
-    const answer = new Promise<T>((resolve, reject) => {
+    const response = new Promise<T>((resolve, reject) => {
       this.#waiting.set(call, { resolve: resolve as (value: unknown) => void, reject });
     });
     this.#transferred.push(...transferred);
     this.#post({ call, method, argument });
-    return abortable(answer, signal);
+    return abortable(response, signal);
   }
 
   /** Resolves on the other side's next message, which proves that it is alive. */
@@ -109,7 +109,7 @@ export class ThreadRpc {
 
   #onMessage(message: Message): void {
     if ('call' in message) {
-      void this.#answer(message.call, message.method, message.argument);
+      void this.#respond(message.call, message.method, message.argument);
     } else if ('notice' in message) {
       this.#handlers[message.notice]?.(message.argument as never);
     } else {
@@ -121,7 +121,7 @@ export class ThreadRpc {
     }
   }
 
-  async #answer(call: number, method: string, argument: unknown): Promise<void> {
+  async #respond(call: number, method: string, argument: unknown): Promise<void> {
     try {
       const handler = this.#handlers[method];
       if (!handler) throw new KontikiError('UnknownMethod', `no handler for ${method}`);

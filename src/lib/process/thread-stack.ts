@@ -92,7 +92,7 @@ async function captureStack(
   const done = deferred<void>();
   const files = new Map<string, string>();
   let found: ThreadStack | undefined;
-  let asked = false;
+  let requested = false;
   const line = connect(({ id, method, params = {}, result }) => {
     if (method === 'Debugger.scriptParsed') files.set(params.scriptId ?? '', params.url ?? '');
     else if (method === 'Debugger.paused' && !found) {
@@ -101,13 +101,13 @@ async function captureStack(
         const file = files.get(scriptId) ?? '';
         return `${functionName || '(anonymous)'} ${sourceLine(file, lineNumber + 1, columnNumber + 1) ?? `${file}:${lineNumber + 1}`}`;
       });
-      found = { debugged: !asked, stack, note: undefined };
+      found = { debugged: !requested, stack, note: undefined };
       if (found.debugged) return done.resolve();
       const expression = `globalThis.${noteName}?.()`;
       line.send(ids.evaluate, 'Runtime.evaluate', { expression, returnByValue: true, silent: true });
     } else if (id === ids.enable) {
       // If the thread was already paused, that notification has arrived before this response.
-      asked = true;
+      requested = true;
       line.send(ids.pause, 'Debugger.pause');
     } else if (id === ids.evaluate && found) {
       found.note = result?.result?.value;

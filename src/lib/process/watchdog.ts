@@ -37,7 +37,7 @@ export interface WatchedPart {
 export interface WatchdogOptions {
   readonly clock: Clock;
   /** Resolves when the other side has responded. A rejection counts as no response. */
-  readonly ask: () => Promise<unknown>;
+  readonly request: () => Promise<unknown>;
   /** Read only while the other side is unresponsive. Undefined: unknown, so it does not count as starved. */
   readonly activity?: (() => Activity | undefined) | undefined;
   /** Called once each time the other side is unresponsive for `silenceMsMax`. */
@@ -65,7 +65,7 @@ export class Watchdog {
 
   start(): void {
     if (this.#stopped) return;
-    if (!this.#asking) void this.#ask();
+    if (!this.#asking) void this.#request();
     this.#timer = this.#options.clock.setTimer(roundMs, () => this.#round());
   }
 
@@ -94,17 +94,17 @@ export class Watchdog {
     return Math.min(roundMs, Math.max(leastMs, Math.round((activity.ranMs - before) / starvedShare)));
   }
 
-  async #ask(): Promise<void> {
+  async #request(): Promise<void> {
     this.#asking = true;
     try {
-      await this.#options.ask();
+      await this.#options.request();
       this.#silentMs = 0;
       this.#loadingMs = 0;
       this.#ranMs = undefined;
       this.#asking = false;
     } catch {
       // After a failed ping the other side counts as unresponsive until a response arrives.
-      this.#options.clock.setTimer(roundMs, () => void (this.#stopped || this.#ask()));
+      this.#options.clock.setTimer(roundMs, () => void (this.#stopped || this.#request()));
     }
   }
 }

@@ -42,7 +42,7 @@ export type HttpClientOptions = ({ socketPath: string } | RemoteServer) & {
   /** The field manager for writes without a fieldManager. */
   userAgent?: string;
   /** Called when each response begins. */
-  onAnswer?: (method: string, code: number, seconds: number) => void;
+  onResponse?: (method: string, code: number, seconds: number) => void;
   /** Aborts requests without a signal of their own, since without a quorum a write may block forever. */
   signal?: AbortSignal;
 };
@@ -105,31 +105,32 @@ export interface HttpClient extends Client {
 /** `close` ends idle connections; active requests and watches end by their signals. */
 export function createHttpClient(options: HttpClientOptions): HttpClient {
   const connection = openConnection(options);
-  const ask = <T>(what: HttpRequest) => connection.askJson({ ...what, signal: what.signal ?? options.signal }) as Promise<T>;
+  const request = <T>(what: HttpRequest) =>
+    connection.requestJson({ ...what, signal: what.signal ?? options.signal }) as Promise<T>;
 
   return {
     get: async (resource, name, { namespace, subresource, resourceVersion, signal } = {}) =>
-      ask({ method: 'GET', path: pathOf(resource, namespace, name, subresource), query: { resourceVersion }, signal }),
+      request({ method: 'GET', path: pathOf(resource, namespace, name, subresource), query: { resourceVersion }, signal }),
 
     async list<T extends KubeObject>(resource: Resource<T>, options: ListOptions = {}): Promise<List<T>> {
-      const answer = await ask<{ metadata?: { resourceVersion?: string }; items?: T[] | null }>({
+      const response = await request<{ metadata?: { resourceVersion?: string }; items?: T[] | null }>({
         method: 'GET',
         path: pathOf(resource, options.namespace),
         query: listQuery(resource, options),
         signal: options.signal,
       });
-      const items = answer.items ?? [];
+      const items = response.items ?? [];
       for (const item of items) {
         item.apiVersion ??= apiVersionOf(resource);
         item.kind ??= resource.kind;
       }
-      return { resourceVersion: answer.metadata?.resourceVersion ?? '', items };
+      return { resourceVersion: response.metadata?.resourceVersion ?? '', items };
     },
 
     watch: (resource, options) => watchEvents(connection, resource, options),
 
     create: async (resource, object, options = {}) =>
-      ask({
+      request({
         method: 'POST',
         path: pathOf(resource, options.namespace ?? object.metadata.namespace, options.name, options.subresource),
         query: writeQuery(options),
@@ -139,7 +140,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
       }),
 
     update: async (resource, object, options = {}) =>
-      ask({
+      request({
         method: 'PUT',
         path: pathOf(resource, options.namespace ?? object.metadata.namespace, object.metadata.name, options.subresource),
         query: writeQuery(options),
@@ -149,7 +150,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
       }),
 
     patch: async (resource, name, type, patch, options = {}) =>
-      ask({
+      request({
         method: 'PATCH',
         path: pathOf(resource, options.namespace, name, options.subresource),
         query: writeQuery(options),
@@ -162,7 +163,7 @@ export function createHttpClient(options: HttpClientOptions): HttpClient {
     async delete(resource, name, options = {}) {
       const { namespace, signal, as, ...rest } = options;
       const body = { kind: 'DeleteOptions', apiVersion: 'v1', ...rest };
-      await ask({ method: 'DELETE', path: pathOf(resource, namespace, name), body, as, signal });
+      await request({ method: 'DELETE', path: pathOf(resource, namespace, name), body, as, signal });
     },
 
     stream(method, path, body, signal = options.signal) {
@@ -180,7 +181,7 @@ const encodeBody = (body: unknown): Buffer => (Buffer.isBuffer(body) ? body : Bu
 interface Connection {
   /** The response, once its headers have arrived. Rejects with StatusError unless the code is 2xx. */
   open(what: HttpRequest): Promise<http.IncomingMessage>;
-  askJson(what: HttpRequest): Promise<unknown>;
+  requestJson(what: HttpRequest): Promise<unknown>;
   close(): void;
 }
 
@@ -236,7 +237,7 @@ function openConnection(options: HttpClientOptions): Connection {
       outgoing.on('close', () => signal?.removeEventListener('abort', onAbort));
       outgoing.on('timeout', () => outgoing.destroy(new Error('request timed out')));
       outgoing.on('response', (response) => {
-        options.onAnswer?.(what.method, response.statusCode ?? 0, (performance.now() - beganMs) / 1_000);
+        options.onResponse?.(what.method, response.statusCode ?? 0, (performance.now() - beganMs) / 1_000);
         resolve(response);
       });
       outgoing.on('error', (error) => {
@@ -279,7 +280,7 @@ function openConnection(options: HttpClientOptions): Connection {
 
   return {
     open,
-    async askJson(what) {
+    async requestJson(what) {
       const body = (await readAll(await open(what), what.signal)).toString();
       try {
         return readJson(body);

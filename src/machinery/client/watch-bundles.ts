@@ -132,10 +132,10 @@ export class WatchBundles<T extends KubeObject> {
     // For a server that ignores the names and lets this client see everything.
     const resourceVersion = String(Math.min(...objects.map(({ revision }) => revision)));
     const options = { objects, resourceVersion, allowWatchBookmarks: true, signal: request.stop.signal };
-    let isAnswered = request.members.size > 0;
+    let hasResponse = request.members.size > 0;
     for await (const event of client.watch(resource, options)) {
-      if (!isAnswered) for (const member of members) if (member.request) move(member, request);
-      isAnswered = true;
+      if (!hasResponse) for (const member of members) if (member.request) move(member, request);
+      hasResponse = true;
       if (request.members.size === 0) return request.stop.abort();
       for (const member of request.members) if (isAbout(event, member)) deliver(member, event);
     }

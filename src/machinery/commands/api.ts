@@ -18,5 +18,5 @@ export interface Api {
    */
   stream(method: Method, path: string, body?: object, signal?: AbortSignal): Promise<Readable>;
   /** Like `stream`, but parses a JSON response. Without `timeoutMs`, or with 0, it waits for any time. */
-  ask<T>(method: Method, path: string, body?: object, timeoutMs?: number): Promise<T>;
+  request<T>(method: Method, path: string, body?: object, timeoutMs?: number): Promise<T>;
 }

@@ -1,4 +1,4 @@
-/** A certificate in the answer of `kontiki why` about an Ingress. `forbidden`: the caller may not read its Secret. */
+/** A certificate in the response of `kontiki why` about an Ingress. `forbidden`: the caller may not read its Secret. */
 export type IngressCertificate = { secret: string } & (
   | { state: 'read'; hosts: string[]; issuer: string; expiresMs: number }
   | { state: 'unusable'; why: string }

@@ -11,7 +11,7 @@ export class RecordedObjects {
   #known = new Map<string, Outlines>();
   #missing = new Map<string, string>();
 
-  /** Undefined for a damaged record. The answer is wrong if `endRun` then returns false. Throws ManifestLimitError. */
+  /** Undefined for a damaged record. The result is wrong if `endRun` then returns false. Throws ManifestLimitError. */
   of(chart: HelmChart, record: ReleaseRecord): Outline[] | undefined {
     const text = packedRelease(chart, record);
     const key = hash('sha256', text, 'base64');

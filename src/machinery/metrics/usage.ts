@@ -53,7 +53,7 @@ export interface UsageHistory extends UsageSubject {
 /** The response format: one column per known field, with null for missing values. `at`: seconds since 1970. */
 export type UsageColumns = Omit<UsageHistory, 'points'> & { at: number[] } & Partial<Record<UsageField, (number | null)[]>>;
 
-export interface UsageAnswer {
+export interface UsageResponse {
   items: UsageColumns[];
   /** Nodes that did not respond. */
   missing: string[];

@@ -56,17 +56,17 @@ export async function observeApi(host: string, cluster: ObservedCluster, io: Rea
   const found = await resolved(host, cluster, io);
   if (found.fault) return found;
 
-  const answers = await answersAt(found.ips, cluster, io);
-  const reach = { ...found, nodes: nodesIn(answers) };
-  const at = (some: readonly Answer[]) => listed(some.map(({ ip }) => hostPort(ip, cluster.apiPort)));
+  const responses = await respondsAt(found.ips, cluster, io);
+  const reach = { ...found, nodes: nodesIn(responses) };
+  const at = (some: readonly ProbeResponse[]) => listed(some.map(({ ip }) => hostPort(ip, cluster.apiPort)));
 
-  const foreign = answers.filter(({ isForeign }) => isForeign);
+  const foreign = responses.filter(({ isForeign }) => isForeign);
   if (foreign.length > 0) return faulty(reach, 'misdirected', `${at(foreign)} answers with a certificate of another CA`);
-  const silent = answers.filter(({ certificates }) => certificates.length === 0);
+  const silent = responses.filter(({ certificates }) => certificates.length === 0);
   if (silent.length > 0) return faulty(reach, 'silent', `${at(silent)} does not answer`);
 
   const hasName = (one: X509Certificate) => (isIP(host) ? one.checkIP(host) : one.checkHost(host, { subject: 'never' }));
-  const lacking = distinct(answers.flatMap(({ certificates }) => certificates.filter((one) => !hasName(one)).map(nodeOf)));
+  const lacking = distinct(responses.flatMap(({ certificates }) => certificates.filter((one) => !hasName(one)).map(nodeOf)));
   return lacking.length > 0 ? faulty(reach, 'unnamed', `the certificate of ${listed(lacking)} lacks it`) : reach;
 }
 
@@ -81,10 +81,10 @@ export async function observeIngress(host: string, isBalanced: boolean, cluster:
   // Until there is an Ingress, no port is open.
   const ports = webPorts.filter((port) => cluster.nodes.some((node) => isServed(node, { port, protocol: 'TCP' })));
   const isClosed = async (ip: string) => !(await Promise.all(ports.map((port) => io.probe(ip, port)))).includes('open');
-  const [answers, closings] = await Promise.all([answersAt(others, cluster, io), Promise.all(found.ips.map(isClosed))]);
+  const [responses, closings] = await Promise.all([respondsAt(others, cluster, io), Promise.all(found.ips.map(isClosed))]);
 
-  const unknown = answers.flatMap(({ ip, certificates }) => (certificates.length === 0 ? ip : []));
-  const nodes = distinct([...found.ips.flatMap((ip) => ownerOf(ip) ?? []), ...nodesIn(answers)]);
+  const unknown = responses.flatMap(({ ip, certificates }) => (certificates.length === 0 ? ip : []));
+  const nodes = distinct([...found.ips.flatMap((ip) => ownerOf(ip) ?? []), ...nodesIn(responses)]);
   if (unknown.length > 0 && !isBalanced) {
     const text = `no node has the address ${listed(unknown)}, or answers on its port ${cluster.apiPort}`;
     return faulty({ ...found, nodes }, 'silent', text);
@@ -123,23 +123,23 @@ async function resolved(host: string, { vip }: ObservedCluster, io: ReachIo): Pr
   }
 }
 
-interface Answer {
+interface ProbeResponse {
   ip: string;
   certificates: X509Certificate[];
   isForeign: boolean;
 }
 
-function answersAt(ips: readonly string[], { apiPort, ca }: ObservedCluster, io: ReachIo): Promise<Answer[]> {
+function respondsAt(ips: readonly string[], { apiPort, ca }: ObservedCluster, io: ReachIo): Promise<ProbeResponse[]> {
   // A second handshake stands in for a lost one.
   const length = Math.max(2, Math.ceil(handshakes / ips.length));
-  const ask = async (ip: string): Promise<Answer> => {
+  const request = async (ip: string): Promise<ProbeResponse> => {
     const all = await Promise.all(Array.from({ length }, () => io.certificateAt(ip, apiPort, ca)));
     return { ip, certificates: all.filter((one) => typeof one === 'object'), isForeign: all.includes('foreign') };
   };
-  return Promise.all(ips.map(ask));
+  return Promise.all(ips.map(request));
 }
 
 const nodeOf = ({ subject }: X509Certificate): string => /^CN=(.*)$/m.exec(subject)?.[1] ?? subject;
-const nodesIn = (answers: readonly Answer[]): string[] =>
-  distinct(answers.flatMap(({ certificates }) => certificates.map(nodeOf)));
+const nodesIn = (responses: readonly ProbeResponse[]): string[] =>
+  distinct(responses.flatMap(({ certificates }) => certificates.map(nodeOf)));
 const distinct = (texts: readonly string[]): string[] => [...new Set(texts)].sort();

@@ -46,7 +46,7 @@ export interface Listener {
 
 export interface ProcessFacts {
   uid?: number;
-  /** The variables with which it started. Their values never appear in an answer. */
+  /** The variables with which it started. Their values never appear in a response. */
   env?: Record<string, string>;
   program?: FileFacts;
   /** The paths of subPath mounts whose file has other content in the volume by now. */

@@ -61,7 +61,7 @@ export interface ImageVersion {
   usedBy: string[];
 }
 
-/** A node's answer about some blobs, by ID. */
+/** A node's response about some blobs, by ID. */
 export interface BlobInventory {
   complete: string[];
   partialBytes: Record<string, number>;

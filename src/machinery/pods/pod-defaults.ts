@@ -135,12 +135,12 @@ function setSharedRequests(spec: PodSpec): void {
   const { requests, limits } = spec.resources!;
   const { resources: _shared, ...alone } = spec;
   const sums = podAmounts(alone, 'requests', { overhead: false });
-  const asked: Amounts = { ...requests };
+  const requested: Amounts = { ...requests };
   for (const name of shareable) {
     const amount = requests?.[name] ?? sums[name] ?? limits?.[name];
-    if (amount !== undefined) asked[name] = amount;
+    if (amount !== undefined) requested[name] = amount;
   }
-  spec.resources = { ...spec.resources, requests: asked };
+  spec.resources = { ...spec.resources, requests: requested };
 }
 
 function hostPortsOnHostNetwork(container: Container): void {

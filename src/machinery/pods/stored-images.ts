@@ -1,7 +1,7 @@
 /** When a stored image may stand in for a tag that the registry cannot resolve (docs/adr/0040-shared-images.md). Pure. */
 import type { KubeObject, OwnerReference, PodSpec } from '../kinds/types.ts';
 
-/** The API's answer at `cachedTagPath` for `pod=NAMESPACE/NAME&container=NAME`. Empty: any stored image will do. */
+/** The API's response at `cachedTagPath` for `pod=NAMESPACE/NAME&container=NAME`. Empty: any stored image will do. */
 export interface StandIn {
   /** The pod's revision has not run, so nothing is known about the image that it is meant to have. */
   isRefused?: true;

@@ -16,7 +16,7 @@ export interface BackupKey {
   sinceMs: number;
 }
 
-/** An agent's answer to `GET /volumes/-/formats`. */
+/** An agent's response to `GET /volumes/-/formats`. */
 export interface BackupFormats {
   /** Only the CLI of 1.3.0 reads it. */
   extents: true;
@@ -142,7 +142,7 @@ export function backupAnswerOf({ metadata }: PersistentVolume): BackupAnswer | u
   try {
     return JSON.parse(metadata.annotations?.[backupAnswer] ?? 'null') ?? undefined;
   } catch {
-    // It was edited by hand, and the next answer replaces it.
+    // It was edited by hand, and the next response replaces it.
     return undefined;
   }
 }
@@ -157,7 +157,7 @@ export function backupErrorOf(volume: PersistentVolume): string | undefined {
   return failure && failure.failedMs > (backedUpMs(volume) ?? 0) ? failure.error : undefined;
 }
 
-/** The request that the volume's node has not answered yet. */
+/** The request that the volume's node has not responded yet. */
 export function openRequestOf(volume: PersistentVolume): string | undefined {
   const request = volume.metadata.annotations?.[backupRequest];
   if (request === undefined || volume.status?.phase !== 'Bound') return undefined;

@@ -72,8 +72,8 @@ export class DhcpDaemon {
       if (!plugin || attachment.result === undefined) continue;
       const fields = { podUid: attachment.containerId, network: attachment.network };
       try {
-        const answer = await plugins.call('ADD', { ...requestFor(plugin, attachment, undefined), type }, { attachment });
-        const [ips, before] = [answer, attachment.result].map((one) => interfacesOf(one, attachment.interface)[0]?.ips ?? []);
+        const response = await plugins.call('ADD', { ...requestFor(plugin, attachment, undefined), type }, { attachment });
+        const [ips, before] = [response, attachment.result].map((one) => interfacesOf(one, attachment.interface)[0]?.ips ?? []);
         if (ips?.some((ip) => before?.includes(ip))) continue;
         logger.warn({ ...fields, ips, before }, "the DHCP server reassigned a pod's IP address: delete the pod to get a new one");
       } catch (error) {

@@ -109,9 +109,9 @@ export class Plugins {
       }
     });
     const { exitCode, signal: killer, stdout, stderr } = result;
-    const answer = tryParse(stdout);
+    const response = tryParse(stdout);
     if (exitCode !== 0) {
-      const { msg, details, code } = (answer ?? {}) as { msg?: unknown; details?: unknown; code?: unknown };
+      const { msg, details, code } = (response ?? {}) as { msg?: unknown; details?: unknown; code?: unknown };
       const words = [msg, details]
         .filter((part) => typeof part === 'string' && part !== '')
         .join('; ')
@@ -121,8 +121,8 @@ export class Plugins {
       const end = killer ? `killed by ${killer}` : `exit code ${exitCode}`;
       throw failed(words || output || end, typeof code === 'number' ? code : undefined);
     }
-    if (answer === undefined && stdout.trim() !== '') throw failed(`its output is not JSON: ${stdout.trim().slice(0, 200)}`);
-    return answer;
+    if (response === undefined && stdout.trim() !== '') throw failed(`its output is not JSON: ${stdout.trim().slice(0, 200)}`);
+    return response;
   }
 
   /** The newest of `versions` that all these plugins support, or the newest if they report none. */
@@ -137,12 +137,12 @@ export class Plugins {
   async #versionsOf(type: string, signal?: AbortSignal): Promise<readonly string[]> {
     const known = this.#versions.get(type);
     if (known) return known;
-    const asked = this.call('VERSION', { type, cniVersion: cniVersions.at(-1) }, { signal }).then((answer) => {
-      const { supportedVersions } = (answer ?? {}) as { supportedVersions?: unknown };
+    const pending = this.call('VERSION', { type, cniVersion: cniVersions.at(-1) }, { signal }).then((response) => {
+      const { supportedVersions } = (response ?? {}) as { supportedVersions?: unknown };
       return Array.isArray(supportedVersions) ? supportedVersions.map(String) : [];
     });
-    this.#versions.set(type, asked);
-    asked.catch(() => this.#versions.delete(type));
-    return asked;
+    this.#versions.set(type, pending);
+    pending.catch(() => this.#versions.delete(type));
+    return pending;
   }
 }

@@ -26,7 +26,7 @@ export async function setUpRoutes(executor: Executor, netnsFile: string, elsewhe
 
 /** Prepares a pod that gets another interface later: its default route stays. NetworkError 'Network'. */
 export async function setUpReplyRoutes(executor: Executor, netnsFile: string): Promise<void> {
-  await arrange(executor, netnsFile, (_, ips, gateway) => answerLines(ips, gateway));
+  await arrange(executor, netnsFile, (_, ips, gateway) => responseLines(ips, gateway));
 }
 
 interface Lines {
@@ -60,7 +60,7 @@ export async function routeToCluster(executor: Executor, netnsFile: string, rang
 const nextHopOf = (gateway: string, device = own) => `via ${gateway} dev ${device} onlink`;
 
 function routeLines(family: Family, ips: readonly string[], gateway: string, elsewhere: DefaultRoute | undefined): Lines {
-  const { leftover, changes } = answerLines(ips, gateway);
+  const { leftover, changes } = responseLines(ips, gateway);
   const other = elsewhere?.gateways.find((one) => familyOf(one) === family);
   return {
     leftover: [...leftover, 'route flush default'],
@@ -68,7 +68,7 @@ function routeLines(family: Family, ips: readonly string[], gateway: string, els
   };
 }
 
-function answerLines(ips: readonly string[], gateway: string): Lines {
+function responseLines(ips: readonly string[], gateway: string): Lines {
   const rules = ips.map((one) => `from ${one} lookup ${table} priority ${table}`);
   return {
     leftover: rules.map((rule) => `rule delete ${rule}`),

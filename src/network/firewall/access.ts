@@ -1,4 +1,4 @@
-/** Which clients get through the host's firewall. The answer is `none` only if no rule, read or not, can admit one. Pure. */
+/** Which clients get through the host's firewall. The result is `none` only if no rule, read or not, can admit one. Pure. */
 import { familyOf } from '../../lib/net/addresses.ts';
 import { contains, isInside } from '../pod/addresses/ranges.ts';
 import type { FilterRule, Match } from '../pod/types.ts';

@@ -25,7 +25,7 @@ export const onlyFailuresLines = `  option dontlog-normal
 `;
 
 export interface ProxyReport {
-  /** The answers to `show info`, `show stat` and `show events`. */
+  /** The responses to `show info`, `show stat` and `show events`. */
   info: string;
   stat: string;
   events: string;

@@ -83,7 +83,7 @@ function requestLines(backend: RoutedBackend, settings: Pick<HaproxySettings, 'i
     ...(backendOptions.hsts ? [hstsLine] : []),
     ...(host ? [`http-request set-header Host ${host}`] : []),
     ...(keepsPath ? [] : [...(rewrite ? rewriteLines(rewrite) : []), ...(backendOptions.paths ?? []).flatMap(pathLines)]),
-    ...(answer ? [answerLine(answer)] : []),
+    ...(answer ? [responseLine(answer)] : []),
     ...errorPages.last,
     ...external.last,
   ];
@@ -169,19 +169,19 @@ function rewriteLines({ from, to, segments }: Rewrite): string[] {
   ].concat(`http-request set-path ${format(to || '/')} if { var(txn.whole) -m bool }`);
 }
 
-function answerLine(answer: NonNullable<BackendOptions['answer']>): string {
-  if ('url' in answer) return `http-request redirect location ${templateFormat(answer.url)} code ${answer.status}`;
-  if ('thumbprint' in answer) {
-    const proof = `"%[path,regsub(^.*/,)].${answer.thumbprint}"`;
+function responseLine(response: NonNullable<BackendOptions['answer']>): string {
+  if ('url' in response) return `http-request redirect location ${templateFormat(response.url)} code ${response.status}`;
+  if ('thumbprint' in response) {
+    const proof = `"%[path,regsub(^.*/,)].${response.thumbprint}"`;
     return `http-request return status 200 content-type text/plain lf-string ${proof} if { path_reg /[A-Za-z0-9_-]+$ }`;
   }
-  if ('location' in answer && answer.location !== undefined) {
-    return `http-request redirect location ${format(answer.location)}${answer.keepsPath ? '%[pathq]' : ''} code ${answer.status}`;
+  if ('location' in response && response.location !== undefined) {
+    return `http-request redirect location ${format(response.location)}${response.keepsPath ? '%[pathq]' : ''} code ${response.status}`;
   }
-  if (!('scheme' in answer || 'host' in answer || 'port' in answer) && answer.status >= 400) {
-    return `http-request return status ${answer.status} content-type text/plain string "No backend is available for this route."`;
+  if (!('scheme' in response || 'host' in response || 'port' in response) && response.status >= 400) {
+    return `http-request return status ${response.status} content-type text/plain string "No backend is available for this route."`;
   }
-  const { status, scheme, host, port } = answer as Redirect;
+  const { status, scheme, host, port } = response as Redirect;
   const start = `${scheme ?? '%[var(txn.scheme)]'}://${host ?? '%[var(txn.name)]'}${port ? `:${port}` : ''}`;
   return `http-request redirect location ${start}%[pathq] code ${status}`;
 }

@@ -19,8 +19,8 @@ export function corsLines(cors: Cors): string[] {
   ];
   // With credentials, browsers do not treat `*` as a wildcard.
   const orAsked = (list: string, name: string) => (list === '*' ? `%[req.fhdr(access-control-request-${name})]` : written(list));
-  const answered = allowed(orAsked(methods, 'method'), orAsked(headers, 'headers'));
-  const preflight = [...shared, ...answered, ['Access-Control-Max-Age', String(maxAgeSeconds)]];
+  const responded = allowed(orAsked(methods, 'method'), orAsked(headers, 'headers'));
+  const preflight = [...shared, ...responded, ['Access-Control-Max-Age', String(maxAgeSeconds)]];
   const setHeader = ([name, value]: string[]) => `set-header ${name} ${value}${known && ` if${known}`}`;
 
   return [

@@ -2,7 +2,7 @@
 import { connect, type Socket } from 'node:net';
 import { HostError } from '../../host/errors.ts';
 
-export const answerTimeoutMs = 5_000;
+export const responseTimeoutMs = 5_000;
 const prompt = '\n> ';
 
 export const notResponding = () => new HostError('CommandFailed', 'haproxy is not responding', { program: 'haproxy' });
@@ -14,12 +14,12 @@ export class HaproxySession implements Disposable {
 
   constructor(path: string) {
     this.#socket = connect(path).setEncoding('utf8');
-    this.#socket.setTimeout(answerTimeoutMs, () => this.#socket.destroy(notResponding()));
+    this.#socket.setTimeout(responseTimeoutMs, () => this.#socket.destroy(notResponding()));
     this.#output = this.#socket[Symbol.asyncIterator]();
   }
 
   /** For commands of one line. */
-  async ask(command: string): Promise<string> {
+  async request(command: string): Promise<string> {
     if (!this.#hasPrompt) await this.#exchange('prompt');
     this.#hasPrompt = true;
     return this.#exchange(command);
@@ -27,13 +27,13 @@ export class HaproxySession implements Disposable {
 
   async #exchange(command: string): Promise<string> {
     this.#socket.write(`${command}\n`);
-    let answer = '';
-    while (!answer.endsWith(prompt)) {
+    let response = '';
+    while (!response.endsWith(prompt)) {
       const { done, value } = await this.#output.next();
       if (done) throw notResponding();
-      answer += value;
+      response += value;
     }
-    return answer.slice(0, -prompt.length);
+    return response.slice(0, -prompt.length);
   }
 
   [Symbol.dispose](): void {

@@ -152,7 +152,7 @@ frontend asked
   use_backend %[var(txn.to)]
 `;
 
-/** The resolvers section for subrequest servers and ExternalName backends. It keeps no answer, since haproxy would ignore its TTL. */
+/** The resolvers section for subrequest servers and ExternalName backends. It keeps no response, since haproxy would ignore its TTL. */
 export function resolversText(
   backends: readonly RoutedBackend[],
   { nameservers = [] }: Pick<HaproxySettings, 'nameservers'>,

@@ -34,7 +34,7 @@ import { type HaproxyState, mapText, wholeText } from './haproxy-config.ts';
 import { alertsIn, configErrorOf } from './haproxy-config-check.ts';
 import { cryptArguments, cryptProgram } from './haproxy-passwords.ts';
 import { findHaproxy, runsInstalled } from './haproxy-program.ts';
-import { answerTimeoutMs, HaproxySession, notResponding } from './haproxy-session.ts';
+import { HaproxySession, notResponding, responseTimeoutMs } from './haproxy-session.ts';
 import { defaultCertificateFile, type HaproxySettings } from './haproxy-settings.ts';
 import { type AssignedSpares, withBackendNames } from './haproxy-spares.ts';
 import { root } from './haproxy-streams.ts';
@@ -176,7 +176,7 @@ export class Haproxy {
   async check(): Promise<boolean> {
     if (this.#isReplaceDue || !(await this.#process.isAlive())) return false;
     for (const server of this.#leaving) {
-      if ((await this.#ask(`del server ${server}`)).startsWith('Server deleted')) this.#leaving.delete(server);
+      if ((await this.#request(`del server ${server}`)).startsWith('Server deleted')) this.#leaving.delete(server);
     }
     await boundLog(this.#accessLog);
     if (this.#state) await (this.#state.needsCrypt ? this.#keepCrypt() : this.#crypt.end());
@@ -193,24 +193,24 @@ export class Haproxy {
   /** The metrics in Prometheus' format; empty while haproxy does not run. */
   async metrics(): Promise<string> {
     if (!(await this.#process.isAlive())) return '';
-    const request = get({ socketPath: this.settings.metricsSocket, path: '/metrics', timeout: answerTimeoutMs });
+    const request = get({ socketPath: this.settings.metricsSocket, path: '/metrics', timeout: responseTimeoutMs });
     request.on('timeout', () => request.destroy(notResponding()));
     const [response] = (await once(request, 'response')) as [IncomingMessage];
     return withBackendNames(await readAll(response), this.#spares);
   }
 
   async report(): Promise<ProxyReport> {
-    const info = await this.#ask('show info');
+    const info = await this.#request('show info');
     // Type 2 selects the backends.
-    const stat = await this.#ask('show stat -1 2 -1');
-    const events = await this.#ask('show events failures');
+    const stat = await this.#request('show stat -1 2 -1');
+    const events = await this.#request('show events failures');
     return { info, stat, events, spares: this.#spares, servers: this.#state?.servers ?? new Map() };
   }
 
   /** Soft stop: haproxy releases its ports now, and exits once its connections have ended. */
   async end(): Promise<void> {
     const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + answerTimeoutMs;
+    const untilMs = clock.monotonicMs() + responseTimeoutMs;
     // haproxy misses signals while it reloads, and would keep the ports forever.
     while ((await this.#process.isAlive()) && (await this.#info()) !== '') {
       if (clock.monotonicMs() > untilMs)
@@ -235,7 +235,7 @@ export class Haproxy {
     await this.end();
     await poll({ ...waiting, timeoutMs }, hasExited);
     await signalProcess({ pid, start }, 'SIGTERM');
-    await poll({ ...waiting, timeoutMs: answerTimeoutMs }, hasExited);
+    await poll({ ...waiting, timeoutMs: responseTimeoutMs }, hasExited);
   }
 
   /** False after a timeout too. */
@@ -249,7 +249,7 @@ export class Haproxy {
     const changes = before && changesBetween(before, state, this.#leaving, this.settings);
     if (!changes) return false;
 
-    const rejected = await this.#run(changes.commands, (text) => this.#ask(text));
+    const rejected = await this.#run(changes.commands, (text) => this.#request(text));
     for (const server of changes.leaving) this.#leaving.add(server);
     // The commands for servers come first. If they have worked, pods can still be changed. The empty text forces a reload.
     if (rejected) this.#state = /^\w+ server /.test(rejected.text) ? undefined : { ...state, text: '' };
@@ -258,13 +258,13 @@ export class Haproxy {
   }
 
   /** Stops at the first command that haproxy rejects, and returns it. */
-  async #run(commands: readonly Command[], ask: (text: string) => Promise<string>): Promise<Command | undefined> {
+  async #run(commands: readonly Command[], request: (text: string) => Promise<string>): Promise<Command | undefined> {
     // If the agent ends now, the next one must not take the process for unchanged.
     if (commands.length > 0) await rm(this.#keyFile, { force: true });
     this.#followed = undefined;
 
     for (const command of commands) {
-      const answer = (await ask(command.text)).trim();
+      const answer = (await request(command.text)).trim();
       if (command.done.test(answer)) continue;
       this.#options.logger.warn(
         { code: 'HaproxyRejectedUpdate', command: command.text.split('\n')[0], answer },
@@ -302,8 +302,8 @@ export class Haproxy {
     this.#state = undefined;
     try {
       using session = new HaproxySession(this.#options.socket);
-      const worker = workerIn(await session.ask('show info'));
-      if (worker !== (this.#replacedWorker ?? worker) || (await this.#run(commands, (text) => session.ask(text)))) return;
+      const worker = workerIn(await session.request('show info'));
+      if (worker !== (this.#replacedWorker ?? worker) || (await this.#run(commands, (text) => session.request(text)))) return;
     } catch (error) {
       this.#options.logger.warn({ code: 'HaproxyPodsNotChanged', error }, 'failed to update the pods of haproxy; reloading it');
       return;
@@ -404,7 +404,7 @@ export class Haproxy {
   async #beginReplacing(): Promise<void> {
     // After a timeout, the worker that `#state` describes may be gone.
     this.#replacedWorker ??= workerIn(await this.#info());
-    await this.#askIfListening(announceSuccessor);
+    await this.#requestIfListening(announceSuccessor);
   }
 
   /** Resolves when the process with this configuration answers. The worker of a new `master` may share it with the old one. */
@@ -482,22 +482,22 @@ export class Haproxy {
 
   /** haproxy's runtime info; empty if it is not listening. */
   #info(): Promise<string> {
-    return this.#askIfListening('show info');
+    return this.#requestIfListening('show info');
   }
 
-  async #askIfListening(command: string): Promise<string> {
-    return (await this.#ask(command).catch(ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE'))) ?? '';
+  async #requestIfListening(command: string): Promise<string> {
+    return (await this.#request(command).catch(ignoring('ENOENT', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE'))) ?? '';
   }
 
-  async #ask(command: string): Promise<string> {
+  async #request(command: string): Promise<string> {
     const socket = connect(this.#options.socket);
-    socket.setTimeout(answerTimeoutMs, () => socket.destroy(notResponding()));
+    socket.setTimeout(responseTimeoutMs, () => socket.destroy(notResponding()));
     socket.write(`${command}\n`);
     return readAll(socket);
   }
 }
 
-/** The process id in the answer to `show info`; 0 if there was none. */
+/** The process id in the response to `show info`; 0 if there was none. */
 const workerIn = (info: string) => Number(/^Pid: (\d+)/m.exec(info)?.[1] ?? 0);
 
 /** A hash of the complete configuration. */

@@ -39,12 +39,12 @@ export class AvahiPublisher implements Publisher {
       return undefined;
     }
     try {
-      const [pid] = await bus.ask('GetConnectionUnixProcessID', avahi);
+      const [pid] = await bus.request('GetConnectionUnixProcessID', avahi);
       // The bus may be shared across network namespaces, as between the nodes of a local cluster.
       const [theirs, ours] = await Promise.all([readlink(`/proc/${pid}/ns/net`), readlink('/proc/self/ns/net')]);
       if (theirs === ours) {
-        await bus.ask('AddMatch', `type='signal',interface='${groupInterface}'`);
-        await bus.ask('AddMatch', `type='signal',member='NameOwnerChanged',arg0='${avahi}'`);
+        await bus.request('AddMatch', `type='signal',interface='${groupInterface}'`);
+        await bus.request('AddMatch', `type='signal',member='NameOwnerChanged',arg0='${avahi}'`);
         found = new AvahiPublisher(bus);
         const { onSignal } = bus;
         bus.onSignal = (path, member, values) => (member === 'NameOwnerChanged' ? bus.close() : onSignal(path, member, values));

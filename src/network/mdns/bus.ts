@@ -73,7 +73,7 @@ export class Bus {
   }
 
   /** A call to the bus itself. */
-  ask(member: string, ...values: string[]): Promise<Value[]> {
+  request(member: string, ...values: string[]): Promise<Value[]> {
     return this.call({ ...bus, member, signature: 's'.repeat(values.length), values });
   }
 

@@ -154,7 +154,7 @@ export class FamilyNetwork {
 
   async useDirect(found: readonly Peer[]): Promise<void> {
     this.#answering = new Map(found.map(({ podCidr, nodeIp }) => [podCidr, nodeIp]));
-    const isPlain = (peer: Peer) => this.#hasAnswered(peer);
+    const isPlain = (peer: Peer) => this.#hasResponded(peer);
     if (this.#peers.some((peer) => isPlain(peer) !== this.hasPlainRoute(peer))) await this.#route(isPlain);
   }
 
@@ -218,7 +218,7 @@ export class FamilyNetwork {
     // Direct routes come back without a new check. The peers still use theirs, and a strict rp_filter drops traffic on asymmetric routes.
     const uplink = uplinkOf(links, this.#nodeIp);
     const isNear = ({ nodeIp }: Peer) => uplink?.hasNeighbours === true && uplink.hasInSubnet(nodeIp);
-    await this.#route((peer) => this.hasPlainRoute(peer) || (this.#hasAnswered(peer) && isNear(peer)));
+    await this.#route((peer) => this.hasPlainRoute(peer) || (this.#hasResponded(peer) && isNear(peer)));
   }
 
   /** Restores the table if another program deleted it or restored an old one. `isChanged`: another program modified it. */
@@ -321,7 +321,7 @@ export class FamilyNetwork {
     return masqueradePart(own, outermost([...ranges, ...(this.#pluginRanges ?? [])]));
   }
 
-  #hasAnswered({ podCidr, nodeIp }: Peer): boolean {
+  #hasResponded({ podCidr, nodeIp }: Peer): boolean {
     return this.#answering.get(podCidr) === nodeIp;
   }
 

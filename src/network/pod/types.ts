@@ -95,7 +95,7 @@ export interface ServiceFrontend {
   drop?: boolean;
   /** Clients may come from anywhere, so replies must return through this node. */
   public?: boolean;
-  /** The backends for clients outside of the cluster. They keep their address, and get no answer if there are none. */
+  /** The backends for clients outside of the cluster. They keep their address, and get no response if there are none. */
   outside?: readonly ServiceBackend[];
   /** The CIDRs of allowed clients. Unset: all. */
   sources?: readonly string[];

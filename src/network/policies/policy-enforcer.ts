@@ -43,7 +43,7 @@ export interface PolicyEnforcerOptions {
 }
 
 /** How long a pod's start waits for the API. */
-const answerMsMax = 2_000;
+const responseMsMax = 2_000;
 
 const overLimitMessage = [
   `The NetworkPolicies of this namespace need more than ${policyEntriesMax} entries on this node.`,
@@ -113,7 +113,7 @@ export class PolicyEnforcer {
   /** A policy created just before the pod may arrive after it. If the API does not respond, the cached policies apply. */
   async #catchUp(namespace: string): Promise<void> {
     const { client, logger } = this.#options;
-    const signal = timeoutSignal(this.#options.clock, answerMsMax, this.#options.signal);
+    const signal = timeoutSignal(this.#options.clock, responseMsMax, this.#options.signal);
     try {
       // The API server that delivered the pod need not consult the others.
       const { items } = await client.list(r.networkPolicies, { namespace, resourceVersion: '0', signal });

@@ -10,7 +10,7 @@ import type { Path } from './paths.ts';
 import type { Drop, Trace } from './trace.ts';
 import type { Diagnosis } from './verdict.ts';
 
-/** The answer of `ip route get`. */
+/** The response of `ip route get`. */
 export interface RouteLookup {
   dev?: string;
   gateway?: string;

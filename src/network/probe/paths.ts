@@ -36,7 +36,7 @@ export const suspectRounds = 2;
 
 /** Undefined for a node that is not Ready or runs no probe, as with CNI plugins. */
 export function peerOf(node: Node): Peer | undefined {
-  const report = answers(node) ? probeReportOf(node) : undefined;
+  const report = responds(node) ? probeReportOf(node) : undefined;
   const addresses = (node.status?.addresses ?? []).filter(({ type }) => type === 'InternalIP' || type === 'ExternalIP');
   // They become Service rules, so a node may name only addresses of its own.
   const serviceIps = report?.serviceIps?.filter((ip) => node.spec?.podCIDRs?.some((cidr) => contains(cidr, ip)));
@@ -50,14 +50,14 @@ export function peerOf(node: Node): Peer | undefined {
   );
 }
 
-const answers = ({ metadata, status }: Node) => metadata.annotations?.[probeAnnotation] !== undefined && isReady({ status });
+const responds = ({ metadata, status }: Node) => metadata.annotations?.[probeAnnotation] !== undefined && isReady({ status });
 
 /**
  * Chooses at most four peers: on a ring of all names, the neighbours and the nodes a third of the ring away. The choice is mutual, so each path is
  * probed from both ends, and no node is probed by more than four.
  */
 export function choosePeers(nodes: readonly Node[], ownName: string): Peer[] {
-  const others = new Map(nodes.filter(answers).map((node) => [node.metadata.name, node]));
+  const others = new Map(nodes.filter(responds).map((node) => [node.metadata.name, node]));
   others.delete(ownName);
   const ring = [ownName, ...others.keys()].sort();
   const at = ring.indexOf(ownName);

@@ -53,7 +53,7 @@ const conflictRetryMs = 10_000;
 export class PoolAnnouncements {
   readonly #options: PoolAnnouncementsOptions;
   readonly #writes: CoalescingWriter;
-  /** The addresses to announce, each with the number of consecutive probes that another host has answered. */
+  /** The addresses to announce, each with the number of consecutive probes that another host has responded. */
   readonly #held = new Map<string, number>();
   readonly #unproven: UnprovenAddresses;
   #conflictRetry: Timer | undefined;
@@ -194,11 +194,11 @@ export class PoolAnnouncements {
     // Lower ranks probe less often. That bounds the broadcasts of a large cluster, and few nodes take an address at the same time.
     const isTurnOf = (rank: number | undefined) => rank !== undefined && this.#round % (rank + 1) === 0;
     const due = [...this.#ranks].filter(([ip, rank]) => this.#held.has(ip) || isTurnOf(rank));
-    const answered = await this.#options.announcer.answeredElsewhere(due.map(([ip]) => ip));
+    const responded = await this.#options.announcer.answeredElsewhere(due.map(([ip]) => ip));
 
     for (const [ip, rank] of due) {
       const conflicts = (this.#held.get(ip) ?? conflictsMax) + 1;
-      if (!answered.has(ip)) this.#held.set(ip, 0);
+      if (!responded.has(ip)) this.#held.set(ip, 0);
       else if (rank === 0 && conflicts < conflictsMax) this.#held.set(ip, conflicts);
       else this.#held.delete(ip);
     }

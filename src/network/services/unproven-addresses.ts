@@ -1,6 +1,6 @@
 /**
  * Tracks which addresses are new to the cluster, so that another device may still have them. Only these are probed before they are
- * announced: a failover must depend on no answer from the network (ADR 114). Pure.
+ * announced: a failover must depend on no response from the network (ADR 114). Pure.
  */
 import type { Node } from '../../machinery/kinds/types.ts';
 import { addressReportOf } from '../../machinery/network/address-reports.ts';

@@ -24,7 +24,7 @@ const attemptsMax = 5;
 const attemptIntervalMs = 300;
 /** Further nodes are probed in the next rounds. */
 const nodesPerRound = 128;
-/** A node that answers again may have rebooted. It is avoided until it had this long to report its pods. */
+/** A node that responds again may have rebooted. It is avoided until it had this long to report its pods. */
 export const returnMs = 15_000;
 
 export class UnreachableNodes {
@@ -73,8 +73,8 @@ export class UnreachableNodes {
     try {
       for (let attempt = 0; attempt < attemptsMax; attempt++) {
         for (const probe of probes.filter(({ hasAnswered }) => !hasAnswered)) {
-          void answers(probe.node, probe.end.signal).then((hasAnswered) => {
-            probe.hasAnswered ||= hasAnswered;
+          void answers(probe.node, probe.end.signal).then((hasResponded) => {
+            probe.hasAnswered ||= hasResponded;
           });
         }
         await delay(clock, attemptIntervalMs, signal);

@@ -9,7 +9,7 @@ import type { Member } from '../peer-protocol.ts';
 import type { Introductions } from './introductions.ts';
 
 /** The timeout for this node's agent to report whether it has an image. */
-const ownAnswerMs = 2_000;
+const ownResponseMs = 2_000;
 
 export interface ImageStreamsOptions {
   transport: Pick<Transport, 'id' | 'connected'>;
@@ -19,7 +19,7 @@ export interface ImageStreamsOptions {
 }
 
 /** The nodes that can be asked now, plus the named ones without a link. With an image: only nodes that have it, linked or not. */
-export async function nodesToAsk(
+export async function nodesToQuery(
   { transport, members, holdsState, introductions }: ImageStreamsOptions,
   names: readonly string[],
   image?: string,
@@ -38,12 +38,12 @@ export async function nodesToAsk(
 export async function hasImage(
   { sockets, clock }: Pick<Host, 'sockets' | 'clock'>,
   imagesSocket: string,
-  asker: Requester,
+  requester: Requester,
   image: string,
 ): Promise<boolean> {
-  const signal = timeoutSignal(clock, ownAnswerMs);
+  const signal = timeoutSignal(clock, ownResponseMs);
   const socket = addAbortSignal(signal, await sockets.dial(imagesSocket, signal));
-  const question: ImageQuery = { has: image };
-  socket.end(`${JSON.stringify(asker)}\n${JSON.stringify(question)}\n`);
+  const request: ImageQuery = { has: image };
+  socket.end(`${JSON.stringify(requester)}\n${JSON.stringify(request)}\n`);
   return (await text(socket)) === 'true\n';
 }

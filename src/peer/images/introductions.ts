@@ -30,7 +30,7 @@ export interface IntroductionsOptions {
   members: () => readonly Member[];
   holdsState: (peer: string) => boolean;
   /** Whether this node has an image, as asked by a control-plane node. */
-  hasImage: (image: string, asker: string) => Promise<boolean>;
+  hasImage: (image: string, requester: string) => Promise<boolean>;
   clock: Clock;
   random: Random;
 }
@@ -83,14 +83,14 @@ export class Introductions {
     const known = new Set([nodeName, ...members().map((member) => member.nodeName), ...this.#names.values()]);
     const unknown = names.filter((name) => !known.has(name)).slice(0, namesMax);
     const seek = (number: number): Message => ({ type: 'seek', number, names: unknown });
-    if (unknown.length > 0) await this.#ask(seek, waitMs.named, Number.POSITIVE_INFINITY);
+    if (unknown.length > 0) await this.#request(seek, waitMs.named, Number.POSITIVE_INFINITY);
     const connected = this.#review();
     return this.#named((id, name) => connected.has(id) || names.includes(name));
   }
 
   /** Workers of a large cluster that have an image, whether or not their Nodes list it. */
   async hosts(image: string): Promise<NamedPeer[]> {
-    const met = await this.#ask((number) => ({ type: 'search', number, image }), waitMs.searched, searchedMin);
+    const met = await this.#request((number) => ({ type: 'search', number, image }), waitMs.searched, searchedMin);
     return this.#named((id) => met.has(id));
   }
 
@@ -123,14 +123,14 @@ export class Introductions {
   }
 
   /** Returns the IDs of the nodes introduced meanwhile. */
-  async #ask(question: (number: number) => Message, timeoutMs: number, wanted: number): Promise<ReadonlySet<string>> {
+  async #request(request: (number: number) => Message, timeoutMs: number, wanted: number): Promise<ReadonlySet<string>> {
     const holder = this.#holder();
     const wait: Wait = { met: new Set(), wanted, done: Promise.withResolvers() };
     if (holder === undefined) return wait.met;
     const number = ++this.#lastNumber;
     this.#waits.set(number, wait);
     const timer = this.#options.clock.setTimer(timeoutMs, wait.done.resolve);
-    if (!this.#send(holder, question(number))) wait.done.resolve();
+    if (!this.#send(holder, request(number))) wait.done.resolve();
     await wait.done.promise;
     timer.cancel();
     this.#waits.delete(number);

@@ -19,10 +19,10 @@ import { threadPoolResponds } from '../../lib/process/thread-pool.ts';
 import { ThreadRpc } from '../../lib/process/thread-rpc.ts';
 import { mainThreadStack } from '../../lib/process/thread-stack.ts';
 import { createTransport } from '../../transport/index.ts';
-import { summaryReader } from '../ask-summary.ts';
 import { watchMainThread } from '../main-watch.ts';
 import { runNodePeer } from '../node-peer.ts';
 import type { MainNotices, PeerThreadData } from '../peer-protocol.ts';
+import { summaryReader } from '../summary-request.ts';
 import { tcpStats } from './tcp-stats.ts';
 
 // Each connection keeps a few small buffers for life, and each pins its whole Buffer pool: 64 KiB by default.
@@ -51,7 +51,7 @@ assert(transport.id === options.id, "the transport must use this node's identity
 const { peer, port } = await runNodePeer(host, options, {
   transport,
   openLog: (directory, mayBlock) => FileLogStorage.open(directory, { mayBlock }),
-  askAgent: summaryReader(host, options.agentSocket),
+  callAgent: summaryReader(host, options.agentSocket),
   counts: () => tcpStats(options.peerPort),
   connect: (handlers, unhurried) => new ThreadRpc(parentPort!, handlers, unhurried),
   onStarted: () =>
@@ -66,8 +66,8 @@ const { peer, port } = await runNodePeer(host, options, {
 void cloned.promise.then(({ message, code }) => port.notify('fatal', { message, code }));
 
 const mainWatch = watchMainThread({
-  ask: () => port.call('alive', null),
-  askThreadPool: threadPoolResponds,
+  request: () => port.call('alive', null),
+  pingThreadPool: threadPoolResponds,
   onSpinning: () => recordCrash(pathsOf(options.dataDir).crashFile, logger),
   activity: () => activityOf(process.pid),
   readStack: () => mainThreadStack(host.clock),

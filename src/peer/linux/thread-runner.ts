@@ -29,7 +29,7 @@ export function threadRunner({ worker, optionsPort } = loadPeerThread(), clock: 
     };
     const activity = () => activityOf(process.pid, 'peer-thread');
     // The peer thread calls `alive` every two seconds.
-    const watchdog = new Watchdog({ clock, ask: () => port.heard(), activity, onSilent });
+    const watchdog = new Watchdog({ clock, request: () => port.heard(), activity, onSilent });
     const exited = (error: Error) => {
       watchdog.stop();
       port.close(error);

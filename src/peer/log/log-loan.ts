@@ -97,10 +97,10 @@ export class LogBorrower {
     if (entry) return this.#apply(entry);
     this.giveBack();
     if (clock.monotonicMs() < this.#restsUntilMs) return void (await propose(data));
-    const asked: { log?: ReturnType<OpenLoan> } = {};
-    this.#loan = asked;
+    const request: { log?: ReturnType<OpenLoan> } = {};
+    this.#loan = request;
     const loan = await proposeAndBorrow(data);
-    if (loan && this.#loan === asked) asked.log = open(loan);
+    if (loan && this.#loan === request) request.log = open(loan);
   }
 
   /** Call before any other call to consensus. */

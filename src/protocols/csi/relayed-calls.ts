@@ -35,10 +35,10 @@ export async function callThrough<Name extends CallName>(
   relay: Relay,
   { name, request, ...target }: Omit<RelayedCall, 'request' | 'name'> & { name: Name; request: RequestOf<Name> },
 ): Promise<ResponseOf<Name>> {
-  const [asked, answered] = calls[name];
-  const relayed = await relay({ ...target, name, request: encode(asked, request as object) }).catch((error: Error) => {
+  const [requested, responded] = calls[name];
+  const relayed = await relay({ ...target, name, request: encode(requested, request as object) }).catch((error: Error) => {
     throw new GrpcError('Unavailable', error.message);
   });
   if ('error' in relayed) throw new GrpcError(relayed.error.code, relayed.error.description);
-  return decode(answered, Buffer.from(relayed.answer, 'base64')) as ResponseOf<Name>;
+  return decode(responded, Buffer.from(relayed.answer, 'base64')) as ResponseOf<Name>;
 }

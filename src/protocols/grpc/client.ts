@@ -20,37 +20,37 @@ export interface CallOptions {
 }
 
 /** A method's request and response types. */
-export type Method<Asked extends Shape = Shape, Answered extends Shape = Shape> = readonly [Asked, Answered];
+export type Method<Input extends Shape = Shape, Output extends Shape = Shape> = readonly [Input, Output];
 
 /** `name` is `SERVICE/METHOD`. Rejects with GrpcError. */
-export async function call<Asked extends Shape, Answered extends Shape>(
+export async function call<Input extends Shape, Output extends Shape>(
   socket: string,
   name: string,
-  [asked, answered]: Method<Asked, Answered>,
-  request: MessageOf<Asked>,
+  [requested, responded]: Method<Input, Output>,
+  request: MessageOf<Input>,
   options: CallOptions,
-): Promise<MessageOf<Answered>> {
-  return read(name, answered, await callRaw(socket, name, encode(asked, request), options));
+): Promise<MessageOf<Output>> {
+  return read(name, responded, await callRaw(socket, name, encode(requested, request), options));
 }
 
 /** Like `call`, for encoded messages. */
 export async function callRaw(socket: string, name: string, request: Buffer, options: CallOptions): Promise<Buffer> {
-  const answers: Buffer[] = [];
-  await exchange(socket, name, request, { ...options, onAnswer: (answer) => answers.push(answer) });
-  if (answers.length !== 1) throw new GrpcError('Internal', `expected one response to ${name}, got ${answers.length}`);
-  return answers[0]!;
+  const responses: Buffer[] = [];
+  await exchange(socket, name, request, { ...options, onResponse: (response) => responses.push(response) });
+  if (responses.length !== 1) throw new GrpcError('Internal', `expected one response to ${name}, got ${responses.length}`);
+  return responses[0]!;
 }
 
 /** A server-streaming call. Resolves when the server ends the stream; rejects with GrpcError, or the signal's reason. */
-export function callServerStream<Asked extends Shape, Answered extends Shape>(
+export function callServerStream<Input extends Shape, Output extends Shape>(
   socket: string,
   name: string,
-  [asked, answered]: Method<Asked, Answered>,
-  request: MessageOf<Asked>,
-  { signal, onAnswer }: { signal: AbortSignal; onAnswer: (answer: MessageOf<Answered>) => void },
+  [requested, responded]: Method<Input, Output>,
+  request: MessageOf<Input>,
+  { signal, onResponse }: { signal: AbortSignal; onResponse: (response: MessageOf<Output>) => void },
 ): Promise<void> {
-  const onBytes = (bytes: Buffer) => onAnswer(read(name, answered, bytes));
-  return exchange(socket, name, encode(asked, request), { signal, onAnswer: onBytes });
+  const onBytes = (bytes: Buffer) => onResponse(read(name, responded, bytes));
+  return exchange(socket, name, encode(requested, request), { signal, onResponse: onBytes });
 }
 
 function read<S extends Shape>(name: string, shape: S, bytes: Buffer): MessageOf<S> {
@@ -66,10 +66,10 @@ interface Exchange {
   timeoutMs?: number;
   signal?: AbortSignal;
   /** An exception ends the call. */
-  onAnswer: (answer: Buffer) => void;
+  onResponse: (response: Buffer) => void;
 }
 
-function exchange(socket: string, name: string, request: Buffer, { timeoutMs, signal, onAnswer }: Exchange): Promise<void> {
+function exchange(socket: string, name: string, request: Buffer, { timeoutMs, signal, onResponse }: Exchange): Promise<void> {
   if (signal?.aborted) return Promise.reject(signal.reason);
   return new Promise((resolve, reject) => {
     const session = http2().connect('http://localhost', { createConnection: () => connectTo(socket) });
@@ -103,7 +103,7 @@ function exchange(socket: string, name: string, request: Buffer, { timeoutMs, si
     });
     stream.on('data', (chunk: Buffer) => {
       try {
-        for (const answer of frames.add(chunk)) onAnswer(answer);
+        for (const response of frames.add(chunk)) onResponse(response);
       } catch (error) {
         fail(error);
       }

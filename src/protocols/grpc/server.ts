@@ -11,22 +11,22 @@ import { http2 } from './http2.ts';
 import { socketPath } from './socket-path.ts';
 import { decode, encode, type MessageOf, type Shape } from './wire.ts';
 
-export interface Served<Asked extends Shape = Shape, Answered extends Shape = Shape> {
-  method: Method<Asked, Answered>;
+export interface Served<Input extends Shape = Shape, Output extends Shape = Shape> {
+  method: Method<Input, Output>;
   /**
    * The return value is sent after all streamed messages; a stream may return nothing. `signal` aborts when the client
    * disconnects. Errors other than GrpcError are reported as 'Internal'.
    */
   answer(
-    request: MessageOf<Asked>,
-    call: { send(answer: MessageOf<Answered>): void; signal: AbortSignal },
-  ): Promise<MessageOf<Answered> | undefined>;
+    request: MessageOf<Input>,
+    call: { send(response: MessageOf<Output>): void; signal: AbortSignal },
+  ): Promise<MessageOf<Output> | undefined>;
 }
 
 /** A type-checked method handler. */
-export const served = <Asked extends Shape, Answered extends Shape>(
-  method: Method<Asked, Answered>,
-  answer: Served<Asked, Answered>['answer'],
+export const served = <Input extends Shape, Output extends Shape>(
+  method: Method<Input, Output>,
+  answer: Served<Input, Output>['answer'],
 ): Served => ({ method, answer }) as unknown as Served;
 
 export interface GrpcServer {
@@ -64,12 +64,12 @@ function takeRequests(sessions: Set<ServerHttp2Session>, methods: (name: string)
   });
   requests.on('stream', (stream: ServerHttp2Stream, headers) => {
     stream.on('error', () => stream.destroy());
-    void answer(stream, String(headers[':path']).slice(1), methods);
+    void respond(stream, String(headers[':path']).slice(1), methods);
   });
   return requests;
 }
 
-async function answer(stream: ServerHttp2Stream, name: string, methods: (name: string) => Served | undefined): Promise<void> {
+async function respond(stream: ServerHttp2Stream, name: string, methods: (name: string) => Served | undefined): Promise<void> {
   const gone = new AbortController();
   stream.on('close', () => gone.abort(new GrpcError('Canceled', 'the client disconnected')));
   let trailers: Record<string, string> = { 'grpc-status': '0' };
@@ -81,12 +81,12 @@ async function answer(stream: ServerHttp2Stream, name: string, methods: (name: s
   try {
     const found = methods(name);
     if (!found) throw new GrpcError('Unimplemented', `unknown method ${name}`);
-    const [asked, answered] = found.method;
+    const [requested, responded] = found.method;
     const send = (message: object) => {
       begin();
-      if (!stream.destroyed) stream.write(framed(encode(answered, message)));
+      if (!stream.destroyed) stream.write(framed(encode(responded, message)));
     };
-    const last = await found.answer(decode(asked, await requestIn(stream)), { send, signal: gone.signal });
+    const last = await found.answer(decode(requested, await requestIn(stream)), { send, signal: gone.signal });
     if (last) send(last);
   } catch (error) {
     const { code, fields } = error instanceof GrpcError ? error : new GrpcError('Internal', errorMessage(error));

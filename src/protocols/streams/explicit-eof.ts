@@ -8,7 +8,7 @@ import { Duplex } from 'node:stream';
 import { KontikiError } from '../../lib/errors.ts';
 import { channels, encodeFrame, encodeFrames, FrameDecoder } from './stream-frames.ts';
 
-/** Marks the agent's answer to a port-forward, whose bytes are framed. Agents of 1.3.0 need it in the request, too. */
+/** Marks the agent's response to a port-forward, whose bytes are framed. Agents of 1.3.0 need it in the request, too. */
 export const explicitEofHeader = 'kontiki-ends';
 export const explicitEofValue = 'told';
 

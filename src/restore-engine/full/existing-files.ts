@@ -36,8 +36,8 @@ const contents = ['backup', 'file'] as const;
 
 /** The files that no volume uses, and the trash. */
 export async function filesOnNode(api: Session, node: string): Promise<ExistingFile[]> {
-  const left = await api.ask<StoredVolume[]>('GET', `/api/v1/nodes/${node}/proxy/volumes`);
-  const trash = await api.ask<TrashedVolume[]>('GET', `/api/v1/nodes/${node}/proxy${agentTrashPath}`);
+  const left = await api.request<StoredVolume[]>('GET', `/api/v1/nodes/${node}/proxy/volumes`);
+  const trash = await api.request<TrashedVolume[]>('GET', `/api/v1/nodes/${node}/proxy${agentTrashPath}`);
   return existingFiles(node, [...left, ...trash]);
 }
 

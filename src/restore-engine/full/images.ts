@@ -55,21 +55,21 @@ async function sendWithRetries(restore: RunningRestore, node: string, image: Arc
 /** A part of an image that was imported into a namespace. */
 async function sendBlob({ api, target, secrets }: RunningRestore, node: string, blob: ArchivedImage): Promise<void> {
   const agent = `/api/v1/nodes/${node}/proxy`;
-  const present = await api.ask<{ id: string }[]>('GET', `${agent}${agentBlobsPath}`);
+  const present = await api.request<{ id: string }[]>('GET', `${agent}${agentBlobsPath}`);
   if (present.some(({ id }) => id === blob.id)) return;
 
   const content = Readable.from(readable(target.read(blob.path), secrets), { objectMode: false });
-  await api.ask('POST', `${agent}/restore${agentBlobsPath}/content?id=${blob.id}&size=${blob.sizeBytes}`, content);
+  await api.request('POST', `${agent}/restore${agentBlobsPath}/content?id=${blob.id}&size=${blob.sizeBytes}`, content);
 }
 
 async function sendImage({ api, target, secrets, progress }: RunningRestore, node: string, image: ArchivedImage): Promise<void> {
   const agent = `/api/v1/nodes/${node}/proxy`;
-  const present = await api.ask<{ id: string }[]>('GET', `${agent}/images`);
+  const present = await api.request<{ id: string }[]>('GET', `${agent}/images`);
 
   if (!present.some(({ id }) => id === image.id)) {
     const archive = Readable.from(readable(target.read(image.path), secrets), { objectMode: false });
-    const imported = await api.ask<{ references: string[] }[]>('POST', `${agent}/restore/images`, archive);
+    const imported = await api.request<{ references: string[] }[]>('POST', `${agent}/restore/images`, archive);
     progress(`image ${imported.flatMap(({ references }) => references).join(', ')} is on ${node}`);
   }
-  if (image.pinned) await api.ask('POST', `${agent}/restore/images/pin?name=${image.id}`, {});
+  if (image.pinned) await api.request('POST', `${agent}/restore/images/pin?name=${image.id}`, {});
 }

@@ -120,7 +120,7 @@ export class VolumeRestore {
   async #check(planned: PlannedVolume, volume: PersistentVolume, placement: Placement, ready: string[]): Promise<VolumeFacts> {
     const { api, choices } = this.#restore;
     const path = `/api/v1/nodes/${localVolumeOf(volume)!.node}/proxy/volumes/${planned.name}/stored`;
-    const isStored = !isLost(volume, placement) && (await api.ask<boolean>('GET', path));
+    const isStored = !isLost(volume, placement) && (await api.request<boolean>('GET', path));
     if (!hasBackups(planned)) return { volume, isStored, files: [] };
 
     for (const node of ready) if (!this.#files.has(node)) this.#files.set(node, await filesOnNode(api, node));

@@ -18,17 +18,17 @@ import type { VolumeContent } from './content.ts';
 export type FormerPair = VolumePair & { known: 'all' | 'metadata' | 'nothing' };
 
 /** The last PVC of this name just before its deletion. Undefined if the history has none, or none with a node-local volume. */
-export async function deletedPair({ ask }: Session, namespace: string, name: string): Promise<VolumePair | undefined> {
+export async function deletedPair({ request }: Session, namespace: string, name: string): Promise<VolumePair | undefined> {
   try {
-    const { revision } = await ask<HistoryMoment>(
+    const { revision } = await request<HistoryMoment>(
       'GET',
       `/kontiki/history/before-deletion?of=pvc/${name}&namespace=${namespace}`,
     );
     const past = `/kontiki/past/${revision}/api/v1`;
-    const claim = await ask<PersistentVolumeClaim>('GET', `${past}/namespaces/${namespace}/persistentvolumeclaims/${name}`);
+    const claim = await request<PersistentVolumeClaim>('GET', `${past}/namespaces/${namespace}/persistentvolumeclaims/${name}`);
     if (!claim.spec?.volumeName) return undefined;
 
-    const volume = await ask<PersistentVolume>('GET', `${past}/persistentvolumes/${claim.spec.volumeName}`);
+    const volume = await request<PersistentVolume>('GET', `${past}/persistentvolumes/${claim.spec.volumeName}`);
     // spec.volumeName can name anyone's volume. Only a binding proves ownership.
     return localVolumeOf(volume) && volume.spec?.claimRef?.uid === claim.metadata.uid ? { claim, volume } : undefined;
   } catch (error) {
@@ -80,15 +80,15 @@ function savedVolume(saved: NonNullable<SavedClaim['volume']>, node: string): Pe
 }
 
 /** Also false if it is being deleted, or the caller may not read it. */
-export async function ownerExists({ ask }: Session, namespace: string, owner: OwnerReference): Promise<boolean> {
+export async function ownerExists({ request }: Session, namespace: string, owner: OwnerReference): Promise<boolean> {
   const root = owner.apiVersion.includes('/') ? `/apis/${owner.apiVersion}` : `/api/${owner.apiVersion}`;
   try {
-    const { resources } = await ask<{ resources: { name: string; kind: string; namespaced: boolean }[] }>('GET', root);
+    const { resources } = await request<{ resources: { name: string; kind: string; namespaced: boolean }[] }>('GET', root);
     const resource = resources.find(({ name, kind }) => kind === owner.kind && !name.includes('/'));
     if (!resource) return false;
 
     const scope = resource.namespaced ? `/namespaces/${namespace}` : '';
-    const { metadata } = await ask<KubeObject>('GET', `${root}${scope}/${resource.name}/${owner.name}`);
+    const { metadata } = await request<KubeObject>('GET', `${root}${scope}/${resource.name}/${owner.name}`);
     return metadata.uid === owner.uid && !metadata.deletionTimestamp;
   } catch (error) {
     if (hasReason(error, 'NotFound', 'Forbidden', 'ServiceUnavailable')) return false;

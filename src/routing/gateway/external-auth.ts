@@ -42,10 +42,10 @@ export function signInBy(
   const draft = draftFor(namespace);
   const problem = refusalOf(() => forwardAuth(fieldsIn(fields), draft, namespace));
   if (problem || !draft.signIn) return invalid(`${of} ${problem}`);
-  const asked = signInOf(draft.signIn, namespace, (where, service) => view.service(where, service));
-  if (asked.problem) return { reason: 'BackendNotFound', message: asked.problem };
+  const request = signInOf(draft.signIn, namespace, (where, service) => view.service(where, service));
+  if (request.problem) return { reason: 'BackendNotFound', message: request.problem };
   // The rule's backend may be in another namespace.
-  return { ...asked.signIn, server: { ...asked.signIn.server, caller: asName(namespace) } };
+  return { ...request.signIn, server: { ...request.signIn.server, caller: asName(namespace) } };
 }
 
 /** The problem with a rule's access control filters. */

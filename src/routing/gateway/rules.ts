@@ -56,13 +56,13 @@ export class Backends {
     const common = filtered(rule.filters ?? [], prefix, port);
     if ('problem' in common) return common;
     const checked = isChecked ? { isChecked } : {};
-    const answer = (backendOptions: BackendOptions, rewrite?: Rewrite) =>
+    const respond = (backendOptions: BackendOptions, rewrite?: Rewrite) =>
       this.add({ namespace: asName(from.namespace), service: '', port: 0, backendOptions }, rewrite);
-    const failure = () => answer({ ...checked, answer: { status: 500 } });
+    const failure = () => respond({ ...checked, answer: { status: 500 } });
     const guard = signInBy(this.#view, from.namespace, rule.filters ?? []);
     if (guard && 'reason' in guard) return [{ backend: failure() }];
     Object.assign(common.backendOptions, checked, guard && { signIn: guard });
-    if (common.backendOptions.answer) return [{ backend: answer(common.backendOptions, common.rewrite) }];
+    if (common.backendOptions.answer) return [{ backend: respond(common.backendOptions, common.rewrite) }];
     const weighted: { weight: number; backend: Id }[] = [];
     for (const reference of rule.backendRefs ?? []) {
       const own = filtered(reference.filters ?? [], prefix, port);
@@ -80,7 +80,7 @@ export class Backends {
         ...(signIn && !('reason' in signIn) ? { signIn } : {}),
       });
       if (signIn && 'reason' in signIn) weighted.push({ weight, backend: failure() });
-      else if (backendOptions.answer) weighted.push({ weight, backend: answer(backendOptions, rewrite) });
+      else if (backendOptions.answer) weighted.push({ weight, backend: respond(backendOptions, rewrite) });
       else if ('reason' in found) weighted.push({ weight, backend: failure() });
       else weighted.push({ weight, backend: this.add({ ...found, backendOptions }, rewrite) });
     }

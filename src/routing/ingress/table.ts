@@ -359,8 +359,8 @@ export class Table {
       this.report({ ingress, ...problem });
 
     const { login } = options;
-    const asked = options.signIn && signInOf(options.signIn, namespaceOf(ingress), this.#findService);
-    if (asked?.problem) this.report({ ingress, reason: 'SignInMissing', message: asked.problem });
+    const request = options.signIn && signInOf(options.signIn, namespaceOf(ingress), this.#findService);
+    if (request?.problem) this.report({ ingress, reason: 'SignInMissing', message: request.problem });
     if (options.consumers) this.#addConsumers(ingress, options.consumers, options.backendOptions);
 
     const backendOptions = { ...options.backendOptions, ...(this.shut.has(ingress) && { sources: [] }) };
@@ -368,7 +368,7 @@ export class Table {
     const page = options.customErrors && customErrorPage(options.customErrors, origin, this.#findService);
     if (page && 'reason' in page) this.report({ ingress, ...page });
     else if (page) backendOptions.errorPages = [...(backendOptions.errorPages ?? []), page];
-    return { ...backendOptions, ...(login && { login: loginOf(login) }), ...(asked && { signIn: asked.signIn }) };
+    return { ...backendOptions, ...(login && { login: loginOf(login) }), ...(request && { signIn: request.signIn }) };
   }
 
   /** Without a Service, the backend options must answer or deny all requests. */

@@ -106,13 +106,13 @@ const within = (conditions: readonly Condition[], rule: PathRule): PathRule => (
 
 /** nginx answers by `return` and `rewrite` before it checks access, whatever their order. */
 function rulesOf(directives: readonly Directive[], budget: Budget): PathRule[] {
-  const answers = directives.flatMap((one) => {
+  const responses = directives.flatMap((one) => {
     if (one.name === 'return') return returned(one);
     if (one.name === 'rewrite' && isRedirect(one)) return redirected(one);
     return isAccess(one) || one.name === 'limit_except' ? [] : refuse(one);
   });
   const ofMethods = directives.filter(({ name }) => name === 'limit_except').flatMap((one) => otherMethods(one, budget));
-  return [...answers, ...ofMethods, ...denials(directives.filter(isAccess), budget)];
+  return [...responses, ...ofMethods, ...denials(directives.filter(isAccess), budget)];
 }
 
 /** A location of a snippet passes no request to a pod: nginx looks for a file, and has none. */

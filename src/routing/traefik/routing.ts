@@ -228,12 +228,12 @@ class Table implements TraefikRouting {
   }
 
   #sharesOf({ services = [] }: RouteRule, options: RouteOptions): Share[] {
-    const asked = options.signIn && signInOf(options.signIn, this.#namespace, this.#findService);
-    if (asked?.problem) this.#report('SignInMissing', asked.problem);
+    const request = options.signIn && signInOf(options.signIn, this.#namespace, this.#findService);
+    if (request?.problem) this.#report('SignInMissing', request.problem);
     const backendOptions = {
       ...options.backendOptions,
       ...(options.login && { login: loginOf(options.login) }),
-      ...(asked && { signIn: asked.signIn }),
+      ...(request && { signIn: request.signIn }),
     };
     const unavailableBackend = () =>
       this.#backend('', 0, { ...backendOptions, answer: backendOptions.answer ?? { status: 503 } });

@@ -230,8 +230,8 @@ const waits = ({ device }: OfferedDevice): boolean => (device.bindingConditions?
 function matches(offered: OfferedDevice, { details, deviceClass }: Option): boolean {
   const { device, driver } = offered;
   if (!isSelected(offered, deviceClass.spec.selectors) || !isSelected(offered, details.selectors)) return false;
-  const asked = details.capacity?.requests;
-  return device.allowMultipleAllocations ? consumedOf(offered, asked) !== undefined : has(device.capacity, driver, asked);
+  const request = details.capacity?.requests;
+  return device.allowMultipleAllocations ? consumedOf(offered, request) !== undefined : has(device.capacity, driver, request);
 }
 
 function isTolerated({ taints }: OfferedDevice, { tolerations }: Details): boolean {

@@ -4,15 +4,15 @@ import { factOf, type NanoAmounts, type OfferedDevice } from '../../machinery/de
 import type { DeviceCapacity } from '../../machinery/kinds/device-types.ts';
 import { quantityNano } from '../../machinery/values/quantity.ts';
 
-type Asked = Readonly<Record<string, string>>;
+type RequestedCapacity = Readonly<Record<string, string>>;
 
 /** The consumption per capacity. Undefined if the device cannot provide that much, or lacks a requested capacity. */
-export function consumedOf({ device, driver }: OfferedDevice, asked: Asked = {}): NanoAmounts | undefined {
+export function consumedOf({ device, driver }: OfferedDevice, requested: RequestedCapacity = {}): NanoAmounts | undefined {
   const capacities = Object.entries(device.capacity ?? {});
-  if (!has(device.capacity, driver, asked)) return undefined;
+  if (!has(device.capacity, driver, requested)) return undefined;
   const consumed: NanoAmounts = new Map();
   for (const [name, capacity] of capacities) {
-    const wanted = factOf(asked, name, driver);
+    const wanted = factOf(requested, name, driver);
     const amount = amountOf(capacity, wanted === undefined ? undefined : quantityNano(wanted));
     if (amount === undefined) return undefined;
     consumed.set(name, amount);
@@ -21,16 +21,20 @@ export function consumedOf({ device, driver }: OfferedDevice, asked: Asked = {})
 }
 
 /** Whether the device has at least this much of each capacity. */
-export function has(capacity: Record<string, DeviceCapacity> | undefined, driver: string, asked: Asked = {}): boolean {
-  return Object.entries(asked).every(([name, amount]) => {
+export function has(
+  capacity: Record<string, DeviceCapacity> | undefined,
+  driver: string,
+  requested: RequestedCapacity = {},
+): boolean {
+  return Object.entries(requested).every(([name, amount]) => {
     const most = factOf(capacity, name, driver);
     return most !== undefined && quantityNano(amount) <= quantityNano(most.value);
   });
 }
 
-function amountOf({ value, requestPolicy }: DeviceCapacity, asked: bigint | undefined): bigint | undefined {
+function amountOf({ value, requestPolicy }: DeviceCapacity, requested: bigint | undefined): bigint | undefined {
   const { default: byDefault, validValues, validRange } = requestPolicy ?? {};
-  const wanted = asked ?? quantityNano(byDefault ?? value);
+  const wanted = requested ?? quantityNano(byDefault ?? value);
   if (validValues?.length) return validValues.map(quantityNano).find((valid) => valid >= wanted);
   if (!validRange) return wanted;
   const min = quantityNano(validRange.min);

@@ -56,10 +56,10 @@ function whyUnusable(pod: Pod, claim: ResourceClaim, devices: Devices): ClaimBlo
     return { why: `${named} is being deleted`, cause: { type: 'device-claim', name, is: 'being deleted' } };
   }
   if (!status?.allocation) {
-    const asked = (spec.devices?.requests ?? []).flatMap(({ exactly, firstAvailable = [] }) =>
+    const requested = (spec.devices?.requests ?? []).flatMap(({ exactly, firstAvailable = [] }) =>
       (exactly ? [exactly] : firstAvailable).map(({ deviceClassName }) => deviceClassName),
     );
-    const missing = asked.find((each) => !devices.deviceClass(each));
+    const missing = requested.find((each) => !devices.deviceClass(each));
     if (!missing) return undefined;
     const why = `device class "${missing}" of ${named} does not exist`;
     return { why, cause: { type: 'device-class-missing', name: missing } };

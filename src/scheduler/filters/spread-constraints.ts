@@ -80,14 +80,14 @@ export function isInAll(topologyKeys: readonly string[], { metadata }: Node): bo
 /** The domains of the nodes that the constraint includes and that have labels for all topologies. */
 export function domainsOf(constraint: SpreadConstraint, topologyKeys: readonly string[], cluster: Snapshot): ReadonlySet<string> {
   const { topologyKey } = constraint;
-  const question = JSON.stringify([topologyKey, ...topologyKeys]);
-  const known = constraint.includesAll ? cluster.domains.get(question) : undefined;
+  const key = JSON.stringify([topologyKey, ...topologyKeys]);
+  const known = constraint.includesAll ? cluster.domains.get(key) : undefined;
   if (known) return known;
   const domains = new Set<string>();
   for (const { node } of cluster.nodes) {
     if (isInAll(topologyKeys, node) && constraint.includes(node))
       domains.add(ownProperty(node.metadata.labels, topologyKey) ?? '');
   }
-  if (constraint.includesAll) cluster.domains.set(question, domains);
+  if (constraint.includesAll) cluster.domains.set(key, domains);
   return domains;
 }

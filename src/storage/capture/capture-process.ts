@@ -32,7 +32,7 @@ function report(type: keyof typeof reportedMs, message: CaptureMessage): void {
   process.send?.(message);
 }
 
-async function answer(request: CaptureRequest): Promise<CaptureMessage> {
+async function respond(request: CaptureRequest): Promise<CaptureMessage> {
   try {
     const result = await runTask(
       request,
@@ -51,4 +51,4 @@ const end = () => process.kill(process.pid, 'SIGKILL');
 
 // The next agent starts its own backup.
 process.on('disconnect', end);
-process.once('message', async (request: CaptureRequest) => process.send?.(await answer(request), end));
+process.once('message', async (request: CaptureRequest) => process.send?.(await respond(request), end));

@@ -38,14 +38,14 @@ export const replicaStateReader =
 export const recipientReader =
   (apiSocket: string): ReadRecipient =>
   async (signal) => {
-    const answer = await socketGet(apiSocket, backupKeyPath, 'the API server', signal);
-    return (JSON.parse(await textOf(answer)) as Partial<BackupKey>).recipient;
+    const response = await socketGet(apiSocket, backupKeyPath, 'the API server', signal);
+    return (JSON.parse(await textOf(response)) as Partial<BackupKey>).recipient;
   };
 
 /** Reads this node's volume backup target, if any. The settings may hold keys, so they are not process arguments. */
 export const settingsReader =
   (controlSocket: string) =>
   async (signal: AbortSignal): Promise<BackupSettings | undefined> => {
-    const answer = await socketGet(controlSocket, backupSettingsPath, 'the daemon', signal);
-    return (JSON.parse(await textOf(answer)) as { settings?: BackupSettings }).settings;
+    const response = await socketGet(controlSocket, backupSettingsPath, 'the daemon', signal);
+    return (JSON.parse(await textOf(response)) as { settings?: BackupSettings }).settings;
   };

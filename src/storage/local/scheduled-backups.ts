@@ -119,7 +119,7 @@ export class ScheduledBackups {
     // Read each time, since the previous volume may have taken hours.
     const isRequested = openRequestOf(volume) !== undefined;
     const settings = await this.#options.settings(signal).catch(async (error: unknown) => {
-      if (isRequested) await this.#annotate(volume, answerTo(volume, { error: errorMessage(error) }));
+      if (isRequested) await this.#annotate(volume, responseTo(volume, { error: errorMessage(error) }));
       throw error;
     });
     const last = this.#attempts.get(name);
@@ -179,11 +179,11 @@ export class ScheduledBackups {
         logger.warn({ volumes: names, error }, 'volume backup failed; retrying later');
         for (const volume of group) warn(volume, 'BackupFailed', `Volume backup failed: ${errorMessage(error)}`);
       }
-      const answer = { error: errorMessage(error) };
+      const response = { error: errorMessage(error) };
       const missing = settings && errorCode(error) === 'NoRepository' ? settings.place.to : null;
       const failure: Annotations = { ...notRunning, [backupTargetMissing]: missing };
-      if (settings && !cancelled.aborted) failure[backupFailure] = JSON.stringify({ ...answer, failedMs: clock.wallMs() });
-      await Promise.all(group.map((volume) => this.#annotate(volume, { ...failure, ...answerTo(volume, answer) })));
+      if (settings && !cancelled.aborted) failure[backupFailure] = JSON.stringify({ ...response, failedMs: clock.wallMs() });
+      await Promise.all(group.map((volume) => this.#annotate(volume, { ...failure, ...responseTo(volume, response) })));
     }
   }
 
@@ -243,7 +243,7 @@ export class ScheduledBackups {
         [backupFailure]: null,
         [backupDamage]: outcome.damaged ? damageText(outcome.damaged) : null,
         ...(task.volumes[index]?.series.verifies && { [backupVerified]: savedAt }),
-        ...answerTo(volume, { name: outcome.name, storedBytes: outcome.storedBytes }),
+        ...responseTo(volume, { name: outcome.name, storedBytes: outcome.storedBytes }),
       });
     }
   }
@@ -334,7 +334,7 @@ function versionOf(settings: BackupSettings | undefined): string {
 }
 
 /** `volume` is as it was when the backup began. A later request needs a later backup. */
-function answerTo(volume: PersistentVolume, answer: Omit<BackupAnswer, 'request'>): Annotations {
+function responseTo(volume: PersistentVolume, response: Omit<BackupAnswer, 'request'>): Annotations {
   const request = openRequestOf(volume);
-  return request === undefined ? {} : { [backupAnswer]: JSON.stringify({ request, ...answer }) };
+  return request === undefined ? {} : { [backupAnswer]: JSON.stringify({ request, ...response }) };
 }

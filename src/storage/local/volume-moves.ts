@@ -137,17 +137,17 @@ export class VolumeMoves {
     const now = await client.get(persistentVolumes, name, { signal });
     const node = localVolumeOf(now)?.node;
     if (node === undefined || node === nodeName || moveOf(now)?.to === nodeName || isMissing(now)) return;
-    const answer = await buffer(await read(node, `/volumes/${name}/stored`, signal));
+    const response = await buffer(await read(node, `/volumes/${name}/stored`, signal));
     // The queue retries with backoff.
-    if (answer.toString() !== 'true') throw new StorageError('Volume', `${node} does not have ${name}; keeping the local copy`);
+    if (response.toString() !== 'true') throw new StorageError('Volume', `${node} does not have ${name}; keeping the local copy`);
     if (!(await copies.isAncestorOf(handle, await this.#lineageOn(node, name, signal)))) await copies.orphanCopies(handle);
     await copies.forget(handle, { type: 'superseded', by: `node ${node}` });
   }
 
   /** Undefined when that node has no lineage for the volume, or is no longer its node. */
   async #lineageOn(node: string, name: string, signal: AbortSignal): Promise<string | undefined> {
-    const answer = await unless(['NotFound', 'Forbidden'], this.#options.read(node, `/volumes/${name}/lineage`, signal));
-    return answer && (JSON.parse(await text(answer)) as { lineage?: string }).lineage;
+    const response = await unless(['NotFound', 'Forbidden'], this.#options.read(node, `/volumes/${name}/lineage`, signal));
+    return response && (JSON.parse(await text(response)) as { lineage?: string }).lineage;
   }
 
   /** If the volume's node had lost it or was removed, nothing has reached the trash. A complete copy then stays as an orphan. */
@@ -245,7 +245,7 @@ export class VolumeMoves {
 }
 
 /** Serves `digests` of the whole volume, or the content of some `blocks`. Undefined for other requests. */
-export function volumeAnswer(file: FileHandle, what: string | undefined, query: URLSearchParams, signal: AbortSignal) {
+export function volumeResponse(file: FileHandle, what: string | undefined, query: URLSearchParams, signal: AbortSignal) {
   const [from, count] = [Number(query.get('from')), Number(query.get('count'))];
   if (what === 'digests') return digestsOf(file, signal);
   return what === 'blocks' && from >= 0 && count > 0 ? readBlocks(file, from, count) : undefined;

@@ -33,7 +33,7 @@ const ownPage = { 'kontiki-page': '1' };
 /** Prefers YAML. Errors still come as JSON, since JSON is named first. */
 export const yamlAccepted = 'application/json;q=0.5, application/yaml';
 
-export interface Ask {
+export interface RequestOptions {
   method?: string;
   /** Sent as JSON unless it is text. */
   body?: unknown;
@@ -43,7 +43,10 @@ export interface Ask {
 }
 
 /** ServerFailure, or TypeError when no server answers. */
-export async function ask(path: string, { method = 'GET', body, type, accept, signal }: Ask = {}): Promise<Response> {
+export async function request(
+  path: string,
+  { method = 'GET', body, type, accept, signal }: RequestOptions = {},
+): Promise<Response> {
   const headers: Record<string, string> = { ...ownPage, accept: accept ?? 'application/json' };
   if (body !== undefined) headers['content-type'] = type ?? 'application/json';
   const sent = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
@@ -65,6 +68,6 @@ async function reach(path: string, init: RequestInit): Promise<Response> {
   return fetch(path, init);
 }
 
-export async function call<T>(path: string, options?: Ask): Promise<T> {
-  return (await (await ask(path, options)).json()) as T;
+export async function call<T>(path: string, options?: RequestOptions): Promise<T> {
+  return (await (await request(path, options)).json()) as T;
 }

@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import type { KeyCodec } from '../../lib/text/key-codec.ts';
-import { ask } from './call.ts';
+import { request } from './call.ts';
 import { nodeState } from './connection.ts';
 import { linesOf } from './live.ts';
 import { withQuery } from './pages.ts';
@@ -21,7 +21,7 @@ export function useLiveQuery<T>(path: string | undefined, codec: KeyCodec<T>): P
     const end = new AbortController();
     const { signal } = end;
     keepReconnecting(signal, async (resumed) => {
-      const { body } = await ask(withQuery(path, { watch: 'true' }), { signal });
+      const { body } = await request(withQuery(path, { watch: 'true' }), { signal });
       for await (const line of linesOf(body as ReadableStream<Uint8Array>)) {
         setState({ key, answer: codec.decode<T>(JSON.parse(line)) });
         resumed();

@@ -1,7 +1,7 @@
 /** Lists that stay up to date by a watch. Views share them: each list has one watch while some view shows it. */
 import { type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { ask, ServerFailure } from './call.ts';
+import { request, ServerFailure } from './call.ts';
 import { isLive, nodeState } from './connection.ts';
 import { pagesOf, withQuery } from './pages.ts';
 import { keepReconnecting } from './reconnect.ts';
@@ -121,7 +121,7 @@ class LiveList {
   async #watch(signal: AbortSignal, resumed: () => void): Promise<void> {
     this.#from ??= await this.#list(signal);
     const query = { watch: 'true', allowWatchBookmarks: 'true', resourceVersion: this.#from };
-    const { body } = await ask(withQuery(this.#path, query), { accept: this.#accept, signal });
+    const { body } = await request(withQuery(this.#path, query), { accept: this.#accept, signal });
     resumed();
     for await (const line of linesOf(body as ReadableStream<Uint8Array>)) {
       if (signal.aborted) return;

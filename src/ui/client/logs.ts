@@ -1,6 +1,6 @@
 /** Streams the logs of several containers together. */
 import { byTime, type FoundLine } from '../../machinery/pods/log-search.ts';
-import { ask, ServerFailure } from './call.ts';
+import { request, ServerFailure } from './call.ts';
 import { linesOf } from './live.ts';
 
 export interface LogSource {
@@ -36,7 +36,7 @@ export async function followLog(
         source,
         Object.fromEntries([['timestamps', 'true'], from, [previous ? 'previous' : 'follow', 'true']]),
       );
-      const { body } = await ask(path, { signal, accept: '*/*' });
+      const { body } = await request(path, { signal, accept: '*/*' });
       let repeated = seen;
       for await (const line of linesOf(body as ReadableStream<Uint8Array>)) {
         const found = lineOf(source, line);
@@ -67,7 +67,7 @@ export async function wholeLog(sources: readonly LogSource[], previous: boolean,
     sources.map(async (source) => {
       const options = { timestamps: 'true', tailLines, ...(previous && { previous: 'true' }) };
       try {
-        const text = await (await ask(logPath(source, options), { signal, accept: '*/*' })).text();
+        const text = await (await request(logPath(source, options), { signal, accept: '*/*' })).text();
         return text
           .split('\n')
           .filter(Boolean)

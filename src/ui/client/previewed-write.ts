@@ -1,7 +1,7 @@
 /** The dry run of one object against its live state, and the write of exactly that. */
 import { lineOfField } from '../../machinery/manifests/field-lines.ts';
 import type { PastedObject } from '../../machinery/manifests/pasted.ts';
-import { ask, ServerFailure, yamlAccepted } from './call.ts';
+import { request, ServerFailure, yamlAccepted } from './call.ts';
 import { guardedWrite, Outdated } from './guarded-write.ts';
 import { resourceVersionIn, withoutServerFields, withResourceVersion } from './object-text.ts';
 
@@ -31,7 +31,7 @@ export function unlessMissing(error: unknown): undefined {
 
 /** `text` is without the server's fields, and empty if the object does not exist. */
 export async function readLive({ path, hasStatus }: Place): Promise<{ text: string; version: string | undefined }> {
-  const whole = (await (await ask(path, { accept: yamlAccepted }).catch(unlessMissing))?.text()) ?? '';
+  const whole = (await (await request(path, { accept: yamlAccepted }).catch(unlessMissing))?.text()) ?? '';
   return { text: withoutServerFields(whole, hasStatus), version: resourceVersionIn(whole) };
 }
 
@@ -61,7 +61,7 @@ function send(write: Write, options: string): Promise<Response> {
       if (text !== write.before) throw new Outdated('It has changed since the preview began. Preview it again.');
       // An object that does not exist has no resourceVersion to guard the write.
       const guarded = version === undefined ? `${url}&createOnly=true` : url;
-      return ask(guarded, { method, type, accept: yamlAccepted, body: withResourceVersion(write.json, version) });
+      return request(guarded, { method, type, accept: yamlAccepted, body: withResourceVersion(write.json, version) });
     },
   );
 }

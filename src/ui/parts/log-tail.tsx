@@ -1,6 +1,6 @@
 /** The last lines of a container's log. */
 import { useEffect, useState } from 'preact/hooks';
-import { ask } from '../client/call.ts';
+import { request } from '../client/call.ts';
 import { plainText } from './plain-text.ts';
 
 const lines = 5;
@@ -11,7 +11,7 @@ export function LogTail(of: { namespace: string; pod: string; container: string;
   useEffect(() => {
     const end = new AbortController();
     const query = new URLSearchParams({ container, tailLines: String(lines), ...(previous && { previous: 'true' }) });
-    ask(`/api/v1/namespaces/${namespace}/pods/${pod}/log?${query}`, { signal: end.signal, accept: '*/*' })
+    request(`/api/v1/namespaces/${namespace}/pods/${pod}/log?${query}`, { signal: end.signal, accept: '*/*' })
       .then((answer) => answer.text())
       // A container that never ran has no log, and the user may lack permission.
       .then(setText, () => setText(''));

@@ -1,6 +1,6 @@
 /** The nodes, and cluster-wide actions: add a node, save a backup. */
 import { useState } from 'preact/hooks';
-import { ask, call } from '../client/call.ts';
+import { call, request } from '../client/call.ts';
 import { useAllPermissions } from '../client/permissions.ts';
 import type { Work } from '../client/tasks.ts';
 import { ActionButtons } from '../parts/action-buttons.tsx';
@@ -67,7 +67,7 @@ const snapshotQuestion =
 
 const saveSnapshot: Work = async (report, signal) => {
   report('Creating the backup …');
-  const content = await (await ask(snapshotPath, { method: 'POST', accept: '*/*', signal })).blob();
+  const content = await (await request(snapshotPath, { method: 'POST', accept: '*/*', signal })).blob();
   const name = `kontiki-${new Date().toISOString().slice(0, 16).replace(':', '')}.snapshot`;
   save(name, content);
   const isEncrypted = (await content.slice(0, 18).text()) === 'age-encryption.org';

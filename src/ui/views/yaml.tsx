@@ -1,6 +1,6 @@
 /** An editable YAML view of an object. A server-side dry run previews each change. */
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { ask, yamlAccepted } from '../client/call.ts';
+import { request, yamlAccepted } from '../client/call.ts';
 import { discardDraft, draftHere, setDraft, settleDraft } from '../client/draft.ts';
 import { type EditPreview, previewEdit } from '../client/edit.ts';
 import { Outdated } from '../client/guarded-write.ts';
@@ -32,7 +32,7 @@ export function Yaml({ kind, object }: { kind: Kind; object: KubeObject }) {
   useEffect(() => {
     if (base !== undefined) return;
     const end = new AbortController();
-    ask(path, { accept: yamlAccepted, signal: end.signal })
+    request(path, { accept: yamlAccepted, signal: end.signal })
       .then(async (answer) => setStored(withoutManagers(await answer.text())))
       .catch((error: Error) => end.signal.aborted || setMessage(error.message));
     return () => end.abort();

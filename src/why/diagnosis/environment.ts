@@ -1,4 +1,4 @@
-/** Mistakes in a container's variables, and configuration that has changed since it started. No value appears in an answer. */
+/** Mistakes in a container's variables, and configuration that has changed since it started. No value appears in a response. */
 
 import { nearest } from '../../lib/text/nearest.ts';
 import { remedy } from '../../machinery/diagnosis/advice.ts';

@@ -207,12 +207,12 @@ function pathIn(line: string): string | undefined {
 
 export type ProbeSymptom = { type: 'status'; status: number } | { type: 'refused' | 'timeout' | 'plain-http' };
 
-export function probeSymptom(answer: string): ProbeSymptom | undefined {
-  const [, status] = /statuscode: (\d+)/.exec(answer) ?? [];
+export function probeSymptom(response: string): ProbeSymptom | undefined {
+  const [, status] = /statuscode: (\d+)/.exec(response) ?? [];
   if (status) return { type: 'status', status: Number(status) };
-  if (/HTTP response to HTTPS client/.test(answer)) return { type: 'plain-http' };
-  if (/connection refused|failed to connect/.test(answer)) return { type: 'refused' };
-  return /deadline exceeded|timed out|timeout/.test(answer) ? { type: 'timeout' } : undefined;
+  if (/HTTP response to HTTPS client/.test(response)) return { type: 'plain-http' };
+  if (/connection refused|failed to connect/.test(response)) return { type: 'refused' };
+  return /deadline exceeded|timed out|timeout/.test(response) ? { type: 'timeout' } : undefined;
 }
 
 /** Whether the runtime failed while it set up the mounts, before it looked for the program. */

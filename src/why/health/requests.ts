@@ -31,7 +31,7 @@ export const protocolFix = remedy(
 
 export interface Traffic {
   backends: BackendCounters[];
-  /** The number of nodes that gave no answer. */
+  /** The number of nodes that gave no response. */
   silentNodes: number;
 }
 
@@ -40,10 +40,10 @@ export async function readTraffic(sources: Sources, isWanted: (backend: BackendC
   const outdated = new Set(sources.failuresOf(trafficLoops.routes).map(({ node }) => node));
   const nodes = sources.readyNodes().filter((node) => !outdated.has(node));
 
-  const answers = await Promise.all(nodes.map((node) => sources.nodeEvidence.backendCounters(node)));
-  const known = answers.filter((answer) => typeof answer !== 'string');
+  const responses = await Promise.all(nodes.map((node) => sources.nodeEvidence.backendCounters(node)));
+  const known = responses.filter((response) => typeof response !== 'string');
   const byName = Map.groupBy(known.flat().filter(isWanted), ({ name }) => name);
-  return { backends: [...byName.values()].map((same) => same.reduce(sumOf)), silentNodes: answers.length - known.length };
+  return { backends: [...byName.values()].map((same) => same.reduce(sumOf)), silentNodes: responses.length - known.length };
 }
 
 function sumOf(a: BackendCounters, b: BackendCounters): BackendCounters {

@@ -23,7 +23,7 @@ export async function responseFindings(counters: BackendCounters, routing: Routi
     ];
     return { health: 'unknown', notes, unchecked: ['whether a request succeeds now'] };
   }
-  if (!backend || answersItself(backend) || Object.keys(failures).length > 0) return {};
+  if (!backend || respondsItself(backend) || Object.keys(failures).length > 0) return {};
 
   const mismatch = redirects + clientErrors === all && !usesTls && (await plainToTls(backend, sources));
   if (mismatch) return { causes: [mismatch] };
@@ -46,7 +46,7 @@ export async function responseFindings(counters: BackendCounters, routing: Routi
 }
 
 /** The counters include the proxy's own responses, which the Service never saw. */
-const answersItself = ({ backendOptions }: RoutedBackend): boolean =>
+const respondsItself = ({ backendOptions }: RoutedBackend): boolean =>
   denies(backendOptions) || Boolean(backendOptions.answer || backendOptions.redirects || backendOptions.rates?.length);
 
 /** Only a response shows that an auth server outside the cluster works. */

@@ -39,10 +39,10 @@ export async function unannouncedCauses(ips: readonly string[], sources: Sources
   const [services, nodes] = [await sources.list(r.services), await sources.list(r.nodes)];
   if (!services || !nodes) return [];
 
-  const answered = new Set([...services.flatMap(addressesOf), ...nodes.flatMap(addressesOfNode)]);
+  const responded = new Set([...services.flatMap(addressesOf), ...nodes.flatMap(addressesOfNode)]);
   const isOnSubnet = (ip: string) => nodes.map((node) => obstaclesAt(node, ip)).some((found) => found && !found.isOffSubnet);
   return pooled
-    .filter((ip) => !answered.has(ip) && isOnSubnet(ip))
+    .filter((ip) => !responded.has(ip) && isOnSubnet(ip))
     .map((ip) => {
       const why = `no node answers for ${ip}: it is in the load balancer pool, but spec.externalIPs does not request an address`;
       return cause('address-unreachable', why, `move ${ip} from externalIPs to loadBalancerIP, with the type LoadBalancer`);

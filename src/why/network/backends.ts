@@ -174,10 +174,10 @@ export async function programAt(
   if (!found && (listeners || sources.recentListeners)) return open;
 
   // Rules in the pod, such as those of a service mesh, may redirect the port.
-  const answer = pod && wanted.protocol === 'TCP' ? await sources.probePort(pod, port) : undefined;
-  if (answer === 'open') return open;
+  const response = pod && wanted.protocol === 'TCP' ? await sources.probePort(pod, port) : undefined;
+  if (response === 'open') return open;
   if (found) return { closed: true, why: [found.why], fixes: fixesOf([found]), causes: [found] };
-  if (answer === 'refused') {
+  if (response === 'refused') {
     const why = `nothing in ${name} listens on port ${port}, or only on 127.0.0.1`;
     return {
       ...open,

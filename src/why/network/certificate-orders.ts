@@ -90,14 +90,14 @@ function certManagerCause({ kind, metadata }: KubeObject, missing: string, sourc
   const annotation = issuerAnnotations.find((key) => metadata.annotations?.[key]);
   if (kind !== 'Ingress' || !annotation) return undefined;
 
-  const asked = `${missing}; its annotation ${annotation} asks cert-manager for it`;
+  const requested = `${missing}; its annotation ${annotation} asks cert-manager for it`;
   if (sources.namespacedResources.some(({ group }) => group === 'cert-manager.io'))
     return cause(
       'certificate-unusable',
-      asked,
+      requested,
       `find out why none is issued: kubectl describe certificates -n ${metadata.namespace}`,
     );
 
   const fix = 'install cert-manager, or let the cluster order it: replace that annotation with kubernetes.io/tls-acme: "true"';
-  return cause('certificate-unusable', `${asked}, but cert-manager's CRDs are not installed`, fix);
+  return cause('certificate-unusable', `${requested}, but cert-manager's CRDs are not installed`, fix);
 }

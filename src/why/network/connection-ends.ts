@@ -9,7 +9,7 @@ import { notFound } from '../../machinery/values/status.ts';
 import type { Packet, PolicyView } from '../../network/index.ts';
 import type { End } from '../diagnosis/policy-verdict.ts';
 
-export interface Asked {
+export interface ConnectionRequest {
   from: string;
   to: string;
   port: string;
@@ -22,7 +22,7 @@ export type Cluster = PolicyView & { all: Pod[]; nodes: Node[]; services: Servic
 export const nodeOf = ({ node }: End, { nodes }: Cluster) => nodes.find(({ metadata }) => metadata.name === node);
 
 /** Returns a message if the source cannot send. */
-export function sourceOf({ from, namespace }: Asked, cluster: Cluster): End | string {
+export function sourceOf({ from, namespace }: ConnectionRequest, cluster: Cluster): End | string {
   if (from === 'outside') return { name: 'outside' };
   const [kind, name] = prefixOf(from);
   const pod = kind === 'node' ? undefined : podNamed(name, namespace, cluster.all);
@@ -32,7 +32,7 @@ export function sourceOf({ from, namespace }: Asked, cluster: Cluster): End | st
   throw kind === 'node' ? notFound(r.nodes, name) : notFound(r.pods, name);
 }
 
-export function serviceOf({ to, namespace }: Asked, { services }: Cluster): Service | undefined {
+export function serviceOf({ to, namespace }: ConnectionRequest, { services }: Cluster): Service | undefined {
   const [kind, name] = prefixOf(to);
   if (kind === 'pod' || kind === 'node') return undefined;
   const [own = '', other = namespace] = name.includes('/') ? name.split('/').reverse() : name.split('.');
@@ -45,7 +45,7 @@ export function serviceOf({ to, namespace }: Asked, { services }: Cluster): Serv
   return found && serviceBehind(found, services);
 }
 
-export function targetOf({ to, namespace }: Asked, cluster: Cluster): End | string {
+export function targetOf({ to, namespace }: ConnectionRequest, cluster: Cluster): End | string {
   const [kind, name] = prefixOf(to);
   if (isIP(name)) return endAt(name, cluster);
   const pod = kind === 'node' ? undefined : podNamed(name, namespace, cluster.all);

@@ -15,35 +15,35 @@ import { causedBy, type Explanation } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
 import { unannouncedCauses } from './addresses.ts';
 import { missingBackends, programAt, slicesOf } from './backends.ts';
-import { type Asked, type Cluster, endAt, nodeOf, serviceOf, sourceOf, targetOf } from './connection-ends.ts';
+import { type Cluster, type ConnectionRequest, endAt, nodeOf, serviceOf, sourceOf, targetOf } from './connection-ends.ts';
 import { confirmed } from './real-packets.ts';
 import { secondaryNetworkAt } from './secondary-networks.ts';
 
-export async function explainConnection(asked: Asked, sources: Sources): Promise<Explanation> {
+export async function explainConnection(requested: ConnectionRequest, sources: Sources): Promise<Explanation> {
   const cluster = await readCluster(sources);
-  const from = sourceOf(asked, cluster);
+  const from = sourceOf(requested, cluster);
   if (typeof from === 'string') return { state: 'refused', why: [from], fixes: ['ask again when that pod runs'] };
-  const service = serviceOf(asked, cluster);
-  const isExternal = asked.from === 'outside' && service?.spec?.externalIPs?.includes(asked.to);
-  const [unannounced] = isExternal ? await unannouncedCauses([asked.to], sources) : [];
+  const service = serviceOf(requested, cluster);
+  const isExternal = requested.from === 'outside' && service?.spec?.externalIPs?.includes(requested.to);
+  const [unannounced] = isExternal ? await unannouncedCauses([requested.to], sources) : [];
   if (unannounced) return causedBy('times out', unannounced);
-  if (service) return throughService(from, service, asked, cluster, sources);
-  const to = targetOf(asked, cluster);
+  if (service) return throughService(from, service, requested, cluster, sources);
+  const to = targetOf(requested, cluster);
   if (typeof to === 'string') return { state: 'refused', why: [to], fixes: ['ask again when that pod runs'] };
-  const port = Number(asked.port);
-  if (!(port > 0 && port < 65_536)) throw badRequest(`a pod or an IP address requires a port number, not "${asked.port}"`);
+  const port = Number(requested.port);
+  if (!(port > 0 && port < 65_536)) throw badRequest(`a pod or an IP address requires a port number, not "${requested.port}"`);
   if (from.ip === undefined && to.pod) {
     const why = 'pod IP addresses are not reachable from outside the cluster';
     return { state: 'refused', why: [why], fixes: ['use a Service of type LoadBalancer or NodePort, or an Ingress'] };
   }
   const further = to.pod ? undefined : await secondaryNetworkAt(to.ip, from, cluster.all, sources);
   if (further?.blocked) return further.blocked;
-  const verdict = judge(from, to, { protocol: asked.protocol, port }, cluster);
+  const verdict = judge(from, to, { protocol: requested.protocol, port }, cluster);
   if (further) verdict.why.unshift(further.note);
   if (verdict.state !== 'passes') return verdict;
-  const program = await programAt(to.pod, to.name, port, asked.protocol, sources);
+  const program = await programAt(to.pod, to.name, port, requested.protocol, sources);
   const why = [...verdict.why, ...program.why];
-  const attempt = { from, ip: to.ip ?? '', port, protocol: asked.protocol, backends: [to] };
+  const attempt = { from, ip: to.ip ?? '', port, protocol: requested.protocol, backends: [to] };
   const tested = await confirmed({ ...verdict, why }, attempt, cluster, sources);
   // A closed port refuses only the packets that reach it.
   if (!program.closed || tested.state === 'times out') return tested;
@@ -67,14 +67,14 @@ async function readCluster(sources: Sources): Promise<Cluster> {
 async function throughService(
   from: End,
   service: Service,
-  asked: Asked,
+  requested: ConnectionRequest,
   cluster: Cluster,
   sources: Sources,
 ): Promise<Explanation> {
   const { metadata, spec } = service;
   const { namespace = '', name } = metadata;
   const ports = spec?.ports ?? [];
-  const protocol = asked.protocol.toUpperCase();
+  const protocol = requested.protocol.toUpperCase();
   if (spec?.type === 'ExternalName') {
     return {
       state: 'leaves the cluster',
@@ -83,14 +83,14 @@ async function throughService(
     };
   }
   const port = ports.find(
-    (each) => (each.name === asked.port || String(each.port) === asked.port) && (each.protocol ?? 'TCP') === protocol,
+    (each) => (each.name === requested.port || String(each.port) === requested.port) && (each.protocol ?? 'TCP') === protocol,
   );
   if (!port) {
     const has = ports.map(
       (each) =>
         `${each.port}${each.name ? ` (${each.name})` : ''}${(each.protocol ?? 'TCP') === 'TCP' ? '' : `/${each.protocol}`}`,
     );
-    const why = `Service ${name} has no ${protocol} port ${asked.port}; it has ${listed(has) || 'none'}`;
+    const why = `Service ${name} has no ${protocol} port ${requested.port}; it has ${listed(has) || 'none'}`;
     return { state: 'refused', why: [why], fixes: ['use one of its ports'] };
   }
   const own = dnsPods(isDnsService(service) ? service : undefined, nodeOf(from, cluster));
@@ -98,9 +98,9 @@ async function throughService(
   if (answering) {
     const to: End = { name: `${namespace}/${name}`, ip: answering.ip };
     const view = { ...cluster, pods: [...cluster.pods, ...own] };
-    const verdict = judge(from, to, { protocol: asked.protocol, port: port.port }, view);
+    const verdict = judge(from, to, { protocol: requested.protocol, port: port.port }, view);
     const why = [...verdict.why, `each node serves requests to ${name} locally`];
-    const attempt = { from, ip: answering.ip, port: port.port, protocol: asked.protocol, backends: [] };
+    const attempt = { from, ip: answering.ip, port: port.port, protocol: requested.protocol, backends: [] };
     return confirmed({ ...verdict, why }, attempt, cluster, sources);
   }
   const slices = await slicesOf(namespace, name, sources);
@@ -110,7 +110,7 @@ async function throughService(
   const isOutside = from.ip === undefined;
   const frontend = isOutside
     ? frontends.find((each) => each.public && (each.port === port.port || each.port === port.nodePort))
-    : frontends.find((each) => each.ip === spec?.clusterIP && each.port === port.port && each.protocol === asked.protocol);
+    : frontends.find((each) => each.ip === spec?.clusterIP && each.port === port.port && each.protocol === requested.protocol);
   if (isOutside && !frontend) {
     const why = `Service ${name} is of type ${spec?.type ?? 'ClusterIP'}: its IP address is reachable only inside the cluster`;
     return { state: 'refused', why: [why], fixes: ['change its type to LoadBalancer or NodePort, or add an Ingress'] };
@@ -136,7 +136,7 @@ async function throughService(
   }
   const verdicts = backends.map((backend) => {
     const end = endAt(backend.ip, cluster);
-    const verdict = judge(from, end, { protocol: asked.protocol, port: backend.port }, cluster);
+    const verdict = judge(from, end, { protocol: requested.protocol, port: backend.port }, cluster);
     return { name: end.name, isPod: end.pod !== undefined, ...verdict };
   });
   const refused = verdicts.filter(({ state }) => state === 'refused');
@@ -145,12 +145,12 @@ async function throughService(
   if (refused.length === 0) {
     const [first] = backends;
     const end = first && endAt(first.ip, cluster);
-    const program = await programAt(end?.pod, end?.name ?? '', first?.port ?? 0, asked.protocol, sources);
+    const program = await programAt(end?.pod, end?.name ?? '', first?.port ?? 0, requested.protocol, sources);
     const why = [routeText, ...(verdicts[0]?.why ?? []), ...program.why];
 
     const address = isHeadless ? first! : { ip: frontend?.ip ?? '', port: port.port };
     const ends = backends.map(({ ip }) => endAt(ip, cluster));
-    const attempt = { from, ...address, protocol: asked.protocol, backends: ends };
+    const attempt = { from, ...address, protocol: requested.protocol, backends: ends };
     const tested = await confirmed({ state: 'passes', why, fixes: [] }, attempt, cluster, sources);
     if (!program.closed || tested.state === 'times out') return tested;
     return { state: 'refused', why, fixes: program.fixes, causes: program.causes };

@@ -108,7 +108,7 @@ function unclaimed(ingress: Ingress, nowMs: number): Cause[] {
   ];
 }
 
-/** Why a class's dedicated address does not answer. */
+/** Why a class's dedicated address does not respond. */
 async function addressCause(ingress: Ingress, own: IngressClass | undefined, sources: Sources): Promise<Cause | undefined> {
   if (!own || !annotatedRequest(own) || sources.isDisabled('ingress')) return undefined;
   const services = await sources.list(r.services, { namespace: addressServiceName(own).namespace });

@@ -17,12 +17,12 @@ export interface Attempt {
   backends: readonly End[];
 }
 
-/** More would not change the answer. */
+/** More would not change the result. */
 const backendNodesMax = 8;
 
 /**
  * A TCP connection is opened from the client's network namespace. The probes of the nodes involved also send full-size packets, and stand in
- * for clients outside the cluster and for other protocols, whose answer only the application knows.
+ * for clients outside the cluster and for other protocols, whose response only the application knows.
  */
 export async function confirmed(
   passing: Explanation,

@@ -140,8 +140,8 @@ export function restartText(
   const ran = Number.isNaN(seconds) ? '' : ` after ${durationText(seconds)}`;
   const probe = failedProbe(events, name);
   const failure = findingsOn(events, 'probe-failed').find((one) => one.probe === probe && one.container === name);
-  const answer = failure ? ` (${withoutPeriod(failure.answer)})` : '';
-  const because = probe ? ` because its ${probe} probe failed${answer}` : '';
+  const response = failure ? ` (${withoutPeriod(failure.answer)})` : '';
+  const because = probe ? ` because its ${probe} probe failed${response}` : '';
   const detail = reason === 'StartError' && message ? `: ${withoutPeriod(message)}` : '';
   return `${name} was restarted ${times}; it last terminated ${sinceText(finishedAt, nowMs)} ago with ${exitText(exitCode, reason)}${ran}${because}${detail}`;
 }

@@ -1,6 +1,6 @@
 /** Describes a pod's memory growth before an OOM kill. */
 import type { Pod } from '../../machinery/kinds/types.ts';
-import type { UsageAnswer } from '../../machinery/metrics/usage.ts';
+import type { UsageResponse } from '../../machinery/metrics/usage.ts';
 import { amountText, durationText } from '../../machinery/values/words.ts';
 
 /** A crash-looping container is killed soon after each start, so earlier usage counts too. */
@@ -18,7 +18,7 @@ export function memoryKillOf({ status }: Pod): number | undefined {
 export const windowOf = (killedMs: number) => ({ fromMs: killedMs - beforeMs, toMs: killedMs });
 
 /** Undefined when it did not grow, as far as is known. */
-export function memoryGrowthText({ metadata }: Pod, killedMs: number, { items }: UsageAnswer): string | undefined {
+export function memoryGrowthText({ metadata }: Pod, killedMs: number, { items }: UsageResponse): string | undefined {
   const { fromMs, toMs } = windowOf(killedMs);
   const own = items.find(({ uid }) => uid === metadata.uid);
   const before = (own?.at ?? []).flatMap((seconds, index) => {

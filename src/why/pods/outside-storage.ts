@@ -123,10 +123,10 @@ async function failedAttachment(pod: Pod, fixes: readonly Suggestion[], sources:
   if (event?.reason !== 'FailedAttachVolume') return undefined;
 
   const { name, namespace } = pod.metadata;
-  const ask = `ask an administrator to run kontiki why pod/${name} -n ${namespace}: an unreachable node keeps a disk until it is powered off and tainted out-of-service`;
+  const request = `ask an administrator to run kontiki why pod/${name} -n ${namespace}: an unreachable node keeps a disk until it is powered off and tainted out-of-service`;
   return {
     why: [`its volume is not attached yet: ${withoutPeriod(event.message ?? '')}`],
-    fixes: [ask, ...fixes],
+    fixes: [request, ...fixes],
     health: 'suspect',
   };
 }

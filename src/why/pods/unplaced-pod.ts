@@ -101,7 +101,7 @@ export async function waiting(pod: Pod, sources: Sources): Promise<Explanation> 
     const { why } = placementMessage(last);
     const filters = new Set(last.refusals.map(({ filter }) => filter));
     const labels = Object.entries(spec?.nodeSelector ?? {}).map(([key, value]) => `${key}=${value}`);
-    const asked = filters.has('NodeAffinity') && labels.length > 0 ? `; its nodeSelector requires ${listed(labels)}` : '';
+    const requested = filters.has('NodeAffinity') && labels.length > 0 ? `; its nodeSelector requires ${listed(labels)}` : '';
     const claim = filters.has('VolumeBinding') ? await pendingClaim(pod, sources) : undefined;
     const lacking = new Set(last.refusals.flatMap(({ short }) => (short?.resource.includes('/') ? short.resource : [])));
     const nodes = lacking.size > 0 ? await sources.list(r.nodes) : undefined;
@@ -111,7 +111,7 @@ export async function waiting(pod: Pod, sources: Sources): Promise<Explanation> 
     const holders = isExclusive || isRepelledFromVolume(last.refusals) ? await claimHolders(pod, sources) : [];
     const names = listed(holders.map(({ metadata }) => metadata.name));
     const held = holders.length === 0 ? '' : isExclusive ? ` (${names})` : `; it shares a PVC with ${names}`;
-    const placed = `${why}${asked}${held}`;
+    const placed = `${why}${requested}${held}`;
     const tie = await bindMountTie(pod, sources);
     const details = [...(tie?.why ?? []), ...devices, ...preempting];
     if (claim) {

@@ -68,7 +68,7 @@ async function setUp(): Promise<void> {
   for (const node of nodes) await node.restart('SIGTERM', () => writeAgedFiles(node.peer));
   await administer();
 
-  await lab.ask(async (client) => {
+  await lab.request(async (client) => {
     const spec = { history: { maxSizeMiB: historyMiB }, state: { budgetMiB } };
     await client.patch(clusterSettings, 'cluster', 'merge', { spec });
     await fill(client, 10 * releases);
@@ -83,7 +83,7 @@ async function administer(): Promise<void> {
   await workloadOn(leader).untilControllersRun();
 
   mkdirSync(backup.to);
-  await lab.ask((client) => client.patch(clusterSettings, 'cluster', 'merge', { spec: { backup } }));
+  await lab.request((client) => client.patch(clusterSettings, 'cluster', 'merge', { spec: { backup } }));
   for (let left = scaled(backup.keep + 1); left > 0; left--) {
     await lab.eventually('a backup', () => callDaemon(controlSocket, 'POST /backup'));
   }
@@ -119,8 +119,8 @@ async function age(): Promise<void> {
       await workloadOn(node).operate(scaled(2_000));
       await node.fillCaches();
       await sendAcceptHeaders(labAccess({ ...lab.state, port: node.peer.localPort }));
-      await lab.ask(fillSchemaCaches, node.peer.number);
-      await lab.ask((client) => fillMetricSeries(client, scaled(5_000)), node.peer.number);
+      await lab.request(fillSchemaCaches, node.peer.number);
+      await lab.request((client) => fillMetricSeries(client, scaled(5_000)), node.peer.number);
     }
   });
   report('filled the caches and the metric series');
@@ -221,7 +221,7 @@ async function measure(): Promise<string[]> {
 
 /** The budget must refuse Secrets before the nodes can no longer start or lead. */
 async function exhaustBudget(): Promise<void> {
-  const refusal = await failureOf(lab.ask((client) => createHelmSecrets(client, 10 * releases, 1_000), 1));
+  const refusal = await failureOf(lab.request((client) => createHelmSecrets(client, 10 * releases, 1_000), 1));
   assert.is(refusal.code, 507);
   report(refusal.message);
   await killLeader();

@@ -77,9 +77,9 @@ export class SmallNode {
   }
 
   async fillCaches(): Promise<void> {
-    await this.#lab.ask(fillApiCaches, this.peer.number);
+    await this.#lab.request(fillApiCaches, this.peer.number);
 
-    const { spec } = await this.#lab.ask(
+    const { spec } = await this.#lab.request(
       (client) => client.get(services, 'kube-dns', { namespace: 'kube-system' }),
       this.peer.number,
     );

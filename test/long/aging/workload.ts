@@ -54,7 +54,7 @@ export class Workload {
 
   /** Replaces the ten Secrets of a Helm release. */
   upgradeRelease(release: number): Promise<void> {
-    return this.#ask(async (client) => {
+    return this.#request(async (client) => {
       const { items } = await client.list(r.secrets, { labelSelector: `name=app-${release}` });
       for (const { metadata } of items) await client.delete(r.secrets, metadata.name, { namespace: metadata.namespace });
       await createHelmSecrets(client, 10 * release, 10 * (release + 1));
@@ -153,7 +153,7 @@ export class Workload {
     const backend = { service: { name, port: { number: 80 } } };
     const rules = [{ host: `${name}.aging.test`, http: { paths: [{ path: '/', pathType: 'Prefix' as const, backend }] } }];
 
-    return this.#ask(async (client) => {
+    return this.#request(async (client) => {
       const metadata = { name, namespace: 'default', labels: { app: name } };
       await client.create(r.pods, { metadata, spec: podSpec(name, script) });
       await client.create(r.services, { metadata, spec: { selector: metadata.labels, ports: [{ port: 80 }] } });
@@ -163,7 +163,7 @@ export class Workload {
 
   /** Each undo leaves a record. */
   undoChanges(count: number): Promise<void> {
-    return this.#ask(async (client) => {
+    return this.#request(async (client) => {
       const { metadata } = await client.create(r.configMaps, { metadata: { name: 'undone' }, data: { a: 'right' } }, inDefault);
       const path = `${restorationPath}?of=configmaps/undone&namespace=default&revision=${metadata.resourceVersion}`;
 
@@ -175,7 +175,7 @@ export class Workload {
   }
 
   createEvents(count: number): Promise<void> {
-    return this.#ask((client) =>
+    return this.#request((client) =>
       runConcurrently(64, count, async () => {
         const name = randomUUID();
         const involvedObject = { kind: 'App', namespace: 'default', name };
@@ -186,7 +186,7 @@ export class Workload {
 
   /** The garbage collector deletes them, and remembers that their owners are absent. */
   createOrphans(count: number): Promise<void> {
-    return this.#ask((client) =>
+    return this.#request((client) =>
       runConcurrently(32, count, async () => {
         const uid = randomUUID();
         const ownerReferences = [{ apiVersion: 'v1', kind: 'Service', name: 'missing', uid }];
@@ -196,7 +196,7 @@ export class Workload {
   }
 
   scrapeMetrics(): Promise<void> {
-    return this.#ask(async (client) => finished((await client.stream('GET', '/metrics')).resume()));
+    return this.#request(async (client) => finished((await client.stream('GET', '/metrics')).resume()));
   }
 
   countStored(resource: string): Promise<number> {
@@ -204,7 +204,7 @@ export class Workload {
   }
 
   metric(name: string): Promise<number> {
-    return this.#lab.ask(async (client) => {
+    return this.#lab.request(async (client) => {
       const series = new RegExp(`\n${name.replace(/[{}]/g, '\\$&')} (\\d+)\n`);
       let text = '';
       for await (const chunk of await client.stream('GET', '/metrics')) {
@@ -243,7 +243,7 @@ export class Workload {
   /** Deletes a ConfigMap that a controller restores, which also works when the budget is used up. */
   untilControllersRun(): Promise<void> {
     const rootCa = [r.configMaps, 'kube-root-ca.crt', { namespace: 'default' }] as const;
-    return this.#ask(async (client) => {
+    return this.#request(async (client) => {
       await this.#until('writes work', () => client.delete(...rootCa).then(() => true));
       await this.#lab.eventually('controllers run', () => client.get(...rootCa));
     });
@@ -255,7 +255,7 @@ export class Workload {
     binding: { nodeName?: string },
     finish: (client: HttpClient, namespace: string) => Promise<void>,
   ): Promise<void> {
-    return this.#ask(async (client) => {
+    return this.#request(async (client) => {
       for (let left = count; left > 0; left -= failuresAtOnce) {
         const namespace = (await client.create(r.namespaces, { metadata: { generateName: 'failed-' } })).metadata.name;
         const batch = Math.min(left, failuresAtOnce);
@@ -286,7 +286,7 @@ export class Workload {
 
   /** The namespace takes its Events with it, which would otherwise stay for an hour. */
   #inNamespace(work: (client: HttpClient, namespace: string) => Promise<void>): Promise<void> {
-    return this.#ask(async (client) => {
+    return this.#request(async (client) => {
       const { name } = (await client.create(r.namespaces, { metadata: { generateName: 'aging-' } })).metadata;
       await work(client, name);
 
@@ -295,8 +295,8 @@ export class Workload {
     });
   }
 
-  #ask(work: (client: HttpClient) => Promise<void>): Promise<void> {
-    return this.#lab.ask(work, this.#peer.number);
+  #request(work: (client: HttpClient) => Promise<void>): Promise<void> {
+    return this.#lab.request(work, this.#peer.number);
   }
 
   async #until(what: string, holds: () => Promise<boolean>): Promise<void> {

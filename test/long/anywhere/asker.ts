@@ -21,13 +21,15 @@ const asked: Record<string, number> = {};
 const lost: string[] = [];
 
 /** Resolves with the status. */
-function ask(url: string, options: object, body = ''): Promise<number | undefined> {
+function sendRequest(url: string, options: object, body = ''): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     const send = url.startsWith('https') ? request : plainRequest;
-    const call = send(url, { ...options, signal: AbortSignal.timeout(timeoutMs) }, (answer) => {
-      answer.on('error', reject);
-      answer.on('end', () => (answer.complete ? resolve(answer.statusCode) : reject(new Error('the answer ends too early'))));
-      answer.resume();
+    const call = send(url, { ...options, signal: AbortSignal.timeout(timeoutMs) }, (response) => {
+      response.on('error', reject);
+      response.on('end', () =>
+        response.complete ? resolve(response.statusCode) : reject(new Error('the answer ends too early')),
+      );
+      response.resume();
     });
     call.on('error', reject);
     call.end(body);
@@ -48,10 +50,10 @@ async function client(name: string, expected: number, once: (count: number) => P
 createServer((_, response) => response.end(JSON.stringify({ asked, lost }))).listen(8000);
 const kept = new Agent({ keepAlive: true, maxSockets: 1 });
 await Promise.all([
-  client('the service', 200, () => ask('http://web/', { agent: false })),
+  client('the service', 200, () => sendRequest('http://web/', { agent: false })),
   client('the API, by new connections', 201, (count) => {
     const metadata = { name: `${hostname()}-${count}`, labels: { asked: hostname() } };
-    return ask(configMaps, { method: 'POST', agent: false, ca, headers }, JSON.stringify({ metadata }));
+    return sendRequest(configMaps, { method: 'POST', agent: false, ca, headers }, JSON.stringify({ metadata }));
   }),
-  client('the API, by one connection', 200, () => ask(`${configMaps}/kube-root-ca.crt`, { agent: kept, ca, headers })),
+  client('the API, by one connection', 200, () => sendRequest(`${configMaps}/kube-root-ca.crt`, { agent: kept, ca, headers })),
 ]);

@@ -35,11 +35,11 @@ export class PodmanHosts {
     const own = ['--name', name, '--hostname', name, '--privileged', '--network', `ns:/run/netns/${namespace}`];
     await this.podman('run', '--detach', ...own, ...limits, ...words);
     for (;;) {
-      const answers = await this.inside(name, 'kontiki', 'kubeconfig').then(
+      const responds = await this.inside(name, 'kontiki', 'kubeconfig').then(
         () => true,
         () => false,
       );
-      if (answers) return;
+      if (responds) return;
       if ((await this.podman('inspect', '--format', '{{.State.Running}}', name)).trim() !== 'true')
         throw new Error(`${name} has ended: ${await this.podman('logs', name)}`);
       await delay(systemClock, pollMs);

@@ -55,8 +55,8 @@ export async function upgrades(cluster: SingleBinaryCluster, tree: string, dir: 
   await cluster.kubectl(`create -f - <<'YAML'\n${JSON.stringify(web)}\nYAML`);
   await cluster.kubectl('expose deployment web --port=80');
   await cluster.kubectl('rollout status deployment/web --timeout=240s');
-  const askers = [first, bad];
-  await startAskers(cluster, askers, dir);
+  const clients = [first, bad];
+  await startClients(cluster, clients, dir);
   const pods = () => {
     const restarts = '{.items[*].status.containerStatuses[*].restartCount}';
     return cluster.kubectl(`get pods -l app=web -o jsonpath='{.items[*].metadata.uid} ${restarts}'`);
@@ -64,16 +64,16 @@ export async function upgrades(cluster: SingleBinaryCluster, tree: string, dir: 
   const before = await pods();
   const files = [make(tree, join(dir, 'broken'), brokenOn(bad)), make(tree, join(dir, 'good'), '// Another build.\n')] as const;
   const broken = await upgraded(cluster, files[0]);
-  for (const name of askers) await hasLostNothing(cluster, name);
+  for (const name of clients) await hasLostNothing(cluster, name);
   assert.equal([broken.to, broken.trouble, broken.running], ['old', { machine: bad, what: 'returned' }, []]);
   const good = await upgraded(cluster, files[1], 'KUBECONFIG=.kube/config');
-  for (const name of askers) await hasLostNothing(cluster, name);
+  for (const name of clients) await hasLostNothing(cluster, name);
   assert.equal([good.to, good.trouble, [...good.running].sort(), good.left], ['new', undefined, cluster.all, []]);
   assert.is(await pods(), before, 'no container has started again');
 }
 
 /** Starts asker.ts on each of these nodes. */
-async function startAskers(cluster: SingleBinaryCluster, names: readonly string[], dir: string): Promise<void> {
+async function startClients(cluster: SingleBinaryCluster, names: readonly string[], dir: string): Promise<void> {
   const archive = join(dir, 'asker.tar');
   const program = { 'asker.ts': { text: readFileSync('test/long/anywhere/asker.ts', 'utf8') } };
   writeImageArchive(archive, busyboxImage('asker:1', { files: { ...program, ...programFiles(process.execPath) } }));

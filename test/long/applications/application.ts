@@ -62,7 +62,7 @@ export class Site {
   /** A ready pod with this label, on a live node. */
   async readyPod(selector: string): Promise<string> {
     const options = { namespace: this.namespace, labelSelector: selector };
-    const { items } = await this.lab.ask((client) => client.list(pods, options));
+    const { items } = await this.lab.request((client) => client.list(pods, options));
     const isReady = ({ metadata, status }: Pod) =>
       !metadata.deletionTimestamp && status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
     const name = items.find(isReady)?.metadata.name;
@@ -91,9 +91,9 @@ export class Site {
   async nodeName(): Promise<string> {
     const peers = await this.lab.status();
     const liveAddresses = this.nodes.filter((_, index) => peers[index]?.alive);
-    return liveAddresses[this.#asked++ % liveAddresses.length] as string;
+    return liveAddresses[this.#requests++ % liveAddresses.length] as string;
   }
-  #asked = 0;
+  #requests = 0;
 }
 
 /** Numbers that an application has acknowledged, and those with an unknown outcome. */

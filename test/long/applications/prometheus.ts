@@ -73,13 +73,13 @@ export function addPrometheusTest(test: Test, lab: Lab): void {
   test.after(() => rmSync(workDir, { recursive: true }));
 
   const proxied = '/api/v1/namespaces/default/pods/prometheus:9090/proxy/api/v1';
-  const ask = async (path: string) => JSON.parse(await lab.ok(['get', '--raw', `${proxied}/${path}`])).data;
+  const request = async (path: string) => JSON.parse(await lab.ok(['get', '--raw', `${proxied}/${path}`])).data;
 
   test('a pod with the permission nodes/metrics reads what dashboards show', async () => {
     const { name, configFile } = lab.state.peers[0]!;
     const imported = await execute('./kontiki', ['image', 'import', prometheusImage(workDir), '--config', configFile]);
     assert.is(imported.code, 0, imported.stderr);
-    const { status } = await lab.ask((client) => client.get(nodes, name));
+    const { status } = await lab.request((client) => client.get(nodes, name));
     const port = status?.daemonEndpoints?.kubeletEndpoint?.Port;
     const address = status?.addresses?.find(({ type }) => type === 'InternalIP')?.address;
     await lab.ok(['apply', '-f', '-'], { input: manifest(name, `${address}:${port}`) });
@@ -96,16 +96,16 @@ export function addPrometheusTest(test: Test, lab: Lab): void {
       'prober_probe_total{probe_type="Readiness",pod="prometheus",result="successful"} > 0',
       'pod_memory_working_set_bytes{pod="prometheus"} > 0',
     ];
-    const answers = async (query: string) => (await ask(`query?query=${encodeURIComponent(query)}`)).result.length > 0;
+    const responds = async (query: string) => (await request(`query?query=${encodeURIComponent(query)}`)).result.length > 0;
     // One combined query, since each costs a kubectl start.
     const together = queries.map((query) => `count(${query})`).join(' and on () ');
-    for (; !(await answers(together)); await delay(systemClock, 500)) {
+    for (; !(await responds(together)); await delay(systemClock, 500)) {
       if (!timeout.aborted) continue;
       const empty = [];
-      for (const query of queries) if (!(await answers(query))) empty.push(query);
-      assert.equal(empty, [], JSON.stringify(await ask('targets')));
+      for (const query of queries) if (!(await responds(query))) empty.push(query);
+      assert.equal(empty, [], JSON.stringify(await request('targets')));
     }
-    const { activeTargets } = await ask('targets');
+    const { activeTargets } = await request('targets');
     const health = Object.fromEntries(
       activeTargets.map((target: Record<string, string>) => [target.scrapePool, target.lastError]),
     );

@@ -148,9 +148,9 @@ const checks: Record<string, () => Promise<void>> = {
     assert.ok(held >= 22 * mi && held < 40 * mi, `what evictions go by grew by ${held}`);
     assert.is(await lab.cgroups.podProcesses(pod.metadata.uid!), 1);
     const summary = await until('the summary has what was written', async () => {
-      const answer = JSON.parse((await getText(lab.options.agentSocket, '/stats/summary')).text) as Summary;
-      const found = answer.pods.find(({ podRef }) => podRef.name === 'guaranteed');
-      return (found?.containers[0]?.memory?.workingSetBytes ?? 0) >= 22 * mi ? answer : undefined;
+      const response = JSON.parse((await getText(lab.options.agentSocket, '/stats/summary')).text) as Summary;
+      const found = response.pods.find(({ podRef }) => podRef.name === 'guaranteed');
+      return (found?.containers[0]?.memory?.workingSetBytes ?? 0) >= 22 * mi ? response : undefined;
     });
     const stats = summary.pods.find(({ podRef }) => podRef.name === 'guaranteed')!;
     const container = stats.containers[0]!;
@@ -267,9 +267,9 @@ const checks: Record<string, () => Promise<void>> = {
     await lab.createPod('written', { runtimeClassName: 'plain', containers: [shell(script)] });
     const pod = await lab.running('written');
     await until('it counts', () => counted(pod) > 5);
-    const { code, text: answer } = await checkpoint();
-    assert.is(code, 200, answer);
-    const [archive = ''] = (JSON.parse(answer) as { items: string[] }).items;
+    const { code, text: response } = await checkpoint();
+    assert.is(code, 200, response);
+    const [archive = ''] = (JSON.parse(response) as { items: string[] }).items;
     assert.match(archive, /\/checkpoints\/checkpoint-written_default-main-\d{4}-\d\d-\d\dT[^/]*\.tar$/);
     const modes = [archive, dirname(archive)].map((path) => (statSync(path).mode & 0o777).toString(8));
     assert.equal(modes, ['600', '700']);
@@ -304,10 +304,10 @@ const checks: Record<string, () => Promise<void>> = {
     const pid = text(lab.dataDir, 'pods', pod.metadata.uid!, '_run/main-0/pidfile');
     const tables = () => lab.executor.check('nsenter', [`--net=/proc/${pid}/ns/net`, 'nft', 'list', 'tables']);
     const archives = readdirSync(join(lab.dataDir, 'checkpoints'));
-    const fails = async (asked: ReturnType<typeof checkpoint>, why: RegExp) => {
-      const { code, text: answer } = await asked;
-      assert.is(code, 500, answer);
-      assert.ok(why.test(answer), answer);
+    const fails = async (pending: ReturnType<typeof checkpoint>, why: RegExp) => {
+      const { code, text: response } = await pending;
+      assert.is(code, 500, response);
+      assert.ok(why.test(response), response);
       await goesOn(pod);
       assert.is(await tables(), '');
       assert.equal(readdirSync(join(lab.dataDir, 'checkpoints')), archives);

@@ -147,7 +147,7 @@ async function startPods(lab: Lab): Promise<void> {
   const deployment = { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'web' }, spec };
   await create(lab, deployment);
   const areReady = async () => {
-    const { status } = await lab.ask((client) => client.get(deployments, 'web', { namespace: 'default' }));
+    const { status } = await lab.request((client) => client.get(deployments, 'web', { namespace: 'default' }));
     return status?.readyReplicas === replicas ? true : undefined;
   };
   await lab.eventually(`${replicas} pods that are ready`, areReady, timeoutMs);
@@ -208,7 +208,7 @@ class Load {
 
 /** The restart count of each pod's containers. */
 async function lifeOf(lab: Lab): Promise<Map<string, number>> {
-  const list = async () => (await lab.ask((client) => client.list(pods, { namespace: 'default' }))).items;
+  const list = async () => (await lab.request((client) => client.list(pods, { namespace: 'default' }))).items;
   const items = await lab.eventually('a list of the pods', list, timeoutMs);
   return new Map(
     items.map(({ metadata, status }) => {
@@ -242,8 +242,8 @@ function linesOf(lab: Lab, fromMs: number, toMs: number): { leaders: string[]; d
 
 /** Firing and pending alerts. */
 async function alertsOf(lab: Lab): Promise<string[]> {
-  const ask = async () => (await statusOf(lab.state.peers[0]!, 10_000)) as { alerts?: AlertRecord } | undefined;
-  const { alerts } = await lab.eventually('the status of a node', ask, timeoutMs);
+  const request = async () => (await statusOf(lab.state.peers[0]!, 10_000)) as { alerts?: AlertRecord } | undefined;
+  const { alerts } = await lab.eventually('the status of a node', request, timeoutMs);
   const waiting = (alerts?.waiting ?? []).map(({ id }) => `${id} (soon)`);
   return [...(alerts?.alerts ?? []).filter(({ endedMs }) => !endedMs).map(({ cause }) => cause), ...waiting];
 }

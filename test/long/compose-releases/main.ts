@@ -51,7 +51,7 @@ function violation(text: string): void {
 }
 
 async function activePods(peer: number): Promise<Pod[]> {
-  const { items } = await lab.ask((client) => client.list(r.pods, { namespace }), peer);
+  const { items } = await lab.request((client) => client.list(r.pods, { namespace }), peer);
   return items.filter(({ status }) => status?.phase !== 'Succeeded' && status?.phase !== 'Failed');
 }
 
@@ -86,7 +86,7 @@ async function checkRows(load: Load): Promise<void> {
 }
 
 async function appImage(): Promise<string | undefined> {
-  const { spec } = await lab.ask((client) => client.get(r.deployments, 'app', { namespace }));
+  const { spec } = await lab.request((client) => client.get(r.deployments, 'app', { namespace }));
   return spec?.template.spec?.containers[0]?.image;
 }
 
@@ -157,10 +157,10 @@ async function killNode(load: Load): Promise<void> {
   load.peers = peers;
 }
 
-/** A killed local node keeps its kernel's rules, so its port may answer before the node is back. */
+/** A killed local node keeps its kernel's rules, so its port may respond before the node is back. */
 async function awaitPort(load: Load, peer: number): Promise<void> {
   await lab.eventually('the addresses of all nodes', async () => {
-    const { status } = await lab.ask((client) => client.get(r.services, 'proxy-published', { namespace }), load.peers[0]);
+    const { status } = await lab.request((client) => client.get(r.services, 'proxy-published', { namespace }), load.peers[0]);
     return status?.loadBalancer?.ingress?.length === lab.state.peers.length || undefined;
   });
   await lab.eventually(`the port on peer-${peer}`, async () => (await load.request('/', peer)).status === 200 || undefined);

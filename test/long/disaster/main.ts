@@ -65,7 +65,7 @@ async function startMinio(): Promise<void> {
 }
 
 async function claimMetadata() {
-  const { items } = await lab.ask((client) => client.list(r.persistentVolumeClaims));
+  const { items } = await lab.request((client) => client.list(r.persistentVolumeClaims));
   return items.map(({ metadata: { name, uid, labels, annotations } }) => [name, uid, labels, annotations?.['kontiki.io/backup']]);
 }
 
@@ -83,7 +83,7 @@ async function deploy(): Promise<string[]> {
   await run('helm', 'install', 'wiki', `${lab.dir}/chart`);
 
   const allReady = async () => {
-    const ready = (await lab.ask((client) => client.list(r.pods))).items.filter(isReady);
+    const ready = (await lab.request((client) => client.list(r.pods))).items.filter(isReady);
     return ready.flatMap(claimNamesOf).length === claimCount ? ready.map(({ metadata }) => metadata.name) : undefined;
   };
   return lab.eventually('all pods', allReady, waitMs);
@@ -116,7 +116,7 @@ async function restoreWithInterruption(): Promise<void> {
   await Promise.all(['2', '3'].map((peer) => lab.startPeer(peer, offer)));
 
   const hasBegun = async () => {
-    const { items } = await lab.ask((client) => client.list(r.persistentVolumes));
+    const { items } = await lab.request((client) => client.list(r.persistentVolumes));
     return items.find(({ metadata }) => metadata.annotations?.[restoredFrom]);
   };
   await lab.eventually('the first transfer', hasBegun, waitMs);

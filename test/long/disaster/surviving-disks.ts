@@ -41,7 +41,7 @@ async function markAll(text: string): Promise<void> {
 
 async function untilReplicasInSync(): Promise<void> {
   await lab.eventually('two replicas in sync', async () => {
-    const { items } = await lab.ask((client) => client.list(persistentVolumes));
+    const { items } = await lab.request((client) => client.list(persistentVolumes));
     return items.every((volume) => (replicaRecordOf(volume)?.current.length ?? 2) === 2) || undefined;
   });
 }

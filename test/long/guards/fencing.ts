@@ -12,8 +12,12 @@ export const fencingGuards: GuardedFile[] = [
         'this.#formerEnd()) + fencedAfterMs - 1_000',
       ],
       ['a new leader ignores the grants of its predecessor', '?? this.#formerEnd())', '?? -fencedAfterMs)'],
-      ['a lease counts from its grant', 'this.#extend(asked.atMs, forMs)', 'this.#extend(this.#leaseClock.monotonicMs(), forMs)'],
-      ['any peer can grant a lease', 'asked?.leader === from', 'asked'],
+      [
+        'a lease counts from its grant',
+        'this.#extend(request.atMs, forMs)',
+        'this.#extend(this.#leaseClock.monotonicMs(), forMs)',
+      ],
+      ['any peer can grant a lease', 'request?.leader === from', 'request'],
       ['a leader without quorum grants leases', 'await consensus.confirmLeadership(timeout.signal);', ''],
       [
         'a node that died during the round gets a lease',
@@ -27,7 +31,7 @@ export const fencingGuards: GuardedFile[] = [
     'agent/fencing/lease-watch.ts',
     ['unit/agent/fencing/lease-watch'],
     [
-      ['a late answer extends the lease', 'askedMs + remainingMs', 'clock.monotonicMs() + remainingMs'],
+      ['a late answer extends the lease', 'requestedMs + remainingMs', 'clock.monotonicMs() + remainingMs'],
       ['a lapse of the lease goes unnoticed', 'if (hasLapsed && this.held)', 'if (false)'],
       ['a node with peers grants itself a lease', 'if (isAlone()) this.#untilMs', 'this.#untilMs'],
     ],

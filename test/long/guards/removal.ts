@@ -59,7 +59,7 @@ export const removalGuards: GuardedFile[] = [
     'storage/local/volume-moves.ts',
     ['unit/storage/local/volume-moves'],
     [
-      ['a copy is deleted although the volume is lost', "answer.toString() !== 'true'", 'false'],
+      ['a copy is deleted although the volume is lost', "response.toString() !== 'true'", 'false'],
       ['a copy is deleted for an older volume', 'await copies.orphanCopies(handle);', ';'],
       ['a corrupt copy becomes the volume', '!ours.equals(theirs)', 'false'],
     ],

@@ -44,7 +44,7 @@ export const replicationGuards: GuardedFile[] = [
     'storage/replication/writer/writer.ts',
     ['unit/storage/replication/safety-guards', 'unit/storage/replication/resync'],
     [
-      ['a flush ignores the followers', 'Promise.all([own, answered])', 'own'],
+      ['a flush ignores the followers', 'Promise.all([own, responded])', 'own'],
       ['a flush ignores the local disk', 'this.#replica.sync().then(', 'Promise.resolve().then('],
       ['a flush ignores a joining replica', ', ...this.#joining]', ']'],
       ['a writer outlives its term', 'record.term !== this.#term ||', ''],

@@ -26,7 +26,7 @@ const statusOf = async (url: string, host = 'public.test') =>
   (await onClient(...curl, '-o', '/dev/null', '-w', '%{http_code}', '-H', `Host: ${host}`, url)).stdout;
 const until = (what: string, holds: () => Promise<boolean>) =>
   lab.eventually(what, async () => (await holds()) || undefined, 60_000);
-const answers = () => until('an answer', async () => (await statusOf(`http://${ips.public}/`)) === '200');
+const responses = () => until('an answer', async () => (await statusOf(`http://${ips.public}/`)) === '200');
 const holds = async (peer: string) => (await lab.on(peer, 'ip', 'neighbour', 'show', 'proxy')).includes(ips.public);
 
 async function holder(): Promise<string> {
@@ -35,7 +35,7 @@ async function holder(): Promise<string> {
 
 async function allServe(): Promise<void> {
   await until('three serving nodes', async () => {
-    const { items } = await lab.ask((client) => client.list(nodes));
+    const { items } = await lab.request((client) => client.list(nodes));
     return Object.values(ips).every((ip) => nodesServing(ip, items).length === 3);
   });
   await lab.prints('3', ['get', 'deployment', 'web', '-o', 'jsonpath={.status.readyReplicas}']);
@@ -88,7 +88,7 @@ test('classes and Gateways get their addresses, and report them', async () => {
   await lab.ok(['apply', '-f', '-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }) });
 
   await allServe();
-  await answers();
+  await responses();
   await lab.prints(ips.internal, ['get', 'ingress', 'internal', '-o', 'jsonpath={.status.loadBalancer.ingress[*].ip}']);
   await lab.prints(ips.gateway, ['get', 'gateway', 'edge', '-o', 'jsonpath={.status.addresses[*].value}']);
   await lab.ok(['wait', 'gateway/edge', '--for=condition=Programmed']);
@@ -145,7 +145,7 @@ test('an address leaves a node whose haproxy hangs', async () => {
   const { pid } = JSON.parse(readFileSync(join(pathsOf(peerOf(peer).dataDir).agent, 'ingress.json'), 'utf8'));
   const workers = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? [];
   for (const worker of workers) process.kill(Number(worker), 'SIGSTOP');
-  await answers();
+  await responses();
   assert.not(await holds(peer));
 
   for (const worker of workers) process.kill(Number(worker), 'SIGCONT');
@@ -160,7 +160,7 @@ test('the address answers after a power cut, and after a second one that ends th
       await onClient('ip', 'link', 'set', `p${peer}`, 'down');
       cutMs = Date.now();
       await lab.dev('kill', peer);
-      await answers();
+      await responses();
     });
     peers.splice(peers.indexOf(peer), 1);
 

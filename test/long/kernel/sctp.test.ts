@@ -43,7 +43,7 @@ test.after(async () => {
   await nodes.remove();
 });
 
-const ask = (netnsFile: string, ip: string, at = port) =>
+const request = (netnsFile: string, ip: string, at = port) =>
   execFileSync('nsenter', [`--net=${netnsFile}`, 'perl', '-e', client, ip, String(at)], { encoding: 'utf8' });
 
 test('a Service routes to its pods on both nodes', async () => {
@@ -51,8 +51,8 @@ test('a Service routes to its pods on both nodes', async () => {
   const frontends = [{ ip: clusterIp, protocol: 'sctp', port: 8000, backends }] as const;
   for (const { network } of members) await network.setServices(frontends, ['10.43.0.0/16']);
   for (const { netnsFile } of [...pods, ...members]) {
-    const answers = Array.from({ length: 20 }, () => ask(netnsFile, clusterIp, 8000));
-    assert.equal([...new Set(answers)].sort(), ['a', 'b']);
+    const responses = Array.from({ length: 20 }, () => request(netnsFile, clusterIp, 8000));
+    assert.equal([...new Set(responses)].sort(), ['a', 'b']);
   }
 });
 
@@ -63,7 +63,7 @@ test('a policy that allows SCTP lets it pass, one that allows TCP does not', asy
     ['tcp', /^(silence|refused)$/],
   ] as const) {
     await members[0]?.network.setPolicies([{ ip: a.ip, ingress: [{ ports: [{ protocol, range: [port, port] }] }] }]);
-    assert.match(ask(b.netnsFile, a.ip), expected, protocol);
+    assert.match(request(b.netnsFile, a.ip), expected, protocol);
   }
 });
 

@@ -42,10 +42,10 @@ export class Target {
   /** Waits for what an administrator would check before the next reboot. */
   async healthy(): Promise<void> {
     await this.#eventually('three serving nodes, and all pods ready', async () => {
-      const all = await this.#lab.ask((client) => client.list(nodes));
+      const all = await this.#lab.request((client) => client.list(nodes));
       for (const site of sites) assert.is(nodesServing(ips[site], all.items).length, 3, `the nodes that serve ${site}`);
 
-      const { items } = await this.#lab.ask((client) => client.list(pods, { namespace }));
+      const { items } = await this.#lab.request((client) => client.list(pods, { namespace }));
       const ready = items.filter((pod) => isConditionTrue(pod, 'Ready') && !pod.metadata.deletionTimestamp);
       const names = ready.map(({ metadata }) => metadata.labels?.app).join(' ');
       assert.is(names, 'db thumbnails uploads web web web', `ready: ${names}`);
@@ -53,7 +53,7 @@ export class Target {
     await healed(this.#lab);
   }
 
-  /** Waits for the pods, but the first answer must be right. */
+  /** Waits for the pods, but the first response must be right. */
   async assertData(data: Data): Promise<void> {
     const psql = ['psql', `host=${ips.db} user=postgres connect_timeout=3`, '-Atc', rowsQuery];
     assert.is(await this.#lab.eventually("the database's address", () => this.#run('nsenter', this.lan, ...psql)), data.rows);

@@ -44,9 +44,9 @@ async function xmlRpc(send: Send, method: string, fields: Record<string, string>
   const params = ['1', 'owner', password, `<struct>${members.join('')}</struct>`].map((one) => `<param>${xmlValue(one)}</param>`);
   const body = `<?xml version="1.0"?><methodCall><methodName>${method}</methodName><params>${params.join('')}</params></methodCall>`;
 
-  const answer = await send('/xmlrpc.php', { method: 'POST', headers: { 'content-type': 'text/xml' }, body });
-  if (!answer.includes('<params>')) throw new Error(answer.replace(/\s+/g, ' '));
-  return answer;
+  const response = await send('/xmlrpc.php', { method: 'POST', headers: { 'content-type': 'text/xml' }, body });
+  if (!response.includes('<params>')) throw new Error(response.replace(/\s+/g, ' '));
+  return response;
 }
 
 export const blog: Application = {

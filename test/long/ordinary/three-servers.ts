@@ -1,4 +1,4 @@
-/** A new user follows docs/user/three-servers.md: types each command as it stands, answers its questions, and does what the text says. */
+/** A new user follows docs/user/three-servers.md: types each command as it stands, answers its requests, and does what the text says. */
 import { writeFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import type { Finding } from '../../../src/doctor/finding.ts';
@@ -15,7 +15,7 @@ import { pageCommands, pageManifest } from './page.ts';
 import { replicasInSync } from './steps/nodes.ts';
 
 /** By the start of the command that asks. */
-const answers: Record<string, string[]> = {
+const responses: Record<string, string[]> = {
   'kontiki setup backups': [account.accessKeyId, account.secretAccessKey],
   'kontiki setup alerts': [receiverUrl, ''],
   'kontiki setup heartbeat': [heartbeatUrl],
@@ -59,7 +59,7 @@ async function prepare(cluster: Cluster): Promise<void> {
 }
 
 async function type(cluster: Cluster, command: string): Promise<void> {
-  const [, lines] = Object.entries(answers).find(([start]) => command.startsWith(start)) ?? [];
+  const [, lines] = Object.entries(responses).find(([start]) => command.startsWith(start)) ?? [];
   say(`   $ ${command}`);
   console.log(await cluster.onNode(lines ? `${command} <<'END'\n${lines.join('\n')}\nEND` : command));
 }

@@ -36,7 +36,7 @@ export function mirroredFaults({
   slowsDisks,
 }: MirroredFaults): ((name: string) => Promise<string>)[] {
   const nodeOf = (name: string) =>
-    lab.ask(async (client) => (await client.get(pods, name, { namespace: 'default' })).spec?.nodeName ?? '');
+    lab.request(async (client) => (await client.get(pods, name, { namespace: 'default' })).spec?.nodeName ?? '');
   const pause = (minMs: number, maxMs: number) => delay(systemClock, minMs + random.int(maxMs - minMs));
 
   /** Fails a database's node, and reports the downtime of each database on it. */
@@ -100,7 +100,7 @@ export function mirroredFaults({
     },
     async function loseFollower(name) {
       const volume = await volumeOf(lab, `data-${name}`);
-      const record = async () => replicaRecordOf(await lab.ask((client) => client.get(persistentVolumes, volume)));
+      const record = async () => replicaRecordOf(await lab.request((client) => client.get(persistentVolumes, volume)));
       const follower = await lab.eventually(`a follower of ${name}`, async () => (await record())?.current[1]);
       await new Node(lab, follower).withBlockedReplication(() => assertBulkWrites(lab, name));
       return `blocked the replication to ${follower}, and the bulk writer of ${name} went on`;
@@ -117,7 +117,7 @@ export function mirroredFaults({
     },
     ...(slowsDisks ? [slowDown] : []),
     async function grow(name) {
-      return lab.ask(async (client) => {
+      return lab.request(async (client) => {
         const claim = await client.get(persistentVolumeClaims, `data-${name}`, { namespace: 'default' });
         const size = `${Number.parseInt(claim.status?.capacity?.storage ?? '', 10) + growthMiB}Mi`;
         const patch = { spec: { resources: { requests: { storage: size } } } };
@@ -137,7 +137,7 @@ export function mirroredFaults({
 /** Resolves when each volume has its desired number of replicas. */
 export async function healed(lab: Lab): Promise<void> {
   const poll = async () => {
-    const { items } = await lab.ask((client) => client.list(persistentVolumes));
+    const { items } = await lab.request((client) => client.list(persistentVolumes));
     const texts = items.flatMap((volume) => {
       const copies = replicaRecordOf(volume);
       const isWhole = copies && copies.current.length >= copies.wanted && Object.keys(copies.behind).length === 0;

@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { findingCodec } from '../../../src/doctor/codecs.ts';
 import type { Finding } from '../../../src/doctor/finding.ts';
 import { probeTcpPort } from '../../../src/lib/net/tcp-port-probe.ts';
-import type { Answer } from '../../../src/why/index.ts';
+import type { WhyResponse } from '../../../src/why/index.ts';
 import { eventually, outputOf, say, shell, tryShell } from '../ordinary/commands.ts';
 import { exitAfter } from '../ordinary/isolation.ts';
 import { dnsRecords } from '../ordinary/lan.ts';
@@ -61,7 +61,7 @@ async function checklist(): Promise<Record<string, string | undefined>> {
   return { firewall: stateOf('firewall'), api: stateOf('api-address'), ingress: stateOf('ingress-address') };
 }
 
-const whySite = async (): Promise<Answer> => JSON.parse((await tryShell('kontiki why ingress/web -o json')).stdout);
+const whySite = async (): Promise<WhyResponse> => JSON.parse((await tryShell('kontiki why ingress/web -o json')).stdout);
 
 /** A node's doctor neither advises a virtual IP nor warns of the ports that the page has closed. */
 async function checkAdvice(): Promise<void> {

@@ -32,11 +32,11 @@ async function probeForever(name: string, host: string, port: number): Promise<n
   let isReached = false;
   for (;;) {
     const startMs = Date.now();
-    const answer = await addressOf(host).then(
+    const response = await addressOf(host).then(
       (ip) => reach(ip, port),
       (error: Error) => `! ${error.message}`,
     );
-    const problem = answer.startsWith('!') ? answer.slice(2) : undefined;
+    const problem = response.startsWith('!') ? response.slice(2) : undefined;
     if (problem || !isReached) console.log(JSON.stringify({ name, fromMs: startMs, toMs: Date.now(), problem }));
     isReached ||= !problem;
     await new Promise((resolve) => setTimeout(resolve, pauseMs));

@@ -108,7 +108,7 @@ class MixedCluster extends Cluster {
     const from = this.#writer;
     this.#onStep(`move from ${this.#describe(from)} to ${this.#describe(node)}`);
     await this.#cordon(from, true);
-    await this.lab.ask((client) => client.delete(r.pods, this.database.pod, { namespace }));
+    await this.lab.request((client) => client.delete(r.pods, this.database.pod, { namespace }));
     this.#writer = node;
     await this.#check();
     await this.#cordon(from, false);
@@ -150,7 +150,7 @@ class MixedCluster extends Cluster {
   async delete(database: Database, upgraded: Node): Promise<void> {
     this.#onStep('delete a PVC');
     const { name } = (await database.volume()).metadata;
-    await this.lab.ask((client) => client.delete(r.persistentVolumeClaims, database.claim, { namespace }));
+    await this.lab.request((client) => client.delete(r.persistentVolumeClaims, database.claim, { namespace }));
     await this.lab.eventually(`the deletion of ${name}`, async () => {
       assert.is(await ifFound(database.volume()), undefined);
       assert.equal(this.#files(`${name}*.ext4{,.json,.marks}`), []);
@@ -189,7 +189,7 @@ class MixedCluster extends Cluster {
   }
 
   async #cordon(node: Node, unschedulable: boolean): Promise<void> {
-    await this.lab.ask((client) => client.patch(r.nodes, node, 'merge', { spec: { unschedulable } }));
+    await this.lab.request((client) => client.patch(r.nodes, node, 'merge', { spec: { unschedulable } }));
   }
 
   #describe(node: Node): string {

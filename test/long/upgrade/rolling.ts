@@ -112,14 +112,14 @@ async function byRole(lab: Lab): Promise<[LabPeer[], LabPeer[]]> {
 }
 
 /** Reads a file from a node's pod through a port that another node forwards. */
-async function readThrough(lab: Lab, asked: LabPeer, holder: LabPeer): Promise<void> {
-  const words = [`--server=https://127.0.0.1:${asked.localPort}`, 'port-forward', `pod/on-${holder.name}`, ':8080'];
+async function readThrough(lab: Lab, requested: LabPeer, holder: LabPeer): Promise<void> {
+  const words = [`--server=https://127.0.0.1:${requested.localPort}`, 'port-forward', `pod/on-${holder.name}`, ':8080'];
   const forward = lab.start(words);
   const port = /127\.0\.0\.1:(\d+) ->/.exec(await forward.until('-> 8080'))?.[1];
   const response = await fetch(`http://127.0.0.1:${port}/bin/busybox`, { signal: AbortSignal.timeout(timeoutMs) });
   const { byteLength } = await response.arrayBuffer();
   await forward.end();
-  assert.is(byteLength, Number(response.headers.get('content-length')), `${asked.name} forwards a port of ${holder.name}`);
+  assert.is(byteLength, Number(response.headers.get('content-length')), `${requested.name} forwards a port of ${holder.name}`);
   assert.ok(response.ok && byteLength > 500_000);
 }
 
@@ -153,7 +153,7 @@ async function startPods(lab: Lab): Promise<string[]> {
     const readinessProbe = { tcpSocket: { port: 8080 }, periodSeconds: 2, timeoutSeconds: 30 };
     const containers = [{ name: 'main', image: 'busybox:1', command: ['sh', '-c', script], readinessProbe }];
     const pod = { metadata: { name: `on-${name}`, labels: { app: 'web' } }, spec: { nodeName: name, containers } };
-    await lab.ask((client) => client.create(pods, pod, inNamespace));
+    await lab.request((client) => client.create(pods, pod, inNamespace));
   }
   await lab.ok(['wait', '--for=condition=Ready', 'pod', '--all', `--timeout=${timeoutMs / 1000}s`], { timeoutMs });
 

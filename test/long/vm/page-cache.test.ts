@@ -74,7 +74,7 @@ async function hasTable(name: string): Promise<void> {
 
 const hasReplicas = (count: number) =>
   lab.eventually(`${count} replicas in sync`, () =>
-    lab.ask(async (client) => {
+    lab.request(async (client) => {
       const { spec } = await client.get(persistentVolumeClaims, 'mirrored', { namespace: 'default' });
       const volume = await client.get(persistentVolumes, spec?.volumeName ?? '');
       return replicaRecordOf(volume)?.current.length === count || undefined;

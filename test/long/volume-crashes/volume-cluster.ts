@@ -165,7 +165,7 @@ export class VolumeCluster {
   }
 
   /** Sends a request to an agent, as the API server does. Rejects on an error response or a broken connection. */
-  async ask(node: string, method: string, path: string, body?: Readable): Promise<Buffer> {
+  async request(node: string, method: string, path: string, body?: Readable): Promise<Buffer> {
     const call = request({ socketPath: join(this.root, `${node}.sock`), method, path });
     if (body) body.on('error', (error) => call.destroy(error)).pipe(call);
     else call.end();

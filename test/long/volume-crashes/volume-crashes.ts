@@ -89,7 +89,7 @@ async function round(cluster: VolumeCluster, number: number): Promise<void> {
   const ended = Promise.all([copied, moved, grown]);
   // A failure is reported below.
   ended.catch(() => undefined);
-  const backup = await again('saved', () => cluster.ask('one', 'GET', `/volumes/${volume}/backup?extents=true`));
+  const backup = await again('saved', () => cluster.request('one', 'GET', `/volumes/${volume}/backup?extents=true`));
   const restored = named('restored');
   await client.create<PersistentVolume>(r.persistentVolumes, {
     metadata: {
@@ -104,7 +104,7 @@ async function round(cluster: VolumeCluster, number: number): Promise<void> {
   });
   const isFilled = async () => (await client.get(r.persistentVolumes, restored)).metadata.annotations?.[localSize];
   await again('restored', async () => {
-    if (!(await isFilled())) await cluster.ask('two', 'POST', `/volumes/${restored}/backup`, Readable.from([backup]));
+    if (!(await isFilled())) await cluster.request('two', 'POST', `/volumes/${restored}/backup`, Readable.from([backup]));
     return isFilled();
   });
   await cluster.claim(restored, '72Mi', 'two', { volumeName: restored });

@@ -51,10 +51,10 @@ const volumes = new LocalVolumes({
   random,
   logger,
 });
-const server = createServer((asked, response) => {
-  const { pathname, searchParams: query } = new URL(asked.url ?? '', 'http://agent');
+const server = createServer((requested, response) => {
+  const { pathname, searchParams: query } = new URL(requested.url ?? '', 'http://agent');
   const names = pathname.split('/').slice(2);
-  serveVolume(volumes, { request: asked, response, names, query }, stop.signal).catch((error) => {
+  serveVolume(volumes, { request: requested, response, names, query }, stop.signal).catch((error) => {
     if (response.headersSent) return response.destroy();
     const code = error instanceof StatusError ? error.code : 500;
     response.writeHead(code ?? 500).end(String(error.message));

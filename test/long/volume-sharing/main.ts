@@ -44,7 +44,7 @@ async function run(name: string, script: string, more: object): Promise<void> {
     metadata: { name },
     spec: { ...podSpec(name, script), restartPolicy: 'Never', ...more },
   });
-  const phaseOf = async () => (await lab.ask((client) => client.get(pods, name, { namespace }))).status?.phase;
+  const phaseOf = async () => (await lab.request((client) => client.get(pods, name, { namespace }))).status?.phase;
   const phase = await lab.eventually(
     `the end of ${name}`,
     async () => (await phaseOf())?.match(/Succeeded|Failed/)?.[0],
@@ -60,7 +60,7 @@ const claimIn = (phase: string, name: string) =>
   lab.eventually(
     `${name} is ${phase}`,
     async () => {
-      const claim = await lab.ask((client) => client.get(persistentVolumeClaims, name, { namespace }));
+      const claim = await lab.request((client) => client.get(persistentVolumeClaims, name, { namespace }));
       return claim.status?.phase === phase ? claim : undefined;
     },
     120_000,
@@ -101,7 +101,7 @@ test('clones and populated volumes have their data on another node, within and b
 /** The only node of the three running pods. */
 const nodeOfAll = (not?: string, peer?: number) =>
   lab.eventually('three pods on one node', async () => {
-    const { items } = await lab.ask((client) => client.list(pods, { namespace }), peer);
+    const { items } = await lab.request((client) => client.list(pods, { namespace }), peer);
     const running = items.filter(
       ({ metadata, status }) => metadata.labels?.app && !metadata.deletionTimestamp && status?.phase === 'Running',
     );

@@ -19,7 +19,7 @@ export class Disk {
   }
 }
 
-/** Runs before each call, and again after a change, whose answer may be lost. It may wait or throw. */
+/** Runs before each call, and again after a change, whose response may be lost. It may wait or throw. */
 export type Interceptor = (call: 'list' | 'read' | 'write' | 'remove' | 'answer', path: string) => unknown;
 
 export class MemoryTarget implements BackupTarget {

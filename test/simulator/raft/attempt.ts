@@ -1,6 +1,6 @@
 import { ConsensusError } from '../../../src/consensus/errors.ts';
 
-/** A refusal is an answer; anything else is a failure. Refusals come by the thousand, and nobody reads where they came from. */
+/** A refusal is a response; anything else is a failure. Refusals come by the thousand, and nobody reads where they came from. */
 export function attempt(action: () => void): void {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;

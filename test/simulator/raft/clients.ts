@@ -33,7 +33,7 @@ interface Call {
 
 export interface ClientsOutside {
   random: Random;
-  /** Whether a request or an answer gets lost now. */
+  /** Whether a request or a response gets lost now. */
   loses: () => boolean;
   /** Whether a request arrives twice. */
   doubles: () => boolean;
@@ -76,7 +76,7 @@ export class Clients {
       if (call) {
         if (this.#tick - call.askedTick < timeoutTicks) continue;
         this.#outside.counts.retries++;
-        this.#ask(call, peers);
+        this.#request(call, peers);
       } else if (accepting && random.int(4) === 0) this.#begin(client, peers);
     }
   }
@@ -104,11 +104,11 @@ export class Clients {
       };
     }
     this.#calls[client] = call;
-    this.#ask(call, peers);
+    this.#request(call, peers);
   }
 
   // A peer that does not lead sends a write on to its leader; a read it serves itself, at an index that its leader confirms.
-  #ask(call: Call, peers: readonly SimulatedPeer[]): void {
+  #request(call: Call, peers: readonly SimulatedPeer[]): void {
     const { random } = this.#outside;
     call.askedTick = this.#tick;
     // A peer that knows no leader says so at once, and the client tries another one. What is sent to a peer that stands still
@@ -118,7 +118,7 @@ export class Clients {
     const peer = able[random.int(Math.max(able.length, 1))];
     const leader = up.find(({ id }) => id === peer?.core?.leader);
     if (!peer || !leader) return;
-    if (call.transaction) this.#askWrite(call, call.transaction, leader);
+    if (call.transaction) this.#requestWrite(call, call.transaction, leader);
     else {
       this.#carryTo(leader, () =>
         attempt(() =>
@@ -126,7 +126,7 @@ export class Clients {
             this.#carry(() =>
               peer.whenApplied(index, () => {
                 const read = peer.get(call.key);
-                this.#carry(() => this.#answered(call, read));
+                this.#carry(() => this.#responded(call, read));
               }),
             ),
           ),
@@ -135,7 +135,7 @@ export class Clients {
     }
   }
 
-  #askWrite(call: Call, transaction: Transaction, leader: SimulatedPeer): void {
+  #requestWrite(call: Call, transaction: Transaction, leader: SimulatedPeer): void {
     const data = encodeTransaction(transaction);
     const propose = () =>
       attempt(() => leader.propose(data, (result) => this.#carry(() => this.#reported(call, transaction, result))));
@@ -146,18 +146,18 @@ export class Clients {
   #reported(call: Call, transaction: Transaction, result: TransactionResult): void {
     if (this.#calls[call.client] !== call) return;
     if (result.ok) {
-      this.#answered(call, { value: call.value, modRevision: call.value === '' ? 0 : result.revision }, true);
+      this.#responded(call, { value: call.value, modRevision: call.value === '' ? 0 : result.revision }, true);
       if (call.value !== '') {
         this.#writes.push({ calledAt: call.calledAt, answeredAt: this.#moment, revision: result.revision });
       }
     } else {
       const [condition] = transaction.conditions;
       if (result.failed.modRevision === condition?.modRevision) throw new Violation('a condition failed that holds');
-      this.#answered(call, undefined, false);
+      this.#responded(call, undefined, false);
     }
   }
 
-  #answered(call: Call, known: Known | undefined, ok = true): void {
+  #responded(call: Call, known: Known | undefined, ok = true): void {
     const { client, key, calledAt, expected, value, transaction } = call;
     if (this.#calls[client] !== call) return;
     this.#calls[client] = undefined;
@@ -196,19 +196,19 @@ export class Clients {
     this.#carry(arrive);
   }
 
-  /** Throws a Violation when the answers contradict each other. */
+  /** Throws a Violation when the responses contradict each other. */
   check(): void {
     for (const [key, operations] of this.#history) {
       const why = contradiction(operations);
       if (why) throw new Violation(`the history of key ${key} (${operations.length} operations) is not linearizable: ${why}`);
     }
     // Revisions grow along real time, over all keys: a write that was answered before another was called has the smaller one.
-    const byAnswer = [...this.#writes].sort((a, b) => a.answeredAt - b.answeredAt);
-    let answered = 0;
+    const byResponse = [...this.#writes].sort((a, b) => a.answeredAt - b.answeredAt);
+    let responded = 0;
     let greatest = 0;
     for (const { calledAt, revision } of [...this.#writes].sort((a, b) => a.calledAt - b.calledAt)) {
-      while (byAnswer[answered] && byAnswer[answered]!.answeredAt < calledAt) {
-        greatest = Math.max(greatest, byAnswer[answered++]!.revision);
+      while (byResponse[responded] && byResponse[responded]!.answeredAt < calledAt) {
+        greatest = Math.max(greatest, byResponse[responded++]!.revision);
       }
       if (revision <= greatest) throw new Violation(`revision ${revision} came after ${greatest} was answered`);
     }

@@ -1,6 +1,6 @@
 /**
  * Whether a history of clients could have come from one register at one place: each operation takes effect at one moment between
- * its call and its answer. After Wing and Gong, with remembered configurations as in Lowe's version. Clients do one thing at a
+ * its call and its response. After Wing and Gong, with remembered configurations as in Lowe's version. Clients do one thing at a
  * time, so what has taken effect is a place in each client's list, and few orders are left to try.
  */
 
@@ -9,10 +9,10 @@ export type Value = string;
 
 export interface RegisterOperation {
   client: number;
-  /** Moments of one clock; all differ. No answer came at Infinity: it takes effect at any time after its call, or never. */
+  /** Moments of one clock; all differ. No response came at Infinity: it takes effect at any time after its call, or never. */
   calledAt: number;
   answeredAt: number;
-  /** The value after it took effect on `value`; undefined: it cannot have given its answer then. */
+  /** The value after it took effect on `value`; undefined: it cannot have given its response then. */
   effect: (value: Value) => Value | undefined;
   text: string;
   /** It never changes a value, whatever that is: a read, or what was refused. */
@@ -44,16 +44,16 @@ export function contradiction(operations: readonly RegisterOperation[]): string 
   while (open.length > 0) {
     const configuration = open.pop()!;
     const { positions, done, value } = configuration;
-    let firstAnswer = Number.POSITIVE_INFINITY;
+    let firstResponse = Number.POSITIVE_INFINITY;
     for (let client = 0; client < lists.length; client++) {
-      firstAnswer = Math.min(firstAnswer, lists[client]![positions[client]!]?.answeredAt ?? Number.POSITIVE_INFINITY);
+      firstResponse = Math.min(firstResponse, lists[client]![positions[client]!]?.answeredAt ?? Number.POSITIVE_INFINITY);
     }
-    if (firstAnswer === Number.POSITIVE_INFINITY) return undefined;
+    if (firstResponse === Number.POSITIVE_INFINITY) return undefined;
     if (done > furthest.done) furthest = configuration;
     const able: { client: number; after: Value; idle: boolean | undefined }[] = [];
     for (let client = 0; client < lists.length; client++) {
       const next = lists[client]![positions[client]!];
-      const after = next && next.calledAt <= firstAnswer ? next.effect(value) : undefined;
+      const after = next && next.calledAt <= firstResponse ? next.effect(value) : undefined;
       if (after !== undefined) able.push({ client, after, idle: next?.idle });
     }
     // What never changes anything may as well come first: every order that has it later is also one with it here.

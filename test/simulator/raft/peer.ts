@@ -260,7 +260,7 @@ export class SimulatedPeer {
     if (position) this.#proposals.push({ ...position, content: contentOf({ kind: 'normal', data }), answer });
   }
 
-  /** Answers with an index at which the state is linearizable. */
+  /** Responds with an index at which the state is linearizable. */
   read(answer: (index: number) => void): void {
     if (!this.core) return;
     const id = ++this.#nextRead;
@@ -369,7 +369,7 @@ export class SimulatedPeer {
       this.#disk.image = image;
       this.#step();
       this.core!.restored();
-      this.#answerReaders();
+      this.#respondToReaders();
     } else {
       counts.brokenSnapshots++;
       await this.#stateMachine!.restoreBroken(image);
@@ -416,12 +416,12 @@ export class SimulatedPeer {
           if (result) answer(result);
         }
       }
-      this.#answerReaders();
+      this.#respondToReaders();
       this.#step();
     }
   }
 
-  #answerReaders(): void {
+  #respondToReaders(): void {
     if (this.#readers.length === 0) return;
     const applied = this.appliedIndex;
     const ready = this.#readers.filter(({ index }) => index <= applied);

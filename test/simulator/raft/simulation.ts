@@ -107,12 +107,12 @@ class Simulation {
     this.#objectHistories = options.historyMoments ? new ObjectHistories() : undefined;
     this.#trace = new Trace(keepsLines);
     this.#network = new Network(faults);
-    const answers = faults.stream('answers');
+    const responses = faults.stream('answers');
     this.#clients = new Clients({
       random: faults.stream('clients'),
       loses: () => !this.#calm && faults.lostAnswer.happens(),
       doubles: () => !this.#calm && faults.secondRequest.happens(),
-      delayTicks: () => (this.#calm ? 1 : 1 + answers.int(faults.delayTicksMax)),
+      delayTicks: () => (this.#calm ? 1 : 1 + responses.int(faults.delayTicksMax)),
       counts: this.#counts,
     });
     const size = peers ?? 3 + faults.stream('plan').int(3);
@@ -418,7 +418,7 @@ class Simulation {
     return next === undefined ? former : this.#insteadOf(next);
   }
 
-  /** Everything works again: a leader must appear, all its members catch up, and all clients get their answers. */
+  /** Everything works again: a leader must appear, all its members catch up, and all clients get their responses. */
   async #heal(): Promise<void> {
     this.#calm = this.#network.calm = true;
     this.#network.heal();

@@ -45,10 +45,10 @@ export class Agents {
     }
   }
 
-  /** The replica states of the nodes that `asker` reaches. */
-  #queryStates(asker: Node, names: readonly string[]): Map<string, ReplicaState | undefined> {
-    const asked = names.map((name) => this.#world.node(name));
-    const reached = asked.filter((node) => node === asker || (asker.isReachable && node.isReachable));
+  /** The replica states of the nodes that `requester` reaches. */
+  #queryStates(requester: Node, names: readonly string[]): Map<string, ReplicaState | undefined> {
+    const requests = names.map((name) => this.#world.node(name));
+    const reached = requests.filter((node) => node === requester || (requester.isReachable && node.isReachable));
     return new Map(reached.map(({ name, state }) => [name, state]));
   }
 

@@ -17,7 +17,7 @@ export async function requestChange(
   if (!world.chance(0.2)) return send(world, node, change, signal);
 
   const agent = new AbortController();
-  // Nobody is left to read the answer.
+  // Nobody is left to read the response.
   send(world, node, change, AbortSignal.any([signal, agent.signal])).catch(() => undefined);
   await world.pause(100, world.clock, signal);
   agent.abort(new Error('the agent has ended'));

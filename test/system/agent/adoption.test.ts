@@ -32,11 +32,11 @@ const monitorOf = (uid: string) =>
 
 /** Blocks list requests for this resource until the returned function is called. */
 function holdList(held: string): () => void {
-  const answer = Promise.withResolvers<void>();
+  const response = Promise.withResolvers<void>();
   lab.nodeClient.intercept = async ({ verb, resource }) => {
-    if (verb === 'list' && resource === held) await answer.promise;
+    if (verb === 'list' && resource === held) await response.promise;
   };
-  return answer.resolve;
+  return response.resolve;
 }
 
 test('a running container is adopted, never started again', async () => {
@@ -196,22 +196,22 @@ test('optional files stay until the API confirms that their ConfigMap is gone', 
   const token = await lab.shell('reader', 'cat /access/token');
   await lab.stopAgent();
   await lab.api.delete(configMaps, 'settings', { namespace: 'default' });
-  const answer = holdList('configmaps');
+  const respond = holdList('configmaps');
   await lab.startAgent();
   // A new agent renews all tokens, and with them all files.
   await until('a new token', async () => (await lab.shell('reader', 'cat /access/token')) !== token);
   assert.is(await lab.shell('reader', 'cat /settings/colour'), 'red');
-  answer();
+  respond();
   await until('the file has gone', async () => (await lab.shell('reader', 'ls /settings')) === '');
 });
 
 test('a hostNetwork pod waits until the Services for its environment variables are known', async () => {
   await lab.stopAgent();
-  const answer = holdList('services');
+  const respond = holdList('services');
   await lab.startAgent();
   await lab.createPod('hosted', { hostNetwork: true, containers: [shell('exec sleep 1000')] });
   await lab.podUntil('hosted', 'was taken up', ({ startTime }) => startTime);
-  answer();
+  respond();
   await lab.running('hosted');
   assert.is(await lab.shell('hosted', 'echo $KUBERNETES_SERVICE_HOST'), '10.43.0.1\n');
 });

@@ -9,7 +9,7 @@ import { test } from '../../support/uvu.ts';
 import { AgentLab, image } from './support/agent-lab.ts';
 
 const statuses: Record<string, number> = { '': 1, up: 1, down: 2 };
-const asked: string[] = [];
+const requested: string[] = [];
 const server = http2.createServer();
 server.on('stream', (stream: http2.ServerHttp2Stream, headers) => {
   const chunks: Buffer[] = [];
@@ -17,7 +17,7 @@ server.on('stream', (stream: http2.ServerHttp2Stream, headers) => {
   stream.on('data', (chunk: Buffer) => chunks.push(chunk));
   stream.on('end', () => {
     const service = Buffer.concat(chunks).subarray(7).toString();
-    asked.push(`${headers[':path']} ${service}`);
+    requested.push(`${headers[':path']} ${service}`);
     if (service === 'silent') return;
     const status = statuses[service];
     stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true });
@@ -45,7 +45,7 @@ const check = (service: string, timeoutMs = 60_000) =>
 test('a service that serves passes, with its name or without', async () => {
   assert.equal(await check(''), { ok: true, message: '' });
   assert.equal(await check('up'), { ok: true, message: '' });
-  assert.equal(asked, ['/grpc.health.v1.Health/Check ', '/grpc.health.v1.Health/Check up']);
+  assert.equal(requested, ['/grpc.health.v1.Health/Check ', '/grpc.health.v1.Health/Check up']);
 });
 
 test('every other response fails with a reason', async () => {
@@ -65,7 +65,7 @@ test('a service that was asked and does not answer in time fails', async () => {
   mock.timers.enable({ apis: ['setTimeout'] });
   try {
     const silent = check('silent', 1_000);
-    while (!asked.at(-1)?.endsWith('silent')) await new Promise((resolve) => setImmediate(resolve));
+    while (!requested.at(-1)?.endsWith('silent')) await new Promise((resolve) => setImmediate(resolve));
     mock.timers.tick(1_000);
     assert.is((await silent).message, 'timeout: health rpc did not complete within 1s');
   } finally {

@@ -417,7 +417,7 @@ test('a log is rotated though its monitor hears of a new size of the terminal at
   assert.ok(await rotateLog(paths, 'main', 0, 1));
   process.kill(monitor, 'SIGCONT');
   await until('a new file', () => existsSync(paths.log('main', 0)));
-  // conmon reads its pipes in no fixed order, so the first answer may come before the last size.
+  // conmon reads its pipes in no fixed order, so the first response may come before the last size.
   await until('the last size', async () => {
     session.input('\n');
     await new Promise((resolve) => setTimeout(resolve, 50));

@@ -91,13 +91,13 @@ test('no answer in time is a failure', async () => {
 });
 
 /** Probes a server that responds with these bytes and closes. Also returns the request. */
-async function probeOf(answer: string, get: object = {}): Promise<{ result: ProbeResult; asked: string }> {
+async function probeOf(response: string, get: object = {}): Promise<{ result: ProbeResult; asked: string }> {
   let asked = '';
   const raw = createTcpServer((socket) => {
     socket.on('error', () => undefined);
     socket.on('data', (chunk) => {
       asked += chunk;
-      if (asked.endsWith('\r\n\r\n')) socket.end(Buffer.from(answer, 'latin1'));
+      if (asked.endsWith('\r\n\r\n')) socket.end(Buffer.from(response, 'latin1'));
     });
   });
   await new Promise<void>((resolve) => raw.listen(0, '127.0.0.1', resolve));
@@ -110,7 +110,7 @@ async function probeOf(answer: string, get: object = {}): Promise<{ result: Prob
 }
 
 test('what answers almost in HTTP is well, as for a kubelet', async () => {
-  const answers = {
+  const responses = {
     'bare line feeds': 'HTTP/1.1 200 OK\nContent-Length: 2\n\nok',
     'a head of more than 16 KiB': `HTTP/1.1 200 OK\r\nX-Policy: ${'a'.repeat(40_000)}\r\nContent-Length: 2\r\n\r\nok`,
     'chunks and a length': 'HTTP/1.1 200 OK\r\nContent-Length: 7\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n',
@@ -125,14 +125,14 @@ test('what answers almost in HTTP is well, as for a kubelet', async () => {
     'no reason, and nothing else': 'HTTP/1.1 200\r\n\r\n',
     'an announcement first': 'HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\n\r\nok',
   };
-  for (const [name, answer] of Object.entries(answers)) {
-    assert.equal((await probeOf(answer)).result, { ok: true, message: '' }, name);
+  for (const [name, response] of Object.entries(responses)) {
+    assert.equal((await probeOf(response)).result, { ok: true, message: '' }, name);
   }
 });
 
 test('what does not answer in HTTP has failed; of an answer that breaks off nothing is known', async () => {
   const broken = 'net/http: HTTP/1.x transport connection broken: malformed';
-  for (const [answer, why] of [
+  for (const [response, why] of [
     ['', 'EOF'],
     ['HTTP/1.1 200 OK\r\nX-Mine: 1\r\n', 'unexpected EOF'],
     ['SSH-2.0-OpenSSH_9.2\r\n', `${broken} HTTP response "SSH-2.0-OpenSSH_9.2"`],
@@ -140,7 +140,7 @@ test('what does not answer in HTTP has failed; of an answer that breaks off noth
     ['HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip\r\n\r\n', 'unsupported transfer encoding: "gzip"'],
     [`HTTP/1.1 200 OK\r\nX-Mine: ${'a'.repeat(2 ** 20)}\r\n\r\n`, 'a line is longer than 1048559 bytes'],
   ] as const) {
-    const { ok, unknown, message } = (await probeOf(answer)).result;
+    const { ok, unknown, message } = (await probeOf(response)).result;
     assert.equal([ok, unknown, message.replace(/^Get "[^"]+": /, '')], [false, undefined, why]);
   }
   const short = await probeOf('HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nok');

@@ -212,14 +212,14 @@ test('requests that cannot be served are answered with a Status', async () => {
 });
 
 test('a failed checkpoint reports the reason and leaves nothing behind', async () => {
-  const ask = async (path: string) => {
+  const request = async (path: string) => {
     const { code, text } = await getText(socket(), `/checkpoint/default/${path}`, 'POST');
     return [code, (JSON.parse(text) as Status).message] as const;
   };
-  assert.equal(await ask('nobody/main'), [404, 'pods "nobody" not found']);
-  assert.equal(await ask('host/other'), [404, 'container other does not exist']);
-  assert.equal(await ask('host/main?timeout=30s'), [404, 'cannot parse value of timeout parameter']);
-  const [code, reason] = await ask('host/main?timeout=30');
+  assert.equal(await request('nobody/main'), [404, 'pods "nobody" not found']);
+  assert.equal(await request('host/other'), [404, 'container other does not exist']);
+  assert.equal(await request('host/main?timeout=30s'), [404, 'cannot parse value of timeout parameter']);
+  const [code, reason] = await request('host/main?timeout=30');
   assert.is(code, 500);
   assert.match(
     reason ?? '',

@@ -233,11 +233,11 @@ test('the summary reports the usage of each container, pod, volume and the node'
     ],
   });
   await lab.running('busy');
-  const ask = async (query = '') => JSON.parse((await getText(agentSocket, `/stats/summary${query}`)).text) as Summary;
+  const request = async (query = '') => JSON.parse((await getText(agentSocket, `/stats/summary${query}`)).text) as Summary;
   await until('the files are written', async () => (await getText(agentSocket, '/logs/default/busy/app')).text.includes('said'));
   // Directories are scanned in the background, and a cached scan may be from before the last file was written.
   const { node, pods, windowMs } = await until('the directories are counted', async () => {
-    const summary = await ask();
+    const summary = await request();
     const { containers = [], volume } = summary.pods[0] ?? {};
     const isCurrent = containers.some(({ rootfs }) => rootfs!.usedBytes! > 2 * mi) && volume![0]!.usedBytes! > 3 * mi;
     return isCurrent ? summary : undefined;
@@ -268,7 +268,7 @@ test('the summary reports the usage of each container, pod, volume and the node'
     node.systemContainers.map(({ name }) => name),
     ['pods', 'runtime'],
   );
-  const little = await ask('?only_cpu_and_memory=true');
+  const little = await request('?only_cpu_and_memory=true');
   assert.equal([little.node.fs, little.pods[0]?.volume, little.pods[0]?.network], [undefined, undefined, undefined]);
   assert.ok(little.pods[0]!.containers[0]!.cpu);
 });

@@ -30,7 +30,7 @@ async function firstIdOf(pod: Pod): Promise<number> {
   return record!.firstUserId!;
 }
 
-/** Waits until the agent has released the pod's ids, which it does after the API has answered. */
+/** Waits until the agent has released the pod's ids, which it does after the API has responded. */
 async function remove(pod: Pod): Promise<void> {
   await lab.deletePod(pod.metadata.name!);
   await until('the pod has gone', async () => !(await readRecord(podPaths(lab.dataDir, pod.metadata.uid!).state)));

@@ -8,7 +8,7 @@ import { faultKinds, partitionOf, planFaults } from './plan.ts';
 
 const test = suite('checks');
 
-const answers = (call: Partial<Call>): Call => ({
+const responses = (call: Partial<Call>): Call => ({
   kind: 'get',
   group: 0,
   client: 1,
@@ -33,14 +33,21 @@ const notice = (type: Notice['type'], revision: number, value = '', key = type =
 /** One key is created, changed twice and deleted; a client reads and lists, a watch sees it all. */
 function rightHistory() {
   const calls = [
-    answers({ kind: 'create', value: 'a', found: found('a', 10), calledAt: 1, answeredAt: 2 }),
-    answers({ kind: 'update', value: 'b', expected: expected('a', 10), found: found('b', 12), calledAt: 3, answeredAt: 6 }),
-    answers({ client: 2, found: found('b', 12), calledAt: 4, answeredAt: 5 }),
-    answers({ kind: 'update', value: 'x', expected: expected('a', 10), outcome: 'refused', calledAt: 7, answeredAt: 8 }),
-    answers({ kind: 'list', key: '', client: 2, revision: 13, found: found('b', 12), calledAt: 9, answeredAt: 10 }),
-    answers({ kind: 'update', value: 'c', expected: expected('b', 12), outcome: 'unknown', calledAt: 11, answeredAt: Infinity }),
-    answers({ kind: 'delete', client: 2, expected: expected('c', 14), calledAt: 12, answeredAt: 15 }),
-    answers({ client: 3, found: new Map(), calledAt: 16, answeredAt: 17 }),
+    responses({ kind: 'create', value: 'a', found: found('a', 10), calledAt: 1, answeredAt: 2 }),
+    responses({ kind: 'update', value: 'b', expected: expected('a', 10), found: found('b', 12), calledAt: 3, answeredAt: 6 }),
+    responses({ client: 2, found: found('b', 12), calledAt: 4, answeredAt: 5 }),
+    responses({ kind: 'update', value: 'x', expected: expected('a', 10), outcome: 'refused', calledAt: 7, answeredAt: 8 }),
+    responses({ kind: 'list', key: '', client: 2, revision: 13, found: found('b', 12), calledAt: 9, answeredAt: 10 }),
+    responses({
+      kind: 'update',
+      value: 'c',
+      expected: expected('b', 12),
+      outcome: 'unknown',
+      calledAt: 11,
+      answeredAt: Infinity,
+    }),
+    responses({ kind: 'delete', client: 2, expected: expected('c', 14), calledAt: 12, answeredAt: 15 }),
+    responses({ client: 3, found: new Map(), calledAt: 16, answeredAt: 17 }),
   ];
   const notices = [
     notice('ADDED', 10, 'a'),
@@ -65,7 +72,7 @@ function problemsOf(broken: (history: Broken) => void = () => undefined): string
 
 test('a history that is right is accepted, also with writes whose fate is unknown', () => {
   assert.is(problemsOf(), '');
-  const never = answers({ kind: 'create', value: 'z', client: 9, outcome: 'unknown', calledAt: 4, answeredAt: Infinity });
+  const never = responses({ kind: 'create', value: 'z', client: 9, outcome: 'unknown', calledAt: 4, answeredAt: Infinity });
   assert.is(
     problemsOf(({ calls }) => void calls.push(never)),
     '',
@@ -74,7 +81,7 @@ test('a history that is right is accepted, also with writes whose fate is unknow
 
 /** The watch ends at 'c', before it delivers the deletion; then a create finds the key absent. */
 function unseenDeletion({ calls, notices }: Broken): void {
-  calls.push(answers({ kind: 'create', client: 5, value: 'd', found: found('d', 18), calledAt: 18, answeredAt: 19 }));
+  calls.push(responses({ kind: 'create', client: 5, value: 'd', found: found('d', 18), calledAt: 18, answeredAt: 19 }));
   notices.pop();
 }
 
@@ -86,7 +93,7 @@ test('a deletion that no watch saw is understood from what came later, whether i
   };
   assert.is(problemsOf(unanswered), '');
   const listed = (of: Map<string, Found>, revision: number) =>
-    answers({ kind: 'list', key: '', client: 6, revision, found: of, calledAt: 20, answeredAt: 21 });
+    responses({ kind: 'list', key: '', client: 6, revision, found: of, calledAt: 20, answeredAt: 21 });
   const ofEmpty = (history: Broken) => {
     unseenDeletion(history);
     Object.assign(history.calls.at(-1)!, { outcome: 'refused' });
@@ -143,7 +150,7 @@ finds('a deletion that a watch left out', /left out [0-9.]+ \(the end of key-0\)
 });
 finds('a deletion that nobody asked for', /nobody asked for/, ({ calls }) => void calls.splice(6, 1));
 finds('a stale read', /key-0 .* is not linearizable/, ({ calls }) => {
-  calls.push(answers({ client: 4, found: found('b', 12), calledAt: 18, answeredAt: 19 }));
+  calls.push(responses({ client: 4, found: found('b', 12), calledAt: 18, answeredAt: 19 }));
 });
 finds('a stale list', /is of revision 10, but 12 was answered before/, ({ calls }) => {
   Object.assign(calls[4]!, { revision: 10, found: found('a', 10) });

@@ -41,11 +41,11 @@ export function realTimeOrder(calls: readonly Call[]): string[] {
     const revision = writes ? call.found?.get(call.key)?.revision : call.revision;
     return revision === undefined ? [] : [{ call, writes, revision }];
   });
-  const byAnswer = [...observed].sort((a, b) => a.call.answeredAt - b.call.answeredAt);
-  let answered = 0;
+  const byResponse = [...observed].sort((a, b) => a.call.answeredAt - b.call.answeredAt);
+  let responded = 0;
   let newest: (typeof observed)[number] | undefined;
   for (const one of [...observed].sort((a, b) => a.call.calledAt - b.call.calledAt)) {
-    for (let next = byAnswer[answered]; next && next.call.answeredAt < one.call.calledAt; next = byAnswer[++answered]) {
+    for (let next = byResponse[responded]; next && next.call.answeredAt < one.call.calledAt; next = byResponse[++responded]) {
       if (!newest || next.revision > newest.revision) newest = next;
     }
     if (!newest || one.revision > newest.revision || (!one.writes && one.revision === newest.revision)) continue;
@@ -67,14 +67,14 @@ export function changesWereAsked(calls: readonly Call[], revisions: Revisions): 
     const before = state.get(key);
     const text = `revision ${revision}, ${textOf(change)},`;
     if (value === '') {
-      const asked = calls.some(
+      const requested = calls.some(
         (call) =>
           call.kind === 'delete' &&
           call.outcome !== 'refused' &&
           call.key === key &&
           call.expected?.revision === before?.revision,
       );
-      if (!before || !asked) problems.push(`${text} is a deletion that nobody asked for after revision ${before?.revision}`);
+      if (!before || !requested) problems.push(`${text} is a deletion that nobody asked for after revision ${before?.revision}`);
       state.delete(key);
       continue;
     }

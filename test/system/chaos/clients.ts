@@ -4,11 +4,11 @@ import type { Random } from '../../../src/lib/random.ts';
 import { delay, systemClock } from '../../../src/lib/time/clock.ts';
 import type { Call, Found, Recorder } from './history.ts';
 import { isOwnKey } from './history.ts';
-import { type Answer, type ApiClient, ConnectionLost } from './http.ts';
+import { type ApiClient, ConnectionLost, type HttpResponse } from './http.ts';
 
 export const keysPerGroup = 2;
 /** The timeout for a peer that is partitioned or paused. */
-const answerTimeoutMs = 4_000;
+const responseTimeoutMs = 4_000;
 const usualThinkMs = 60;
 const failurePauseMs = 250;
 
@@ -26,7 +26,7 @@ export function foundOf(object: unknown): { key: string } & Found {
   return { key: metadata.name, value: data?.value ?? '', revision: Number(metadata.resourceVersion) };
 }
 
-type Asked = Pick<Call, 'kind' | 'key' | 'expected' | 'value'>;
+type SentRequest = Pick<Call, 'kind' | 'key' | 'expected' | 'value'>;
 
 /** One client: one call at a time, each recorded. */
 export class Caller {
@@ -50,9 +50,9 @@ export class Caller {
     return `${this.#client}-${++this.#writes}`;
   }
 
-  async call(asked: Asked): Promise<Call> {
+  async call(requested: SentRequest): Promise<Call> {
     const call: Call = {
-      ...asked,
+      ...requested,
       group: this.#group,
       client: this.#client,
       peer: this.#peer,
@@ -66,9 +66,9 @@ export class Caller {
     this.#recorder.calls.push(call);
     try {
       const { method, path, body } = requestOf(call);
-      const answer = await this.#api.call(method, path, body, answerTimeoutMs);
-      call.answer = String(answer.code);
-      judge(call, answer);
+      const response = await this.#api.call(method, path, body, responseTimeoutMs);
+      call.answer = String(response.code);
+      judge(call, response);
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
       call.answer = error.message;
@@ -101,7 +101,7 @@ function requestOf(call: Call): { method: string; path: string; body?: unknown }
 }
 
 /** Throws for a response that no client should ever get. */
-function judge(call: Call, { code, body }: Answer): void {
+function judge(call: Call, { code, body }: HttpResponse): void {
   if (code === 200 || code === 201) {
     call.outcome = 'done';
     if (call.kind === 'list') {
@@ -142,7 +142,7 @@ export async function runClient({ caller, random, stop, thinkMs = usualThinkMs }
   }
 }
 
-function choose(random: Random, caller: Caller, key: string, known: Found | undefined): Asked {
+function choose(random: Random, caller: Caller, key: string, known: Found | undefined): SentRequest {
   const what = random.int(100);
   if (what < (known ? 20 : 60)) return { kind: 'get', key };
   if (what < (known ? 30 : 75)) return { kind: 'list', key: '' };

@@ -6,7 +6,7 @@ import { createSecureContext } from 'node:tls';
 import type { LabState } from '../../../src/local-cluster/state/state.ts';
 import { kubeconfigOf } from '../../../src/local-cluster/state/state.ts';
 
-export interface Answer {
+export interface HttpResponse {
   code: number;
   body: unknown;
 }
@@ -43,11 +43,11 @@ export class ApiClient {
   }
 
   /** Throws ConnectionLost, also after `timeoutMs`. */
-  async call(method: string, path: string, body: unknown, timeoutMs: number): Promise<Answer> {
+  async call(method: string, path: string, body: unknown, timeoutMs: number): Promise<HttpResponse> {
     const cancel = new AbortController();
     const timer = setTimeout(() => cancel.abort(new ConnectionLost(`no answer within ${timeoutMs} ms`)), timeoutMs);
     try {
-      const response = await this.#ask(method, path, body, cancel.signal);
+      const response = await this.#request(method, path, body, cancel.signal);
       const chunks: Buffer[] = [];
       let bytes = 0;
       for await (const chunk of response as AsyncIterable<Buffer>) {
@@ -65,7 +65,7 @@ export class ApiClient {
 
   /** Streams the lines of a response. Throws ConnectionLost if it breaks off or `signal` aborts it. */
   async lines(path: string, signal: AbortSignal): Promise<{ code: number; lines: AsyncGenerator<string> }> {
-    const response = await this.#ask('GET', path, undefined, signal).catch((error: unknown) => {
+    const response = await this.#request('GET', path, undefined, signal).catch((error: unknown) => {
       throw lost(error);
     });
     return { code: response.statusCode ?? 0, lines: linesOf(response) };
@@ -75,7 +75,7 @@ export class ApiClient {
     this.#agent.destroy();
   }
 
-  #ask(method: string, path: string, body: unknown, signal: AbortSignal): Promise<IncomingMessage> {
+  #request(method: string, path: string, body: unknown, signal: AbortSignal): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       const text = body === undefined ? undefined : JSON.stringify(body);
       const headers = text === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) };

@@ -62,7 +62,7 @@ export class Ordinals {
 
   async comeToRest(timeoutMs: number): Promise<void> {
     const areReady = async () => {
-      const { status } = await this.#lab.ask((client) => client.get(statefulSets, 'ordinal', { namespace: 'default' }));
+      const { status } = await this.#lab.request((client) => client.get(statefulSets, 'ordinal', { namespace: 'default' }));
       return status?.readyReplicas === replicas ? true : undefined;
     };
     await this.#lab.eventually(`${replicas} ordinals that live`, areReady, timeoutMs);

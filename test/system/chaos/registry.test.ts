@@ -54,15 +54,15 @@ test('a registry that dies during a roll-out stops no pod', async () => {
     await updated(count);
     const image = `${sharedHost}/team/app:2`;
     const patch = { spec: { template: { spec: { containers: [{ name: 'main', image }] } } } };
-    await lab.ask((client) => client.patch(daemonSets, 'rolled', 'strategic', patch, { namespace: 'default' }));
-    const list = () => lab.ask((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=rolled' }));
+    await lab.request((client) => client.patch(daemonSets, 'rolled', 'strategic', patch, { namespace: 'default' }));
+    const list = () => lab.request((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=rolled' }));
     const isNew = (pod: Pod) => pod.spec?.containers[0]?.image === image && isReady(pod);
     await lab.eventually('the first new pod', async () => ((await list()).items.some(isNew) ? true : undefined));
     await registry.stop();
     isRunning = false;
     await lab.eventually('all new pods', async () => ((await list()).items.filter(isNew).length === count ? true : undefined));
     await reportsOrigin('rolled-', /Pulled from peer-\d.*\. Could not check for a newer image: .*ECONNREFUSED/);
-    await lab.ask((client) => client.delete(daemonSets, 'rolled', { namespace: 'default' }));
+    await lab.request((client) => client.delete(daemonSets, 'rolled', { namespace: 'default' }));
   } finally {
     if (isRunning) await registry.stop();
   }
@@ -74,7 +74,7 @@ test('without a registry a restarted Deployment waits, while its old revision ge
   const container = { name: 'main', image: `${sharedHost}/team/waits:latest`, command: ['sleep', '1000'] };
   const podThat = (what: string, matches: (pod: Pod) => unknown) =>
     lab.eventually(what, async () =>
-      (await lab.ask((client) => client.list(pods, { ...inDefault, labelSelector: 'app=waits' }))).items.find(matches),
+      (await lab.request((client) => client.list(pods, { ...inDefault, labelSelector: 'app=waits' }))).items.find(matches),
     );
 
   const registry = await start(sharedHost, 'restart-registry');
@@ -95,18 +95,18 @@ test('without a registry a restarted Deployment waits, while its old revision ge
   }
 
   const restart = { spec: { template: { metadata: { annotations: { 'kubectl.kubernetes.io/restartedAt': 'now' } } } } };
-  await lab.ask((client) => client.patch(deployments, 'waits', 'merge', restart, inDefault));
+  await lab.request((client) => client.patch(deployments, 'waits', 'merge', restart, inDefault));
   const isNew = ({ metadata }: Pod) => metadata.ownerReferences?.[0]?.uid !== first.metadata.ownerReferences?.[0]?.uid;
   const isPulling = ({ status }: Pod) => /Pull/.test(status?.containerStatuses?.[0]?.state?.waiting?.reason ?? '');
   assert.not.ok(isReady(await podThat('the new pod', (pod) => isNew(pod) && (isReady(pod) || isPulling(pod)))));
 
   const cordon = (unschedulable: boolean) =>
-    lab.ask((client) => client.patch(nodes, first.spec!.nodeName!, 'merge', { spec: { unschedulable } }));
+    lab.request((client) => client.patch(nodes, first.spec!.nodeName!, 'merge', { spec: { unschedulable } }));
   await cordon(true);
   await endPods(lab, first.metadata.name);
   await podThat('its replacement', (pod) => !isNew(pod) && isReady(pod) && pod.metadata.uid !== first.metadata.uid);
   await cordon(false);
-  await lab.ask((client) => client.delete(deployments, 'waits', inDefault));
+  await lab.request((client) => client.delete(deployments, 'waits', inDefault));
 });
 
 /** Leaves the last two nodes as workers, and adds offline members so that these two have no direct link. */

@@ -167,9 +167,9 @@ class Run {
         for (const { number } of peers) {
           const reader = callers.get(`${group} ${number}`)!;
           for (const key of [...Array.from({ length: keysPerGroup }, (_, at) => `key-${at}`), 'end']) {
-            await answered(lab, reader, { kind: 'get', key });
+            await responded(lab, reader, { kind: 'get', key });
           }
-          await answered(lab, reader, { kind: 'list', key: '' });
+          await responded(lab, reader, { kind: 'list', key: '' });
         }
       }),
     );
@@ -246,9 +246,9 @@ async function lastWrite(caller: Caller): Promise<number | undefined> {
   return read.found?.get('end')?.revision;
 }
 
-async function answered(lab: Lab, caller: Caller, asked: { kind: 'get' | 'list'; key: string }): Promise<void> {
-  const ask = async () => ((await caller.call(asked)).outcome === 'done' ? true : undefined);
-  await lab.eventually(`an answer to ${asked.kind} ${asked.key}`, ask, restTimeoutMs);
+async function responded(lab: Lab, caller: Caller, request: { kind: 'get' | 'list'; key: string }): Promise<void> {
+  const send = async () => ((await caller.call(request)).outcome === 'done' ? true : undefined);
+  await lab.eventually(`an answer to ${request.kind} ${request.key}`, send, restTimeoutMs);
 }
 
 function mapsAsObjects(_: string, value: unknown): unknown {

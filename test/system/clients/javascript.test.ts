@@ -47,9 +47,9 @@ test.after(async ({ cluster, world }) => {
   await world.close();
 });
 
-async function refusal(asked: Promise<unknown>): Promise<{ code: number; status: V1Status }> {
+async function refusal(pending: Promise<unknown>): Promise<{ code: number; status: V1Status }> {
   try {
-    await asked;
+    await pending;
   } catch (error) {
     assert.instance(error, ApiException, String(error));
     const { code, body } = error as ApiException<string | V1Status>;
@@ -212,8 +212,8 @@ test("exec, logs and port-forward reach the pod's node", async ({ core, cluster,
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
   socket.write('hello');
-  const [answer] = await once(socket, 'data');
-  assert.is(String(answer), 'echo hello');
+  const [response] = await once(socket, 'data');
+  assert.is(String(response), 'echo hello');
   socket.destroy();
   await new Promise((resolve) => server.close(resolve));
 });

@@ -21,11 +21,11 @@ test.after(async () => {
 });
 
 /** Retries until there is a response. A create or delete whose response was lost may have succeeded. */
-async function retryUntilAnswered<T>(what: string, ask: () => Promise<T>, done: number[] = []): Promise<T | undefined> {
+async function retryUntilResponse<T>(what: string, request: () => Promise<T>, done: number[] = []): Promise<T | undefined> {
   return (
     await lab.eventually(what, async () => {
       try {
-        return { value: await ask() };
+        return { value: await request() };
       } catch (error) {
         if (error instanceof ApiException && done.includes(error.code)) return { value: undefined };
         throw error;
@@ -37,12 +37,12 @@ async function retryUntilAnswered<T>(what: string, ask: () => Promise<T>, done: 
 test('it misses no event when the leader dies, and converges to the desired state', async () => {
   const shelves = new Shelves(config);
   const core = config.makeApiClient(CoreV1Api);
-  await retryUntilAnswered(
+  await retryUntilResponse(
     'the definition',
     () => config.makeApiClient(ApiextensionsV1Api).createCustomResourceDefinition({ body: definition }),
     [409],
   );
-  await retryUntilAnswered('shelves are served', () => shelves.list());
+  await retryUntilResponse('shelves are served', () => shelves.list());
   const running = new Operator(config);
   operator = running;
   await running.start();
@@ -53,13 +53,13 @@ test('it misses no event when the leader dies, and converges to the desired stat
   };
   const names = ['a', 'b', 'c', 'd'];
   for (const name of names)
-    note(await retryUntilAnswered(`shelf ${name}`, () => shelves.create(name, { books: 3, color: 'red' }), [409]));
+    note(await retryUntilResponse(`shelf ${name}`, () => shelves.create(name, { books: 3, color: 'red' }), [409]));
   const leader = await lab.leader();
   const killed = lab.dev('kill', String(leader));
   for (let round = 0; round < 6; round++) {
     for (const name of names) {
       note(
-        await retryUntilAnswered(`change ${name}`, () =>
+        await retryUntilResponse(`change ${name}`, () =>
           shelves.change(name, { books: (round * 7) % 5, color: `color-${round}` }),
         ),
       );
@@ -67,16 +67,16 @@ test('it misses no event when the leader dies, and converges to the desired stat
   }
   await killed;
   for (const name of ['e', 'f'])
-    note(await retryUntilAnswered(`shelf ${name}`, () => shelves.create(name, { books: 2, color: 'blue' }), [409]));
+    note(await retryUntilResponse(`shelf ${name}`, () => shelves.create(name, { books: 2, color: 'blue' }), [409]));
   // Otherwise it may be gone before the operator sees it, and there is nothing to note.
   await lab.eventually('the finalizer of e', async () => {
     const { items } = await shelves.list();
     return items.find(({ metadata }) => metadata.name === 'e')?.metadata.finalizers?.length ? true : undefined;
   });
-  for (const name of ['a', 'e']) await retryUntilAnswered(`remove ${name}`, () => shelves.remove(name), [404]);
+  for (const name of ['a', 'e']) await retryUntilResponse(`remove ${name}`, () => shelves.remove(name), [404]);
   await lab.startPeer(String(leader));
   for (const name of ['b', 'c', 'd', 'f'])
-    note(await retryUntilAnswered(`last ${name}`, () => shelves.change(name, { books: 4, color: 'green' })));
+    note(await retryUntilResponse(`last ${name}`, () => shelves.change(name, { books: 4, color: 'green' })));
 
   const left = await lab.eventually('shelves as they should be', async () => {
     const { items } = await shelves.list();

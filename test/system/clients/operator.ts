@@ -215,9 +215,9 @@ export class Operator {
   }
 }
 
-async function ignore(code: number, asked: Promise<unknown>): Promise<void> {
+async function ignore(code: number, pending: Promise<unknown>): Promise<void> {
   try {
-    await asked;
+    await pending;
   } catch (error) {
     if (codeOf(error) !== code) throw error;
   }

@@ -64,9 +64,9 @@ async function forwarder(port: number) {
 
 async function send<T>(method: string, path: string, body: object = {}): Promise<T> {
   const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
-  const answer = await api.request(path, { method, headers: { 'content-type': type }, body: JSON.stringify(body) });
-  assert.ok(answer.code < 300, answer.text);
-  return answer.json<T>();
+  const response = await api.request(path, { method, headers: { 'content-type': type }, body: JSON.stringify(body) });
+  assert.ok(response.code < 300, response.text);
+  return response.json<T>();
 }
 
 /** The token of a new user who has this role in `shop`, and is named after it. */

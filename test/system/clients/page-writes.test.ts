@@ -21,9 +21,9 @@ interface Stored {
 
 async function send(method: string, path: string, body?: object): Promise<Stored> {
   const headers = { 'content-type': method === 'PATCH' ? 'application/strategic-merge-patch+json' : 'application/json' };
-  const answer = await api.request(path, { method, headers, ...(body && { body: JSON.stringify(body) }) });
-  assert.ok(answer.code < 300, answer.text);
-  return answer.json<Stored>();
+  const response = await api.request(path, { method, headers, ...(body && { body: JSON.stringify(body) }) });
+  assert.ok(response.code < 300, response.text);
+  return response.json<Stored>();
 }
 
 const button = (name: string) => page.getByRole('button', { name, exact: true });
@@ -31,10 +31,10 @@ const editor = () => page.locator('textarea');
 const see = (text: string | RegExp) => page.getByText(text).first().waitFor();
 const changedLines = () => page.locator('.difference .added, .difference .removed').allTextContents();
 
-/** Resolves with the type of the browser's question. */
-async function answer(how: 'accept' | 'dismiss', action: () => Promise<unknown>): Promise<string> {
-  const asked = page.waitForEvent('dialog').then((dialog) => dialog[how]().then(() => dialog.type()));
-  return (await Promise.all([asked, action()]))[0];
+/** Resolves with the type of the browser's request. */
+async function respond(how: 'accept' | 'dismiss', action: () => Promise<unknown>): Promise<string> {
+  const pending = page.waitForEvent('dialog').then((dialog) => dialog[how]().then(() => dialog.type()));
+  return (await Promise.all([pending, action()]))[0];
 }
 
 async function visit(view: string): Promise<void> {
@@ -202,8 +202,8 @@ test('an edit outlives other tabs of its page and its object, and is discarded o
   const text = await editor().inputValue();
   await page.getByRole('tab', { name: 'State' }).click();
   await page.getByRole('tab', { name: 'YAML' }).click();
-  assert.is(await answer('dismiss', () => button('Stop editing').click()), 'confirm');
-  assert.is(await answer('dismiss', () => page.evaluate('location.reload()')), 'beforeunload');
+  assert.is(await respond('dismiss', () => button('Stop editing').click()), 'confirm');
+  assert.is(await respond('dismiss', () => page.evaluate('location.reload()')), 'beforeunload');
   assert.is(await editor().inputValue(), text);
 
   await send('DELETE', path);
@@ -215,12 +215,12 @@ test('a link or Back leaves pasted text only after a question', async () => {
   const link = (name: string) => page.getByRole('navigation').getByRole('link', { name, exact: true }).click();
   await link('Apply YAML');
   await editor().fill('kind: Pod');
-  await answer('dismiss', () => link('Services'));
-  await answer('dismiss', () => page.evaluate('history.back()'));
+  await respond('dismiss', () => link('Services'));
+  await respond('dismiss', () => page.evaluate('history.back()'));
   await page.waitForURL(/\/ui\/apply/);
   assert.is(await editor().inputValue(), 'kind: Pod');
 
-  await answer('accept', () => link('Services'));
+  await respond('accept', () => link('Services'));
   await link('Apply YAML');
   assert.is(await editor().inputValue(), '');
 });

@@ -52,9 +52,9 @@ export function addAccessTests(test: AddTest, lab: Lab): void {
     await access('add', 'guest', '--role', 'cluster-admin', '--cluster', '-o', file);
     const clients = peers.map(({ localPort }) => new ApiClient(localPort, identityIn(readFileSync(file, 'utf8'))));
     const path = '/api/v1/namespaces/default/configmaps';
-    const ask = () => Promise.all(clients.map(async (client) => (await client.call('GET', path, undefined, timeoutMs)).code));
+    const request = () => Promise.all(clients.map(async (client) => (await client.call('GET', path, undefined, timeoutMs)).code));
     try {
-      assert.equal(await ask(), [200, 200, 200]);
+      assert.equal(await request(), [200, 200, 200]);
       const end = new AbortController();
       const watches = await Promise.all(clients.map((client) => client.lines(`${path}?watch=true`, end.signal)));
       const ended = watches.map(async ({ lines }) => {
@@ -88,7 +88,7 @@ export function addAccessTests(test: AddTest, lab: Lab): void {
 
       assert.match(await access('revoke', 'guest', '--yes'), 'certificates revoked: 1; role bindings removed: 1');
       await Promise.all(ended);
-      assert.equal(await ask(), [401, 401, 401]);
+      assert.equal(await request(), [401, 401, 401]);
       assert.is.not((await shell).code, 0);
       assert.is(await kubelet(), '403');
       assert.match((await lab.kubectl([`--kubeconfig=${file}`, 'get', 'pods'])).stderr, 'the certificate of guest was revoked');

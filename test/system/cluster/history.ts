@@ -85,7 +85,7 @@ export function addHistoryTests(test: AddTest, lab: Lab): void {
     const claim = await when(lab, persistentVolumeClaims, 'data-ledger-0', (found) => found?.status?.phase === 'Bound');
     const volume = claim?.spec?.volumeName ?? '';
     const reclaim = (persistentVolumeReclaimPolicy: string) =>
-      lab.ask((client) => client.patch(persistentVolumes, volume, 'merge', { spec: { persistentVolumeReclaimPolicy } }));
+      lab.request((client) => client.patch(persistentVolumes, volume, 'merge', { spec: { persistentVolumeReclaimPolicy } }));
     const then = (await reclaim('Retain')).metadata.resourceVersion ?? '';
     // The PVC is deleted with its StatefulSet.
     await lab.ok(['delete', 'statefulset', 'ledger']);

@@ -15,14 +15,14 @@ export function addImportedImageTests(test: AddTest, lab: Lab): void {
   async function outcomeOf(namespace: string, name: string, image: string, imagePullPolicy: string): Promise<string> {
     const containers = [{ name, image, imagePullPolicy, command: ['/bin/busybox', 'grep', 'shipped', '/version'] }];
     const pod = { metadata: { name }, spec: { nodeName: 'peer-3', restartPolicy: 'Never', containers } };
-    await lab.eventually('the pod', () => lab.ask((client) => client.create(pods, pod, { namespace })));
+    await lab.eventually('the pod', () => lab.request((client) => client.create(pods, pod, { namespace })));
 
     const reason = await lab.eventually(`the outcome of ${name}`, async () => {
-      const { status } = await lab.ask((client) => client.get(pods, name, { namespace }));
+      const { status } = await lab.request((client) => client.get(pods, name, { namespace }));
       const { terminated, waiting } = status?.containerStatuses?.[0]?.state ?? {};
       return waiting?.reason === 'ContainerCreating' ? undefined : (terminated ?? waiting)?.reason;
     });
-    await lab.ask((client) => client.delete(pods, name, { namespace, gracePeriodSeconds: 0 }));
+    await lab.request((client) => client.delete(pods, name, { namespace, gracePeriodSeconds: 0 }));
     return reason;
   }
 

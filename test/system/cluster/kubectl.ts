@@ -41,7 +41,7 @@ export function addKubectlTests(test: AddTest, lab: Lab): void {
       assert.match(await ok(['describe', 'node', 'peer-1']), /Allocated resources/);
       // New pods were missing from the nodes' last sample, and one node restarted a moment ago.
       const selection = { namespace: 'default', labelSelector: `app=${name}` };
-      await lab.ask((client) =>
+      await lab.request((client) =>
         lab.eventually('the use of both pods', async () =>
           (await client.list(podMetrics, selection)).items.length === 2 ? true : undefined,
         ),

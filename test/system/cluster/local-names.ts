@@ -45,10 +45,10 @@ export function addLocalNameTests(test: AddTest, lab: Lab): void {
       await lab.ok(['annotate', 'service', 'music', 'kontiki.io/local-name=music']);
       for (const name of ['films.local', 'music.local']) await nodeAt(name);
       const first = await nodeAt(host);
-      const ask = `require('node:http').get('http://10.77.0.${first}/', { headers: { host: '${host}' } }, ({ statusCode }) => { console.log(String(statusCode)); process.exit(); })`;
+      const request = `require('node:http').get('http://10.77.0.${first}/', { headers: { host: '${host}' } }, ({ statusCode }) => { console.log(String(statusCode)); process.exit(); })`;
       // The Service does not exist, which only the Ingress server can know.
       await lab.eventually('an answer of the Ingress', async () =>
-        (await desktop.run(`${process.execPath} -e "${ask}"`)) === '503' ? true : undefined,
+        (await desktop.run(`${process.execPath} -e "${request}"`)) === '503' ? true : undefined,
       );
       const { controlSocket } = pathsOf(lab.state.peers[0]!.dataDir);
       const why = () => callDaemon(controlSocket, 'POST /why', { of: 'ingress/printer', namespace: 'default' });

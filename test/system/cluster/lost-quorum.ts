@@ -58,7 +58,7 @@ export function addLostQuorumTests(test: AddTest, lab: Lab): void {
     ]);
   const announces = async (ip: string) => (await lab.on('3', 'ip', 'neighbour', 'show', 'proxy')).includes(ip);
 
-  async function answers(ip: string): Promise<boolean> {
+  async function responds(ip: string): Promise<boolean> {
     await onClient('ip', 'neighbour', 'flush', 'to', ip);
     const url = `http://${ip}:${ip === ingressIp ? 80 : 8080}/cgi-bin/get`;
     return (await onClient('busybox', 'wget', '-Y', 'off', '-qO-', url)).stdout === 'ok\n';
@@ -68,7 +68,7 @@ export function addLostQuorumTests(test: AddTest, lab: Lab): void {
   async function serveUntil(what: string, ips: readonly string[], holds: () => Promise<boolean>): Promise<void> {
     const failed: string[] = [];
     await lab.eventually(what, async () => {
-      for (const ip of ips) if (!(await answers(ip))) failed.push(ip);
+      for (const ip of ips) if (!(await responds(ip))) failed.push(ip);
       return (await holds()) || undefined;
     });
     assert.equal(failed, [], what);
@@ -78,14 +78,14 @@ export function addLostQuorumTests(test: AddTest, lab: Lab): void {
     const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items });
     await setPool([ownIp, otherIp]);
     await lab.ok(['apply', '-f', '-'], { input });
-    for (const ip of [ownIp, otherIp, ingressIp]) await serveUntil(`an answer at ${ip}`, [], () => answers(ip));
+    for (const ip of [ownIp, otherIp, ingressIp]) await serveUntil(`an answer at ${ip}`, [], () => responds(ip));
     await serveUntil('the usual announcers', [], async () => (await announces(ownIp)) && !(await announces(otherIp)));
 
     // `dev kill` would leave their kernels answering.
     for (const port of ['p1', 'p2']) await onClient('ip', 'link', 'set', port, 'nomaster');
     try {
       await serveUntil('the takeover', [ownIp, ingressIp], () => announces(otherIp));
-      assert.ok(await answers(otherIp));
+      assert.ok(await responds(otherIp));
       await serveUntil('the Service kubernetes without the lost nodes', [ownIp, ingressIp], async () => {
         const backends = await lab.on('3', 'nft', 'list', 'map', 'ip', 'kontiki', 'service_slots');
         return backends.match(/[\d.]+(?= \. 6443\b)/g)?.join() === ingressIp;
@@ -97,7 +97,7 @@ export function addLostQuorumTests(test: AddTest, lab: Lab): void {
     await serveUntil('the end of the conflict', [ingressIp], async () => !(await announces(otherIp)));
     const ready = ['wait', '--for=condition=Ready', 'nodes', '--all', '--timeout=0', '--request-timeout=2s'];
     await serveUntil('ready nodes', [ingressIp], async () => (await lab.kubectl(ready, { peer: 3 })).code === 0);
-    for (const ip of [ownIp, otherIp]) await serveUntil(`an answer at ${ip}`, [ingressIp], () => answers(ip));
+    for (const ip of [ownIp, otherIp]) await serveUntil(`an answer at ${ip}`, [ingressIp], () => responds(ip));
 
     await lab.ok(['delete', '-f', '-'], { input });
     await setPool([]);

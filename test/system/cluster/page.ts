@@ -139,8 +139,8 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await lab.ok(['delete', 'namespace', namespace, '--wait=false']);
 
     const query = /of=cluster&failures=false/;
-    const answer = { troubles: [], more: 0, unknown: [{ check: 'routes', reason: 'timed out' }] };
-    await page.route(query, (route) => route.fulfill({ body: `${JSON.stringify(answer)}\n` }));
+    const response = { troubles: [], more: 0, unknown: [{ check: 'routes', reason: 'timed out' }] };
+    await page.route(query, (route) => route.fulfill({ body: `${JSON.stringify(response)}\n` }));
     await page.getByRole('link', { name: 'Overview' }).click();
     await page.getByRole('region', { name: 'Checks that could not run' }).getByText('timed out').waitFor();
     assert.is(await page.locator('h1.good').count(), 0);
@@ -210,7 +210,7 @@ export function addPageTests(test: AddTest, lab: Lab): void {
     await see('Done: 1 pod is ready.');
     await page.getByRole('button', { name: 'Delete' }).click();
     await dialog.getByText('its pods would be terminated').waitFor();
-    // Escape cancels, whatever the answer to the previous dialog was.
+    // Escape cancels, whatever the response to the previous dialog was.
     await page.keyboard.press('Escape');
     await dialog.waitFor({ state: 'hidden' });
     await lab.ok(['get', 'deployment', 'page-talks']);

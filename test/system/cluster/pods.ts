@@ -17,7 +17,7 @@ interface PodOptions {
 }
 
 export const getPod = (lab: Lab, name: string): Promise<Pod> =>
-  lab.ask((client) => client.get(pods, name, { namespace: 'default' }));
+  lab.request((client) => client.get(pods, name, { namespace: 'default' }));
 
 export function runPod(lab: Lab, name: string, options: PodOptions): Promise<void> {
   const { command, restartPolicy = 'Always', container = {}, spec = {} } = options;
@@ -73,7 +73,7 @@ export function addPodTests(test: AddTest, lab: Lab): void {
       /sleep.4321/.test(await lab.ok(['logs', 'debugged', '-c', 'look'])) ? true : undefined,
     );
     const talk = [...debug, '--container=talk', '-i', '--', 'sh', '-c', 'read word; echo got $word'];
-    // attach returns soon after the end of its input, so a slow answer is only in the log.
+    // attach returns soon after the end of its input, so a slow response is only in the log.
     await lab.ok(talk, { version: '1.33', input: 'xyz\n' });
     await lab.eventually(
       'its answer',
@@ -161,8 +161,8 @@ export function addPodTests(test: AddTest, lab: Lab): void {
       const announced = await forward.until('-> 8080');
       const port = /127\.0\.0\.1:(\d+) ->/.exec(announced)?.[1];
       // Finishes only once the server's close has been forwarded.
-      const answer = await execute('busybox', ['wget', '-q', '-O', '-', `http://127.0.0.1:${port}/`], { timeoutMs: 20_000 });
-      assert.is(answer.stdout, 'page\n', version);
+      const response = await execute('busybox', ['wget', '-q', '-O', '-', `http://127.0.0.1:${port}/`], { timeoutMs: 20_000 });
+      assert.is(response.stdout, 'page\n', version);
       await forward.end();
     }
     await endPods(lab, 'served');
@@ -257,8 +257,8 @@ export function addPodTests(test: AddTest, lab: Lab): void {
     await podsReady(lab, 'ordered');
     // Containers are ready as soon as they have started.
     await lab.prints('one\ntwo\n', ['logs', 'ordered', '-c', 'main']);
-    const ask = ['exec', 'ordered', '-c', 'main', '--', 'wget', '-q', '-O', '-', 'http://127.0.0.1:8080/log'];
-    await lab.prints('one\ntwo\n', ask);
+    const request = ['exec', 'ordered', '-c', 'main', '--', 'wget', '-q', '-O', '-', 'http://127.0.0.1:8080/log'];
+    await lab.prints('one\ntwo\n', request);
     await endPods(lab, 'ordered');
   });
 }

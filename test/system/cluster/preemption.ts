@@ -18,7 +18,7 @@ function seated(name: string, count: number, more: object = {}, metadata: object
 export function addPreemptionTests(test: AddTest, lab: Lab): void {
   test('a critical pod preempts the least important one, whose status reports it', async () => {
     const capacity = [{ op: 'add', path: `/status/capacity/${seats.replace('/', '~1')}`, value: '5' }];
-    await lab.ask((client) => client.patch(nodes, 'peer-1', 'json', capacity, { subresource: 'status' }));
+    await lab.request((client) => client.patch(nodes, 'peer-1', 'json', capacity, { subresource: 'status' }));
     const important = { apiVersion: 'scheduling.k8s.io/v1', kind: 'PriorityClass', metadata: { name: 'important' }, value: 1000 };
     await create(
       lab,
@@ -37,7 +37,7 @@ export function addPreemptionTests(test: AddTest, lab: Lab): void {
     const condition = least.status?.conditions?.find(({ type }) => type === 'DisruptionTarget');
     assert.is(condition?.reason, 'PreemptionByScheduler');
     assert.not(kept.metadata.deletionTimestamp);
-    await lab.ask(async (client) => {
+    await lab.request(async (client) => {
       await client.patch(pods, 'least', 'merge', { metadata: { finalizers: null } }, { namespace: 'default' });
       await client.delete(pods, 'critical', { namespace });
     });

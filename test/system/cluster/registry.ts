@@ -90,7 +90,7 @@ export function addRegistryTests(test: AddTest, lab: Lab): void {
         return stdout.includes(`its pods were last replaced because ${changed} has changed`) ? true : undefined;
       });
     const annotate = (annotations: Record<string, string>) =>
-      lab.ask((client) =>
+      lab.request((client) =>
         client.patch(deployments, 'followed', 'merge', { metadata: { annotations } }, { namespace: 'default' }),
       );
     try {
@@ -108,12 +108,12 @@ export function addRegistryTests(test: AddTest, lab: Lab): void {
       await annotate({ 'kontiki.io/follow-image': '10m', 'kontiki.io/restart-on-change': 'true' });
       await waitForLog('second red\n');
       await waitForCause(`image ${image}`);
-      await lab.ask((client) =>
+      await lab.request((client) =>
         client.patch(configMaps, 'followed', 'merge', { data: { colour: 'blue' } }, { namespace: 'default' }),
       );
       await waitForLog('second blue\n');
       await waitForCause('ConfigMap followed');
-      await lab.ask((client) => client.delete(deployments, 'followed', { namespace: 'default' }));
+      await lab.request((client) => client.delete(deployments, 'followed', { namespace: 'default' }));
     } finally {
       await registry.stop();
     }

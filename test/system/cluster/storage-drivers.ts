@@ -82,7 +82,7 @@ export function addStorageDriverTests(test: AddTest, lab: Lab): void {
     await run('peer-2');
     assert.is(await inPod('peer-2', 'cat /data/file'), 'kept\n');
     const patch = (spec: object) =>
-      lab.ask((client) => client.patch(persistentVolumeClaims, 'moving', 'merge', { spec }, { namespace: 'default' }));
+      lab.request((client) => client.patch(persistentVolumeClaims, 'moving', 'merge', { spec }, { namespace: 'default' }));
     await patch({ resources: { requests: { storage: '2Gi' } } });
     await claimWhen((claim) => claim?.status?.capacity?.storage === '2Gi');
     assert.ok(drivers[1]?.log.includes('NodeExpandVolume'));

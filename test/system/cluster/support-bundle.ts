@@ -150,7 +150,7 @@ export function addSupportBundleTests(test: AddTest, lab: Lab): void {
     await when(lab, pods, 'bundle-exit', (found) => JSON.stringify(found?.status).includes(marker('Secret')));
     await when(lab, pods, 'bundle-start', (found) => JSON.stringify(found?.status).includes(marker('executable')));
     await lab.eventually('an Event with the output of the probe', async () => {
-      const { items: all } = await lab.ask((client) => client.list(events, { namespace: 'default' }), 1);
+      const { items: all } = await lab.request((client) => client.list(events, { namespace: 'default' }), 1);
       return all.find(({ message }) => message?.includes(marker('Secret')));
     });
   }

@@ -1,7 +1,7 @@
-/** `kontiki why` for the most common questions, and on another peer after the leader has died. */
+/** `kontiki why` for the most common requests, and on another peer after the leader has died. */
 import * as assert from 'uvu/assert';
 import { isAlive } from '../../../src/local-cluster/state/state.ts';
-import type { Answer } from '../../../src/why/index.ts';
+import type { WhyResponse } from '../../../src/why/index.ts';
 import { create, rolledOut } from '../../support/api-objects.ts';
 import { execute, type Lab } from '../../support/lab.ts';
 import { ApiClient, identityOf } from '../chaos/http.ts';
@@ -37,9 +37,9 @@ async function text(lab: Lab, of: string, peer = 1): Promise<string> {
   }
 }
 
-const waitForMatch = (lab: Lab, pattern: RegExp, ask: () => Promise<string>): Promise<string> =>
+const waitForMatch = (lab: Lab, pattern: RegExp, request: () => Promise<string>): Promise<string> =>
   lab.eventually(String(pattern), async () => {
-    const found = await ask();
+    const found = await request();
     if (!pattern.test(found)) throw new Error(found);
     return found;
   });
@@ -74,7 +74,7 @@ export function addWhyTests(test: AddTest, lab: Lab): void {
     );
     assert.match(rollout, 'scaled from 1 to 2 pods');
     assert.match(await why('pod/vast'), 'Pod default/vast: Pending');
-    const { state, decisions } = JSON.parse(await why('pod/vast', '-o', 'json')) as Answer;
+    const { state, decisions } = JSON.parse(await why('pod/vast', '-o', 'json')) as WhyResponse;
     assert.equal([state, decisions[0]?.decision.type], ['Pending', 'unplaced']);
     const served = JSON.parse(await lab.ok(['get', '--raw', '/kontiki/why?of=pod/vast']));
     assert.ok('cures' in served && 'machines' in served.decisions[0].decision, 'the API has the released keys');

@@ -45,23 +45,23 @@ spec:
 const obedient = ['sh', '-c', 'trap exit TERM; sleep 1000 & wait'];
 
 async function podsOf(lab: Lab, labelSelector: string): Promise<Pod[]> {
-  return (await lab.ask((client) => client.list(pods, { namespace: 'default', labelSelector }))).items;
+  return (await lab.request((client) => client.list(pods, { namespace: 'default', labelSelector }))).items;
 }
 
 const rollout = (lab: Lab) => rolledOut(lab, 'nginx-deployment');
 const revisions = async (lab: Lab) =>
-  (await lab.ask((client) => client.list(replicaSets, { namespace: 'default', labelSelector: 'app=nginx' }))).items.length;
+  (await lab.request((client) => client.list(replicaSets, { namespace: 'default', labelSelector: 'app=nginx' }))).items.length;
 
 /** The pods' responses, requested from another pod's node. */
-async function answers(lab: Lab): Promise<string[]> {
+async function responses(lab: Lab): Promise<string[]> {
   const live = (await podsOf(lab, 'app=nginx')).filter((pod) => !pod.metadata.deletionTimestamp);
   return Promise.all(
     live.map(async (pod) => {
-      const asker = lab.state.peers.find((peer) => peer.name !== pod.spec?.nodeName);
+      const requester = lab.state.peers.find((peer) => peer.name !== pod.spec?.nodeName);
       const url = `http://${pod.status?.podIP}/`;
-      const ask = () => lab.on(String(asker?.number), 'busybox', 'wget', '-q', '-O', '-', url);
+      const request = () => lab.on(String(requester?.number), 'busybox', 'wget', '-q', '-O', '-', url);
       // The server listens a moment after it has started.
-      return (await lab.eventually(`an answer of ${pod.metadata.name}`, ask)).trim();
+      return (await lab.eventually(`an answer of ${pod.metadata.name}`, request)).trim();
     }),
   );
 }
@@ -73,7 +73,7 @@ export function addWorkloadTests(test: AddTest, lab: Lab): void {
     const pods = await podsOf(lab, 'app=nginx');
     assert.is(pods.length, 3);
     assert.equal(new Set(pods.map((pod) => pod.spec?.nodeName)).size, 3);
-    assert.equal(await answers(lab), ['one', 'one', 'one']);
+    assert.equal(await responses(lab), ['one', 'one', 'one']);
   });
 
   test('its Service has the endpoints of its pods', async () => {
@@ -97,7 +97,7 @@ export function addWorkloadTests(test: AddTest, lab: Lab): void {
   test('it rolls to a new image, shows its history, and goes back', async () => {
     await lab.ok(['set', 'image', 'deployment.v1.apps/nginx-deployment', 'nginx=nginx:1.9.1', '--record=true']);
     await rollout(lab);
-    assert.ok((await answers(lab)).every((answer) => answer === 'two'));
+    assert.ok((await responses(lab)).every((response) => response === 'two'));
     const history = await lab.ok(['rollout', 'history', 'deployment.v1.apps/nginx-deployment']);
     assert.match(history, /REVISION\s+CHANGE-CAUSE/);
     assert.match(history, /2\s+kubectl.* set image/);
@@ -106,10 +106,10 @@ export function addWorkloadTests(test: AddTest, lab: Lab): void {
 
     await lab.ok(['rollout', 'undo', 'deployment.v1.apps/nginx-deployment']);
     await rollout(lab);
-    assert.ok((await answers(lab)).every((answer) => answer === 'one'));
+    assert.ok((await responses(lab)).every((response) => response === 'one'));
     await lab.ok(['rollout', 'undo', 'deployment.v1.apps/nginx-deployment', '--to-revision=2']);
     await rollout(lab);
-    assert.ok((await answers(lab)).every((answer) => answer === 'two'));
+    assert.ok((await responses(lab)).every((response) => response === 'two'));
   });
 
   test('a paused Deployment gathers changes and rolls them out once resumed', async () => {
@@ -121,7 +121,7 @@ export function addWorkloadTests(test: AddTest, lab: Lab): void {
     await lab.ok(['rollout', 'resume', 'deployment.v1.apps/nginx-deployment']);
     await rollout(lab);
     assert.is(await revisions(lab), before + 1);
-    assert.ok((await answers(lab)).every((answer) => answer === 'three'));
+    assert.ok((await responses(lab)).every((response) => response === 'three'));
   });
 
   test('a rollout to an image that cannot be had stops short and keeps the old pods serving', async () => {
@@ -135,7 +135,7 @@ export function addWorkloadTests(test: AddTest, lab: Lab): void {
       'why it waits',
       async () => /Failed to pull image/.test(await lab.ok(['describe', 'pod', bad.metadata.name])) || undefined,
     );
-    const { status } = await lab.ask((client) => client.get(deployments, 'nginx-deployment', { namespace: 'default' }));
+    const { status } = await lab.request((client) => client.get(deployments, 'nginx-deployment', { namespace: 'default' }));
     assert.ok((status?.availableReplicas ?? 0) >= 2, 'the old pods are still there');
     await lab.ok(['rollout', 'undo', 'deployment/nginx-deployment']);
     await rollout(lab);
@@ -154,7 +154,7 @@ export function addWorkloadTests(test: AddTest, lab: Lab): void {
       return /0\/3 nodes are available: 3 node\(s\) didn't match Pod's node affinity\/selector/.test(text) ? true : undefined;
     });
     const label = (disk: string | null) =>
-      lab.ask((client) => client.patch(nodes, 'peer-2', 'merge', { metadata: { labels: { disk } } }));
+      lab.request((client) => client.patch(nodes, 'peer-2', 'merge', { metadata: { labels: { disk } } }));
     await label('ssd');
     await podsReady(lab, 'picky');
     assert.is((await getPod(lab, 'picky')).spec?.nodeName, 'peer-2');

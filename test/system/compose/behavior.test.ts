@@ -74,7 +74,7 @@ test('up fails when a container has failed for good, after the restarts of on-fa
   const job = { command: "sh -c 'echo broken; exit 3'", restart: 'on-failure:1', healthcheck: { test: 'exit 1' } };
   const { run, ok } = await project('failing', { job });
   assert.is((await run('up')).code, 1);
-  const { items } = await lab.ask((client) => client.list(r.pods, { namespace: 'failing' }));
+  const { items } = await lab.request((client) => client.list(r.pods, { namespace: 'failing' }));
   assert.equal(
     items.flatMap(({ status }) => status?.containerStatuses?.map((one) => [one.restartCount, one.state?.terminated?.exitCode])),
     [[1, 3]],
@@ -136,7 +136,7 @@ test('Pod Security admission refuses the sysctls and devices of a Compose servic
   const { stdout } = await execute('./kontiki', words('convert'));
   assert.is((await lab.kubectl(['apply', '-n', 'guarded', '-f', '-'], { input: stdout })).code, 0);
   await lab.eventually('two refusals', async () => {
-    const { items } = await lab.ask((client) => client.list(r.replicaSets, { namespace: 'guarded' }));
+    const { items } = await lab.request((client) => client.list(r.replicaSets, { namespace: 'guarded' }));
     return (
       items.filter(({ status }) => status?.conditions?.some(({ reason }) => reason === 'FailedCreate')).length === 2 || undefined
     );
@@ -173,7 +173,7 @@ test('two projects reach each other by all their names over an external network,
   for (const name of ['my_wiki', 'wiki_1', 'wikihost', 'wiki.internal'])
     await lab.prints(/^wikihost/, ['exec', '-n', 'edge', 'deploy/gate', '--', 'sh', '-c', fetched(name)]);
   assert.is(await edge.shell('deploy/gate', `${fetched('db')} || echo blocked`), 'blocked');
-  const { spec } = await lab.ask((client) => client.get(r.services, 'gate', { namespace: 'edge' }));
+  const { spec } = await lab.request((client) => client.get(r.services, 'gate', { namespace: 'edge' }));
   assert.equal(
     spec?.ports?.map(({ port }) => port),
     [8000],

@@ -52,7 +52,7 @@ function project(name: string, services: Record<string, object>) {
     ok('exec', from, 'sh', '-c', `busybox timeout 2 wget -qO- ${host}:8000 || echo failed`);
   const pods = async () => {
     const labelSelector = `kontiki.io/compose-project=${name}`;
-    const { items } = await lab.ask((client) => client.list(r.pods, { namespace, labelSelector }));
+    const { items } = await lab.request((client) => client.list(r.pods, { namespace, labelSelector }));
     return items
       .filter(({ metadata, status }) => !metadata.deletionTimestamp && status?.phase === 'Running')
       .map(({ metadata }) => metadata.uid);
@@ -85,7 +85,7 @@ test('two projects have their own db, volume and network, also after the first h
   await bank.ok('down', '-v');
   assert.is(await wiki.ok('run', '--rm', 'db', 'ls', '/data'), 'pages');
   await wiki.ok('down', '-v');
-  const { items } = await lab.ask((client) => client.list(r.persistentVolumeClaims, { namespace }));
+  const { items } = await lab.request((client) => client.list(r.persistentVolumeClaims, { namespace }));
   assert.ok(items.every(({ metadata }) => metadata.deletionTimestamp));
 });
 

@@ -92,7 +92,7 @@ test('the page works as written, and deploys by digest', async () => {
   }
 
   assert.match(await terminal.run('! kubectl auth can-i list nodes'), /^no/);
-  const { spec } = await lab.ask((client) => client.get(r.deployments, 'web', { namespace: 'shop' }));
+  const { spec } = await lab.request((client) => client.get(r.deployments, 'web', { namespace: 'shop' }));
   assert.match(spec!.template.spec!.containers[0]!.image!, /@sha256:/);
 });
 

@@ -47,7 +47,7 @@ function project(name: string, services: Record<string, object>, more: object = 
   const ok = (...words: string[]) => exits(0, ['compose', '-p', name, ...words]);
   const pods = async (service: string) => {
     const labelSelector = `kontiki.io/compose-project=${name},kontiki.io/compose-service=${service}`;
-    const { items } = await lab.ask((client) => client.list(r.pods, { namespace, labelSelector }));
+    const { items } = await lab.request((client) => client.list(r.pods, { namespace, labelSelector }));
     return items.filter(({ metadata }) => !metadata.deletionTimestamp);
   };
   const runs = (service: string, version: string) =>
@@ -131,7 +131,7 @@ async function killedWithStandbys(): Promise<void> {
       radio: { ...stopFirst, devices },
     });
   const rules = [{ apiGroups: ['kontiki.io'], resources: ['composepermissions'], verbs: ['use'] }];
-  await lab.ask((client) => client.create(r.roles, { metadata: { name: 'devices' }, rules }, { namespace }));
+  await lab.request((client) => client.create(r.roles, { metadata: { name: 'devices' }, rules }, { namespace }));
   await lab.ok(['create', 'rolebinding', 'devices', '--role', 'devices', '--user', 'ann', '-n', namespace]);
 
   const { up, ok, runs } = withDevices('/dev/zero:/dev/radio');
@@ -176,7 +176,7 @@ async function mutualChecks(): Promise<void> {
 async function changedPorts(): Promise<void> {
   const withPorts = (name: string, ...ports: string[]) => project('ports', { [name]: { healthcheck, ports } });
   const published = async (name: string) => {
-    const { spec } = await lab.ask((client) => client.get(r.services, `${name}-published`, { namespace }));
+    const { spec } = await lab.request((client) => client.get(r.services, `${name}-published`, { namespace }));
     return spec!.ports!.map(({ port, targetPort }) => `${port}:${targetPort}`).sort();
   };
   await withPorts('front', '8475:80', '8476:80').up(0, '1');

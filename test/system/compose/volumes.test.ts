@@ -58,7 +58,7 @@ async function project(namespace: string, directory = namespace) {
   };
   const pods = async (service: string): Promise<Pod[]> => {
     const labelSelector = `kontiki.io/compose-service=${service}`;
-    const { items } = await lab.ask((client) => client.list(r.pods, { namespace, labelSelector }));
+    const { items } = await lab.request((client) => client.list(r.pods, { namespace, labelSelector }));
     return items.filter(({ metadata }) => !metadata.deletionTimestamp);
   };
   const running = (service: string, index = 0) =>
@@ -69,7 +69,7 @@ async function project(namespace: string, directory = namespace) {
   const shell = async (service: string, script: string, index = 0) =>
     (await lab.ok(['exec', '-n', namespace, (await running(service, index)).metadata.name, '--', 'sh', '-c', script])).trim();
   const claims = async () => {
-    const { items } = await lab.ask((client) => client.list(r.persistentVolumeClaims, { namespace }));
+    const { items } = await lab.request((client) => client.list(r.persistentVolumeClaims, { namespace }));
     return items
       .filter(({ metadata }) => !metadata.deletionTimestamp)
       .map(({ metadata }) => metadata.name.replace(/-\w{8}-/, '-'));

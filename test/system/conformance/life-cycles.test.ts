@@ -44,14 +44,14 @@ test.before(async () => {
 });
 test.after(() => it.close());
 
-async function ask<T = Loose>(method: string, path: string, body?: unknown, type = 'application/json'): Promise<T> {
+async function request<T = Loose>(method: string, path: string, body?: unknown, type = 'application/json'): Promise<T> {
   const sent = body === undefined ? {} : { headers: { 'content-type': type }, body: JSON.stringify(body) };
   const { code, text } = await it.request(path, { method, ...sent });
   if (code >= 300) throw new Error(`${method} ${path} → ${code} ${text}`);
   return JSON.parse(text) as T;
 }
 
-const merge = (path: string, body: unknown) => ask('PATCH', path, body, 'application/merge-patch+json');
+const merge = (path: string, body: unknown) => request('PATCH', path, body, 'application/merge-patch+json');
 
 const patchTypes = {
   json: 'application/json-patch+json',
@@ -67,15 +67,15 @@ async function patch(path: string, object: Loose, part: 'metadata/labels' | 'sta
   const single = Object.entries(fields).map(([name, value]) => ({ op: 'add', path: `/${part}/${name}`, value }));
   for (const [type, contentType] of Object.entries(patchTypes)) {
     const query = `?fieldValidation=Strict${type === 'apply' ? '&fieldManager=test&force=true' : ''}`;
-    await ask('PATCH', `${path}${query}`, type === 'json' ? single : { apiVersion, kind, ...whole }, contentType);
+    await request('PATCH', `${path}${query}`, type === 'json' ? single : { apiVersion, kind, ...whole }, contentType);
   }
 }
 
 /** Deletes an object and removes its finalizers, since no controller runs here. */
 async function remove(path: string): Promise<void> {
-  const left = await ask('DELETE', path);
+  const left = await request('DELETE', path);
   if (left.metadata?.finalizers) await merge(path, { metadata: { finalizers: null } });
-  if (left.kind === 'Namespace') await ask('PUT', `${path}/finalize`, { ...left, spec: { finalizers: [] } });
+  if (left.kind === 'Namespace') await request('PUT', `${path}/finalize`, { ...left, spec: { finalizers: [] } });
 }
 
 async function live(kind: KindDefinition): Promise<void> {
@@ -88,7 +88,7 @@ async function live(kind: KindDefinition): Promise<void> {
   const labels = { life: kind.plural };
   const selection = `?labelSelector=life%3D${kind.plural}`;
   const listed = async () => {
-    const { items } = await ask<{ items: Loose[] }>('GET', `${root}/${kind.plural}${selection}`);
+    const { items } = await request<{ items: Loose[] }>('GET', `${root}/${kind.plural}${selection}`);
     return items.map(({ metadata }) => metadata.name);
   };
   const watch = await it.open(`${collectionPath}${selection}&watch=true&resourceVersion=${it.store.revision}`);
@@ -99,13 +99,13 @@ async function live(kind: KindDefinition): Promise<void> {
     return types;
   };
 
-  const made = await ask('POST', collectionPath, { ...fields, metadata: { name, labels } });
-  assert.is((await ask('GET', path)).metadata.uid, made.metadata.uid);
+  const made = await request('POST', collectionPath, { ...fields, metadata: { name, labels } });
+  assert.is((await request('GET', path)).metadata.uid, made.metadata.uid);
   assert.equal(await listed(), [name]);
   await patch(path, made, 'metadata/labels', { patched: 'yes' });
-  const patched = await ask('GET', path);
-  await ask('PUT', path, { ...patched, metadata: { ...patched.metadata, annotations: { replaced: 'yes' } } });
-  const { metadata } = await ask('GET', path);
+  const patched = await request('GET', path);
+  await request('PUT', path, { ...patched, metadata: { ...patched.metadata, annotations: { replaced: 'yes' } } });
+  const { metadata } = await request('GET', path);
   assert.is(`${metadata.labels?.patched} ${metadata.annotations?.replaced}`, 'yes yes');
 
   if (statusSubresourcesOf(kind).includes('status')) {
@@ -113,12 +113,12 @@ async function live(kind: KindDefinition): Promise<void> {
     const unset = unsetTimes[kind.kind];
     const expected = unset ? { conditions: conditions.map((condition) => ({ ...condition, [unset]: null })) } : report;
     const reported = async () => {
-      const { status = {} } = await ask('GET', `${path}/status`);
+      const { status = {} } = await request('GET', `${path}/status`);
       for (const [field, value] of Object.entries(expected)) assert.equal(status[field], value, `status.${field}`);
     };
     await patch(`${path}/status`, made, 'status', report);
     await reported();
-    await ask('PUT', `${path}/status`, await ask('GET', path));
+    await request('PUT', `${path}/status`, await request('GET', path));
     await reported();
   }
 
@@ -130,11 +130,11 @@ async function live(kind: KindDefinition): Promise<void> {
   watch.destroy();
 
   if (kind.verbs) return; // Namespaces have no deletecollection.
-  await ask('POST', collectionPath, { ...fields, metadata: { name, labels } });
+  await request('POST', collectionPath, { ...fields, metadata: { name, labels } });
   // Where any name is allowed, an object without the label must survive.
   const other = examples[kind.kind]!.name ? undefined : `${collectionPath}/other`;
-  if (other) await ask('POST', collectionPath, { ...fields, metadata: { name: 'other' } });
-  await ask('DELETE', `${collectionPath}${selection}`);
+  if (other) await request('POST', collectionPath, { ...fields, metadata: { name: 'other' } });
+  await request('DELETE', `${collectionPath}${selection}`);
   for (const left of await listed()) await merge(`${collectionPath}/${left}`, { metadata: { finalizers: null } });
   assert.equal(await listed(), []);
   if (other) await remove(other);

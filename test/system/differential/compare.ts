@@ -1,7 +1,7 @@
 /** Compares two responses to the same request. Pure. */
 import { isObject } from '../../../src/lib/collections/json.ts';
 import { pathsOf } from '../../../src/machinery/patches/apply/field-set.ts';
-import type { Answer, Json } from './servers.ts';
+import type { HttpResponse, Json } from './servers.ts';
 
 /** Replaces what two clusters never share: uids, the present time, generated names and allocated addresses. */
 function neutralText(text: string): string {
@@ -56,7 +56,7 @@ function objectDifferences(ours: Json, theirs: Json): string[] {
 
 const withoutIndexes = (text: string) => neutralText(text).replace(/\[\d+\]/g, '[]');
 
-function reasonsOf({ body }: Answer): string[] {
+function reasonsOf({ body }: HttpResponse): string[] {
   const causes: Json[] = body.details?.causes ?? [{ message: body.message }];
   // This cause only follows from the others.
   const own = causes.filter(({ message }) => !String(message).includes('some validation rules were not checked'));
@@ -68,7 +68,7 @@ function reasonsOf({ body }: Answer): string[] {
  * fields and messages of validation errors are not compared: test/unit/api/kinds and test/unit/api/bad-input do that for chosen
  * cases.
  */
-export function differences(ours: Answer, theirs: Answer): string[] {
+export function differences(ours: HttpResponse, theirs: HttpResponse): string[] {
   if (ours.code !== theirs.code || (ours.code >= 300 && ours.body.reason !== theirs.body.reason)) {
     const refusals = [theirs, ours].filter(({ code }) => code >= 300);
     const reasons =
@@ -77,6 +77,7 @@ export function differences(ours: Answer, theirs: Answer): string[] {
   }
   const warnings = [...setDifferences('warning', ours.warnings.map(withoutIndexes), theirs.warnings.map(withoutIndexes))];
   if (ours.code < 300) return [...warnings, ...objectDifferences(neutral(ours.body), neutral(theirs.body))];
-  const conflicts = (answer: Answer) => (answer.code === 409 && answer.body.details?.causes ? reasonsOf(answer) : []);
+  const conflicts = (response: HttpResponse) =>
+    response.code === 409 && response.body.details?.causes ? reasonsOf(response) : [];
   return [...warnings, ...setDifferences('conflict', conflicts(ours), conflicts(theirs))];
 }

@@ -8,7 +8,7 @@ import { isObject } from '../../../src/lib/collections/json.ts';
 import { goForm } from '../../../src/machinery/go-form/go-json.ts';
 import { canonicalQuantity, isQuantity } from '../../../src/machinery/values/quantity.ts';
 import { sameJson } from '../../../src/machinery/values/same-json.ts';
-import type { Answer, Json, Request } from './servers.ts';
+import type { HttpResponse, Json, Request } from './servers.ts';
 
 export interface Finding {
   /** The kind, the verb and the difference. */
@@ -16,7 +16,7 @@ export interface Finding {
   /** The requests of the story to Kubernetes. */
   story: Request[];
   /** The responses of Kontiki and Kubernetes to the last request. */
-  answers: [Answer, Answer];
+  answers: [HttpResponse, HttpResponse];
 }
 
 type Condition = (finding: Finding) => boolean;

@@ -69,10 +69,15 @@ async function fillSource(): Promise<void> {
   const path = '/api/v1/namespaces/shop/pods';
   const pod = await lab.eventually(
     'the pod of the Job',
-    async () => (await source.ask({ method: 'GET', path: `${path}?labelSelector=job-name` })).body.items[0],
+    async () => (await source.request({ method: 'GET', path: `${path}?labelSelector=job-name` })).body.items[0],
   );
   const body = { status: { phase: 'Succeeded' } };
-  await source.ask({ method: 'PATCH', path: `${path}/${pod.metadata.name}/status`, type: 'application/merge-patch+json', body });
+  await source.request({
+    method: 'PATCH',
+    path: `${path}/${pod.metadata.name}/status`,
+    type: 'application/merge-patch+json',
+    body,
+  });
   await onSource('wait --timeout=200s -n shop --for=condition=Complete job/setup');
   await onSource('wait --timeout=200s -n shop --for=jsonpath={.status.phase}=Bound pvc --all');
 }
@@ -145,7 +150,7 @@ test('a damaged volume stops the import before any workload, and repeating it co
   assert.is((await kubectl('get', 'pvc,deployments', '-o', 'name')).trim(), 'persistentvolumeclaim/data', stopped.stderr);
 
   await output(migrate(target, 'import', '--yes'));
-  assert.is((await lab.ask((client) => client.list(r.persistentVolumes))).items.length, 2);
+  assert.is((await lab.request((client) => client.list(r.persistentVolumes))).items.length, 2);
 });
 
 test('the application runs with its Secret, and with the owners, modes, times and links of its files', async () => {
@@ -164,13 +169,13 @@ test('the application runs with its Secret, and with the owners, modes, times an
   );
   assert.is(after, `sesame\n${before}`);
 
-  const { metadata } = await lab.ask((client) => client.get(r.secrets, 'password', { namespace }));
+  const { metadata } = await lab.request((client) => client.get(r.secrets, 'password', { namespace }));
   assert.is(metadata.ownerReferences?.[0]?.uid, await kubectl('get', 'database/orders', '-o', 'jsonpath={.metadata.uid}'));
 });
 
 test('helm upgrade works, and the finished Job does not run again', async () => {
   await helm(target, 'upgrade', 'shop', at('shop'), '--set', 'port=8080');
-  await lab.ask(async (client) => {
+  await lab.request(async (client) => {
     assert.is((await client.get(r.services, 'web', { namespace })).spec?.ports?.[0]?.targetPort, 8080);
     const { spec, status } = await client.get(r.jobs, 'setup', { namespace });
     assert.equal([spec?.suspend, status?.succeeded], [false, 1]);

@@ -2,7 +2,7 @@
 import { differences } from './compare.ts';
 import { type Dice, earlierVersion, fieldNames, generateLabels, generateQuery, type Query } from './read-generator.ts';
 import type { Result } from './result.ts';
-import type { Answer, Json, Pair, Request, Server } from './servers.ts';
+import type { HttpResponse, Json, Pair, Request, Server } from './servers.ts';
 import type { Subject } from './subjects.ts';
 
 const names = ['read-1', 'read-10', 'read-2', 'read-3', 'read-4'];
@@ -60,8 +60,8 @@ export class Reads {
   async #selectableFields(): Promise<string[]> {
     const fields: string[] = [];
     for (const field of fieldNames) {
-      const answers = await this.#compare('list', '', () => ({ fieldSelector: `${field}=none` }));
-      if (answers?.[1].code === 200) fields.push(field);
+      const responses = await this.#compare('list', '', () => ({ fieldSelector: `${field}=none` }));
+      if (responses?.[1].code === 200) fields.push(field);
     }
     return fields;
   }
@@ -94,10 +94,10 @@ export class Reads {
 
   /** Returns each server's resource version. */
   async #write(request: Request): Promise<string[]> {
-    const answers = await Promise.all(this.#servers.map((server) => server.ask(request)));
-    const failed = answers.find(({ code }) => code >= 300);
+    const responses = await Promise.all(this.#servers.map((server) => server.request(request)));
+    const failed = responses.find(({ code }) => code >= 300);
     if (failed) throw new Error(`${request.method} ${request.path}: ${failed.body.message}`);
-    return answers.map(({ body }) => body.metadata.resourceVersion);
+    return responses.map(({ body }) => body.metadata.resourceVersion);
   }
 
   async #get(query: Query): Promise<void> {
@@ -111,13 +111,13 @@ export class Reads {
     const query = this.#onlyOwn(generated);
     const { resourceVersion: _, resourceVersionMatch: __, ...following } = query;
 
-    let answers = await this.#compare('list', '', () => query, { accept });
-    for (let page = 1; answers?.some(({ body }) => body.metadata?.continue); page++) {
+    let responses = await this.#compare('list', '', () => query, { accept });
+    for (let page = 1; responses?.some(({ body }) => body.metadata?.continue); page++) {
       if (page === pagesMax) throw new Error(`the pages of ${this.#collection} do not end: ${JSON.stringify(query)}`);
-      const tokens = answers.map(({ body }) => body.metadata.continue);
+      const tokens = responses.map(({ body }) => body.metadata.continue);
       const queryFor = (side: number): Query =>
         tokens[side] ? { ...following, continue: tokens[side] } : { labelSelector: 'none' };
-      answers = await this.#compare('list', '', queryFor, { accept });
+      responses = await this.#compare('list', '', queryFor, { accept });
     }
   }
 
@@ -142,12 +142,14 @@ export class Reads {
       if (query.get('resourceVersion') === earlierVersion) query.set('resourceVersion', versions[side]!);
       return { ...options, method: 'GET', path: `${this.#collection}${below}?${query}` };
     };
-    const answers = (await Promise.all(this.#servers.map((server, side) => server.ask(requestFor(side))))) as Pair<Answer>;
+    const answers = (await Promise.all(
+      this.#servers.map((server, side) => server.request(requestFor(side))),
+    )) as Pair<HttpResponse>;
 
     const { readCodes, findings } = this.#result;
     readCodes[answers[1].code] = (readCodes[answers[1].code] ?? 0) + 1;
-    const summaries = answers.map((answer) => (answer.code < 300 ? { ...answer, body: summary(answer.body) } : answer));
-    const lines = differences(...(summaries as Pair<Answer>));
+    const summaries = answers.map((response) => (response.code < 300 ? { ...response, body: summary(response.body) } : response));
+    const lines = differences(...(summaries as Pair<HttpResponse>));
     findings.push(...lines.map((line) => ({ line: `${this.#subject.kind} ${verb}: ${line}`, story: [requestFor(1)], answers })));
     return lines.length === 0 ? answers : undefined;
   }

@@ -13,7 +13,7 @@ import { type Finding, isHarmless } from './exceptions.ts';
 import { type Change, ChangeGenerator, changed, jsonPatchOf, mergePatchOf, valueAt } from './generator.ts';
 import { Reads } from './reads.ts';
 import type { Result } from './result.ts';
-import type { Answer, Json, Pair, Request, Server } from './servers.ts';
+import type { HttpResponse, Json, Pair, Request, Server } from './servers.ts';
 import { builtInSubjects, customSubjects, definitions, type Subject } from './subjects.ts';
 
 interface Options {
@@ -42,7 +42,7 @@ const collectionOf = (subject: Subject) =>
 /** Retries while kube-apiserver's caches are catching up. An object that exists is fine. */
 async function settled(server: Server, request: Request, isReady = (_: Json) => true): Promise<Json> {
   for (let attempt = 1; ; attempt++) {
-    const { code, body } = await server.ask(request);
+    const { code, body } = await server.request(request);
     if ((code < 300 && isReady(body)) || body.reason === 'AlreadyExists') return body;
     if (code === 422 || attempt === setupAttemptsMax) throw new Error(`${request.path}: ${code} ${body.message}`);
     await sleep(100);
@@ -106,9 +106,9 @@ class Stories {
     const path = `${collectionOf(this.#subject)}/${name}`;
     for (let count = 0; (last || dryRun) && count < changesPerStory; count++) {
       const stored = dryRun ? await this.#both(() => ({ method: 'GET', path })) : last!;
-      const answers = await this.#write(path, stored, renamed(dryRun ? example : config, name));
-      if (!answers) break;
-      if (answers[1].code < 300) last = answers;
+      const responses = await this.#write(path, stored, renamed(dryRun ? example : config, name));
+      if (!responses) break;
+      if (responses[1].code < 300) last = responses;
     }
     if (plural !== 'services') return;
     // Allocated ports differ, and could collide with generated ones on one side only.
@@ -126,18 +126,18 @@ class Stories {
   }
 
   /** Undefined unless both have created it alike. */
-  async #create(object: Json): Promise<Pair<Answer> | undefined> {
+  async #create(object: Json): Promise<Pair<HttpResponse> | undefined> {
     const path = collectionOf(this.#subject);
     const isApply = this.#generator.chance(0.3);
     const request = isApply
       ? { method: 'PATCH', path: `${path}/${object.metadata.name}${this.#query('first')}`, type: applyType, body: object }
       : { method: 'POST', path: path + this.#query('first'), body: object };
-    const answers = await this.#compare(isApply ? 'apply' : 'create', () => request);
-    return answers && answers[1].code < 300 ? answers : undefined;
+    const responses = await this.#compare(isApply ? 'apply' : 'create', () => request);
+    return responses && responses[1].code < 300 ? responses : undefined;
   }
 
   /** Each server gets the change as a change of its own object. */
-  #write(object: string, stored: Pair<Answer>, config: Json): Promise<Pair<Answer> | undefined> {
+  #write(object: string, stored: Pair<HttpResponse>, config: Json): Promise<Pair<HttpResponse> | undefined> {
     const generator = this.#generator;
     const verb = generator.pick(verbs);
     const status = this.#subject.hasStatus && !this.#subject.dryRun && generator.chance(0.25) ? 'status' : undefined;
@@ -169,12 +169,12 @@ class Stories {
     return `?fieldManager=${manager}&fieldValidation=${validation}${this.#subject.dryRun ? '&dryRun=All' : ''}`;
   }
 
-  #both(requestFor: (side: number) => Request): Promise<Pair<Answer>> {
-    return Promise.all([this.#servers[0].ask(requestFor(0)), this.#servers[1].ask(requestFor(1))]);
+  #both(requestFor: (side: number) => Request): Promise<Pair<HttpResponse>> {
+    return Promise.all([this.#servers[0].request(requestFor(0)), this.#servers[1].request(requestFor(1))]);
   }
 
   /** Undefined if the responses differ so much that the story cannot continue. */
-  async #compare(verb: string, requestFor: (side: number) => Request): Promise<Pair<Answer> | undefined> {
+  async #compare(verb: string, requestFor: (side: number) => Request): Promise<Pair<HttpResponse> | undefined> {
     const { isCustom, apiVersion, kind, dryRun } = this.#subject;
     const plain = requestFor(1);
     const fits = ({ body }: Request) => checkObject(body, messageName(apiVersion, kind)).errors.length === 0;
@@ -186,7 +186,7 @@ class Stories {
     });
     const { codes, findings } = this.#result;
     codes[answers[1].code] = (codes[answers[1].code] ?? 0) + 1;
-    let lines = differences(...((dryRun ? answers.map(withoutControllers) : answers) as Pair<Answer>));
+    let lines = differences(...((dryRun ? answers.map(withoutControllers) : answers) as Pair<HttpResponse>));
     // The stored object, for a client that accepts only Protobuf.
     if (lines.length === 0 && inProtobuf && !dryRun && answers[1].code < 300) {
       const path = `${collectionOf(this.#subject)}/${answers[1].body.metadata.name}`;
@@ -224,11 +224,11 @@ function otherName(object: Json): Json {
 }
 
 /** Controllers inside kube-apiserver write the status of these kinds. */
-function withoutControllers(answer: Answer): Answer {
-  const { status: _, ...body } = answer.body;
-  if (!['APIService', 'CustomResourceDefinition', 'FlowSchema'].includes(body.kind)) return answer;
+function withoutControllers(response: HttpResponse): HttpResponse {
+  const { status: _, ...body } = response.body;
+  if (!['APIService', 'CustomResourceDefinition', 'FlowSchema'].includes(body.kind)) return response;
   const managedFields = body.metadata.managedFields?.filter(({ subresource }: Json) => subresource !== 'status');
-  return { ...answer, body: { ...body, metadata: { ...body.metadata, managedFields } } };
+  return { ...response, body: { ...body, metadata: { ...body.metadata, managedFields } } };
 }
 
 /** Runs `stories` stories for each kind whose name matches `only`. Each has up to five writes. Reads come first, while both servers have the same objects. */
@@ -237,7 +237,7 @@ export async function compareServers(servers: Pair<Server>, options: Options): P
   const result: Result = { codes: {}, readCodes: {}, findings: [], skipped: [] };
   const subjects = [...customSubjects];
   for (const subject of builtInSubjects) {
-    const { body } = await servers[1].ask({ method: 'GET', path: rootOf(subject) });
+    const { body } = await servers[1].request({ method: 'GET', path: rootOf(subject) });
     if (body.resources?.some(({ name }: Json) => name === subject.plural)) subjects.unshift(subject);
     else result.skipped.push(subject.kind);
   }

@@ -31,18 +31,18 @@ export interface Request {
   body?: Json;
   type?: string;
   accept?: string;
-  /** Reads watch events up to the first for an object of this name. The body of the answer lists them. */
+  /** Reads watch events up to the first for an object of this name. The body of the response lists them. */
   watchUntil?: string;
 }
 
-export interface Answer {
+export interface HttpResponse {
   code: number;
   body: Json;
   warnings: string[];
 }
 
 export interface Server {
-  ask(request: Request): Promise<Answer>;
+  request(request: Request): Promise<HttpResponse>;
   close(): Promise<void>;
 }
 
@@ -60,7 +60,7 @@ export interface Kubernetes extends Server {
 const auditPolicy = { apiVersion: 'audit.k8s.io/v1', kind: 'Policy', rules: [{ level: 'Metadata', users: ['audited'] }] };
 
 /** The code of an Answer when the connection failed. */
-const noAnswer = 599;
+const noResponse = 599;
 const serviceCidr = '10.43.0.0/16';
 const startTimeoutMs = 5 * 60_000;
 
@@ -81,7 +81,7 @@ async function eventsOf(response: IncomingMessage, lastName: string): Promise<Js
   return events;
 }
 
-function asker(port: number, agent: https.Agent, credentials: object): Server['ask'] {
+function requester(port: number, agent: https.Agent, credentials: object): Server['request'] {
   return async ({ method, path, body, watchUntil, type = 'application/json', accept = 'application/json' }) => {
     const headers = { ...credentials, accept, 'content-type': type, 'user-agent': 'differential/1' };
     const request = https.request({ host: '127.0.0.1', port, agent, method, path, headers });
@@ -91,15 +91,15 @@ function asker(port: number, agent: https.Agent, credentials: object): Server['a
       (error: Error) => error,
     );
     // kube-apiserver closes the connection when a handler panics.
-    if (response instanceof Error) return { code: noAnswer, body: { message: response.message }, warnings: [] };
+    if (response instanceof Error) return { code: noResponse, body: { message: response.message }, warnings: [] };
     if (watchUntil && response.statusCode === 200) return { code: 200, body: await eventsOf(response, watchUntil), warnings: [] };
 
     const bytes = await buffer(response);
-    const answered = response.headers['content-type'] ?? '';
+    const contentType = response.headers['content-type'] ?? '';
     const text = bytes.toString('utf8');
     return {
       code: response.statusCode ?? 0,
-      body: answered === protobufType ? decodeProtobuf(bytes) : answered.includes('json') ? readJson(text) : text,
+      body: contentType === protobufType ? decodeProtobuf(bytes) : contentType.includes('json') ? readJson(text) : text,
       warnings: response.headersDistinct.warning ?? [],
     };
   };
@@ -107,7 +107,7 @@ function asker(port: number, agent: https.Agent, credentials: object): Server['a
 
 export async function startKontiki(): Promise<Server> {
   const it = await listeningApi({ kinds, serviceCidr });
-  return { ask: asker(it.port, it.agents.admin, {}), close: it.close };
+  return { request: requester(it.port, it.agents.admin, {}), close: it.close };
 }
 
 /** kube-apiserver and etcd, on loopback. What a test stores there may name no server but the test's own. */
@@ -149,7 +149,7 @@ export async function startKubernetes(): Promise<Kubernetes> {
   ];
   const ended = processes.map((child) => once(child, 'exit'));
   const agent = new https.Agent({ keepAlive: true, ca: ca.ca });
-  const ask = asker(port, agent, { authorization: `Bearer admin-${token}` });
+  const request = requester(port, agent, { authorization: `Bearer admin-${token}` });
   const close = async () => {
     agent.destroy();
     for (const child of processes) child.kill('SIGKILL');
@@ -186,8 +186,9 @@ export async function startKubernetes(): Promise<Kubernetes> {
 
   const untilMs = Date.now() + startTimeoutMs;
   for (;;) {
-    const last = await ask({ method: 'GET', path: '/readyz' });
-    if (last.code === 200) return { ask, close, kubeconfig, auditedVerbs, client: newClient, startControllers, startScheduler };
+    const last = await request({ method: 'GET', path: '/readyz' });
+    if (last.code === 200)
+      return { request, close, kubeconfig, auditedVerbs, client: newClient, startControllers, startScheduler };
     if (Date.now() > untilMs || processes.some(({ exitCode }) => exitCode !== null)) {
       const output = readFileSync(join(cwd, 'log'), 'utf8').slice(-3_000);
       await close();

@@ -34,7 +34,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Mi}}}
 
 /** False also while it is being deleted. */
 async function exists(resource: r.Resource, name: string, inNamespace = 'default'): Promise<boolean> {
-  const found = await lab.ask((client) =>
+  const found = await lab.request((client) =>
     ifFound(client.get(resource, name, resource.namespaced ? { namespace: inNamespace } : {})),
   );
   return found !== undefined && !found.metadata.deletionTimestamp;
@@ -58,7 +58,7 @@ async function assertHeld(...object: Parameters<typeof exists>): Promise<void> {
   assert.ok(await exists(...object), `${kind} ${name} was deleted`);
 }
 
-const settings = () => lab.ask((client) => client.get(r.clusterSettings, 'cluster'));
+const settings = () => lab.request((client) => client.get(r.clusterSettings, 'cluster'));
 const patchSettings = (spec: object) =>
   lab.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec })]);
 const repositories: { git: string }[] = [];
@@ -97,7 +97,7 @@ test('a removed file takes only its own fields from objects that it did not crea
   await lab.ok(['create', 'namespace', 'by-hand']);
   const { apiVersion, metadata } = await settings();
   const ownSettings = `apiVersion: ${apiVersion}\nkind: ClusterSettings\nmetadata: {name: cluster, labels: {team: a}}\n`;
-  const team = async () => (await lab.ask((client) => ifFound(client.get(r.namespaces, 'by-hand'))))?.metadata.labels?.team;
+  const team = async () => (await lab.request((client) => ifFound(client.get(r.namespaces, 'by-hand'))))?.metadata.labels?.team;
   // So many other objects stay that these two are less than half of the directory.
   writeFileSync(fileOf('others.yaml'), ['a', 'b', 'c', 'd'].map(configMap).join(''));
   writeFileSync(fileOf('labels.yaml'), namespace('by-hand', 'labels: {team: a}') + ownSettings);

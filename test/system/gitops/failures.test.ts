@@ -91,10 +91,10 @@ async function helmFailure(spec: HelmChartSpec, data: Record<string, string> = {
 
 test('a chart repository that fails shows why, without the secrets in its URLs', async () => {
   const index = { apiVersion: 'v1', entries: { demo: [{ name: 'demo', version: '1.0.0', urls: ['/a.tgz?signature=hunter2'] }] } };
-  const answer: http.RequestListener = ({ url }, response) =>
+  const result: http.RequestListener = ({ url }, response) =>
     url === '/open/index.yaml' ? response.end(JSON.stringify(index)) : response.writeHead(403).end();
-  using plain = await listening(http.createServer(answer));
-  using secure = await listening(https.createServer(await (await testCa()).issue('CN=charts'), answer));
+  using plain = await listening(http.createServer(result));
+  using secure = await listening(https.createServer(await (await testCa()).issue('CN=charts'), result));
   const repo = `http://ann:hunter2@${plain.host}/charts?token=hunter2`;
   const kustomization = Buffer.from(`helmCharts: [{name: demo, repo: "${repo}", version: 1.0.0}]\n`);
   const tools = toolsOf(programs, undefined as never, systemClock, signal);

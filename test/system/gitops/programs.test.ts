@@ -87,7 +87,7 @@ test.after(async () => {
 });
 
 const find = <T extends r.Resource>(resource: T, name: string, namespace = 'default') =>
-  lab.ask((client) => ifFound(client.get(resource, name, { namespace })));
+  lab.request((client) => ifFound(client.get(resource, name, { namespace })));
 const value = async (name: string, namespace?: string) =>
   ((await find(r.configMaps, name, namespace)) as { data?: { value?: string } } | undefined)?.data?.value;
 const becomes = (expected: unknown, name: string, namespace?: string) =>
@@ -102,7 +102,7 @@ const source = async (name: string) => {
 const problemOf = (name: string) => lab.eventually(`a problem of ${name}`, async () => (await source(name))?.problems[0]);
 const reaches = (reason: string, name: string) =>
   lab.eventually(`${name} to be ${reason}`, async () => {
-    const { status } = await lab.ask((client) => client.get(helmCharts, name, { namespace: 'kube-system' }));
+    const { status } = await lab.request((client) => client.get(helmCharts, name, { namespace: 'kube-system' }));
     if (status?.conditions?.[0]?.reason !== reason) throw new Error(JSON.stringify(status));
     return status.conditions[0].message;
   });
@@ -126,7 +126,7 @@ test('a kustomization in the directory is built, and the files beside it and its
   await becomes({ a: 'default' }, 'rendered', 'wanted');
   save({ 'base/map.yaml': configMap('base', '2') });
   await becomes(2, 'base', 'wanted');
-  const { items } = await lab.ask((client) => client.list(r.configMaps));
+  const { items } = await lab.request((client) => client.list(r.configMaps));
   const names = items.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
   assert.equal(
     names.filter((name) => /listed|base/.test(name)),
@@ -240,7 +240,7 @@ const remove = (name: string) => lab.ok(['delete', 'helmchart', name, '-n', 'kub
 function applyChart(name: string, extra: object[], version = '1.0.0') {
   const spec = { repo, chart: 'demo', version, targetNamespace: 'default', values: { extra } };
   const object = { apiVersion: 'helm.cattle.io/v1', kind: 'HelmChart', metadata: { name }, spec };
-  return lab.ask((client) => client.patch(helmCharts, name, 'apply', object, { ...inSystem, fieldManager: 'test' }));
+  return lab.request((client) => client.patch(helmCharts, name, 'apply', object, { ...inSystem, fieldManager: 'test' }));
 }
 
 test('a failed install shows in status and why, and is repeated with its hooks and its PVC', async () => {

@@ -53,9 +53,9 @@ const eventually = <T>(what: string, probe: () => Promise<T | undefined>) => lab
 const started = (text: string) => eventually(`a process with ${text}`, async () => trace().includes(text) || undefined);
 
 const createSecret = (name: string, stringData: Record<string, string>, type = 'Opaque', where = namespace) =>
-  lab.ask((client) => client.create(r.secrets, { metadata: { name }, type, stringData }, { namespace: where }));
+  lab.request((client) => client.create(r.secrets, { metadata: { name }, type, stringData }, { namespace: where }));
 const apply = (input: string) => lab.ok(['apply', '--validate=false', '-f', '-'], { input });
-const changeSettings = (spec: object) => lab.ask((client) => client.patch(r.clusterSettings, 'cluster', 'merge', { spec }));
+const changeSettings = (spec: object) => lab.request((client) => client.patch(r.clusterSettings, 'cluster', 'merge', { spec }));
 
 /** A stand-in for the browser is first on its PATH. */
 function kontiki(...args: string[]) {
@@ -171,8 +171,8 @@ test('Git repositories, and a kustomization with SOPS', async () => {
     'db.yaml': encrypted(own, age.recipient, 'db.yaml', manifest, '--encrypted-regex', '^stringData$'),
   });
 
-  await eventually('the commit', () => lab.ask((client) => client.get(r.configMaps, 'from-git', { namespace })));
-  await eventually('the decrypted Secret', () => lab.ask((client) => client.get(r.secrets, 'db', { namespace })));
+  await eventually('the commit', () => lab.request((client) => client.get(r.configMaps, 'from-git', { namespace })));
+  await eventually('the decrypted Secret', () => lab.request((client) => client.get(r.secrets, 'db', { namespace })));
   for (const program of ['remote-https', '["ssh"', '["kustomize"']) await started(program);
 });
 
@@ -191,9 +191,9 @@ test('HelmCharts that are installed, and that fail', async () => {
     ['quoting', 'Failed', { ...demo, set: { fail: 'true' } }],
     ['inline', 'Failed', { ...demo, set: { fail: 'true', password: secret('Helm set') } }],
   ] as const) {
-    await lab.ask((client) => client.create(helmCharts, { metadata: { name }, spec }, { namespace }));
+    await lab.request((client) => client.create(helmCharts, { metadata: { name }, spec }, { namespace }));
     await eventually(`the Event ${reason} of ${name}`, async () => {
-      const { items } = await lab.ask((client) => client.list(r.events, { fieldSelector: `involvedObject.name=${name}` }));
+      const { items } = await lab.request((client) => client.list(r.events, { fieldSelector: `involvedObject.name=${name}` }));
       assert.is(items.at(-1)?.reason, reason, items.at(-1)?.message);
       return true;
     });
@@ -222,7 +222,7 @@ test('no secret is in arguments, logs, Events or world-readable files', async ()
   const found = execFileSync('find', [...roots, ...skipped, '-o', '-type', 'f', '-perm', '-o=r', '-print'], { encoding: 'utf8' });
   const files = [traceFile, logFile, ...found.split('\n').filter(existsSync)];
   const texts = new Map(files.map((file) => [file, readFileSync(file, 'utf8')]));
-  texts.set('Events', JSON.stringify(await lab.ask((client) => client.list(r.events))));
+  texts.set('Events', JSON.stringify(await lab.request((client) => client.list(r.events))));
 
   const leaks = [...planted].flatMap(([kind, value]) =>
     [...texts].filter(([, text]) => text.includes(value) || text.includes(btoa(value))).map(([where]) => `${kind} in ${where}`),

@@ -217,13 +217,13 @@ test('a node that stalls before the first response keeps its pods no longer than
   const exited = once(pod.child, 'exit');
   const guard = await guardOf();
   guard.guard('pod', pod.cgroup);
-  let asked = 0;
-  server.on('request', () => asked++);
+  let requests = 0;
+  server.on('request', () => requests++);
   await exited;
   server.closeAllConnections();
   assert.is(pod.child.signalCode, 'SIGKILL');
   // It polls once a second.
-  assert.ok(asked <= 6, `stopped after ${asked} questions`);
+  assert.ok(requests <= 6, `stopped after ${requests} questions`);
 });
 
 test('a guard whose directory was force-removed still pauses between polls', async () => {

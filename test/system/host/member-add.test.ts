@@ -73,8 +73,8 @@ for (const shell of ['bash', 'dash', 'busybox sh', 'fish --no-config', 'tcsh']) 
     login(shell);
     const address = `[fd00::1]:7420 * 'a' "b" \\\\ \\' !c $HOME $(id) \`id\` {d,e};`;
     await add(address);
-    const asked = readFileSync(join(root, 'asked'), 'utf8').trim().split('\n');
-    assert.equal(asked, ['install', '--witness', '--join', address, '--token-file', '-', 'secret']);
+    const requested = readFileSync(join(root, 'asked'), 'utf8').trim().split('\n');
+    assert.equal(requested, ['install', '--witness', '--join', address, '--token-file', '-', 'secret']);
   });
 }
 

@@ -8,7 +8,7 @@ import { converted } from '../../../src/cli/compose/compose-files.ts';
 import { pruneBuiltImages } from '../../../src/cli/compose/release-images.ts';
 import { deploy } from '../../../src/cli/compose/up.ts';
 import { importToCluster } from '../../../src/cli/images/cluster-import.ts';
-import { askImages } from '../../../src/cli/images/images-api.ts';
+import { requestImages } from '../../../src/cli/images/images-api.ts';
 import { imageAnnotations } from '../../../src/compose-engine/releases/records.ts';
 import { createExecutor } from '../../../src/host/linux/executor/executor.ts';
 import { createImageStore } from '../../../src/images/image-store.ts';
@@ -66,7 +66,7 @@ async function createRunner(reference: string): Promise<void> {
 }
 
 async function stored(): Promise<string[]> {
-  const versions = await askImages<ImageVersion[]>({ api, namespace }, importPaths.list);
+  const versions = await requestImages<ImageVersion[]>({ api, namespace }, importPaths.list);
   return versions.map(({ repository, digest }) => `kontiki.internal/shop/${repository}@${digest}`);
 }
 
@@ -76,7 +76,7 @@ test("a release's record keeps its images, also from image prune", async () => {
   await cluster.client.create(secrets, { metadata }, { namespace });
 
   await prune(kept, failed, latest);
-  await askImages({ api, namespace }, importPaths.prune, {}, {});
+  await requestImages({ api, namespace }, importPaths.prune, {}, {});
   assert.equal(await stored(), [kept, latest]);
 
   await cluster.client.delete(secrets, 'release', { namespace });

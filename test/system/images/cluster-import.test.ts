@@ -8,7 +8,7 @@ import { gzipSync } from 'node:zlib';
 import * as assert from 'uvu/assert';
 import type { Api } from '../../../src/cli/client/api-access.ts';
 import { importToCluster, resolveImported } from '../../../src/cli/images/cluster-import.ts';
-import { askImages, statusOf } from '../../../src/cli/images/images-api.ts';
+import { requestImages, statusOf } from '../../../src/cli/images/images-api.ts';
 import { LoopbackRegistry, parseReference } from '../../../src/images/index.ts';
 import { succeeds } from '../../../src/lib/async/promises.ts';
 import { socketGet } from '../../../src/machinery/client/socket-get.ts';
@@ -36,8 +36,8 @@ const sendFiles = (files: string[], as = api) =>
   importToCluster(as, { sources: files.map((archive) => ({ archive })), namespace: as.namespace });
 const send = (built: BuiltImage, as = api) => sendFiles([archiveOf(built)], as);
 const post = (path: string, parameters = {}, body = {}, as = api) =>
-  askImages({ api: as, namespace: 'shop' }, path, parameters, body);
-const list = () => askImages<ImageVersion[]>({ api, namespace: 'shop' }, importPaths.list);
+  requestImages({ api: as, namespace: 'shop' }, path, parameters, body);
+const list = () => requestImages<ImageVersion[]>({ api, namespace: 'shop' }, importPaths.list);
 const codeOf = (call: Promise<unknown>) =>
   call.then(
     () => 200,
@@ -151,7 +151,7 @@ test("viewers and other namespaces' users change nothing", async () => {
   }
   for (const namespace of ['shop', undefined]) {
     for (const path of [importPaths.list, importPaths.content])
-      assert.is(await codeOf(askImages({ api: stranger, namespace }, path)), 403);
+      assert.is(await codeOf(requestImages({ api: stranger, namespace }, path)), 403);
   }
 
   await send(version('2'), stranger);

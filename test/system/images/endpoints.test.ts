@@ -64,9 +64,9 @@ test('mirrors are asked in their order, and the registry only for what none of t
   assert.is(pulled.id, built.id);
   assert.equal(pulled.references, [`${origin.host}/team/app:1`]);
   assert.equal(pulled.digests, [`${origin.host}/team/app@${digest}`], 'named as the registry it stands for');
-  const asked = `/v2/team/app/manifests/1?ns=${encodeURIComponent(origin.host)}`;
-  assert.equal(first.requests, [asked], 'one that lacks the image is asked once');
-  assert.is(second.requests[0], asked);
+  const requested = `/v2/team/app/manifests/1?ns=${encodeURIComponent(origin.host)}`;
+  assert.equal(first.requests, [requested], 'one that lacks the image is asked once');
+  assert.is(second.requests[0], requested);
   assert.is(origin.requests.length, 0);
 });
 

@@ -52,7 +52,7 @@ export async function importingCluster() {
           ? serveImages({ dataDir, images: images!, onImagesChanged() {} }, request, response, action, searchParams, signal)
           : serveImageBlobs(blobs, request, response, action, searchParams);
       serving.then(
-        (answer) => answer && response.end(JSON.stringify(answer)),
+        (result) => result && response.end(JSON.stringify(result)),
         ({ status }: StatusError) => response.destroyed || response.writeHead(status.code).end(JSON.stringify(status)),
       );
     });

@@ -88,7 +88,7 @@ async function setUp() {
     return { finding, code, advice, fix: adviceText(fix) };
   }
 
-  /** `name`: of a new secret, which a question leaves to the user. */
+  /** `name`: of a new secret, which a request leaves to the user. */
   function apply({ command = 'false' }: Partial<Remedy> = {}, name?: string) {
     return shell(name ? command.replace('NAME', name) : command, { REGISTRY_USER: 'AWS', REGISTRY_PASSWORD: 'valid' });
   }
@@ -178,7 +178,7 @@ test('a failing or damaged registry, a wrong tag and a broken image are not blam
       assert.not.match(failure?.fix ?? '', /IfNotPresent|imagePullSecrets|kubectl create secret/);
       return failure?.finding.refusal;
     };
-    const answerBlobs = (status: number, body = '') => {
+    const serveBlobs = (status: number, body = '') => {
       other.before = ({ url }, response) => Boolean(url?.includes('/blobs/') && response.writeHead(status).end(body));
     };
 
@@ -193,11 +193,11 @@ test('a failing or damaged registry, a wrong tag and a broken image are not blam
     assert.is(await refusalOf('link'), undefined);
 
     other.add('1', imageOf([lower, layer(entry('file', 'moved'))]));
-    answerBlobs(503);
+    serveBlobs(503);
     assert.is(await refusalOf('1'), 'failing');
-    answerBlobs(200, 'other');
+    serveBlobs(200, 'other');
     assert.is(await refusalOf('1'), 'damaged');
-    answerBlobs(404);
+    serveBlobs(404);
     assert.is(await refusalOf('1'), 'damaged');
   }));
 

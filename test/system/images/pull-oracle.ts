@@ -68,8 +68,8 @@ async function startNetwork(): Promise<void> {
     const header = [query[0]!, query[1]!, 0x81, fault === 'unresolved' ? 0x82 : 0x80, 0, 1, 0, Number(hasAddress), 0, 0, 0, 0];
     const address = (fault === 'dead' ? deadAddress : '127.0.0.1').split('.').map(Number);
     const record = hasAddress ? [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, ...address] : [];
-    const answer = Buffer.from([...header, ...query.subarray(12, end + 5), ...record]);
-    setTimeout(() => server.send(answer, from.port, from.address), lookupMs);
+    const response = Buffer.from([...header, ...query.subarray(12, end + 5), ...record]);
+    setTimeout(() => server.send(response, from.port, from.address), lookupMs);
   });
   await once(server.bind(53, '127.0.0.1'), 'listening');
 }
@@ -85,8 +85,8 @@ async function serve(request: IncomingMessage, response: ServerResponse): Promis
 
   // The pull after a tag has moved must look up the name and connect again.
   if (!active) response.setHeader('connection', 'close');
-  const answer = url.host.startsWith('mirror.') ? active?.mirror : active?.answer;
-  if (typeof answer === 'function' && (await answer({ request, response, url, body, headers }))) return;
+  const result = url.host.startsWith('mirror.') ? active?.mirror : active?.answer;
+  if (typeof result === 'function' && (await result({ request, response, url, body, headers }))) return;
   response.writeHead(body.length > 0 ? 200 : 404, headers).end(body);
 }
 

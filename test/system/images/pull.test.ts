@@ -311,16 +311,16 @@ test('content is never taken on trust', async () => {
 
 test('a pull without remaining waiters is aborted', async () => {
   registry.add('1', built);
-  const asked = Promise.withResolvers<void>();
+  const pending = Promise.withResolvers<void>();
   const closed = Promise.withResolvers<void>();
   registry.before = (request) => {
-    asked.resolve();
+    pending.resolve();
     request.on('close', () => closed.resolve());
     return true;
   };
   const abort = new AbortController();
   const pulling = store.pull(`${registry.host}/team/app:1`, undefined, abort.signal);
-  await asked.promise;
+  await pending.promise;
   abort.abort(new Error('enough'));
   await pulling.then(
     () => assert.unreachable(),

@@ -14,7 +14,7 @@ export interface Exchange {
 }
 
 export interface Habit {
-  /** Returns a true value if it has answered. */
+  /** Returns a true value if it has responded. */
   answer?: (exchange: Exchange) => unknown;
   /** `file`: a tar entry that makes the image unique. */
   image?: (file: Buffer) => BuiltImage;

@@ -99,11 +99,11 @@ export class SharingNodes {
 
   async #whoCanBeAsked(others: readonly TestNode[], names: readonly string[], image?: string): Promise<TestNode[]> {
     if (image === undefined) return others.filter(({ isFar, nodeName }) => !isFar || names.includes(nodeName));
-    const asked = others.map(async (other) => {
-      const asker: Requester = { from: 'id-holder', to: other.id, speaksForCluster: true };
-      return (await hasImage(linuxHost(), join(other.dir, 'images.sock'), asker, image)) ? other : [];
+    const pending = others.map(async (other) => {
+      const requester: Requester = { from: 'id-holder', to: other.id, speaksForCluster: true };
+      return (await hasImage(linuxHost(), join(other.dir, 'images.sock'), requester, image)) ? other : [];
     });
-    return (await Promise.all(asked)).flat();
+    return (await Promise.all(pending)).flat();
   }
 
   /** Does what the peer threads do. */
@@ -125,19 +125,19 @@ export class SharingNodes {
           socket.end(`${JSON.stringify(nodes)}\n`);
         });
       }
-      const asked = this.all.find(({ id }) => id === to);
-      if (!asked || asking.refuses(asked.nodeName)) return void socket.destroy();
-      const shareEndpoint = connect({ path: join(asked.dir, 'images.sock'), allowHalfOpen: true });
+      const requested = this.all.find(({ id }) => id === to);
+      if (!requested || asking.refuses(requested.nodeName)) return void socket.destroy();
+      const shareEndpoint = connect({ path: join(requested.dir, 'images.sock'), allowHalfOpen: true });
       shareEndpoint.on('error', () => socket.destroy());
-      const asker: Requester = { from: asking.id, to, speaksForCluster: asking.speaksForCluster };
-      shareEndpoint.write(`${JSON.stringify(asker)}\n`);
+      const requester: Requester = { from: asking.id, to, speaksForCluster: asking.speaksForCluster };
+      shareEndpoint.write(`${JSON.stringify(requester)}\n`);
       shareEndpoint.write(first.subarray(end + 1));
       socket.pipe(shareEndpoint);
       let sent = 0;
       shareEndpoint.on('data', (part: Buffer) => {
         sent += part.length;
-        socket.write(sent > asked.cutAfter ? part.subarray(0, part.length - (sent - asked.cutAfter)) : part);
-        if (sent > asked.cutAfter) {
+        socket.write(sent > requested.cutAfter ? part.subarray(0, part.length - (sent - requested.cutAfter)) : part);
+        if (sent > requested.cutAfter) {
           socket.end();
           shareEndpoint.destroy();
         }

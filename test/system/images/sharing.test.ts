@@ -40,7 +40,7 @@ const fails = (promise: Promise<unknown>) =>
     (error: Error) => error.message,
   );
 /** From now on the registry responds only with this status. */
-const answersOnly = (status: number) => {
+const respondsOnly = (status: number) => {
   registry.before = (_request, response) => {
     response.writeHead(status, { 'retry-after': '60' }).end();
     return true;
@@ -82,7 +82,7 @@ test('the second node asks the registry only to resolve the tag', async () => {
 test('an unreachable or rate-limiting registry blocks no pull, whatever the pull policy', async () => {
   const digest = registry.add('1', built);
   await pull(one);
-  answersOnly(429);
+  respondsOnly(429);
   const pulled = await pull(two);
   assert.equal([pulled.id, pulled.origin?.nodes], [built.id, ['one']]);
   assert.match(pulled.origin?.away ?? '', 'status 429');
@@ -107,7 +107,7 @@ test('who knows that a tag has moved takes no older image', async () => {
   assert.match(await fails(pull(two)), 'status 429');
   registry.before = () => false;
   await pull(one);
-  answersOnly(429);
+  respondsOnly(429);
   assert.is((await pull(two)).id, newer.id, 'of two nodes that vote the newer one counts');
 });
 
@@ -116,7 +116,7 @@ test("the digest that a pod requires moves no tag for other pods, and cannot be 
   const digest = registry.add('2', newer);
   await pull(two);
   await pull(one, ':2');
-  answersOnly(429);
+  respondsOnly(429);
   const pointsTo = nameOf(`@${digest}`);
   const require = (name: string) => two.store.pull(name, new Map(), never, { pointsTo });
 
@@ -142,7 +142,7 @@ test('a worker without a link serves what its Node lists, and everything else to
     hasImage(linuxHost(), join(far.dir, 'images.sock'), { from: 'asker', to: far.id, speaksForCluster }, nameOf());
   assert.equal([await isDisclosed(true), await isDisclosed(false)], [true, false], 'a thief learns nothing');
   one.isFar = true;
-  answersOnly(503);
+  respondsOnly(503);
   const pulled = await pull(two, `@${digest}`);
   assert.equal([pulled.id, pulled.origin?.fromRegistry], [built.id, false]);
   assert.match(pulled.origin?.away ?? '', 'status 503');
@@ -152,7 +152,7 @@ test('a worker without a link serves what its Node lists, and everything else to
 test('a refusal of the registry is the last word', async () => {
   registry.add('1', built);
   await pull(one);
-  answersOnly(404);
+  respondsOnly(404);
   assert.match(await fails(pull(two)), 'not found');
 });
 
@@ -166,7 +166,7 @@ test('a private image is available only to those who could pull it, also while t
   };
   await pull(one, ':1', ann);
   assert.match(await fails(pull(two, ':1', bob)), 'access denied');
-  answersOnly(503);
+  respondsOnly(503);
   assert.match(await fails(pull(two, ':1', bob)), 'status 503');
   assert.match(await fails(pull(two)), 'status 503');
   const pulled = await pull(two, ':1', ann);
@@ -186,7 +186,7 @@ test('with a timeout, a silent registry delays only those who may not use the st
   const refused = fails(hurry(bob));
   const pulled = await hurry(ann);
   assert.equal([pulled.id, pulled.origin?.away !== undefined], [built.id, true]);
-  answersOnly(403);
+  respondsOnly(403);
   for (const release of held) release();
   assert.match(await refused, 'access denied');
 });
@@ -259,11 +259,11 @@ test('a single worker is not trusted for a tag whose registry is unreachable; an
   const later = dockerArchive(join(cluster.dir, 'later.tar'), [{ image: built, tags: [nameOf(':imported')] }]);
   await two.store.importArchive(later, never);
   assert.is((await pull(one, ':imported')).id, built.id, 'the newer one');
-  answersOnly(503);
+  respondsOnly(503);
   assert.match(await fails(pull(third)), 'status 503');
   registry.before = () => false;
   await pull(second);
-  answersOnly(503);
+  respondsOnly(503);
   assert.is((await pull(third)).id, built.id, 'two agree');
   assert.is((await third.store.find(nameOf()))?.id, built.id);
 });
@@ -274,7 +274,7 @@ test('an image that its registry has confirmed may come from any worker, and com
   await pull(one);
   const digest = registry.add('1', newer);
   await pull(first);
-  answersOnly(503);
+  respondsOnly(503);
   assert.is((await pull(second)).id, built.id, 'nobody can prove that the worker has the right one');
   cluster.tags.set(nameOf(), nameOf(`@${digest}`));
   const pulled = await pull(third);

@@ -17,7 +17,7 @@ export class TestRegistry {
   readonly #server: Server;
 
   constructor() {
-    this.#server = createServer((request, response) => this.#answer(request, response));
+    this.#server = createServer((request, response) => this.#respond(request, response));
   }
 
   async start(): Promise<void> {
@@ -44,7 +44,7 @@ export class TestRegistry {
     return this.requests.filter((request) => request.includes(part)).length;
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
+  #respond(request: IncomingMessage, response: ServerResponse): void {
     this.requests.push(`${request.method === 'HEAD' ? 'HEAD ' : ''}${request.url}`);
     if (this.before(request, response)) return;
     const [, kind, name = ''] = /^\/v2\/(?:[a-z]+\/){2,3}(manifests|blobs)\/([^?]+)/.exec(request.url ?? '') ?? [];

@@ -1,4 +1,4 @@
-/** Questions about a difference, from which known-differences.ts builds its conditions. Pure. */
+/** Requests about a difference, from which known-differences.ts builds its conditions. Pure. */
 import type { Difference } from './compare.ts';
 import { annotationOf, hostOf, type IngressPath, pathsOf, type SiteIngress } from './site.ts';
 

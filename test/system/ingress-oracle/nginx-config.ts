@@ -5,7 +5,7 @@
 import { outside, podIps, ports, proxyIp } from './layout.ts';
 import { annotationOf, hostOf, type IngressPath, pathsOf, type Site, type SiteIngress } from './site.ts';
 
-/** A response header that tells which location has answered: `INGRESS INDEX_OF_PATH`, or `INGRESS default`. */
+/** A response header that tells which location has responded: `INGRESS INDEX_OF_PATH`, or `INGRESS default`. */
 export const ruleHeader = 'x-oracle-rule';
 
 interface Location extends Pick<IngressPath, 'path'> {

@@ -12,7 +12,7 @@ import type { Probe } from './site.ts';
 /**
  * Values by aspect:
  * - `outcome`: the status and the Service that got the request, such as `200 a`, or `none` for no response
- * - `deliveries`, `questions`: how often pods and the auth server got it
+ * - `deliveries`, `requests`: how often pods and the auth server got it
  * - `certificate`, `body`, `affinity`
  * - `pod.target`, `pod.method`, `pod.body`, `pod.HEADER`, and the same for `auth.`
  * - `response.HEADER`, `cookie.NAME`

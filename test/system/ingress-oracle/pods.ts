@@ -74,7 +74,7 @@ export class Pods {
 
       delivery.bodyBytes = bodyBytes;
       if (service === 'auth') authenticate(request, response);
-      else void answer(request.socket, response, request.url?.endsWith('.html') ? undefined : exchange);
+      else void respond(request.socket, response, request.url?.endsWith('.html') ? undefined : exchange);
     });
   }
 
@@ -94,7 +94,7 @@ function authenticate({ headers }: http.IncomingMessage, response: http.ServerRe
 }
 
 /** Without an exchange, as for an error page, the pod just answers. */
-async function answer(socket: Socket, response: http.ServerResponse, exchange: Exchange | undefined): Promise<unknown> {
+async function respond(socket: Socket, response: http.ServerResponse, exchange: Exchange | undefined): Promise<unknown> {
   const { act, quietSeconds = 0 } = exchange?.probe ?? {};
   const headers = { 'content-type': 'text/html', 'x-app': 'shop', 'set-cookie': ['cart=1; Path=/', 'theme=dark; HttpOnly'] };
   const whole = { ...headers, 'content-length': page.length };

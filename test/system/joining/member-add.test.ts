@@ -37,14 +37,14 @@ async function refused(command: string, reason: RegExp): Promise<void> {
   assert.is(await b.run('ls -A /var/lib | grep kontiki || :'), '');
 }
 
-/** Runs a command on a terminal, and types an answer at each password prompt. Resolves with all that the terminal shows. */
-async function onTerminal(command: string, ...answers: string[]): Promise<string> {
+/** Runs a command on a terminal, and types a response at each password prompt. Resolves with all that the terminal shows. */
+async function onTerminal(command: string, ...responses: string[]): Promise<string> {
   const child = spawn('nsenter', a.entering(`exec script -qec '${command}' /dev/null`));
   let shown = '';
   let typed = 0;
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
     shown += text;
-    if ((shown.match(/password for \S+: /g)?.length ?? 0) > typed) child.stdin.write(`${answers[typed++] ?? ''}\r`);
+    if ((shown.match(/password for \S+: /g)?.length ?? 0) > typed) child.stdin.write(`${responses[typed++] ?? ''}\r`);
   });
   await once(child, 'close');
   return shown;

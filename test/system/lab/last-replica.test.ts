@@ -52,7 +52,7 @@ const database = {
 /** Waits until exactly these nodes are in sync, and `behind` more have a replica. */
 const inSync = (nodes: string[], behind = 0) =>
   lab.eventually(`replicas on ${nodes}`, async () => {
-    const [volume] = (await lab.ask((client) => client.list(persistentVolumes), 1)).items;
+    const [volume] = (await lab.request((client) => client.list(persistentVolumes), 1)).items;
     const copies = volume && replicaRecordOf(volume);
     assert.equal([copies?.current.toSorted(), copies && replicaNodesOf(copies).length], [nodes, nodes.length + behind]);
     return true;
@@ -104,7 +104,7 @@ test('drain waits, and member remove and reset refuse, until another replica is 
 
   await lab.ok(['scale', 'statefulset/db', '--replicas=0']);
   await lab.eventually('a placeholder pod', async () => {
-    const guard = await lab.ask((client) => client.get(pods, 'replica-guard-peer-2', { namespace: 'kube-system' }), 1);
+    const guard = await lab.request((client) => client.get(pods, 'replica-guard-peer-2', { namespace: 'kube-system' }), 1);
     return guard.spec?.nodeName;
   });
   assert.match(await drainWaits(), lastReplica);
@@ -173,7 +173,7 @@ test('member remove --evacuate, with a kubeconfig of that node, takes a local vo
     assert.is(await last(['exec', 'files-0', '--', 'cat', '/data/starts']), `${node}\npeer-3\n`);
     return true;
   });
-  const { items } = await lab.ask((client) => client.list(persistentVolumes), 3);
+  const { items } = await lab.request((client) => client.list(persistentVolumes), 3);
   assert.equal(
     items.filter(isSnapshot).map((volume) => localVolumeOf(volume)?.node),
     ['peer-3'],

@@ -80,7 +80,7 @@ async function waitForProgress(): Promise<void> {
 /** The node of the running pod, as a reachable peer reports it. */
 async function nodeOfPod(peer: number, not?: string): Promise<string> {
   return lab.eventually('the database runs', async () => {
-    const { spec, status, metadata } = await lab.ask((client) => client.get(pods, 'db-0', { namespace }), peer);
+    const { spec, status, metadata } = await lab.request((client) => client.get(pods, 'db-0', { namespace }), peer);
     const isReady = status?.conditions?.some((condition) => condition.type === 'Ready' && condition.status === 'True');
     return isReady && !metadata.deletionTimestamp && spec?.nodeName !== not ? spec?.nodeName : undefined;
   });
@@ -89,8 +89,8 @@ async function nodeOfPod(peer: number, not?: string): Promise<string> {
 /** The nodes of the in-sync replicas, once there are two. */
 function inSyncReplicas(peer: number): Promise<readonly string[]> {
   return lab.eventually('two complete copies', async () => {
-    const claim = await lab.ask((client) => client.get(persistentVolumeClaims, 'data-db-0', { namespace }), peer);
-    const volume = await lab.ask((client) => client.get(persistentVolumes, claim.spec?.volumeName ?? ''), peer);
+    const claim = await lab.request((client) => client.get(persistentVolumeClaims, 'data-db-0', { namespace }), peer);
+    const volume = await lab.request((client) => client.get(persistentVolumes, claim.spec?.volumeName ?? ''), peer);
     const current = replicaRecordOf(volume)?.current ?? [];
     return current.length === 2 ? current : undefined;
   });
@@ -127,7 +127,7 @@ test('a database that is mirrored while it runs goes on elsewhere with every sav
   assert.equal(await inSyncReplicas(contact), [copy, first]);
 });
 
-const databasePod = () => lab.ask((client) => client.get(pods, 'db-0', { namespace }), 1);
+const databasePod = () => lab.request((client) => client.get(pods, 'db-0', { namespace }), 1);
 
 test('a database keeps writing on its replica lease while no daemon runs', async () => {
   const node = await nodeOfPod(1);
@@ -195,11 +195,11 @@ test('a new mirrored volume is on two nodes before its pod writes to it', async 
   };
   await lab.ok(['apply', '-f', '-'], { input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items: [claim, pod] }) });
   await lab.eventually('the pod runs', async () => {
-    const { status } = await lab.ask((client) => client.get(pods, 'new', { namespace }), 1);
+    const { status } = await lab.request((client) => client.get(pods, 'new', { namespace }), 1);
     return status?.containerStatuses?.[0]?.state?.running;
   });
-  const { spec } = await lab.ask((client) => client.get(persistentVolumeClaims, 'new', { namespace }), 1);
-  const volume = await lab.ask((client) => client.get(persistentVolumes, spec?.volumeName ?? ''), 1);
+  const { spec } = await lab.request((client) => client.get(persistentVolumeClaims, 'new', { namespace }), 1);
+  const volume = await lab.request((client) => client.get(persistentVolumes, spec?.volumeName ?? ''), 1);
   assert.is(replicaRecordOf(volume)?.current.length, 2);
   await lab.ok(['delete', 'pod/new', 'pvc/new']);
 });
@@ -210,10 +210,10 @@ const mirrorProcess = (node: string): number =>
 
 test('a database whose volume is interrupted starts anew with every saved number', async () => {
   const node = await nodeOfPod(1);
-  const { metadata } = await lab.ask((client) => client.get(pods, 'db-0', { namespace }), 1);
+  const { metadata } = await lab.request((client) => client.get(pods, 'db-0', { namespace }), 1);
   process.kill(mirrorProcess(node), 'SIGKILL');
   await lab.eventually('another pod', async () => {
-    const found = await lab.ask((client) => client.list(pods, { namespace }), 1);
+    const found = await lab.request((client) => client.list(pods, { namespace }), 1);
     const { uid } = found.items.find((pod) => pod.metadata.name === 'db-0')?.metadata ?? metadata;
     return uid === metadata.uid ? undefined : true;
   });
@@ -277,8 +277,8 @@ test('a mirrored volume is copied, saved, restored and kept like any other', asy
   await lab.prints(/saved\/numbers <==\n1\n/, ['logs', 'reader']);
   await lab.prints(/copied\/numbers <==\n1\n/, ['logs', 'reader']);
   const volumeOf = async (name: string) => {
-    const { spec } = await lab.ask((client) => client.get(persistentVolumeClaims, name, { namespace }));
-    return lab.ask((client) => client.get(persistentVolumes, spec?.volumeName ?? ''));
+    const { spec } = await lab.request((client) => client.get(persistentVolumeClaims, name, { namespace }));
+    return lab.request((client) => client.get(persistentVolumes, spec?.volumeName ?? ''));
   };
   assert.equal(
     [replicaRecordOf(await volumeOf('saved'))?.current.length, replicaRecordOf(await volumeOf('copied'))],
@@ -330,7 +330,7 @@ test('a pod releases its volume while the other replica is unreachable, and a pu
   await lab.ok(['delete', 'statefulset', 'db'], { peer: contact });
   await lab.eventually('the pod is gone', async () => {
     const found = await lab
-      .ask((client) => client.get(pods, 'db-0', { namespace }), contact)
+      .request((client) => client.get(pods, 'db-0', { namespace }), contact)
       .catch((error) => (isReason(error, 'NotFound') ? undefined : Promise.reject(error)));
     return found ? undefined : true;
   });

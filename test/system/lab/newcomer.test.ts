@@ -68,7 +68,7 @@ function get(port: number, host = '127.0.0.1'): Promise<string> {
   });
 }
 
-const answers = (port: number, host?: string) =>
+const responses = (port: number, host?: string) =>
   lab.eventually(`hello at ${port}`, async () => ((await get(port, host)) === 'hello\n' ? true : undefined));
 
 const isIngress = ({ port }: OpenPort) => port === 80;
@@ -82,13 +82,13 @@ async function isWhole(port: number): Promise<void> {
     [true, true, true],
   );
   assert.is(await localPort(isIngress), port);
-  await answers(port, 'web.localhost');
+  await responses(port, 'web.localhost');
 }
 
 test('node ports, balanced ports and Ingresses answer on 127.0.0.1 alone, at each attempt', async () => {
   for (const [wanted, host] of [[isIngress, 'web.localhost'], [isBalanced], [isNodePort]] as const) {
     const port = await localPort(wanted);
-    await answers(port, host);
+    await responses(port, host);
     // Two of the nodes drop traffic for a Service whose pod they do not run.
     for (let count = 0; count < 6; count++) assert.is(await get(port, host), 'hello\n');
     const { stdout } = spawnSync('ss', ['-Hltn', `sport = :${port}`], { encoding: 'utf8' });
@@ -134,7 +134,7 @@ test('a deleted service closes its ports, a new one opens them', async () => {
 test('with a peer killed, another paused and a third partitioned, `dev up` repairs all', async () => {
   const port = await localPort(isIngress);
   await lab.dev('kill', '1');
-  await answers(port, 'web.localhost');
+  await responses(port, 'web.localhost');
   await lab.dev('pause', '3');
   await lab.dev('cut', '2');
   await lab.kontiki('dev', 'up');

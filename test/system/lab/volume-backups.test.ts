@@ -134,8 +134,8 @@ test('restored PVCs have their metadata, class and reclaim policy, and the data 
   await lab.ok(['delete', 'pod/db', 'pvc/wal', 'pvc/data']);
   for (const [name, className] of Object.entries(classes)) {
     await (name === 'data' ? workstation : kontiki)('volume', 'backup', 'restore', name, 'latest', '--recovery-key', key());
-    const { metadata, spec } = await lab.ask((client) => client.get(persistentVolumeClaims, name, { namespace: 'default' }));
-    const volume = await lab.ask((client) => client.get(persistentVolumes, spec?.volumeName ?? ''));
+    const { metadata, spec } = await lab.request((client) => client.get(persistentVolumeClaims, name, { namespace: 'default' }));
+    const volume = await lab.request((client) => client.get(persistentVolumes, spec?.volumeName ?? ''));
     assert.equal([metadata.labels, metadata.annotations?.owner, spec?.storageClassName], [{ app: 'db' }, 'shop', className]);
     assert.is(volume.spec?.persistentVolumeReclaimPolicy, className === 'kept' ? 'Retain' : 'Delete');
   }

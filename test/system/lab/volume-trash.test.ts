@@ -113,8 +113,8 @@ test('a deleted namespace comes back with the data of its local, mirrored and ra
   const read = 'cat /local/row /mirrored/row; head -n 1 /dev/raw; ls /scratch';
   const twoReplicas = () =>
     lab.eventually('two replicas', async () => {
-      const { spec } = await lab.ask((client) => client.get(persistentVolumeClaims, 'mirrored-db-0', { namespace: 'shop' }));
-      const volume = await lab.ask((client) => client.get(persistentVolumes, spec?.volumeName ?? ''));
+      const { spec } = await lab.request((client) => client.get(persistentVolumeClaims, 'mirrored-db-0', { namespace: 'shop' }));
+      const volume = await lab.request((client) => client.get(persistentVolumes, spec?.volumeName ?? ''));
       return replicaRecordOf(volume)?.current.length === 2 || undefined;
     });
   await shell('db-0', write('one'), 'shop');

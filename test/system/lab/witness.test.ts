@@ -37,7 +37,7 @@ const configOf = (peer: number) => peerOf(lab.state, String(peer)).configFile;
 /** The latencies of some writes through the leader, sorted. */
 async function writesMs(): Promise<number[]> {
   const took: number[] = [];
-  await lab.ask(
+  await lab.request(
     async (client) => {
       for (let n = 0; n < 20; n++) {
         const startedMs = systemClock.monotonicMs();
@@ -56,10 +56,10 @@ test('it votes, and is not a Node; every node lists it', async () => {
     return members.every(({ role }) => role === 'leader' || role === 'voter') || undefined;
   });
   assert.is((await witnessRow())?.name, 'peer-3');
-  assert.equal(await lab.ask(async (client) => (await client.list(nodes)).items.map(({ metadata }) => metadata.name).sort()), [
-    'peer-1',
-    'peer-2',
-  ]);
+  assert.equal(
+    await lab.request(async (client) => (await client.list(nodes)).items.map(({ metadata }) => metadata.name).sort()),
+    ['peer-1', 'peer-2'],
+  );
   const shown = await execute('./kontiki', ['member', 'list', '--config', configOf(witness)]);
   assert.match(shown.stdout, /peer-3 +witness +alive/);
   await lab.eventually('its version', async () => {
@@ -115,7 +115,7 @@ test('entries that only the witness and a lost node have are not lost', async ()
   await lab.createConfigMap(name, leader);
   await lab.dev('kill', String(leader));
   await lab.dev('heal');
-  await lab.eventually('the write', () => lab.ask((client) => client.get(configMaps, name, { namespace: 'default' }), other));
+  await lab.eventually('the write', () => lab.request((client) => client.get(configMaps, name, { namespace: 'default' }), other));
   assert.is(await lab.leader(), other);
   await lab.startPeer(String(leader));
 });

@@ -112,26 +112,26 @@ let promoted = '';
 test('demote and promote move the vote, also that of the leader', async () => {
   const before = await members(1);
   const leader = leaderName(before) ?? '';
-  const asked = numberOf(before.find(({ role }) => role === 'voter')?.name ?? '');
-  await allAlive(asked);
-  assert.match(await ok(asked, 'member', 'demote', leader), /is now a worker node/);
-  const demoted = await membersWhen(`${leader} a worker`, (by) => by[leader]?.role === 'client', asked);
+  const requested = numberOf(before.find(({ role }) => role === 'voter')?.name ?? '');
+  await allAlive(requested);
+  assert.match(await ok(requested, 'member', 'demote', leader), /is now a worker node/);
+  const demoted = await membersWhen(`${leader} a worker`, (by) => by[leader]?.role === 'client', requested);
   assert.is(demoted.find(({ name }) => name === leader)?.wanted, 'client');
   assert.is(votersOf(demoted).length, 3, 'the worker took its place first');
   const labelled = ['get', 'nodes', '-o', 'name', '-l', `node-role.kubernetes.io/control-plane,kubernetes.io/hostname=${leader}`];
-  await lab.prints('', labelled, { peer: asked });
+  await lab.prints('', labelled, { peer: requested });
   const data = `${lab.dir}/${leader}/data`;
   await lab.eventually('that it has dropped its log and its state', async () =>
     existsSync(`${data}/raft`) || existsSync(`${data}/store`) ? undefined : true,
   );
   assert.match(
-    await ok(asked, 'member', 'promote', leader),
+    await ok(requested, 'member', 'promote', leader),
     /is now a control-plane node; 4 voters tolerate no more failures than 3/,
   );
-  const four = await members(asked);
+  const four = await members(requested);
   assert.is(votersOf(four).length, 4);
   assert.is(four.find(({ name }) => name === leader)?.wanted, 'voter');
-  await lab.prints(`node/${leader}\n`, labelled, { peer: asked });
+  await lab.prints(`node/${leader}\n`, labelled, { peer: requested });
   promoted = leader;
   // It votes as soon as it has the log, and responds a little later.
   await lab.eventually(`an answer of ${leader}`, () => members(numberOf(leader)));

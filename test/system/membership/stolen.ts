@@ -107,9 +107,9 @@ export function addStolenTests(test: Test, lab: Lab): void {
         headers,
         ...certificate,
       };
-      const call = request(options, (answer) => {
-        answer.resume();
-        resolve(answer.statusCode);
+      const call = request(options, (response) => {
+        response.resume();
+        resolve(response.statusCode);
       });
       call.once('error', reject);
       call.end();
@@ -153,11 +153,11 @@ export function addStolenTests(test: Test, lab: Lab): void {
     /** Leaves the CPUs to the cluster most of the time. */
     const pauseMs = 300;
     const failures: string[] = [];
-    let asked = 0;
+    let requests = 0;
     const users = oldestAndNewest(kubectlVersions()).map(async (version) => {
       while (!stop.signal.aborted) {
         const { code, stderr } = await lab.kubectl(['get', 'secrets'], { version, peer: at });
-        asked++;
+        requests++;
         if (code !== 0) failures.push(stderr);
         await delay(systemClock, pauseMs, stop.signal).catch(() => undefined);
       }
@@ -193,13 +193,13 @@ export function addStolenTests(test: Test, lab: Lab): void {
       await Promise.all(users);
     }
     assert.equal(failures, []);
-    assert.ok(asked > 2);
+    assert.ok(requests > 2);
     await lab.prints('begun\n', ['logs', 'caller'], { peer: at });
     assert.match(await ok(at, 'status', '-o', 'text'), /pods? trusts? only the old CA: .*default\/caller/);
 
     // The owner has recovered the node.
     await lab.startPeer(String(number), JSON.parse(await ok(at, 'member', 'add', '-o', 'json')));
-    await lab.ask((client) => client.delete(pods, 'caller', { namespace: 'default' }));
+    await lab.request((client) => client.delete(pods, 'caller', { namespace: 'default' }));
     await lab.eventually('four nodes, of which three vote', async () => {
       const found = await lab.members(at);
       const workers = found.filter(({ role }) => role === 'client');

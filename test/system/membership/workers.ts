@@ -15,7 +15,7 @@ import { linuxFiles, linuxHost } from '../../../src/host/linux/index.ts';
 import { errorCode } from '../../../src/lib/errors.ts';
 import { peerOf } from '../../../src/local-cluster/state/state.ts';
 import { pods } from '../../../src/machinery/resources/resources.ts';
-import { askedCertificate } from '../../../src/records/node-certificate.ts';
+import { createCertificateRequest } from '../../../src/records/node-certificate.ts';
 import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import type { JsonCall } from '../../../src/rpc/table.ts';
 import { podsReady } from '../../support/api-objects.ts';
@@ -23,15 +23,15 @@ import { kubectlVersions, oldestAndNewest } from '../../support/kubectl-versions
 import { execute, type Lab } from '../../support/lab.ts';
 import { identityOf } from '../chaos/http.ts';
 
-/** The body of the answer to a GET request over this connection. */
+/** The body of the response to a GET request over this connection. */
 function httpOver(socket: Socket, path: string, headers: Record<string, string>): Promise<string> {
   return new Promise((resolve, reject) => {
-    const call = get({ createConnection: () => socket, path, headers }, (answer) => {
+    const call = get({ createConnection: () => socket, path, headers }, (response) => {
       let text = '';
-      answer.on('data', (chunk) => {
+      response.on('data', (chunk) => {
         text += chunk;
       });
-      answer.on('end', () => resolve(text));
+      response.on('end', () => resolve(text));
     });
     call.on('error', reject);
   });
@@ -66,7 +66,8 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       () => assert.unreachable(String(why)),
       (error: Error) => assert.match(error.message, why),
     );
-  const asked = async (addresses: string[]) => (await askedCertificate(`peer-${worker}`, addresses, linuxHost())).question;
+  const requested = async (addresses: string[]) =>
+    (await createCertificateRequest(`peer-${worker}`, addresses, linuxHost())).question;
 
   /** The role of one peer, as another one sees it. */
   function roleWhen(peer: number, by: number, wanted: (member: MemberView) => boolean): Promise<MemberView> {
@@ -140,12 +141,12 @@ export function addWorkerTests(test: Test, lab: Lab): void {
       new Promise((resolve, reject) => {
         const port = lab.state.peers[worker - 1]?.localPort;
         const options = { host: '127.0.0.1', port, path: '/api/v1/nodes', rejectUnauthorized: false, headers };
-        const call = request(options, (answer) => {
+        const call = request(options, (response) => {
           let text = '';
-          answer.on('data', (chunk) => {
+          response.on('data', (chunk) => {
             text += chunk;
           });
-          answer.on('end', () => resolve((JSON.parse(text) as { message?: string }).message ?? 'allowed'));
+          response.on('end', () => resolve((JSON.parse(text) as { message?: string }).message ?? 'allowed'));
         });
         call.once('error', reject);
         call.end();
@@ -191,11 +192,11 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     await refused(relay.putRecord(record, signal), /may only make requests about itself/);
     await refused(relay.setLogRole(id, 'none', 'held', signal), /may only make requests about itself/);
     await refused(
-      relay.answer(id, other.id, Buffer.from('{"type":"cluster-key"}'), signal),
+      relay.respond(id, other.id, Buffer.from('{"type":"cluster-key"}'), signal),
       /may only make requests about itself/,
     );
     await refused(
-      relay.call('POST /cluster/certificate', await asked([other.addresses[0]!.split('/')[2]!]), signal),
+      relay.call('POST /cluster/certificate', await requested([other.addresses[0]!.split('/')[2]!]), signal),
       /the address does not belong to that node/,
     );
 
@@ -228,15 +229,15 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     const write = () =>
       new Promise<void>((resolve, reject) => {
         const headers = { 'content-type': 'application/json', 'content-length': String(body.length) };
-        const call = request(`${server}/api/v1/namespaces/default/configmaps`, { agent, method: 'POST', headers }, (answer) => {
+        const call = request(`${server}/api/v1/namespaces/default/configmaps`, { agent, method: 'POST', headers }, (response) => {
           let text = '';
-          answer.on('data', (chunk) => {
+          response.on('data', (chunk) => {
             text += chunk;
           });
-          answer.once('error', reject);
-          answer.once('end', () => {
+          response.once('error', reject);
+          response.once('end', () => {
             const { metadata = {} } = JSON.parse(text) as { metadata?: { name?: string; uid?: string } };
-            answers.push({ code: answer.statusCode ?? 0, name: metadata.name ?? text, uid: metadata.uid ?? '' });
+            answers.push({ code: response.statusCode ?? 0, name: metadata.name ?? text, uid: metadata.uid ?? '' });
             resolve();
           });
         });
@@ -310,7 +311,7 @@ export function addWorkerTests(test: Test, lab: Lab): void {
     // It votes as soon as it has the log, and serves a little later.
     const kept = () => lab.ok(['get', 'configmap', 'after', '-o', 'jsonpath={.data.a}'], at);
     assert.is(await lab.eventually('an answer of the new voter', kept), 'c');
-    const { status } = await lab.ask((client) => client.get(pods, 'here', { namespace: 'default' }));
+    const { status } = await lab.request((client) => client.get(pods, 'here', { namespace: 'default' }));
     assert.is(status?.containerStatuses?.[0]?.restartCount, 0, 'its containers did not notice');
 
     await lab.startPeer(String(lost));

@@ -20,7 +20,7 @@ const { lab } = world;
 test.before(() => world.up('tunnel'));
 test.after(() => lab.vanish());
 
-const nodeOf = (number: number) => lab.ask((client) => client.get(r.nodes, `peer-${number}`));
+const nodeOf = (number: number) => lab.request((client) => client.get(r.nodes, `peer-${number}`));
 
 async function kontiki<T>(number: number, ...words: string[]): Promise<T> {
   const { stdout } = await execute('./kontiki', [...words, '--config', lab.state.peers[number - 1]!.configFile, '-o', 'json']);
@@ -32,7 +32,7 @@ const doctor = async (number: number) =>
 
 test('a broken probe marks no node, and neither does a NetworkPolicy', async () => {
   const policy = { metadata: { name: 'deny' }, spec: { podSelector: {}, policyTypes: ['Ingress', 'Egress'] } };
-  await lab.ask((client) => client.create(r.networkPolicies, policy as never, { namespace: 'default' }));
+  await lab.request((client) => client.create(r.networkPolicies, policy as never, { namespace: 'default' }));
   // The pod network does not restore what is inside a namespace.
   const pid = await probeProcess(2);
   const inside = await execute('nsenter', [
@@ -46,7 +46,7 @@ test('a broken probe marks no node, and neither does a NetworkPolicy', async () 
   await lab.eventually('a new probe', async () => ((await probeProcess(2)) === pid ? undefined : true));
   process.kill(await probeProcess(3), 'SIGKILL');
   await lab.eventually('the failure', async () => lab.logged(3, 'NetworkProbeFailed')[0]);
-  await lab.ask((client) => client.delete(r.networkPolicies, 'deny', { namespace: 'default' }));
+  await lab.request((client) => client.delete(r.networkPolicies, 'deny', { namespace: 'default' }));
   await world.healthy();
   assert.equal(
     nodeNumbers.map((number) => world.markings(number)),
@@ -76,8 +76,8 @@ test('a firewall that drops pod traffic: condition, taint, alert, why and doctor
     const { alerts } = await kontiki<{ alerts: { id: string }[] }>(1, 'alert', 'list');
     return alerts.find(({ id }) => id === 'pod-network/peer-2/FirewallDrop');
   });
-  const answers = await Promise.all([why('p1', 's2:80'), why('p1', 'p2:53/udp'), why('p1', 's3:80'), doctor(2)]);
-  assert.equal(answers, ['times out', 'times out', 'passes', 'problem']);
+  const responses = await Promise.all([why('p1', 's2:80'), why('p1', 'p2:53/udp'), why('p1', 's3:80'), doctor(2)]);
+  assert.equal(responses, ['times out', 'times out', 'passes', 'problem']);
   await world.run(fault, 'undo', 2);
   await world.healthy();
 });

@@ -39,12 +39,12 @@ export class World {
       const [name, labels] = [`p${number}`, { app: `p${number}` }];
       const spec = { nodeName: `peer-${number}`, containers: [{ name: 'web', image, command }] };
       const service = { metadata: { name: `s${number}` }, spec: { selector: labels, ports: [{ port: 80, targetPort: 8080 }] } };
-      const { spec: made } = await lab.ask((client) => client.create(r.services, service, { namespace }));
+      const { spec: made } = await lab.request((client) => client.create(r.services, service, { namespace }));
       await lab.eventually(`pod ${name}`, () =>
-        lab.ask((client) => client.create(r.pods, { metadata: { name, labels }, spec }, { namespace })),
+        lab.request((client) => client.create(r.pods, { metadata: { name, labels }, spec }, { namespace })),
       );
       await lab.eventually(`the address of ${name}`, async () => {
-        const { metadata, status } = await lab.ask((client) => client.get(r.pods, name, { namespace }));
+        const { metadata, status } = await lab.request((client) => client.get(r.pods, name, { namespace }));
         return status?.podIP
           ? this.#pods.set(number, { uid: metadata.uid!, podIp: status.podIP, clusterIp: made!.clusterIP! })
           : undefined;
@@ -54,7 +54,7 @@ export class World {
   }
 
   async nodes(): Promise<Node[]> {
-    return (await this.lab.ask((client) => client.list(r.nodes, { signal: AbortSignal.timeout(10_000) }))).items;
+    return (await this.lab.request((client) => client.list(r.nodes, { signal: AbortSignal.timeout(10_000) }))).items;
   }
 
   /** Resolves when all pods can communicate and all nodes report that. */
@@ -117,7 +117,7 @@ export class World {
   /** Whether the node's pod and the others reach each other, by pod IP and by ClusterIP. */
   async #passes(number: number): Promise<boolean> {
     const urls = (to: number) => [`http://${this.#pods.get(to)!.podIp}:8080/`, `http://${this.#pods.get(to)!.clusterIp}/`];
-    const asked = nodeNumbers.map(async (from) => {
+    const pending = nodeNumbers.map(async (from) => {
       const { agent } = pathsOf(this.lab.state.peers[from - 1]!.dataDir);
       const netns = join(agent, 'pods', this.#pods.get(from)!.uid, '_ns', 'net');
       const targets = from === number ? nodeNumbers.flatMap(urls) : urls(number);
@@ -137,6 +137,6 @@ export class World {
       ];
       return (await execute('nsenter', [`--net=${netns}`, ...curl])).code === 0;
     });
-    return (await Promise.all(asked)).every(Boolean);
+    return (await Promise.all(pending)).every(Boolean);
   }
 }

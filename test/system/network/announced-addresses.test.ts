@@ -24,12 +24,12 @@ const disruptions = [
 ];
 
 /** A client that has to ask by ARP first. `before` runs before each attempt. */
-async function answerAt(ip: string, before = async () => {}): Promise<string | undefined> {
+async function responseAt(ip: string, before = async () => {}): Promise<string | undefined> {
   for (let tries = 0; tries < 10; tries++) {
     client.run('ip', 'neighbour', 'flush', 'all');
     await before();
-    const [answer = ''] = await speakers.ask(client.netnsFile, ip, 80, { timeoutMs: 700 });
-    if (answer.includes(' ')) return answer.split(' ')[0];
+    const [response = ''] = await speakers.request(client.netnsFile, ip, 80, { timeoutMs: 700 });
+    if (response.includes(' ')) return response.split(' ')[0];
   }
   return undefined;
 }
@@ -52,10 +52,10 @@ test('the virtual IP answers with arp_ignore, and the node does not take it for 
   const renew = () => wire.assign(virtualIp, link);
   for (const [name, value] of Object.entries({ 'all/arp_ignore': 1, 'eth0/arp_ignore': 2 })) {
     setSysctl(name, value);
-    assert.is(await answerAt(virtualIp, renew), 'node', name);
+    assert.is(await responseAt(virtualIp, renew), 'node', name);
     for (const disrupt of disruptions) {
       disrupt();
-      assert.is(await answerAt(virtualIp, renew), 'node', name);
+      assert.is(await responseAt(virtualIp, renew), 'node', name);
     }
     assert.match(node.run('ip', 'route', 'get', client.nodeIp), `src ${node.nodeIp} `);
     await renew();
@@ -75,11 +75,11 @@ test('a load balancer IP answers with arp_ignore, and is restored after a link f
   await node.network.setServices([frontend], ['10.43.0.0/16']);
   const announcer = new AddressAnnouncer({ ...node, pool: new AddressPool([`${balancerIp}/32`]) });
   await announcer.set([balancerIp]);
-  assert.is(await answerAt(balancerIp), 'web');
+  assert.is(await responseAt(balancerIp), 'web');
   for (const disrupt of [...disruptions, () => node.run('ip', 'route', 'delete', balancerIp)]) {
     disrupt();
     await announcer.repair();
-    assert.is(await answerAt(balancerIp), 'web');
+    assert.is(await responseAt(balancerIp), 'web');
   }
   const [delay = ''] = announcer.sysctls();
   node.run('sh', '-c', `echo 80 >${delay}`);

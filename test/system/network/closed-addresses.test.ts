@@ -103,8 +103,8 @@ async function expect(expected: Record<keyof typeof ips, 'open' | 'restricted' |
 
   for (const name of ['service', 'gateway'] as const) {
     const isClosed = expected[name] === 'closed';
-    const [answer = ''] = await speakers.ask(client.netnsFile, ips[name], port, { timeoutMs: isClosed ? 300 : 20_000 });
-    assert.is(answer.includes(' '), !isClosed, `the answer of the ${name}`);
+    const [response = ''] = await speakers.request(client.netnsFile, ips[name], port, { timeoutMs: isClosed ? 300 : 20_000 });
+    assert.is(response.includes(' '), !isClosed, `the answer of the ${name}`);
 
     const finding = { open: {}, restricted: { isRestricted: true }, closed: { closed: [`${port}/tcp`], isClosed: true } };
     assert.equal(obstaclesAt(ownNode, ips[name]), finding[expected[name]], `the report on the ${name}`);
@@ -127,11 +127,11 @@ async function openNodePorts(): Promise<void> {
   const host = { ...config, nodeIp: node.nodeIp };
   const runAny = (program: string, args: string[]) =>
     ['ufw', 'firewall-cmd'].includes(program) ? firewalls.run(program, ...args) : run(program, args);
-  const apiAnswers = async () =>
-    (await speakers.ask(client.netnsFile, node.nodeIp, config.api.port, { timeoutMs: 300 }))[0]?.includes(' ');
+  const apiResponds = async () =>
+    (await speakers.request(client.netnsFile, node.nodeIp, config.api.port, { timeoutMs: 300 }))[0]?.includes(' ');
 
   assert.ok(await deniesByDefault(run));
-  assert.not(await apiAnswers());
+  assert.not(await apiResponds());
   const [ofWitness] = await readClosedPorts({ ...host, witness: true }, run);
   assert.equal(
     ofWitness?.ports.map(({ port }) => port),
@@ -140,7 +140,7 @@ async function openNodePorts(): Promise<void> {
 
   await offerToOpenPorts(host, true, runAny);
   assert.equal(await closedOfNode(), []);
-  await until(apiAnswers);
+  await until(apiResponds);
 }
 
 test('a pulled cable is reported, and the addresses answer again when it is back', async () => {

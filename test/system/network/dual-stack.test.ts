@@ -31,7 +31,7 @@ test.after(async () => {
   await nodes.remove();
 });
 
-const ask = async (netnsFile: string, host: string, port = 80) => (await speakers.ask(netnsFile, host, port)).join();
+const request = async (netnsFile: string, host: string, port = 80) => (await speakers.request(netnsFile, host, port)).join();
 
 test('a cluster of one family gets the second: new pods have both, old ones go on', async () => {
   const members = [one!, two!];
@@ -66,9 +66,9 @@ test('a cluster of one family gets the second: new pods have both, old ones go o
     [a, c],
     [c, a],
   ] as const) {
-    for (const [index, ip] of to!.ips.entries()) assert.is(await ask(from!.netnsFile, ip), `${to!.name} ${from!.ips[index]}`);
+    for (const [index, ip] of to!.ips.entries()) assert.is(await request(from!.netnsFile, ip), `${to!.name} ${from!.ips[index]}`);
   }
-  assert.is((await ask(two!.netnsFile, a!.ips[1]!)).split(' ')[0], 'a', 'a node reaches pods of another');
+  assert.is((await request(two!.netnsFile, a!.ips[1]!)).split(' ')[0], 'a', 'a node reaches pods of another');
 });
 
 /** Sends a router advertisement on this device. */
@@ -109,35 +109,35 @@ test('services, node ports, host ports and policies hold for IPv6', async () => 
   ];
   await Promise.all([one!, two!].map(({ network }) => network.setServices(services, ['10.43.0.0/16', 'fd43::/112'])));
   for (const { name, netnsFile } of [a!, one!, two!])
-    assert.is((await ask(netnsFile, 'fd43::10', 8000)).split(' ')[0], 'c', name);
-  assert.is(await ask(a!.netnsFile, 'fd43::12'), `c ${a!.ips[1]}`, 'all ports');
-  assert.is(await ask(a!.netnsFile, 'fd43::10', 8001), 'ECONNREFUSED');
-  assert.is((await ask(a!.netnsFile, 'fd43::11')).split(' ')[0], 'a', 'itself, through a service');
-  assert.is((await ask(outside!.netnsFile, v6(one!), 30_080)).split(' ')[0], 'c');
+    assert.is((await request(netnsFile, 'fd43::10', 8000)).split(' ')[0], 'c', name);
+  assert.is(await request(a!.netnsFile, 'fd43::12'), `c ${a!.ips[1]}`, 'all ports');
+  assert.is(await request(a!.netnsFile, 'fd43::10', 8001), 'ECONNREFUSED');
+  assert.is((await request(a!.netnsFile, 'fd43::11')).split(' ')[0], 'a', 'itself, through a service');
+  assert.is((await request(outside!.netnsFile, v6(one!), 30_080)).split(' ')[0], 'c');
 
   await one!.network.setHostPorts(b!.ips.map((podIp) => ({ protocol: 'tcp', hostPort: 8080, podIp, port: 80 })));
-  assert.is(await ask(outside!.netnsFile, v6(one!), 8080), `b ${v6(outside!)}`);
-  assert.is(await ask(outside!.netnsFile, one!.nodeIp, 8080), `b ${outside!.nodeIp}`);
+  assert.is(await request(outside!.netnsFile, v6(one!), 8080), `b ${v6(outside!)}`);
+  assert.is(await request(outside!.netnsFile, one!.nodeIp, 8080), `b ${outside!.nodeIp}`);
 
   const ingress = [{ pods: { name: 'c', ips: [c!.ips[1]!] }, ports: [{ protocol: 'tcp', range: [80, 80] } as const] }];
   await one!.network.setPolicies([{ ip: b!.ips[1]!, ingress }]);
-  assert.is(await ask(c!.netnsFile, b!.ips[1]!), `b ${c!.ips[1]}`);
-  assert.is(await ask(a!.netnsFile, b!.ips[1]!), 'ECONNREFUSED');
-  assert.is(await ask(a!.netnsFile, b!.ips[0]!), `b ${a!.ips[0]}`, 'each family has its own rules');
-  assert.match(await ask(one!.netnsFile, b!.ips[1]!), 'b ', 'probes pass');
+  assert.is(await request(c!.netnsFile, b!.ips[1]!), `b ${c!.ips[1]}`);
+  assert.is(await request(a!.netnsFile, b!.ips[1]!), 'ECONNREFUSED');
+  assert.is(await request(a!.netnsFile, b!.ips[0]!), `b ${a!.ips[0]}`, 'each family has its own rules');
+  assert.match(await request(one!.netnsFile, b!.ips[1]!), 'b ', 'probes pass');
   await one!.network.setPolicies([]);
 });
 
 test('egress rules hold towards the own node in both families, and neighbor discovery and probes pass', async () => {
   const [a] = pods;
   const linkLocal = /inet6 (fe80:[^/]+)/.exec(one!.run('ip', 'address', 'show', 'dev', 'kontiki0'))![1];
-  const toNode = (host: string) => ask(a!.netnsFile, host, 8_081);
+  const toNode = (host: string) => request(a!.netnsFile, host, 8_081);
   assert.is(await toNode(v6(one!)), `node ${a!.ips[1]}`);
 
   await one!.network.setPolicies(a!.ips.map((ip) => ({ ip, egress: [] })));
   one!.run('ip', 'neighbour', 'flush', 'dev', 'kontiki0');
   run('nsenter', `--net=${a!.netnsFile}`, 'ip', 'neighbour', 'flush', 'dev', 'eth0');
-  for (const ip of a!.ips) assert.match(await ask(one!.netnsFile, ip), 'a ');
+  for (const ip of a!.ips) assert.match(await request(one!.netnsFile, ip), 'a ');
   for (const host of [one!.nodeIp, v6(one!), 'fd98:0:0:1::1', `${linkLocal}%eth0`])
     assert.is(await toNode(host), 'ECONNREFUSED', host);
   await one!.network.setPolicies([]);
@@ -153,7 +153,7 @@ test("a pod cannot pass its neighbor's policies by link-local addresses", async 
   const [, target] = await Promise.all([a!, b!].map(linkLocalOf));
 
   await one!.network.setPolicies(b!.ips.map((ip) => ({ ip, ingress: [] })));
-  assert.is(await ask(a!.netnsFile, `${target}%eth0`), 'ECONNREFUSED');
+  assert.is(await request(a!.netnsFile, `${target}%eth0`), 'ECONNREFUSED');
   await one!.network.setPolicies([]);
 });
 
@@ -182,21 +182,21 @@ test('DNS is served on port 53, which a host process may use as well; policies a
   servers.push(server);
   await network.setDnsListeners(JSON.parse(String((await once(server.stdout, 'data'))[0])));
   const [a] = pods;
-  const answers = async (netnsFile: string, hosts = addresses) => {
-    const asked = hosts.flatMap((host) => [true, false].map((udp) => speakers.ask(netnsFile, host, 53, { udp })));
-    return (await Promise.all(asked)).flat();
+  const responses = async (netnsFile: string, hosts = addresses) => {
+    const pending = hosts.flatMap((host) => [true, false].map((udp) => speakers.request(netnsFile, host, 53, { udp })));
+    return (await Promise.all(pending)).flat();
   };
   const all = (text: string) => [text, text, text, text];
-  assert.equal(await answers(a!.netnsFile), all('cluster'));
-  assert.equal(await answers(one!.netnsFile), all('cluster'));
-  assert.equal(await answers(outside!.netnsFile, [one!.nodeIp, v6(one!)]), all('node'));
+  assert.equal(await responses(a!.netnsFile), all('cluster'));
+  assert.equal(await responses(one!.netnsFile), all('cluster'));
+  assert.equal(await responses(outside!.netnsFile, [one!.nodeIp, v6(one!)]), all('node'));
   await network.setPolicies(a!.ips.map((ip) => ({ ip, egress: [] })));
   // Each protocol's error for "prohibited".
-  assert.equal(await answers(a!.netnsFile), ['EHOSTUNREACH', 'ECONNREFUSED', 'EACCES', 'ECONNREFUSED']);
+  assert.equal(await responses(a!.netnsFile), ['EHOSTUNREACH', 'ECONNREFUSED', 'EACCES', 'ECONNREFUSED']);
   const ports = [{ protocol: 'udp', range: [53, 53] } as const];
   const toDns = addresses.map((ip) => ({ pods: { name: 'dns', ips: [ip] }, ports }));
   await network.setPolicies(a!.ips.map((ip, index) => ({ ip, egress: [toDns[index]!] })));
-  assert.equal(await answers(a!.netnsFile), ['cluster', 'ECONNREFUSED', 'cluster', 'ECONNREFUSED']);
+  assert.equal(await responses(a!.netnsFile), ['cluster', 'ECONNREFUSED', 'cluster', 'ECONNREFUSED']);
 
   assert.match(one!.run('ip', 'address', 'show', 'dev', 'lo'), 'fd43::a/128');
   await one!.network.stop();

@@ -6,7 +6,7 @@ import { traefikRouting } from '../../../src/routing/traefik/routing.ts';
 import type { TraefikView } from '../../../src/routing/traefik/view.ts';
 import { test } from '../../support/uvu.ts';
 import { testCa } from '../../unit/api/certificates.ts';
-import { type Answer, askBy, type Request } from './gateway-world.ts';
+import { type HttpResponse, type Request, requestVia } from './gateway-world.ts';
 
 const created = (name: string, spec: object) => ({ metadata: { name, namespace: 'default' }, spec });
 const errors = (status: string[], query: string, more = {}) => ({
@@ -54,7 +54,8 @@ const cases: [Request, string][] = [
   [{ host: 'away.test', path: '/fail/500' }, '500 web GET /fail/500'],
 ];
 
-const shown = ({ status, seen, text }: Answer) => `${status} ${seen ? `${seen.service} ${seen.method} ${seen.path}` : text}`;
+const shown = ({ status, seen, text }: HttpResponse) =>
+  `${status} ${seen ? `${seen.service} ${seen.method} ${seen.path}` : text}`;
 
 test('error responses of pods and of the auth server are replaced by the pages of a Service', async () => {
   const service = { spec: { ports: [{ name: 'http', port: 80 }] }, metadata: {} } as Service;
@@ -66,12 +67,12 @@ test('error responses of pods and of the auth server are replaced by the pages o
   );
   assert.equal(routing.problems, []);
   const requests = cases.map(([request]) => request);
-  const answers = await askBy(routing, requests, ['web', 'pages', 'sign-in'], await testCa());
+  const responses = await requestVia(routing, requests, ['web', 'pages', 'sign-in'], await testCa());
   assert.equal(
-    answers.map(shown),
+    responses.map(shown),
     cases.map(([, expected]) => expected),
   );
-  const { seen, headers } = answers[2]!;
+  const { seen, headers } = responses[2]!;
   assert.equal([seen?.headers.host, seen?.headers.cookie], ['login.test', 'user=ann']);
   assert.equal([headers['x-page'], headers['x-asked-complete']], ['yes', undefined]);
 });

@@ -107,12 +107,12 @@ const balancers: Target[] = ['balancer', 'balancer6', 'pool'];
 
 async function reachesOnly(client: TestNode, expected: readonly Target[]): Promise<void> {
   const all = Object.entries(client === stranger ? targets(publicIp, '2001:db8::5') : targets());
-  const answers = all.map(async ([name, [host, port]]) => {
+  const responses = all.map(async ([name, [host, port]]) => {
     const timeoutMs = expected.includes(name as Target) ? 20_000 : 400;
-    const [answer = ''] = await speakers.ask(client.netnsFile, host, port, { timeoutMs });
-    return answer.includes(' ') ? [name] : [];
+    const [response = ''] = await speakers.request(client.netnsFile, host, port, { timeoutMs });
+    return response.includes(' ') ? [name] : [];
   });
-  assert.equal((await Promise.all(answers)).flat().sort(), expected.toSorted());
+  assert.equal((await Promise.all(responses)).flat().sort(), expected.toSorted());
 }
 
 const sync = (isBypassed = false) =>
@@ -128,7 +128,7 @@ async function publishedOnly(): Promise<void> {
   await Promise.all([reachesOnly(stranger, ['externalIp']), reachesOnly(colleague, [...balancers, ...nodePorts, ...hostPorts])]);
   for (const name of ['clusterIp', 'clusterIp6', 'externalIp', 'nodePort', 'dns'] as const) {
     const [host, port] = targets()[name];
-    assert.match((await speakers.ask(pod.netnsFile, host, port))[0] ?? '', ' ', `a pod reaches ${name}`);
+    assert.match((await speakers.request(pod.netnsFile, host, port))[0] ?? '', ' ', `a pod reaches ${name}`);
   }
   assert.equal(await listedByDoctor('pub0'), [`${publicIp}:445/tcp`]);
 }
@@ -167,7 +167,7 @@ test('packets with the address of a node or a pod are dropped on the public inte
   );
   for (const source of ['10.99.0.9', '10.98.9.2', '10.98.1.77', '203.0.113.7']) {
     stranger.run('sh', '-ec', `ip address add ${source} dev lo; ip route replace ${publicIp} dev pub0 src ${source}`);
-    await speakers.ask(stranger.netnsFile, publicIp, 445, { timeoutMs: source.startsWith('10.') ? 100 : 20_000 });
+    await speakers.request(stranger.netnsFile, publicIp, 445, { timeoutMs: source.startsWith('10.') ? 100 : 20_000 });
     stranger.run('sh', '-ec', `ip route delete ${publicIp}; ip address delete ${source}/32 dev lo`);
   }
 

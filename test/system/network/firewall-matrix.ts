@@ -171,9 +171,9 @@ class World {
   async try(pathsIn: (family: Family) => Record<string, Path>): Promise<{ passing?: string[]; failing?: string[] }> {
     const tried = families.flatMap((family) =>
       Object.entries(pathsIn(family)).map(async ([name, { from, to, source, udp }]) => {
-        const [answer = ''] = await this.#speakers.ask(from.netnsFile, ...to, { timeoutMs: 700, udp });
-        const [, seen] = answer.split(' ');
-        return [`${family} ${name}: ${answer}`, seen !== undefined && seen === (source ?? seen)] as const;
+        const [response = ''] = await this.#speakers.request(from.netnsFile, ...to, { timeoutMs: 700, udp });
+        const [, seen] = response.split(' ');
+        return [`${family} ${name}: ${response}`, seen !== undefined && seen === (source ?? seen)] as const;
       }),
     );
     const passes = new Map(await Promise.all(tried));

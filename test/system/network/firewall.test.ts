@@ -99,11 +99,11 @@ const inputDenied = (): Record<string, Path> => ({
 
 /** The names of the paths that work. */
 async function passing(paths: Record<string, Path>): Promise<string[]> {
-  const ask = async ([name, [{ netnsFile }, host, port]]: [string, Path]) => {
-    const [answer = ''] = await speakers.ask(netnsFile, host, port, { timeoutMs: 700 });
-    return answer.includes(' ') ? [name] : [];
+  const request = async ([name, [{ netnsFile }, host, port]]: [string, Path]) => {
+    const [response = ''] = await speakers.request(netnsFile, host, port, { timeoutMs: 700 });
+    return response.includes(' ') ? [name] : [];
   };
-  return (await Promise.all(Object.entries(paths).map(ask))).flat();
+  return (await Promise.all(Object.entries(paths).map(request))).flat();
 }
 
 async function untilOpen(): Promise<void> {

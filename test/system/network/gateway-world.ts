@@ -32,7 +32,7 @@ export interface Request {
   raw?: boolean;
 }
 
-export interface Answer {
+export interface HttpResponse {
   status: number;
   headers: Record<string, string>;
   /** What the backend received, and whose certificate it was shown; omitted if no backend was contacted. */
@@ -151,17 +151,20 @@ const ask = ({ port = 80, host = 'example.com', path = '/', method = 'GET', head
   haproxy.on('exit', () => process.exit());
 })();`;
 
-export const askAll = (view: GatewayView, ...more: Parameters<typeof askBy> extends [unknown, ...infer M] ? M : never) =>
-  askBy(merged(challengeRouting(wantedCertificates([], [], view.gateways, view.classes)), gatewayRouting(view).routing), ...more);
+export const requestAll = (view: GatewayView, ...more: Parameters<typeof requestVia> extends [unknown, ...infer M] ? M : never) =>
+  requestVia(
+    merged(challengeRouting(wantedCertificates([], [], view.gateways, view.classes)), gatewayRouting(view).routing),
+    ...more,
+  );
 
 /** The CA signs the backends' certificate. */
-export async function askBy(
+export async function requestVia(
   routing: Routing,
   requests: readonly Request[],
   serviceNames: readonly string[],
   issuer: TestCa,
   systemAuthorities = rootCertificates[0]!,
-): Promise<Answer[]> {
+): Promise<HttpResponse[]> {
   const dir = mkdtempSync('/tmp/kontiki-gateway-');
   const scripts = fileURLToPath(new URL('../../../src/network/ingress/', import.meta.url));
   const settings = {
@@ -202,5 +205,5 @@ export async function askBy(
   const client = spawn('unshare', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const output = await readAll(client.stdout);
   rmSync(dir, { recursive: true });
-  return JSON.parse(output) as Answer[];
+  return JSON.parse(output) as HttpResponse[];
 }

@@ -9,7 +9,7 @@ import { asName } from '../../../src/routing/checked.ts';
 import { test } from '../../support/uvu.ts';
 import { testCa } from '../../unit/api/certificates.ts';
 import { gateway, policy, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
-import { type Answer, askAll, type Request } from './gateway-world.ts';
+import { type HttpResponse, type Request, requestAll } from './gateway-world.ts';
 
 const issuer = await testCa();
 const encode = (text: string) => Buffer.from(text).toString('base64');
@@ -286,11 +286,11 @@ const orders = { 'kontiki.io/acme-directory': 'http://127.0.0.1:1/', 'kontiki.io
 world.classes[0]!.metadata.annotations = orders;
 world.gateways[2]!.metadata.annotations = { 'kubernetes.io/tls-acme': 'true' };
 
-const seen = ({ status, seen: got }: Answer) => `${status} ${got?.service ?? '-'} ${got?.path ?? '-'}`;
-const location = ({ status, headers }: Answer) => `${status} ${headers.location}`;
+const seen = ({ status, seen: got }: HttpResponse) => `${status} ${got?.service ?? '-'} ${got?.path ?? '-'}`;
+const location = ({ status, headers }: HttpResponse) => `${status} ${headers.location}`;
 const origin = { origin: 'https://x.bar.com', 'access-control-request-method': 'PUT' };
 
-type Case = [name: string, request: Request, describe: (answer: Answer) => string, expected: string];
+type Case = [name: string, request: Request, describe: (response: HttpResponse) => string, expected: string];
 /** The expected responses, by test name. */
 const cases: Case[] = [
   ['HTTPRouteMatching', { host: 'matching.test' }, seen, '200 a /'],
@@ -567,13 +567,13 @@ test('what comes by UDP is shared among pods by weight, in each family', () => {
 test('requests are routed by the routes, and modified by the filters', async () => {
   const weighted = Array.from({ length: 200 }, () => ({ host: 'weights.test' }));
   const requests = [...cases.map(([, request]) => request), ...weighted];
-  const answers = await askAll(world, requests, ['a', 'b', 'c', 'h2c', 'tls', 'safe', 'wrong'], issuer);
+  const responses = await requestAll(world, requests, ['a', 'b', 'c', 'h2c', 'tls', 'safe', 'wrong'], issuer);
   const wrong = cases.flatMap(([name, , report, expected], index) => {
-    const outcomeWith = report(answers[index] as Answer);
+    const outcomeWith = report(responses[index] as HttpResponse);
     return outcomeWith === expected ? [] : [`${name}: ${outcomeWith}, not ${expected}`];
   });
   assert.equal(wrong, []);
-  const counts = Map.groupBy(answers.slice(cases.length), (one) => one.seen?.service);
+  const counts = Map.groupBy(responses.slice(cases.length), (one) => one.seen?.service);
   assert.equal([...counts.keys()].sort(), ['b', 'c'], 'HTTPRouteWeight');
   // One in four; beyond these bounds less than once in a million runs.
   const part = counts.get('c')?.length ?? 0;

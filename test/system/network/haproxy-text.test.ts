@@ -122,8 +122,12 @@ test('clients need a certificate at the hosts of an Ingress that names CAs, and 
     const tls = [{ secretName: 'shown', hosts: ['*.a.test'] }];
     return { metadata: { name, namespace: 'default', annotations }, spec: { rules: [{ host, http: { paths } }], tls } };
   };
-  const asks = { 'nginx.ingress.kubernetes.io/auth-tls-secret': 'default/ca' };
-  const ingresses = [ingress('one', 'x.a.test', asks), ingress('two', 'y.a.test', {}), ingress('other', 'z.b.test', asks)];
+  const requests = { 'nginx.ingress.kubernetes.io/auth-tls-secret': 'default/ca' };
+  const ingresses = [
+    ingress('one', 'x.a.test', requests),
+    ingress('two', 'y.a.test', {}),
+    ingress('other', 'z.b.test', requests),
+  ];
   const routing = routingOf(ingresses as never[], (_, name) => secrets[name] as never);
   assert.equal(
     routing.certificates.map(({ hosts, clients }) => [hosts, clients !== undefined]),

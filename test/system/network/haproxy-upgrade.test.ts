@@ -85,10 +85,10 @@ async function startPrevious(oldPid?: number): Promise<number> {
   const master = new DetachedProcess({ file: join(dataDir, 'ingress.json'), executor });
   const options = ['-W', ...(oldPid ? ['-x', socket, '-sf', String(oldPid)] : []), '-f', config, '-L'];
   const args = ['-c', `echo ready >&3; exec ${previous} "$@" 2>/dev/null 3>&-`, 'sh', ...options];
-  const answers = async () => {
+  const responds = async () => {
     await until('it answers', async () => (await request().catch(ignoring('ECONNREFUSED')))?.word === 'previous');
   };
-  await (oldPid ? master.takeOver('sh', args, answers, 'SIGUSR1') : master.keep('sh', args, '').then(answers));
+  await (oldPid ? master.takeOver('sh', args, responds, 'SIGUSR1') : master.keep('sh', args, '').then(responds));
 
   const pid = (await master.pid())!;
   masters.add(pid);

@@ -21,7 +21,7 @@ test.before.each(async () => {
 test.after.each(() => nodes.remove());
 
 /** The response that a client in namespace `client` gets from a server in `server`. */
-function ask(server: string, client: string, host: string, port: number): string {
+function request(server: string, client: string, host: string, port: number): string {
   const script = `
     nsenter --net=${server} busybox timeout 60 busybox nc -l -p 80 -e echo hello & listener=$!
     until nsenter --net=${server} busybox netstat -ltn | grep -q ':80 '; do kill -0 $listener || exit; busybox usleep 20000; done
@@ -38,17 +38,17 @@ test('other hosts, neighbors, the node and the pod itself reach it; once it is r
   await one!.network.setHostPorts([forward]);
   await one!.network.setHostPorts([forward]);
   for (const client of [two!.netnsFile, far, near, one!.netnsFile, web]) {
-    assert.is(ask(web, client, one!.nodeIp, 8080), 'hello', client);
+    assert.is(request(web, client, one!.nodeIp, 8080), 'hello', client);
   }
-  assert.is(ask(web, one!.netnsFile, '127.0.0.1', 8080), 'hello', 'the node at its loopback address');
-  assert.is(ask(web, one!.netnsFile, '127.0.0.2', 8080), '', 'this one belongs to programs');
-  assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8081), '', 'other ports lead nowhere');
+  assert.is(request(web, one!.netnsFile, '127.0.0.1', 8080), 'hello', 'the node at its loopback address');
+  assert.is(request(web, one!.netnsFile, '127.0.0.2', 8080), '', 'this one belongs to programs');
+  assert.is(request(web, two!.netnsFile, one!.nodeIp, 8081), '', 'other ports lead nowhere');
   await one!.network.setHostPorts([{ ...forward, hostIp: '192.0.2.1' }]);
-  assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), '', 'held at another address only');
+  assert.is(request(web, two!.netnsFile, one!.nodeIp, 8080), '', 'held at another address only');
   await one!.network.setHostPorts([{ ...forward, hostIp: one!.nodeIp }]);
-  assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), 'hello');
+  assert.is(request(web, two!.netnsFile, one!.nodeIp, 8080), 'hello');
   await one!.network.setHostPorts([]);
-  assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), '');
+  assert.is(request(web, two!.netnsFile, one!.nodeIp, 8080), '');
 });
 
 test("node ports respond on 127.0.0.1; external connections to services on the host's loopback are dropped", async () => {
@@ -57,16 +57,16 @@ test("node ports respond on 127.0.0.1; external connections to services on the h
   const { ip } = await two!.network.attach('far', far);
   const backends = [{ ip, port: 80 }];
   await one!.network.setServices([{ protocol: 'tcp', port: 30_080, public: true, backends }], ['10.97.0.0/16']);
-  assert.is(ask(far, one!.netnsFile, '127.0.0.1', 30_080), 'hello', 'a pod of another node');
+  assert.is(request(far, one!.netnsFile, '127.0.0.1', 30_080), 'hello', 'a pod of another node');
   // A neighbor that sends packets for 127.0.0.1 to this node.
   run('nsenter', `--net=${near}`, 'ip', 'address', 'flush', 'dev', 'lo');
   run('nsenter', `--net=${near}`, 'ip', 'route', 'add', '127.0.0.1', 'via', '10.98.1.1', 'dev', 'eth0');
   run('nsenter', `--net=${near}`, 'sh', '-c', 'echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet');
   assert.match(run('nsenter', `--net=${near}`, 'ip', 'route', 'get', '127.0.0.1'), 'dev eth0');
-  assert.is(ask(one!.netnsFile, near, '127.0.0.1', 80), '');
-  assert.is(ask(one!.netnsFile, near, '10.98.1.1', 80), 'hello', 'at its other addresses it answers');
+  assert.is(request(one!.netnsFile, near, '127.0.0.1', 80), '');
+  assert.is(request(one!.netnsFile, near, '10.98.1.1', 80), 'hello', 'at its other addresses it answers');
   one!.run('nft', 'flush chain ip kontiki loopback');
-  assert.is(ask(one!.netnsFile, near, '127.0.0.1', 80), 'hello', 'the kernel alone would let it in');
+  assert.is(request(one!.netnsFile, near, '127.0.0.1', 80), 'hello', 'the kernel alone would let it in');
 });
 
 test("a firewall reload deletes Kontiki's table only until the next resync, and the firewall stays", async () => {
@@ -80,27 +80,27 @@ test("a firewall reload deletes Kontiki's table only until the next resync, and 
   const own = () => one!.run('nft', 'list', 'table', 'ip', 'kontiki').replace(/packets \d+ bytes \d+/g, '');
   const before = own();
   one!.run('nft', 'flush ruleset; add table inet filter');
-  assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), '');
+  assert.is(request(web, two!.netnsFile, one!.nodeIp, 8080), '');
   await one!.network.restore!(new Set(['unknown']));
   await one!.network.restore!(new Set(['unknown']));
   assert.is(own(), before);
-  assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), 'hello');
-  assert.is(ask(web, one!.netnsFile, service.ip, service.port), 'hello', 'a service');
+  assert.is(request(web, two!.netnsFile, one!.nodeIp, 8080), 'hello');
+  assert.is(request(web, one!.netnsFile, service.ip, service.port), 'hello', 'a service');
   assert.match(one!.run('nft', 'list', 'tables'), 'table inet filter');
 
   // Users save the whole ruleset, including other programs' rules.
   one!.run('sh', '-c', `(echo flush ruleset; nft list ruleset) > ${nodes.dir}/saved`);
   await one!.network.setHostPorts([{ protocol: 'tcp', hostPort: 8082, podIp: ip, port: 80 }]);
   one!.run('nft', '-f', `${nodes.dir}/saved`);
-  assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8082), '');
+  assert.is(request(web, two!.netnsFile, one!.nodeIp, 8082), '');
   await one!.network.restore!(new Set(['unknown']));
-  assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8082), 'hello', 'what came after the rules were saved');
-  assert.is(ask(web, two!.netnsFile, one!.nodeIp, 8080), '', 'what had gone');
+  assert.is(request(web, two!.netnsFile, one!.nodeIp, 8082), 'hello', 'what came after the rules were saved');
+  assert.is(request(web, two!.netnsFile, one!.nodeIp, 8080), '', 'what had gone');
 });
 
 const socket = "const [type] = process.argv.slice(1); const socket = require('node:dgram').createSocket(type);";
 
-/** A UDP server on port 53 of a pod that answers with its name; resolves when it listens. */
+/** A UDP server on port 53 of a pod that responds with its name; resolves when it listens. */
 async function serve(netnsFile: string, type: string, name: string): Promise<ChildProcess> {
   const script = `${socket} socket.on('message', (_, { port, address }) => socket.send('${name}', port, address)); socket.bind(53, () => console.log('up'));`;
   const server = spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', script, type], {
@@ -143,9 +143,9 @@ async function sendTo(family: Family): Promise<void> {
     for (const [number, file] of pods.entries()) programs.push(await serve(file, type, `pod ${number}`));
     const sender = sendSteadily(two!.netnsFile, type, hostOf(one!), 5353);
     programs.push(sender);
-    const answers = createInterface(sender.stdout!)[Symbol.asyncIterator]();
+    const responses = createInterface(sender.stdout!)[Symbol.asyncIterator]();
     const next = async () =>
-      (await Promise.race([answers.next(), once(AbortSignal.timeout(240_000), 'abort')])) as { value?: string };
+      (await Promise.race([responses.next(), once(AbortSignal.timeout(240_000), 'abort')])) as { value?: string };
     // Its conntrack entry exists before the port is forwarded.
     while (!flowIds()) await setTimeout(20);
     await one!.network.setHostPorts(forwardTo(0));

@@ -64,9 +64,9 @@ let haproxy: Haproxy;
 let onNode: Program;
 let outside: Program;
 
-const ask = (host: string, path = '/', headers: object = {}) =>
-  outside.ask<{ status?: number; got: Record<string, string>; challenge?: string }>({ path, headers: { host, ...headers } });
-const statusOf = async (host: string, path?: string) => (await ask(host, path)).status;
+const request = (host: string, path = '/', headers: object = {}) =>
+  outside.request<{ status?: number; got: Record<string, string>; challenge?: string }>({ path, headers: { host, ...headers } });
+const statusOf = async (host: string, path?: string) => (await request(host, path)).status;
 
 const serviceOf = (spec: object, status?: object) => ({ metadata: { name: 'any' }, spec, status }) as Service;
 const external = (externalName: string) =>
@@ -106,7 +106,7 @@ test.before(async () => {
   node!.run('ip', 'route', 'add', barred['link-local'], 'dev', 'eth0');
   onNode = new Program(node!.netnsFile, program);
   outside = new Program(host!.netnsFile, program);
-  await Promise.all([onNode, outside].map((one) => one.ask({ ip: outsideIp })));
+  await Promise.all([onNode, outside].map((one) => one.request({ ip: outsideIp })));
 
   const flags = 'req -x509 -nodes -keyout - -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /O=proxy';
   haproxy = new Haproxy({
@@ -127,21 +127,21 @@ test.after(async () => {
 
 test("an ExternalName gets the requests with the client's Host, while another name gets no answer", async () => {
   const waiting = statusOf('silent.test').then(() => 'silent.test');
-  const served = Promise.all(['named.test', 'literal.test'].map(async (host) => (await ask(host)).got.host));
+  const served = Promise.all(['named.test', 'literal.test'].map(async (host) => (await request(host)).got.host));
   assert.equal(await Promise.race([waiting, served]), ['named.test', 'literal.test']);
 });
 
 test('a name that later resolves to an address of the node or the cluster gets 502', async () => {
   for (const [name, ip] of Object.entries(barred)) {
-    await outside.ask({ ip: outsideIp });
+    await outside.request({ ip: outsideIp });
     await until(async () => (await statusOf('named.test')) === 200);
-    await outside.ask({ ip });
+    await outside.request({ ip });
     assert.is(await statusOf('named.test'), 502, name);
   }
 });
 
 test("a new Service's address is barred", async () => {
-  await outside.ask({ ip: laterServiceIp });
+  await outside.request({ ip: laterServiceIp });
   assert.is(await statusOf('named.test'), 200);
   await apply(serviceOf({ externalIPs: [laterServiceIp] }));
   assert.is(await statusOf('named.test'), 502);
@@ -153,13 +153,13 @@ test('a host that leads back to the proxy ends after one round', async () => {
 
 test("the administrator's Service serves the listed errors, and gets no credentials", async () => {
   const secrets = { cookie: 'secret', authorization: 'secret', 'x-api-key': 'secret' };
-  const { status, got, challenge } = await ask('errors.test', '/401?token=secret', { accept: 'text/html', ...secrets });
+  const { status, got, challenge } = await request('errors.test', '/401?token=secret', { accept: 'text/html', ...secrets });
   assert.equal([status, challenge], [401, 'Basic']);
   assert.equal([got.url, got['x-format'], got['x-original-uri'], got['x-namespace']], ['/', 'text/html', '/401', 'shop']);
   assert.not.match(JSON.stringify(got), 'secret');
 
-  assert.is((await ask('empty.test')).got['x-code'], '503');
-  assert.is((await ask('errors.test', '/404')).got.url, '/404');
+  assert.is((await request('empty.test')).got['x-code'], '503');
+  assert.is((await request('errors.test', '/404')).got.url, '/404');
 });
 
 test.run();

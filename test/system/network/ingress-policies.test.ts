@@ -68,7 +68,7 @@ async function expectClosed(...groups: object[]): Promise<void> {
   let found: string[] = [];
   const matches = async () => {
     found = await Promise.all(
-      Object.keys(routes).map(async (name) => `${name} ${stateOf(await programs[0]!.ask(`${name}.test`))}`),
+      Object.keys(routes).map(async (name) => `${name} ${stateOf(await programs[0]!.request(`${name}.test`))}`),
     );
     return found.join() === expected.join();
   };

@@ -59,7 +59,7 @@ require('node:http2').createServer((request, response) => response.end(name + ' 
 server.listen(8080, () => console.log('up'));`;
 
 /** Sends the given requests and prints for each: status, body or redirect location, and whose certificate was presented. */
-const askProgram = `
+const requestProgram = `
 const [address] = process.argv.slice(1);
 const http = require('node:http'), https = require('node:https'), http2 = require('node:http2');
 const ask = ({ host, path = '/', tls, h2, upgrade, method = 'GET', more, show }) => new Promise((resolve) => {
@@ -114,7 +114,7 @@ const socket = require('node:net').connect({ host: address, port: 80, localAddre
 socket.write('PROXY TCP4 192.0.2.7 192.0.2.8 4000 80\\r\\nGET /x HTTP/1.1\\r\\nHost: example.com\\r\\nConnection: close\\r\\n\\r\\n');
 socket.pipe(process.stdout);`;
 
-interface Asked {
+interface SentRequest {
   host: string;
   path?: string;
   tls?: boolean;
@@ -133,15 +133,15 @@ function runOutside(program: string, ...args: string[]): Promise<string> {
   return readAll(spawn('nsenter', command, { stdio: ['ignore', 'pipe', 'inherit'] }).stdout);
 }
 
-const ask = (...requests: Asked[]) => visitor.ask<string[]>(requests);
+const send = (...requests: SentRequest[]) => visitor.request<string[]>(requests);
 
 /** Retries until the response matches: API writes take a moment to propagate. */
-async function askUntil(expected: string, request: Asked): Promise<void> {
+async function requestUntil(expected: string, request: SentRequest): Promise<void> {
   const untilMs = clock.monotonicMs() + timeoutMs;
   for (;;) {
-    const [answer] = await ask(request);
-    if (answer === expected) return;
-    if (clock.monotonicMs() > untilMs) assert.is(answer, expected, JSON.stringify([request, warnings]));
+    const [response] = await send(request);
+    if (response === expected) return;
+    if (clock.monotonicMs() > untilMs) assert.is(response, expected, JSON.stringify([request, warnings]));
     await delay(clock, 50);
   }
 }
@@ -247,7 +247,7 @@ const publishedPorts = async (annotation: string) => (await world.client.get(r.n
 test.before(async () => {
   hosts = new TestNodes();
   [host, outside] = await hosts.make(2);
-  visitor = new Program(outside!.netnsFile, askProgram, host!.nodeIp);
+  visitor = new Program(outside!.netnsFile, requestProgram, host!.nodeIp);
   await host?.network.start(host.podCidr, host.nodeIp);
   for (const name of ['a', 'b', 'c']) await startPod(name);
   world = await admissionWorld();
@@ -278,9 +278,9 @@ test('hosts, wildcards and paths are routed to their Services, over every HTTP v
   const paths = [pathTo('web'), pathTo('shop', '/shop/'), pathTo('shop', '/exact', 'Exact')];
   await world.make('Ingress', ingressOf('site', 'example.com', paths));
   await world.make('Ingress', ingressOf('wild', '*.example.com', [pathTo('shop', '/')]));
-  await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'example.com' });
-  await askUntil(`200 b / ${outside?.nodeIp} http`, { host: 'one.example.com' });
-  const table: [Asked, string][] = [
+  await requestUntil(`200 a / ${outside?.nodeIp} http`, { host: 'example.com' });
+  await requestUntil(`200 b / ${outside?.nodeIp} http`, { host: 'one.example.com' });
+  const table: [SentRequest, string][] = [
     [{ host: 'Example.com:80', path: '/x?y=1' }, 'a /x?y=1'],
     [{ host: 'example.com', path: '/shop' }, 'b /shop'],
     [{ host: 'example.com', path: '/shop/1' }, 'b /shop/1'],
@@ -293,13 +293,13 @@ test('hosts, wildcards and paths are routed to their Services, over every HTTP v
     [{ host: 'example.com', h2: true, path: '/shop' }, 'b /shop'],
     [{ host: 'example.com', more: { cookie: 'a'.repeat(64_000) } }, 'a /'],
   ];
-  const answers = await ask(...table.map(([request]) => request));
+  const responses = await send(...table.map(([request]) => request));
   for (const [index, [request, expected]] of table.entries()) {
     const proto = request.h2 ? 'https' : 'http';
-    assert.is(answers[index], `200 ${expected} ${outside?.nodeIp} ${proto}`, JSON.stringify(request).slice(0, 200));
+    assert.is(responses[index], `200 ${expected} ${outside?.nodeIp} ${proto}`, JSON.stringify(request).slice(0, 200));
   }
   assert.is(await publishedPorts(servedPortsAnnotation), '80,443');
-  const nowhere = await ask({ host: 'two.one.example.com' }, { host: 'example.org' }, { host: 'example.com', upgrade: true });
+  const nowhere = await send({ host: 'two.one.example.com' }, { host: 'example.org' }, { host: 'example.com', upgrade: true });
   assert.equal(nowhere, [
     '404 No Ingress or route matches this host and path.',
     '404 No Ingress or route matches this host and path.',
@@ -317,13 +317,13 @@ test('each host shows its own certificate, a changed one at once, others the def
   await world.make('Secret', await secret('first'));
   const tls = [{ hosts: ['safe.test'], secretName: 'cert' }];
   await world.make('Ingress', ingressOf('safe', 'safe.test', [pathTo('web')], { tls }));
-  await askUntil(`200 a / ${outside?.nodeIp} https by first`, { host: 'safe.test', tls: true });
-  const [plain, other] = await ask({ host: 'safe.test', path: '/x?y' }, { host: 'example.com', tls: true });
+  await requestUntil(`200 a / ${outside?.nodeIp} https by first`, { host: 'safe.test', tls: true });
+  const [plain, other] = await send({ host: 'safe.test', path: '/x?y' }, { host: 'example.com', tls: true });
   assert.is(plain, '308 https://safe.test/x?y');
   assert.is(other, `200 a / ${outside?.nodeIp} https by Kontiki Ingress default certificate`);
   const { data } = await secret('second');
   await world.client.patch(r.secrets, 'cert', 'merge', { data }, { namespace: 'default' });
-  await askUntil(`200 a / ${outside?.nodeIp} https by second`, { host: 'safe.test', tls: true });
+  await requestUntil(`200 a / ${outside?.nodeIp} https by second`, { host: 'safe.test', tls: true });
   await world.make('Secret', await secret('third', 'late'));
   await world.client.patch(
     r.ingresses,
@@ -332,7 +332,7 @@ test('each host shows its own certificate, a changed one at once, others the def
     { spec: { tls: [...tls, { hosts: ['*.safe.test'], secretName: 'late' }] } } as never,
     { namespace: 'default' },
   );
-  await askUntil('404 No Ingress or route matches this host and path. by third', { host: 'a.safe.test', tls: true });
+  await requestUntil('404 No Ingress or route matches this host and path. by third', { host: 'a.safe.test', tls: true });
   assert.equal(
     problems.filter(({ code }) => code === 'HaproxyRejectedUpdate'),
     [],
@@ -349,11 +349,11 @@ test('annotations of ingress-nginx change paths, refuse requests, let browsers r
   await createAnnotated('open', '/', { 'enable-cors': 'true', 'cors-allow-origin': 'https://a.example, https://b.example' });
   await createAnnotated('sticky', '/', { affinity: 'cookie', 'session-cookie-name': 'route' });
   await createAnnotated('moved', '/app(/|$)(.*)', { 'rewrite-target': '/new/$2' });
-  await askUntil(`200 a /new/x?y=1 ${from}`, { host: 'moved.test', path: '/app/x?y=1' });
+  await requestUntil(`200 a /new/x?y=1 ${from}`, { host: 'moved.test', path: '/app/x?y=1' });
   const origin = { origin: 'https://b.example' };
   const preflight = { method: 'OPTIONS', more: { ...origin, 'access-control-request-method': 'PUT' } };
   const allowed = 'access-control-allow-origin';
-  const table: [Asked, RegExp][] = [
+  const table: [SentRequest, RegExp][] = [
     [{ host: 'moved.test', path: '/app' }, /^200 a \/new\/ /],
     [{ host: 'closed.test' }, /^403 /],
     [{ host: 'small.test', method: 'POST', more: { 'content-length': '0' } }, /^200 a /],
@@ -364,13 +364,13 @@ test('annotations of ingress-nginx change paths, refuse requests, let browsers r
     [{ host: 'open.test', ...preflight, show: 'access-control-allow-methods' }, /^204 GET, PUT/],
     [{ host: 'sticky.test', show: 'set-cookie' }, /^200 route=[0-9a-f]+; path=\/; HttpOnly$/],
   ];
-  const answers = await ask(...table.map(([request]) => request));
+  const responses = await send(...table.map(([request]) => request));
   for (const [index, [request, expected]] of table.entries())
-    assert.match(answers[index] ?? '', expected, JSON.stringify(request).slice(0, 200));
+    assert.match(responses[index] ?? '', expected, JSON.stringify(request).slice(0, 200));
   // A pod that comes later has a cookie of its own, too.
   await setPods('web', ['b']);
-  await askUntil(`200 b / ${from}`, { host: 'sticky.test' });
-  assert.match((await ask({ host: 'sticky.test', show: 'set-cookie' }))[0] ?? '', /^200 route=[0-9a-f]+;/);
+  await requestUntil(`200 b / ${from}`, { host: 'sticky.test' });
+  assert.match((await send({ host: 'sticky.test', show: 'set-cookie' }))[0] ?? '', /^200 route=[0-9a-f]+;/);
   await setPods('web', ['a']);
 });
 
@@ -394,27 +394,27 @@ test('users log in, a canary gets its requests, and pods may speak HTTP/2', asyn
     'auth-secret': 'users',
     'auth-realm': "Only 'us'",
   });
-  await askUntil('401 Basic realm="Only \'us\'"', { host: 'login.test', show: 'www-authenticate' });
+  await requestUntil('401 Basic realm="Only \'us\'"', { host: 'login.test', show: 'www-authenticate' });
   const as = (user: string, password: string) => ({
     host: 'login.test',
     more: { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}` },
   });
-  const table: [Asked, RegExp][] = [
-    ...['apache', 'sha1', 'sha2', 'apache'].map((user): [Asked, RegExp] => [as(user, 'secret'), /^200 a /]),
-    ...['apache', 'sha1', 'sha2', 'nobody'].map((user): [Asked, RegExp] => [as(user, 'wrong'), /^401 /]),
+  const table: [SentRequest, RegExp][] = [
+    ...['apache', 'sha1', 'sha2', 'apache'].map((user): [SentRequest, RegExp] => [as(user, 'secret'), /^200 a /]),
+    ...['apache', 'sha1', 'sha2', 'nobody'].map((user): [SentRequest, RegExp] => [as(user, 'wrong'), /^401 /]),
     [{ host: 'canary.test' }, /^200 a /],
     [{ host: 'canary.test', more: { 'x-new': 'always' } }, /^200 b /],
     [{ host: 'canary.test', more: { 'x-new': 'never', cookie: 'new=always' } }, /^200 a /],
     [{ host: 'canary.test', more: { cookie: 'new=always' } }, /^200 b /],
     [{ host: 'grpc.test', h2: true }, /^200 a by HTTP\/2.0$/],
   ];
-  const answers = await ask(...table.map(([request]) => request));
+  const responses = await send(...table.map(([request]) => request));
   for (const [index, [request, expected]] of table.entries())
-    assert.match(answers[index] ?? '', expected, JSON.stringify(request));
+    assert.match(responses[index] ?? '', expected, JSON.stringify(request));
   await world.client.patch(r.endpointSlices, 'grpc-1', 'merge', { endpoints: sliceOf('grpc', ['b']).endpoints } as never, {
     namespace: 'default',
   });
-  await askUntil('200 b by HTTP/2.0', { host: 'grpc.test' });
+  await requestUntil('200 b by HTTP/2.0', { host: 'grpc.test' });
 });
 
 test('the classes of the tutorials: other controllers keep theirs, and a new default class gets what names none', async () => {
@@ -426,15 +426,15 @@ test('the classes of the tutorials: other controllers keep theirs, and a new def
   await classOf('nginx-example');
   await world.make('Ingress', ingressOf('named', 'named.test', [pathTo('web')], { ingressClassName: 'nginx-example' }));
   await world.make('Ingress', ingressOf('before', 'before.test', [pathTo('web')]));
-  await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'before.test' });
+  await requestUntil(`200 a / ${outside?.nodeIp} http`, { host: 'before.test' });
   await setDefault('false');
   await classOf('nginx', { [isDefault]: 'true' });
   await world.make('Ingress', ingressOf('after', 'after.test', [pathTo('web')]));
   await world.make('Ingress', ingressOf('ours', 'ours.test', [pathTo('web')], { ingressClassName: 'kontiki' }));
-  await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'ours.test' });
-  const answers = await ask(...['named', 'after', 'before'].map((name) => ({ host: `${name}.test` })));
+  await requestUntil(`200 a / ${outside?.nodeIp} http`, { host: 'ours.test' });
+  const responses = await send(...['named', 'after', 'before'].map((name) => ({ host: `${name}.test` })));
   assert.equal(
-    answers.map((one) => one.slice(0, 3)),
+    responses.map((one) => one.slice(0, 3)),
     ['404', '404', '200'],
   );
   await world.client.delete(r.ingressClasses, 'nginx');
@@ -487,17 +487,17 @@ test("a node's ports stay with their first user, which its Node reports", async 
 test('a connection without a request stays open while backends are added', async () => {
   const { netnsFile } = outside as TestNode;
   const client = spawn('nsenter', [`--net=${netnsFile}`, 'busybox', 'nc', host!.nodeIp, '80']);
-  const askAgain = async () => {
+  const requestAgain = async () => {
     client.stdin.write('GET / HTTP/1.1\r\nHost: example.com\r\n\r\n');
-    const [answer] = await Promise.race([once(client.stdout, 'data'), once(client, 'exit')]);
-    assert.match(String(answer), /^HTTP\/1.1 200 /);
+    const [response] = await Promise.race([once(client.stdout, 'data'), once(client, 'exit')]);
+    assert.match(String(response), /^HTTP\/1.1 200 /);
   };
-  await askAgain();
+  await requestAgain();
   await makeService('further', ['a']);
   // A backend with rules of its own needs a reload.
   await world.make('Ingress', ingressOf('further', 'further.test', [pathTo('further')], {}, { 'proxy-read-timeout': '7' }));
-  await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'further.test' });
-  await askAgain();
+  await requestUntil(`200 a / ${outside?.nodeIp} http`, { host: 'further.test' });
+  await requestAgain();
   client.stdin.end();
 });
 
@@ -506,7 +506,7 @@ test('a new Ingress is served without a reload, and logged and counted under the
   await agent.server.settled(clock, AbortSignal.timeout(timeoutMs));
   await makeService('plain', ['b']);
   await world.make('Ingress', ingressOf('plain', 'plain.test', [pathTo('plain')]));
-  await askUntil(`200 b / ${outside?.nodeIp} http`, { host: 'plain.test' });
+  await requestUntil(`200 b / ${outside?.nodeIp} http`, { host: 'plain.test' });
   const untilMs = clock.monotonicMs() + timeoutMs;
   while (!(await readData('ingress-access.log')).includes('"plain.test" default_plain_http ')) {
     assert.ok(clock.monotonicMs() < untilMs, 'no request is logged');
@@ -523,7 +523,7 @@ test('a new Ingress is served without a reload, and logged and counted under the
   agent = startAgent();
   await agent.server.settled(clock, AbortSignal.timeout(timeoutMs));
   assert.match(await readData('ingress/haproxy.cfg'), 'default_plain_http');
-  await askUntil(`200 b / ${outside?.nodeIp} http`, { host: 'plain.test' });
+  await requestUntil(`200 b / ${outside?.nodeIp} http`, { host: 'plain.test' });
 });
 
 test("a load balancer passes on the client's address; requests are logged and counted", async () => {
@@ -546,23 +546,23 @@ test("a load balancer passes on the client's address; requests are logged and co
 test('a request that waits for a pod on a partitioned node is answered by another pod', async () => {
   await makeService('cut', ['a', 'b']);
   await world.make('Ingress', ingressOf('cut', 'cut.test', [pathTo('cut')]));
-  await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'cut.test' });
+  await requestUntil(`200 a / ${outside?.nodeIp} http`, { host: 'cut.test' });
   const { netnsFile, server } = pods.get('a')!;
   const waits = once(server.stdout as Readable, 'data');
   // Two requests, because of round-robin.
-  const answers = Promise.all([1, 2].map(() => ask({ host: 'cut.test', path: '/wait-a' })));
+  const responses = Promise.all([1, 2].map(() => send({ host: 'cut.test', path: '/wait-a' })));
   await waits;
   const inPod = (rules: string) => execFileSync('nsenter', [`--net=${netnsFile}`, 'nft', rules]);
   inPod('add table ip cut; add chain ip cut in { type filter hook input priority 0; policy drop; }');
   const expected = `200 b /wait-a ${outside?.nodeIp} http`;
-  assert.equal((await answers).flat(), [expected, expected]);
+  assert.equal((await responses).flat(), [expected, expected]);
   inPod('delete table ip cut');
 });
 
 test('pods come and go, backends are added and the agent is replaced: no request fails', async () => {
   await makeService('busy', ['a', 'b']);
   await world.make('Ingress', ingressOf('busy', 'busy.test', [pathTo('busy')]));
-  await askUntil(`200 a / ${outside?.nodeIp} http`, { host: 'busy.test' });
+  await requestUntil(`200 a / ${outside?.nodeIp} http`, { host: 'busy.test' });
   const { netnsFile } = outside as TestNode;
   const load = spawn('nsenter', [`--net=${netnsFile}`, process.execPath, '-e', loadProgram, host?.nodeIp ?? '', 'busy.test']);
   const result = readAll(load.stdout);
@@ -571,16 +571,16 @@ test('pods come and go, backends are added and the agent is replaced: no request
   await endPod('a');
   await makeService('new', ['c']);
   await world.make('Ingress', ingressOf('new', 'new.test', [pathTo('new')]));
-  await askUntil(`200 c / ${outside?.nodeIp} http`, { host: 'new.test' });
+  await requestUntil(`200 c / ${outside?.nodeIp} http`, { host: 'new.test' });
   await agent.stop();
   agent = startAgent();
   await setPods('busy', ['c']);
   await setPods('new', ['b']);
-  await askUntil(`200 b / ${outside?.nodeIp} http`, { host: 'new.test' });
+  await requestUntil(`200 b / ${outside?.nodeIp} http`, { host: 'new.test' });
   await endPod('b');
   load.stdin.end();
-  const answers = JSON.parse(await result) as Record<string, number>;
-  assert.equal(Object.keys(answers).sort(), ['a', 'b', 'c'], JSON.stringify(answers));
+  const responses = JSON.parse(await result) as Record<string, number>;
+  assert.equal(Object.keys(responses).sort(), ['a', 'b', 'c'], JSON.stringify(responses));
   assert.equal(warnings, []);
 });
 

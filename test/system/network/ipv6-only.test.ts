@@ -159,7 +159,7 @@ const fromOutside = async (...urls: string[]) => lines(await on(outsider, 'busyb
 /** Enough requests that one of two pods is missed less than once in a million runs. */
 const times = 25;
 const often = (url: string) => Array.from({ length: times }, () => url);
-const distinct = (answers: readonly string[]) => [...new Set(answers)].sort();
+const distinct = (responses: readonly string[]) => [...new Set(responses)].sort();
 const all = ['m1', 'm2'];
 
 test('pods on both nodes reach each other by IP address and by Service name', async () => {
@@ -167,8 +167,8 @@ test('pods on both nodes reach each other by IP address and by Service name', as
   assert.equal([addresses.length, podsOf('friend').length], [2, 2]);
   const names = ['http://web/', 'http://web.default.svc.cluster.local/'].map(often);
   for (const { name } of podsOf('friend')) {
-    const answers = await fromPod(name, ...addresses.map((ip) => `http://[${ip}]/`), ...names.flat());
-    for (const some of [answers.splice(0, 2), answers.splice(0, times), answers]) assert.equal(distinct(some), all);
+    const responses = await fromPod(name, ...addresses.map((ip) => `http://[${ip}]/`), ...names.flat());
+    for (const some of [responses.splice(0, 2), responses.splice(0, times), responses]) assert.equal(distinct(some), all);
   }
 });
 

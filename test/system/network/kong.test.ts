@@ -7,7 +7,7 @@ import { routingOf } from '../../../src/routing/ingress/routing.ts';
 import type { KongView } from '../../../src/routing/kong/view.ts';
 import { test } from '../../support/uvu.ts';
 import { testCa } from '../../unit/api/certificates.ts';
-import { askBy, type Request } from './gateway-world.ts';
+import { type Request, requestVia } from './gateway-world.ts';
 
 const plugins: Record<string, [kind: string, config?: object]> = {
   auth: ['basic-auth', { hide_credentials: true, realm: 'the "shop"' }],
@@ -100,8 +100,8 @@ test('passwords, keys, groups, addresses, sizes, headers and redirects', async (
     headers: { origin: 'https://a.test', 'access-control-request-method': 'PUT' },
   };
   const requests = [...cases.map(([request]) => request), preflight];
-  const answers = await askBy(routing, requests, ['web'], await testCa());
-  const summaries = answers.map(({ status, seen, headers }) => {
+  const responses = await requestVia(routing, requests, ['web'], await testCa());
+  const summaries = responses.map(({ status, seen, headers }) => {
     const own = Object.entries(seen?.headers ?? {}).filter(([name]) =>
       /^x-(.|consumer-.*|credential-.*|key)$|^(apikey|authorization)$/.test(name),
     );
@@ -113,9 +113,9 @@ test('passwords, keys, groups, addresses, sizes, headers and redirects', async (
     summaries.slice(0, -1),
     cases.map(([, wanted]) => wanted),
   );
-  const last = answers.at(-1)!;
+  const last = responses.at(-1)!;
   assert.equal([last.status, last.headers['access-control-allow-origin']], [204, 'https://a.test'], 'browsers ask without a key');
-  const { headers } = answers[cases.findIndex(([{ host }]) => host === 'headers.test')]!;
+  const { headers } = responses[cases.findIndex(([{ host }]) => host === 'headers.test')]!;
   assert.equal([headers['x-f'], headers.date], ['a "b" %[src]', undefined]);
 });
 

@@ -111,7 +111,7 @@ async function startDns(common: Parameters<typeof nameInformers>[0]): Promise<vo
   syncNames(zone, names.services, names.slices);
   running.push(names.services.start(stopping.signal), names.slices.start(stopping.signal));
 
-  const forwarder = { ask: async () => undefined } as never;
+  const forwarder = { request: async () => undefined } as never;
   resolver = new Resolver({ zone, hosts: new Map(), cache: new AnswerCache(clock), forwarder, random: common.random });
 }
 
@@ -145,14 +145,14 @@ async function settle(ownPod: Pod): Promise<void> {
 
 async function answersIn(namespace: string): Promise<unknown[]> {
   const services = ['web', 'headless', 'vip', 'alias', 'chain', 'db', 'db.shop', 'pod-1.headless', '_http._tcp.headless'];
-  const questions = services.flatMap((name) =>
+  const requests = services.flatMap((name) =>
     ['A', 'AAAA', 'SRV'].map((type) => [`${name}.${namespace}.svc.cluster.local`, type]),
   );
 
-  const replies = [...questions, ['77.1.43.10.in-addr.arpa', 'PTR']].map(async ([name = '', type]) => {
+  const replies = [...requests, ['77.1.43.10.in-addr.arpa', 'PTR']].map(async ([name = '', type]) => {
     const query = encode({ type: 'query', id: 1, questions: [{ name, type: type as RecordType }] });
     const { flags, answers = [] } = decode((await resolver.answer(query, { tcp: true })) as Buffer);
-    return [name, type, flags, answers.map((answer) => JSON.stringify(answer)).sort()];
+    return [name, type, flags, answers.map((response) => JSON.stringify(response)).sort()];
   });
   return Promise.all(replies);
 }

@@ -81,19 +81,19 @@ async function losesNothing(from: SiteNode, to: SiteNode, act: () => Promise<voi
   ping.stdout.on('data', (data) => {
     text += data;
   });
-  const answered = () => [...text.matchAll(/seq=(\d+)/g)].map(([, number]) => Number(number));
+  const responded = () => [...text.matchAll(/seq=(\d+)/g)].map(([, number]) => Number(number));
   try {
     await act();
-    const count = answered().length;
+    const count = responded().length;
     await until(
       () => 'more answers',
-      () => answered().length > count + 10,
+      () => responded().length > count + 10,
     );
   } finally {
     ping.kill();
   }
   // Drops the last few replies, which may have overtaken an earlier one.
-  const numbers = answered()
+  const numbers = responded()
     .sort((a, b) => a - b)
     .slice(0, -5);
   assert.equal(numbers, [...numbers.keys()]);
@@ -117,11 +117,11 @@ test('a node port and a Service with a backend at a node IP behind NAT work acro
     { ip: '10.97.0.1', protocol: 'tcp', port: 443, backends: [{ ip: neighbour!.options.nodeIp, port: 6443 }] },
   ] as const;
   for (const node of nodes.all) await node.call('setServices', frontends, ['10.97.0.0/16']);
-  const answer = async (file: string, ip: string, port: number) => (await speakers.ask(file, ip, port))[0] ?? '';
-  assert.match(await answer(`/run/netns/${sites.router('home')}`, home!.options.nodeIp, 30_080), /^pod /);
+  const respond = async (file: string, ip: string, port: number) => (await speakers.request(file, ip, port))[0] ?? '';
+  assert.match(await respond(`/run/netns/${sites.router('home')}`, home!.options.nodeIp, 30_080), /^pod /);
   for (const node of [home!, office!, cloud!]) {
     for (const file of [pods.get(node)!.file, node.options.netnsFile])
-      assert.match(await answer(file, '10.97.0.1', 443), /^host /, file);
+      assert.match(await respond(file, '10.97.0.1', 443), /^host /, file);
   }
 });
 
@@ -194,7 +194,7 @@ test('nodes in routed subnets: VXLAN without WireGuard, then WireGuard without l
     `const bound = new Promise((done) => require('node:dgram').createSocket('udp4').bind(8473, done));
 const answer = () => bound;`,
   );
-  await holder.ask('');
+  await holder.request('');
   await two.startAgent();
   await until(
     () => 'the taken port',

@@ -143,7 +143,7 @@ const answer = ({ port, host, path, method, from }) => listening.then(() => new 
   }).on('error', () => resolve({})).end();
 }));`;
 
-interface Answer {
+interface HttpResponse {
   status?: number;
   location?: string;
   got?: string;
@@ -155,9 +155,9 @@ let haproxy: Haproxy;
 let nginx: ReturnType<typeof spawn>;
 let peer: Program;
 
-function ask(port: number, host: string, request = '/'): Promise<Answer> {
+function send(port: number, host: string, request = '/'): Promise<HttpResponse> {
   const [path, method, from] = request.split(' ');
-  return peer.ask({ port, host, path, method, from });
+  return peer.request({ port, host, path, method, from });
 }
 
 function certificate(signer: string): string {
@@ -191,7 +191,7 @@ test.before(async () => {
   const podsOf = ({ service, backendOptions }: (typeof routing.backends)[number]) =>
     service ? [{ ip: podOf(Number(service.slice(1))), port: backendOptions.protocol ? 8443 : 8080 }] : [];
   await haproxy.apply(haproxyState(routing, podsOf, haproxy.settings));
-  for (const port of [80, 8000]) await until(async () => (await ask(port, 'guards.test')).status === 200);
+  for (const port of [80, 8000]) await until(async () => (await send(port, 'guards.test')).status === 200);
 });
 
 test.after(async () => {
@@ -204,20 +204,20 @@ test.after(async () => {
 
 for (const [host, [, requests]] of Object.entries(hosts)) {
   test(`${host} is served as by nginx`, async () => {
-    const answers = (port: number) =>
-      Promise.all(requests.map(async (request) => ({ request, ...(await ask(port, host, request)) })));
-    assert.equal(await answers(80), await answers(8000));
+    const responses = (port: number) =>
+      Promise.all(requests.map(async (request) => ({ request, ...(await send(port, host, request)) })));
+    assert.equal(await responses(80), await responses(8000));
   });
 }
 
 test('a path that exhausts the expression of an access rule is guarded', async () => {
-  const statusOf = async (path: string) => (await ask(80, 'costly.test', path)).status;
+  const statusOf = async (path: string) => (await send(80, 'costly.test', path)).status;
   assert.equal([await statusOf('/aaa'), await statusOf(`/${'a'.repeat(8)}b${'a'.repeat(500)}`)], [200, 403]);
 });
 
 test('an open prefix does not hide a guarded path within it, as it does in nginx', async () => {
   assert.equal(
-    [(await ask(80, 'hidden.test', '/app/a')).status, (await ask(80, 'hidden.test', '/app/admin')).status],
+    [(await send(80, 'hidden.test', '/app/a')).status, (await send(80, 'hidden.test', '/app/admin')).status],
     [200, 403],
   );
 });
@@ -225,7 +225,7 @@ test('an open prefix does not hide a guarded path within it, as it does in nginx
 test('a rate limit allows the burst, for each client that is not exempt', async () => {
   const statuses = async (from: string) => {
     const found: unknown[] = [];
-    for (let count = 0; count < 7; count++) found.push((await ask(80, 'limit.test', `/ GET ${from}`)).status);
+    for (let count = 0; count < 7; count++) found.push((await send(80, 'limit.test', `/ GET ${from}`)).status);
     return found.join(' ');
   };
   for (const from of ['127.0.0.1', '127.0.0.2']) assert.is(await statuses(from), '200 200 200 200 200 200 503');
@@ -233,12 +233,12 @@ test('a rate limit allows the burst, for each client that is not exempt', async 
 });
 
 test('an alias has the paths and access rules of its host, and www redirects to it', async () => {
-  assert.equal([(await ask(80, 'alias.test')).status, (await ask(80, 'alias.test', '/admin')).status], [200, 403]);
-  assert.equal(await ask(80, 'www.main.test', '/a?b'), { status: 308, location: 'http://main.test/a?b' });
+  assert.equal([(await send(80, 'alias.test')).status, (await send(80, 'alias.test', '/admin')).status], [200, 403]);
+  assert.equal(await send(80, 'www.main.test', '/a?b'), { status: 308, location: 'http://main.test/a?b' });
 });
 
 test("ssl-passthrough shows the pod's certificate, for its own host only", async () => {
-  assert.equal([(await ask(443, 'passed.test')).signer, (await ask(443, 'main.test')).signer], ['pod', 'proxy']);
+  assert.equal([(await send(443, 'passed.test')).signer, (await send(443, 'main.test')).signer], ['pod', 'proxy']);
 });
 
 test.run();

@@ -135,7 +135,7 @@ test.after(async () => {
 /** Starts a pod, and makes it the only one of all backends. Only the first is in the configuration file. */
 async function rollOut(): Promise<string> {
   const ip = `127.0.1.${++podCount}`;
-  await pods.ask({ start: ip });
+  await pods.request({ start: ip });
 
   const ingresses = Object.keys(backends).map((name) => {
     const paths = [{ path: '/', pathType: 'Prefix', backend: { service: { name, port: { number: 80 } } } }];
@@ -151,10 +151,10 @@ async function rollOut(): Promise<string> {
   return ip;
 }
 
-const countsOf = (ip: string) => pods.ask<{ opened: number; open: number; requests: number; twice: number }>({ of: ip });
+const countsOf = (ip: string) => pods.request<{ opened: number; open: number; requests: number; twice: number }>({ of: ip });
 
 async function assertServed(request: object): Promise<void> {
-  assert.equal(await clients.ask(request), [200], JSON.stringify(request));
+  assert.equal(await clients.request(request), [200], JSON.stringify(request));
 }
 
 for (const origin of ['in the configuration file', 'added at run time']) {
@@ -187,20 +187,20 @@ test('a connection is not reused after HEAD, since some applications send a body
 
 test('if the pod closes first after all, a GET is retried, and the first POST of an HTTP/1.1 connection is not affected', async () => {
   await rollOut();
-  await pods.ask({ idleMs: 0 });
+  await pods.request({ idleMs: 0 });
   try {
     // Each retry may meet another idle connection. Only the last kind of client leaves more than one.
     for (const client of clientKinds) await assertServed({ client, host: 'http', method: 'GET', count: 5 });
     await assertServed({ client: 'HTTP/1.1 once', host: 'http', count: 5 });
   } finally {
-    await pods.ask({ idleMs: 2_000 });
+    await pods.request({ idleMs: 2_000 });
   }
 });
 
 test('in a rollout no POST fails or arrives twice, and servers with idle connections are deleted', async () => {
   let ip = await rollOut();
   const loads = clientKinds.flatMap((client) => ['http', 'sni', 'h2c'].map((host) => ({ client, host, count: 1e6 })));
-  const results = Promise.all(loads.map((load) => clients.ask(load)));
+  const results = Promise.all(loads.map((load) => clients.request(load)));
   const isBusy = async () => (await countsOf(ip)).requests > 50;
 
   for (let round = 0; round < 3; round++) {
@@ -208,9 +208,9 @@ test('in a rollout no POST fails or arrives twice, and servers with idle connect
     const old = ip;
     ip = await rollOut();
     await until(isBusy);
-    await pods.ask({ stop: old });
+    await pods.request({ stop: old });
   }
-  await clients.ask({ stop: true });
+  await clients.request({ stop: true });
   assert.equal(
     await results,
     loads.map(() => [200]),

@@ -65,10 +65,10 @@ test.after(async () => {
 });
 
 /** The results of concurrent connections from a pod. */
-async function ask({ process, answers }: RunningPod, targets: [host: string, port: number][]): Promise<string[]> {
-  const answer = once(answers, 'line');
+async function request({ process, answers }: RunningPod, targets: [host: string, port: number][]): Promise<string[]> {
+  const response = once(answers, 'line');
   process.stdin?.write(`${JSON.stringify(targets)}\n`);
-  return JSON.parse((await answer)[0]) as string[];
+  return JSON.parse((await response)[0]) as string[];
 }
 
 /** The verdict of `kontiki why connection`. */
@@ -90,16 +90,16 @@ test('81 connections match the policies and `why`, and denied ones are refused',
     await enforce(policies);
     const tables = await Promise.all(
       podNames.map(async (from) => {
-        const answers = await ask(
+        const responses = await request(
           podOf(from),
           podNames.map((to) => [podOf(to).ip, 80]),
         );
-        return answers.flatMap((answer, index) => {
+        return responses.flatMap((response, index) => {
           const to = podNames[index] as string;
           const expected = from === to || allowed(from, to) ? 'open' : 'ECONNREFUSED';
           const verdict = explained(from, to, policies).state;
-          const isVerdictRight = verdict === (answer === 'open' ? 'passes' : 'refused');
-          return answer === expected && isVerdictRight ? [] : [`${from} → ${to}: ${answer}, told: ${verdict}`];
+          const isVerdictRight = verdict === (response === 'open' ? 'passes' : 'refused');
+          return response === expected && isVerdictRight ? [] : [`${from} → ${to}: ${response}, told: ${verdict}`];
         });
       }),
     );
@@ -116,8 +116,8 @@ test('policies apply to the pod behind a Service; a pod reaches itself, and node
   for (const { network } of members) await network.setServices([frontend], ['10.43.0.0/16']);
   await enforce(closed);
   const service: [string, number][] = [['10.43.0.10', 8000]];
-  assert.equal(await ask(podOf('z/a'), service), ['ECONNREFUSED']);
-  assert.equal(await ask(backend, service), ['open'], 'itself');
+  assert.equal(await request(podOf('z/a'), service), ['ECONNREFUSED']);
+  assert.equal(await request(backend, service), ['open'], 'itself');
   const probe = ({ netnsFile }: TestNode, host: string, port: number) => {
     const script = `exec 3<>/dev/tcp/${host}/${port} && head -c 5 <&3; true`;
     return execFileSync('nsenter', [`--net=${netnsFile}`, 'bash', '-c', script], { encoding: 'utf8', stdio: 'pipe' });
@@ -135,7 +135,7 @@ test('policies apply to the pod behind a Service; a pod reaches itself, and node
   for (const { network } of members) await network.setServices([frontend, nodePort], ['10.43.0.0/16']);
   for (const { nodeIp } of members) assert.is(probe(outside, nodeIp, 30_080), '', nodeIp);
   await enforce([]);
-  assert.equal(await ask(podOf('z/a'), service), ['open']);
+  assert.equal(await request(podOf('z/a'), service), ['open']);
   for (const { nodeIp } of members) assert.is(probe(outside, nodeIp, 30_080), 'hello', nodeIp);
 });
 
@@ -172,7 +172,7 @@ test("egress rules hold towards all nodes, also the pod's own and through a Serv
     ] as [NetworkPolicy[], number][]) {
       await enforce(policies);
       const expected = targets.map((_, index) => (index < openCount ? 'open' : 'ECONNREFUSED'));
-      assert.equal(await ask(source, targets), expected);
+      assert.equal(await request(source, targets), expected);
 
       const view = { policies, namespaces, pods: [...pods.values()] };
       const node = { name: host.name, ip: host.nodeIp, node: host.name };
@@ -194,14 +194,14 @@ test("a pod's first connection waits until the other node knows its address", as
   await host.network.restore!(new Set(['unknown']));
   await host.network.setPolicies(isolationsOf([target], { policies, namespaces, pods: [target] }));
 
-  let isAnswered = false;
-  const asked = ask(source, [[target.ip, 80]]).finally(() => {
-    isAnswered = true;
+  let hasResponse = false;
+  const pending = request(source, [[target.ip, 80]]).finally(() => {
+    hasResponse = true;
   });
-  const isDenied = () => isAnswered || host.run('nft', 'list', 'table', 'ip', 'kontiki').includes(`${source.ip} expires`);
+  const isDenied = () => hasResponse || host.run('nft', 'list', 'table', 'ip', 'kontiki').includes(`${source.ip} expires`);
   assert.ok(await poll({ clock: systemClock, intervalMs: 20, timeoutMs: 30_000 }, isDenied));
   await enforce(policies);
-  assert.equal(await asked, ['open']);
+  assert.equal(await pending, ['open']);
 });
 
 test('a new agent takes over what stands; rules that another program has deleted come back', async () => {
@@ -210,11 +210,11 @@ test('a new agent takes over what stands; rules that another program has deleted
   await enforce(closed);
   node.restart();
   await node.network.start(node.podCidr, node.nodeIp);
-  assert.equal(await ask(podOf('z/a'), target), ['ECONNREFUSED'], 'before the new agent knows of any policy');
+  assert.equal(await request(podOf('z/a'), target), ['ECONNREFUSED'], 'before the new agent knows of any policy');
   await enforce(closed);
   node.run('nft', 'delete', 'table', 'ip', 'kontiki');
   await node.network.restore!(new Set(['unknown']));
-  assert.equal(await ask(podOf('z/a'), target), ['ECONNREFUSED']);
+  assert.equal(await request(podOf('z/a'), target), ['ECONNREFUSED']);
 });
 
 test.run();

@@ -12,25 +12,25 @@ require('node:readline').createInterface(process.stdin).on('close', () => proces
 
 export class Program {
   readonly #child;
-  readonly #answers = new EventEmitter().setMaxListeners(0);
-  #asked = 0;
+  readonly #responses = new EventEmitter().setMaxListeners(0);
+  #requests = 0;
 
   /** `source` declares `answer`, and prints nothing. */
   constructor(netnsFile: string, source: string, ...args: string[]) {
     const command = [`--net=${netnsFile}`, process.execPath, '-e', source + listening, ...args];
     this.#child = spawn('nsenter', command, { stdio: ['pipe', 'pipe', 'inherit'] });
-    createInterface(this.#child.stdout).on('line', (line) => this.#answers.emit(...(JSON.parse(line) as [string, unknown])));
+    createInterface(this.#child.stdout).on('line', (line) => this.#responses.emit(...(JSON.parse(line) as [string, unknown])));
     this.#child.once('close', () => {
-      if (this.#answers.listenerCount('error') > 0) this.#answers.emit('error', new Error('the program has ended'));
+      if (this.#responses.listenerCount('error') > 0) this.#responses.emit('error', new Error('the program has ended'));
     });
   }
 
   /** Requests may complete out of order. */
-  async ask<T>(question: unknown): Promise<T> {
-    const id = String(++this.#asked);
-    const answered = once(this.#answers, id);
-    this.#child.stdin.write(`${JSON.stringify([id, question])}\n`);
-    return (await answered)[0] as T;
+  async request<T>(request: unknown): Promise<T> {
+    const id = String(++this.#requests);
+    const responded = once(this.#responses, id);
+    this.#child.stdin.write(`${JSON.stringify([id, request])}\n`);
+    return (await responded)[0] as T;
   }
 
   async end(): Promise<void> {
@@ -78,18 +78,18 @@ export class EchoPeers {
   /** Resolves when it listens on these ports, by TCP and UDP. */
   async add(netnsFile: string, name: string, ...ports: number[]): Promise<void> {
     this.#programs.set(netnsFile, new Program(netnsFile, speaker, name, ...ports.map(String)));
-    await this.ask(netnsFile, '', 0, { count: 0 });
+    await this.request(netnsFile, '', 0, { count: 0 });
   }
 
   /** The result of each sequential connection or datagram from there: the response, or the error. */
-  async ask(
+  async request(
     netnsFile: string,
     host: string,
     port: number,
     { count = 1, timeoutMs = 30_000, udp = false } = {},
   ): Promise<string[]> {
     if (!this.#programs.has(netnsFile)) this.#programs.set(netnsFile, new Program(netnsFile, speaker, ''));
-    return this.#programs.get(netnsFile)!.ask({ host, port, count, timeoutMs, udp });
+    return this.#programs.get(netnsFile)!.request({ host, port, count, timeoutMs, udp });
   }
 
   async end(): Promise<void> {

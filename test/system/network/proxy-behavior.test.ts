@@ -20,7 +20,7 @@ import { until } from '../../support/until.ts';
 import { suite } from '../../support/uvu.ts';
 import { gateway, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
 import { Program } from './programs.ts';
-import { type Answer, clientsProgram, type Progress, podsProgram, type Request } from './proxy-programs.ts';
+import { clientsProgram, type HttpResponse, type Progress, podsProgram, type Request } from './proxy-programs.ts';
 import { type TestNode, TestNodes } from './test-hosts.ts';
 
 const test = suite('the behavior of the proxy');
@@ -53,7 +53,7 @@ test.before(async () => {
   const { executor, netnsFile } = node;
   pods = new Program(netnsFile, podsProgram);
   clients = new Program(netnsFile, clientsProgram);
-  await pods.ask({});
+  await pods.request({});
 
   const pem = certificate('default', 'default.test')['tls.crt'];
   const logger: Logger = { ...silentLogger, warn: (fields) => warnings.push(fields) };
@@ -132,10 +132,11 @@ async function apply(state: HaproxyState): Promise<void> {
 }
 
 const serve = (world: World) => apply(stateOf(world));
-const ask = (name: string, request: Partial<Request> = {}) => clients.ask<Answer>({ host: `${name}.teams.test`, ...request });
+const send = (name: string, request: Partial<Request> = {}) =>
+  clients.request<HttpResponse>({ host: `${name}.teams.test`, ...request });
 const webSocket = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==' };
-const counts = () => pods.ask<Record<string, number>>({});
-const progress = () => clients.ask<Progress>({ progress: true });
+const counts = () => pods.request<Record<string, number>>({});
+const progress = () => clients.request<Progress>({ progress: true });
 const workerPid = async () => /^Pid: (\d+)/m.exec((await haproxy.report()).info)![1];
 const listeningPids = () =>
   node
@@ -167,8 +168,8 @@ test('a request whose pod ends without a response gets a 502, and only a GET is 
       if (kind.headers && method === 'GET') continue;
       const path = `/${how}-${name}-${method}-${index}`;
       // Then there are idle connections to the client and to the pod.
-      assert.is((await ask(name, { ...kind, headers: {} })).status, 200);
-      assert.is((await ask(name, { ...kind, method, path })).status, 502, path);
+      assert.is((await send(name, { ...kind, headers: {} })).status, 200);
+      assert.is((await send(name, { ...kind, method, path })).status, 502, path);
       assert.ok((await counts())[path]! <= (method === 'GET' ? 4 : 1), path);
       assert.ok((await logLineOf(path)).includes('502'), path);
     }
@@ -185,8 +186,8 @@ test('a request without a verdict of its auth server is counted, unless its clie
   // The proxy refuses to connect to this address.
   const guarded = ingress('guarded', { 'auth-url': 'http://127.0.0.1:1/' });
   await serve({ ingresses: [ingress('plain'), guarded] });
-  assert.is((await ask('guarded', { path: '/loop', headers: { 'x-sent-from': 'kontiki' } })).status, 508);
-  assert.is((await ask('guarded', { path: '/no-verdict' })).status, 503);
+  assert.is((await send('guarded', { path: '/loop', headers: { 'x-sent-from': 'kontiki' } })).status, 508);
+  assert.is((await send('guarded', { path: '/no-verdict' })).status, 503);
   await logLineOf('/no-verdict');
 
   const { backends } = withCallers(routingOf([guarded as never], () => undefined));
@@ -197,39 +198,39 @@ test('a request without a verdict of its auth server is counted, unless its clie
 test('a client that leaves is not logged as a failure of the pod', async () => {
   for (const [index, kind] of [{ connection: 'leaves', headers: { 'content-length': '100' } }, { h2: true }].entries()) {
     const path = `/hold-left-${index}`;
-    await ask('plain', { ...kind, headers: {} });
-    const answer = ask('plain', { ...kind, path, method: 'POST' });
+    await send('plain', { ...kind, headers: {} });
+    const response = send('plain', { ...kind, path, method: 'POST' });
     await until(async () => (await counts())[path]);
-    await ask('', { leave: true });
-    await answer;
+    await send('', { leave: true });
+    await response;
     assert.not.ok((await logLineOf(path)).includes('502'));
     await until(async () => (await counts())[`${path} closed`] || !kind.h2);
   }
 });
 
 test('a client that closes only its sending side gets its response', async () => {
-  const answer = ask('plain', { path: '/hold-half', endsEarly: true });
+  const response = send('plain', { path: '/hold-half', endsEarly: true });
   await until(async () => (await counts())['/hold-half']);
-  await ask('plain');
-  await pods.ask({ release: true });
-  assert.is((await answer).status, 200);
+  await send('plain');
+  await pods.request({ release: true });
+  assert.is((await response).status, 200);
 });
 
 test('a response whose pod ends in its body is reset for an HTTP/2 client', async () => {
-  const answer = ask('plain', { h2: true, path: '/cut' });
+  const response = send('plain', { h2: true, path: '/cut' });
   await until(async () => (await progress()).answered);
-  await pods.ask({ release: true });
-  assert.equal(await answer, { status: 200, isCut: true });
+  await pods.request({ release: true });
+  assert.equal(await response, { status: 200, isCut: true });
 });
 
 test('HTTP/2 uploads that their pods do not read delay no other request of the connection', async () => {
   const shared = { h2: true, connection: 'uploads' };
   const [paths, bodyBytes] = [['/stall-1', '/stall-2'], 3.5 * 2 ** 20];
-  const uploads = paths.map((path) => ask('plain', { ...shared, method: 'PUT', path, bodyBytes }));
+  const uploads = paths.map((path) => send('plain', { ...shared, method: 'PUT', path, bodyBytes }));
   await until(async () => (await progress()).sentBytes === paths.length * bodyBytes);
-  for (const method of ['GET', 'POST']) assert.is((await ask('plain', { ...shared, method })).status, 200);
+  for (const method of ['GET', 'POST']) assert.is((await send('plain', { ...shared, method })).status, 200);
 
-  await pods.ask({ release: true });
+  await pods.request({ release: true });
   for (const upload of uploads) assert.is((await upload).status, 200);
 });
 
@@ -248,24 +249,24 @@ test('quiet WebSockets, and quiet responses of IngressRoutes and GRPCRoutes, out
   await apply({ ...state, text: state.text.replace(/timeout (client|server) 60s/g, 'timeout $1 1s') });
 
   const quiet = [
-    ...['plain', 'sized', 'route'].map((name) => ask(name, { headers: webSocket })),
-    ...['route', 'grpc'].flatMap((name) => ['/hold', '/hold-stream'].map((path) => ask(name, { path }))),
+    ...['plain', 'sized', 'route'].map((name) => send(name, { headers: webSocket })),
+    ...['route', 'grpc'].flatMap((name) => ['/hold', '/hold-stream'].map((path) => send(name, { path }))),
   ];
   await until(async () => (await counts()).held === quiet.length);
   // The Ingress for the same Service keeps its timeout. Twice, so that the others have been quiet for longer.
   for (const method of ['GET', 'POST']) {
-    await ask('plain', { connection: 'slow' });
-    assert.is((await ask('plain', { connection: 'slow', path: '/hold', method })).status, 504);
+    await send('plain', { connection: 'slow' });
+    assert.is((await send('plain', { connection: 'slow', path: '/hold', method })).status, 504);
   }
-  await pods.ask({ release: true });
+  await pods.request({ release: true });
   assert.equal(
     (await Promise.all(quiet)).map(({ status, isCut }) => (isCut ? 'cut' : status)),
     [101, 101, 101, 200, 200, 200, 200],
   );
 
-  const left = ask('route', { path: '/hold-abandoned' });
+  const left = send('route', { path: '/hold-abandoned' });
   await until(async () => (await counts())['/hold-abandoned']);
-  await ask('', { leave: true });
+  await send('', { leave: true });
   await left;
   await until(async () => (await counts())['/hold-abandoned closed']);
 });
@@ -276,7 +277,7 @@ test('a further IngressRoute needs no reload', async () => {
   const worker = await workerPid();
   await serve({ ingressRoutes: [...ingressRoutes, ingressRoute('second', 'second')] });
   assert.is(await workerPid(), worker);
-  assert.is((await ask('second')).status, 200);
+  assert.is((await send('second')).status, 200);
 });
 
 test('a connection that was idle during a reload gets the current pods and rules', async () => {
@@ -285,34 +286,34 @@ test('a connection that was idle during a reload gets the current pods and rules
     { connection: 'plain', from: '127.0.2.1', method: 'POST' },
     { connection: 'tls', from: '127.0.2.2', method: 'POST', tls: true },
   ];
-  for (const kind of kinds) await ask('shop', kind);
-  await ask('blog', { connection: 'blog' });
+  for (const kind of kinds) await send('shop', kind);
+  await send('blog', { connection: 'blog' });
 
   const ingresses = [ingress('shop'), ingress('blog', { 'whitelist-source-range': '192.0.2.0/24' })];
   await serve({ ingresses });
-  await until(async () => (await ask('blog')).status === 403);
+  await until(async () => (await send('blog')).status === 403);
   await serve({ ingresses, pod: '127.0.1.2' });
 
   for (const kind of kinds) {
-    const { pod, isReused, headers = {} } = await ask('shop', kind);
+    const { pod, isReused, headers = {} } = await send('shop', kind);
     assert.equal(
       [pod, isReused, headers['x-forwarded-for'], headers['x-forwarded-proto'], headers['x-forwarded-port']],
       ['127.0.1.2', true, kind.from, ...(kind.tls ? ['https', '443'] : ['http', '80'])],
     );
   }
-  assert.is((await ask('blog', { connection: 'blog' })).status, 403);
+  assert.is((await send('blog', { connection: 'blog' })).status, 403);
 });
 
 test("when old workers exceed a tenth of the node's memory, the oldest WebSockets are closed", async () => {
-  await pods.ask({ release: true });
-  const opened: { worker: number; answer: Promise<Answer> }[] = [];
+  await pods.request({ release: true });
+  const opened: { worker: number; answer: Promise<HttpResponse> }[] = [];
   const reloadAndOpen = async () => {
     const state = stateOf({ ingresses: [ingress('shop', { 'proxy-read-timeout': String(100 + opened.length) })] });
     for (let waitMs = await haproxy.apply(state); waitMs > 0; waitMs = await haproxy.apply(state)) skippedMs += waitMs;
     // The old worker may still accept connections.
     const worker = Number(await workerPid());
     await until(async () => opened.every((old) => !listeningPids().includes(old.worker)));
-    opened.push({ worker, answer: ask('shop', { headers: webSocket }) });
+    opened.push({ worker, answer: send('shop', { headers: webSocket }) });
     await until(async () => (await counts()).held === opened.length);
   };
   // Earlier tests have left old workers too.
@@ -337,7 +338,7 @@ test("when old workers exceed a tenth of the node's memory, the oldest WebSocket
   memoryBytes = undefined;
 
   for (const { answer } of opened.slice(0, 4)) assert.equal(await answer, { status: 101, isCut: true });
-  await pods.ask({ release: true });
+  await pods.request({ release: true });
   for (const { answer } of opened.slice(4)) assert.equal(await answer, { status: 101 });
 });
 
@@ -359,11 +360,11 @@ test('pods change during a slow check and a slow reload, which then succeeds', a
     execFileSync('sh', ['-c', 'rm "$0" && mkfifo "$0"', pipe]);
     skippedMs += 14_000;
     currentServers = stateOf({ ...world, pod }).servers;
-    await until(async () => (await ask('shop')).pod === pod);
+    await until(async () => (await send('shop')).pod === pod);
   }
   await applied;
   currentServers = undefined;
-  await until(async () => (await ask('shop')).pod === '127.0.1.4');
+  await until(async () => (await send('shop')).pod === '127.0.1.4');
 });
 
 test("costly password hashes delay neither a reload nor another namespace's logins", async () => {
@@ -375,7 +376,7 @@ test("costly password hashes delay neither a reload nor another namespace's logi
   await serve({ ingresses: [ingress('costly', login), ingress('cheap', login)], secrets });
 
   const logIn = async (name: string, credentials: string) =>
-    (await ask(name, { headers: { authorization: `Basic ${Buffer.from(credentials).toString('base64')}` } })).status;
+    (await send(name, { headers: { authorization: `Basic ${Buffer.from(credentials).toString('base64')}` } })).status;
   const crypt = () => JSON.parse(readFileSync(join(hosts.dir, 'data-1/ingress-passwords.json'), 'utf8')).pid as number;
   const costly = logIn('costly', 'ann:guess');
   const child = await until(async () => Number(readFileSync(`/proc/${crypt()}/task/${crypt()}/children`, 'utf8')));
@@ -405,15 +406,15 @@ test('a host gets the certificate of the namespace with its rule, if that has on
     ...names.map((name) => ingress(name, {}, wildcard)),
     ...['claims', 'named'].map((name) => ingress(name, {}, 'named.teams.test')),
   ];
-  const served = () => Promise.all([...names, 'named'].map(async (name) => (await ask(name, { tls: true })).certified));
+  const served = () => Promise.all([...names, 'named'].map(async (name) => (await send(name, { tls: true })).certified));
   await serve({ ingresses, secrets });
-  await until(async () => (await ask('own', { tls: true })).certified !== 'default');
+  await until(async () => (await send('own', { tls: true })).certified !== 'default');
   assert.equal(await served(), ['a', 'own', 'rsa', 'a', 'a', 'named']);
 
   // A chain that is too long for a command comes with another namespace's renewal.
   const long = { ...secrets.named, 'tls.crt': secrets.named['tls.crt'] + secrets.unfit['tls.crt'].repeat(400) };
   await serve({ ingresses, secrets: { ...secrets, named: long, own: certificate('renewed', wildcard) } });
-  await until(async () => (await ask('own', { tls: true })).certified === 'renewed');
+  await until(async () => (await send('own', { tls: true })).certified === 'renewed');
 });
 
 const trustedProxies = ['127.0.2.0/24', '2001:db8:1::/48'];
@@ -422,8 +423,8 @@ const proxy = '127.0.2.1';
 test('pods get no header that passes for one of a proxy, and a rule can still read it', async () => {
   const match = 'Host(`route.teams.test`) && Header(`api_key`, `a`)';
   await serve({ ingresses: [ingress('plain')], ingressRoutes: [ingressRoute('route', 'plain', { match })], trustedProxies });
-  await until(async () => (await ask('route', { headers: { api_key: 'a' } })).status === 200);
-  assert.is((await ask('route', { headers: { api_key: 'b' } })).status, 404);
+  await until(async () => (await send('route', { headers: { api_key: 'a' } })).status === 200);
+  assert.is((await send('route', { headers: { api_key: 'b' } })).status, 404);
 
   const ofProxies = [
     ...['x-forwarded-prefix', 'ssl-client-verify', 'ssl-client-subject-dn', 'ssl-client-cert', 'x-ssl-client-cn'],
@@ -440,7 +441,7 @@ test('pods get no header that passes for one of a proxy, and a rule can still re
   ];
   const headers = { ...Object.fromEntries(names.map((name) => [name, 'forged'])), connection: 'X-Real-IP, forged' };
   const passed = async (from: string) =>
-    Object.entries((await ask('plain', { headers, from })).headers!).flatMap(([name, value]) =>
+    Object.entries((await send('plain', { headers, from })).headers!).flatMap(([name, value]) =>
       /forged/.test(value) ? name : [],
     );
   assert.equal(await passed('127.0.3.1'), others);
@@ -454,7 +455,7 @@ test("a host's second Ingress needs its client certificate, also on a connection
   await serve({ ingresses: [main, second], secrets: { mutual: { 'tls.crt': pem, 'tls.key': pem, 'ca.crt': pem } } });
 
   const headers = { host: 'mutual.teams.test' };
-  assert.is((await ask('other', { tls: true, path: '/second', headers })).status, 421);
+  assert.is((await send('other', { tls: true, path: '/second', headers })).status, 421);
 });
 
 test('each rate limit of a rule applies, and its count outlasts a reload', async () => {
@@ -465,11 +466,11 @@ test('each rate limit of a rule applies, and its count outlasts a reload', async
   const limited = { middlewares: middlewares.map(({ metadata }) => metadata) };
   const world = { middlewares, ingressRoutes: ['first', 'second'].map((name) => ingressRoute(name, 'counted', limited)) };
   await serve(world);
-  await until(async () => (await ask('first')).status === 429);
+  await until(async () => (await send('first')).status === 429);
 
   await serve({ ...world, ingresses: [ingress('office', { 'whitelist-source-range': '192.0.2.0/24' })] });
   await countsPassedOn(haproxy.settings.socket, 'office_');
-  assert.equal([(await ask('first')).status, (await ask('second')).status], [429, 200]);
+  assert.equal([(await send('first')).status, (await send('second')).status], [429, 200]);
 });
 
 test("a trusted proxy's X-Forwarded-For counts for pods, allow lists, rate limits and the log", async () => {
@@ -479,9 +480,9 @@ test("a trusted proxy's X-Forwarded-For counts for pods, allow lists, rate limit
     ingressRoutes: [ingressRoute('rate', 'rate', { middlewares: [{ name: 'rate' }] })],
     ...{ middlewares, trustedProxies },
   });
-  await until(async () => (await ask('office')).status === 403);
+  await until(async () => (await send('office')).status === 403);
   const forwarded = (name: string, list: string, from = proxy, path = '/') =>
-    ask(name, { from, path, connection: from, headers: { 'x-forwarded-for': list } });
+    send(name, { from, path, connection: from, headers: { 'x-forwarded-for': list } });
 
   for (const [list, client] of [
     ['192.0.2.1', '192.0.2.1'],
@@ -522,9 +523,9 @@ test("a trusted proxy's X-Forwarded-Proto counts for pods and redirects, and ski
     gateways: view([gateway('gw', [{ hostname: 'gateway.teams.test' }])], { HTTPRoute: [route('to-https', 'gw', [redirect])] }),
     ...{ middlewares, trustedProxies },
   });
-  await until(async () => (await ask('shop')).status === 308);
+  await until(async () => (await send('shop')).status === 308);
   const stated = (name: string, scheme: string, more: Partial<Request> = {}) =>
-    ask(name, { from: proxy, headers: { 'x-forwarded-proto': scheme }, ...more });
+    send(name, { from: proxy, headers: { 'x-forwarded-proto': scheme }, ...more });
 
   for (const name of ['shop', 'web', 'moved', 'secure', 'gateway']) {
     for (const path of ['/', '/a%20b']) {

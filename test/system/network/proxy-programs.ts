@@ -64,7 +64,7 @@ export interface Progress {
   sentBytes: number;
 }
 
-export interface Answer {
+export interface HttpResponse {
   /** Or the error. */
   status: number | string;
   pod?: string;

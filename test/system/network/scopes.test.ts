@@ -9,7 +9,7 @@ import type { Routing } from '../../../src/routing/model.ts';
 import { withScope } from '../../../src/routing/scopes.ts';
 import { test } from '../../support/uvu.ts';
 import { testCa } from '../../unit/api/certificates.ts';
-import { askBy } from './gateway-world.ts';
+import { requestVia } from './gateway-world.ts';
 
 function ingress(host: string, path: string, service: string, annotations = {}): Ingress {
   const paths = [{ path, pathType: 'Prefix', backend: { service: { name: service, port: { number: 80 } } } }];
@@ -46,11 +46,11 @@ test('Host header, SNI, TLS passthrough and auth subrequests stay within the add
     const request = { host, headers: { cookie: 'user=ann' } };
     return [request, { ...request, port: 443, tls: host }, { port: 443, tls: `raw.${host}` }];
   });
-  const answers = await askBy(routing, requests, ['web', 'sign-in', 'tls'], ca);
+  const responses = await requestVia(routing, requests, ['web', 'sign-in', 'tls'], ca);
 
   const unknown = ['404 undefined', '404 pods.test', '404 pods.test'];
   assert.equal(
-    answers.map(({ status, by }) => `${status} ${by}`),
+    responses.map(({ status, by }) => `${status} ${by}`),
     ['200 undefined', '200 asked.test', '200 pods.test', ...unknown, ...unknown],
   );
 });

@@ -73,7 +73,7 @@ test('a Service routes SCTP to its pod on another node, and a policy denies it t
   await once(listening.stdout, 'data');
   const service = { ip: '10.97.0.5', protocol: 'sctp', port: 3868, backends: [{ ip, port: 5000 }] } as const;
   await Promise.all(all.map(({ network }) => network.setServices([service], ['10.97.0.0/16'])));
-  const ask = async (from: string, host: string, port: number, seconds = 30) => {
+  const request = async (from: string, host: string, port: number, seconds = 30) => {
     const child = spawn('nsenter', [`--net=${from}`, 'perl', '-e', client, host, String(port), String(seconds)], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
@@ -84,9 +84,9 @@ test('a Service routes SCTP to its pod on another node, and a policy denies it t
     await once(child, 'close');
     return text.trim();
   };
-  assert.is(await ask(friend, ip, 5000), `${ip} 5000`, 'without a service');
-  assert.is(await ask(friend, service.ip, service.port), '10.97.0.5 3868');
-  assert.is(await ask(stranger, service.ip, service.port), '10.97.0.5 3868');
+  assert.is(await request(friend, ip, 5000), `${ip} 5000`, 'without a service');
+  assert.is(await request(friend, service.ip, service.port), '10.97.0.5 3868');
+  assert.is(await request(stranger, service.ip, service.port), '10.97.0.5 3868');
 
   const friends = { name: 'friends', ips: [friendIp] };
   const allow = (protocol: 'sctp' | 'tcp') =>
@@ -95,11 +95,11 @@ test('a Service routes SCTP to its pod on another node, and a policy denies it t
   const forget = () => all.map((node) => node.run('sh', '-c', 'conntrack -D -p sctp 2>/dev/null || true'));
   await allow('sctp');
   forget();
-  assert.is(await ask(friend, service.ip, service.port), '10.97.0.5 3868');
-  assert.is(await ask(stranger, service.ip, service.port, 2), '');
+  assert.is(await request(friend, service.ip, service.port), '10.97.0.5 3868');
+  assert.is(await request(stranger, service.ip, service.port, 2), '');
   await allow('tcp');
   forget();
-  assert.is(await ask(friend, service.ip, service.port, 2), '', 'the same port of TCP');
+  assert.is(await request(friend, service.ip, service.port, 2), '', 'the same port of TCP');
 });
 
 test.run();

@@ -47,10 +47,11 @@ test.after(async () => {
 });
 
 /** The responses to `count` sequential connections from there. */
-const ask = (netnsFile: string, host: string, port: number, count = 1) => speakers.ask(netnsFile, host, port, { count });
+const request = (netnsFile: string, host: string, port: number, count = 1) => speakers.request(netnsFile, host, port, { count });
 /** For cases where no response is expected. */
-const askBriefly = (netnsFile: string, host: string, port: number) => speakers.ask(netnsFile, host, port, { timeoutMs: 700 });
-const names = (answers: string[]) => [...new Set(answers.map((answer) => answer.split(' ')[0]))].sort().join('');
+const requestBriefly = (netnsFile: string, host: string, port: number) =>
+  speakers.request(netnsFile, host, port, { timeoutMs: 700 });
+const names = (responses: string[]) => [...new Set(responses.map((response) => response.split(' ')[0]))].sort().join('');
 const backends = (wanted: string, port = 80): ServiceBackend[] =>
   pods.filter(({ name }) => wanted.includes(name)).map(({ ip }) => ({ ip, port }));
 const setServices = (frontends: readonly ServiceFrontend[]) =>
@@ -64,15 +65,15 @@ test('a virtual IP forwards all ports, and keeps the address of the client', asy
   const { netnsFile, ip } = pods[0]!;
   for (const name of 'bc') {
     await setServices([{ ...all, backends: backends(name, 0) }]);
-    assert.equal(await ask(netnsFile, clusterIp, 80), [`${name} ${ip}`]);
-    assert.equal(await speakers.ask(netnsFile, clusterIp, 81, { udp: true }), [`${name} ${ip}`]);
+    assert.equal(await request(netnsFile, clusterIp, 80), [`${name} ${ip}`]);
+    assert.equal(await speakers.request(netnsFile, clusterIp, 81, { udp: true }), [`${name} ${ip}`]);
   }
 
   await setServices([{ ...all, backends: backends('abc', 0) }]);
-  for (const from of [netnsFile, two!.netnsFile]) assert.is(names(await ask(from, clusterIp, 81, 60)), 'abc');
+  for (const from of [netnsFile, two!.netnsFile]) assert.is(names(await request(from, clusterIp, 81, 60)), 'abc');
 
   await setServices([{ ...all, backends: [] }]);
-  assert.equal(await ask(netnsFile, clusterIp, 80), ['ECONNREFUSED']);
+  assert.equal(await request(netnsFile, clusterIp, 80), ['ECONNREFUSED']);
 });
 
 test('pods and nodes reach all pods of a Service, including their own; a Service without endpoints rejects at once', async () => {
@@ -80,43 +81,43 @@ test('pods and nodes reach all pods of a Service, including their own; a Service
     { ...tcp, backends: backends('abc') },
     { ...tcp, port: 8001, backends: [] },
   ]);
-  for (const { netnsFile } of [...pods, one!, two!]) assert.is(names(await ask(netnsFile, clusterIp, 8000, 40)), 'abc');
+  for (const { netnsFile } of [...pods, one!, two!]) assert.is(names(await request(netnsFile, clusterIp, 8000, 40)), 'abc');
   for (const { netnsFile } of [pods[0]!, one!]) {
-    assert.equal(await ask(netnsFile, clusterIp, 8001), ['ECONNREFUSED'], 'without backends');
-    assert.equal(await ask(netnsFile, clusterIp, 8002), ['ECONNREFUSED'], 'a port that it does not have');
+    assert.equal(await request(netnsFile, clusterIp, 8001), ['ECONNREFUSED'], 'without backends');
+    assert.equal(await request(netnsFile, clusterIp, 8002), ['ECONNREFUSED'], 'a port that it does not have');
   }
   await setServices([{ ...tcp, backends: backends('b') }]);
-  assert.is(names(await ask(pods[2]!.netnsFile, clusterIp, 8000, 10)), 'b');
+  assert.is(names(await request(pods[2]!.netnsFile, clusterIp, 8000, 10)), 'b');
   await setServices([]);
-  assert.equal(await ask(pods[0]!.netnsFile, clusterIp, 8000), ['ECONNREFUSED'], 'an address that no service has');
+  assert.equal(await request(pods[0]!.netnsFile, clusterIp, 8000), ['ECONNREFUSED'], 'an address that no service has');
 });
 
 test("node ports route to all pods; with the policy Local only to local ones, which see the client's address", async () => {
   const node = { protocol: 'tcp', port: 30080, public: true } as const;
   await setServices([{ ...node, backends: backends('abc') }]);
-  for (const node of [one!, two!]) assert.is(names(await ask(outside!.netnsFile, node.nodeIp, 30080, 40)), 'abc');
-  assert.is(names(await ask(pods[0]!.netnsFile, two!.nodeIp, 30080, 40)), 'abc');
-  assert.is(names(await ask(one!.netnsFile, one!.nodeIp, 30080, 40)), 'abc');
+  for (const node of [one!, two!]) assert.is(names(await request(outside!.netnsFile, node.nodeIp, 30080, 40)), 'abc');
+  assert.is(names(await request(pods[0]!.netnsFile, two!.nodeIp, 30080, 40)), 'abc');
+  assert.is(names(await request(one!.netnsFile, one!.nodeIp, 30080, 40)), 'abc');
 
   const local = (here: string) => [{ ...node, backends: backends('ab'), outside: backends(here) }];
   await one!.network.setServices(local('ab'), ranges);
   await two!.network.setServices(local(''), ranges);
-  const answers = await ask(outside!.netnsFile, one!.nodeIp, 30080, 20);
-  assert.is(names(answers), 'ab');
+  const responses = await request(outside!.netnsFile, one!.nodeIp, 30080, 20);
+  assert.is(names(responses), 'ab');
   assert.ok(
-    answers.every((answer) => answer.endsWith(` ${outside!.nodeIp}`)),
+    responses.every((response) => response.endsWith(` ${outside!.nodeIp}`)),
     'the client keeps its address',
   );
-  assert.equal(await askBriefly(outside!.netnsFile, two!.nodeIp, 30080), ['silence'], 'no pod there');
-  assert.is(names(await ask(pods[2]!.netnsFile, two!.nodeIp, 30080, 20)), 'ab', 'from inside all count');
+  assert.equal(await requestBriefly(outside!.netnsFile, two!.nodeIp, 30080), ['silence'], 'no pod there');
+  assert.is(names(await request(pods[2]!.netnsFile, two!.nodeIp, 30080, 20)), 'ab', 'from inside all count');
 });
 
 test('with the policy Local, pods keep their address too; with the policy Cluster they do not', async () => {
   const client = pods[0]!;
   const seen = async (host: string, port: number) => {
-    const answers = await ask(client.netnsFile, host, port, 30);
-    assert.match(names(answers), /^(b|c|bc)$/);
-    return [...new Set(answers.map((answer) => answer.split(' ')[1]))];
+    const responses = await request(client.netnsFile, host, port, 30);
+    assert.match(names(responses), /^(b|c|bc)$/);
+    return [...new Set(responses.map((response) => response.split(' ')[1]))];
   };
   for (const sticky of [{}, { stickySeconds: 60 }]) {
     const open = { protocol: 'tcp', public: true, backends: backends('bc'), ...sticky } as const;
@@ -130,7 +131,7 @@ test('with the policy Local, pods keep their address too; with the policy Cluste
     assert.equal(await seen(ip, 80), [client.ip]);
     assert.equal(await seen(one!.nodeIp, 30081), [client.ip]);
     assert.not((await seen(ip, 81)).includes(client.ip));
-    assert.match(names(await ask(one!.netnsFile, one!.nodeIp, 30081, 30)), /^(b|c|bc)$/, 'the node reaches them too');
+    assert.match(names(await request(one!.netnsFile, one!.nodeIp, 30081, 30)), /^(b|c|bc)$/, 'the node reaches them too');
   }
 });
 
@@ -145,9 +146,9 @@ test("a node's address routes to pods on that node only, unless a host process l
   servers.push(program);
   await once(program.stdout!, 'data');
   for (const { netnsFile } of [outside!, one!, two!, pods[0]!])
-    assert.is(names(await ask(netnsFile, two!.nodeIp, 8080, 20)), 'ac');
-  for (const { netnsFile } of [outside!, one!, pods[0]!]) assert.equal(await ask(netnsFile, two!.nodeIp, 22), ['node']);
-  assert.is(names(await ask(outside!.netnsFile, one!.nodeIp, 22, 20)), 'ac', 'where nobody listens');
+    assert.is(names(await request(netnsFile, two!.nodeIp, 8080, 20)), 'ac');
+  for (const { netnsFile } of [outside!, one!, pods[0]!]) assert.equal(await request(netnsFile, two!.nodeIp, 22), ['node']);
+  assert.is(names(await request(outside!.netnsFile, one!.nodeIp, 22, 20)), 'ac', 'where nobody listens');
 });
 
 test("a node has no elements for another node's address, until that address is no longer a node's", async () => {
@@ -184,9 +185,9 @@ test('one node answers for a pool address; when another takes it over, the neigh
   const macOf = (node: TestNode) => /ether (\S+)/.exec(node.run('ip', 'link', 'show', 'eth0'))?.[1];
 
   await first.set(ips);
-  assert.is(names(await ask(outside!.netnsFile, ips[0]!, 80, 20)), 'ac');
-  assert.not.equal(await askBriefly(outside!.netnsFile, ips[0]!, 22), ['node'], 'no program of the node is reached there');
-  for (let tries = 0; tries < 30 && !holder(ips[1]!); tries++) await askBriefly(outside!.netnsFile, ips[1]!, 80);
+  assert.is(names(await request(outside!.netnsFile, ips[0]!, 80, 20)), 'ac');
+  assert.not.equal(await requestBriefly(outside!.netnsFile, ips[0]!, 22), ['node'], 'no program of the node is reached there');
+  for (let tries = 0; tries < 30 && !holder(ips[1]!); tries++) await requestBriefly(outside!.netnsFile, ips[1]!, 80);
   for (const ip of ips) assert.is(holder(ip), macOf(one!));
 
   const probed = [...ips, '10.99.0.201', 'fd99::201'];
@@ -202,7 +203,7 @@ test('one node answers for a pool address; when another takes it over, the neigh
   await announcerOf(one!).set([]);
   assert.is(one!.run('ip', 'neighbour', 'show', 'proxy').trim(), '');
   outside!.run('ip', 'neighbour', 'flush', 'all');
-  assert.is(names(await ask(outside!.netnsFile, ips[0]!, 80, 20)), 'ac');
+  assert.is(names(await request(outside!.netnsFile, ips[0]!, 80, 20)), 'ac');
   assert.is(holder(ips[0]!), macOf(two!));
   await second.set([]);
   assert.not.match(two!.run('ip', 'route'), '10.99.0.200');
@@ -213,23 +214,23 @@ test('a node holds a VIP for one second at a time, and its neighbors find it the
   const [first, second] = [wire(one!), wire(two!)];
   for (const ip of ['10.99.0.220', 'fd99::220']) {
     const [here, there] = [await first.linkTo(ip), await second.linkTo(ip)];
-    assert.is(await second.answererOf(ip, there!), undefined);
+    assert.is(await second.responderOf(ip, there!), undefined);
     // On a slow host it can expire before it is asked for.
     await until('the first node answers', async () => {
       await first.assign(ip, here!);
       await first.announce(ip, here!);
-      return (await second.answererOf(ip, there!)) === here!.address;
+      return (await second.responderOf(ip, there!)) === here!.address;
     });
     // The kernel removes it unless it is renewed.
     const endMs = systemClock.monotonicMs() + 5_000;
-    while ((await second.answererOf(ip, there!)) && systemClock.monotonicMs() < endMs);
-    assert.is(await second.answererOf(ip, there!), undefined);
+    while ((await second.responderOf(ip, there!)) && systemClock.monotonicMs() < endMs);
+    assert.is(await second.responderOf(ip, there!), undefined);
     await until('the second node answers', async () => {
       await second.assign(ip, there!);
-      return (await first.answererOf(ip, here!)) === there!.address;
+      return (await first.responderOf(ip, here!)) === there!.address;
     });
     await second.release(ip, there!);
-    assert.is(await first.answererOf(ip, here!), undefined);
+    assert.is(await first.responderOf(ip, here!), undefined);
   }
   assert.is(await first.linkTo('192.0.2.1'), undefined);
 });
@@ -238,9 +239,9 @@ test('public addresses let in whom the ranges name', async () => {
   const frontend = { ip: '192.0.2.7', protocol: 'tcp', port: 80, public: true, backends: backends('ac') } as const;
   outside!.run('ip', 'route', 'add', '192.0.2.7/32', 'via', one!.nodeIp);
   await setServices([{ ...frontend, sources: [`${outside!.nodeIp}/32`, '10.1.0.0/16'] }]);
-  assert.is(names(await ask(outside!.netnsFile, '192.0.2.7', 80, 20)), 'ac');
+  assert.is(names(await request(outside!.netnsFile, '192.0.2.7', 80, 20)), 'ac');
   await setServices([{ ...frontend, sources: ['10.1.0.0/16'] }]);
-  assert.equal(await askBriefly(outside!.netnsFile, '192.0.2.7', 80), ['silence']);
+  assert.equal(await requestBriefly(outside!.netnsFile, '192.0.2.7', 80), ['silence']);
 });
 
 test('a client stays with its pod, on all ports of the service, until the pod is gone', async () => {
@@ -250,18 +251,18 @@ test('a client stays with its pod, on all ports of the service, until the pod is
     { protocol: 'tcp', port: 30081, public: true, backends: backends(wanted), stickySeconds: 60 } as const,
   ];
   await setServices(sticky('abc'));
-  const first = names(await ask(pods[0]!.netnsFile, clusterIp, 8000, 20));
+  const first = names(await request(pods[0]!.netnsFile, clusterIp, 8000, 20));
   assert.is(first.length, 1);
-  assert.is(names(await ask(pods[0]!.netnsFile, clusterIp, 8001, 20)), first);
-  assert.is(names(await ask(outside!.netnsFile, one!.nodeIp, 30081, 20)).length, 1);
+  assert.is(names(await request(pods[0]!.netnsFile, clusterIp, 8001, 20)), first);
+  assert.is(names(await request(outside!.netnsFile, one!.nodeIp, 30081, 20)).length, 1);
   const others = 'abc'.replace(first, '');
   await setServices(sticky(others));
-  const second = names(await ask(pods[0]!.netnsFile, clusterIp, 8000, 20));
+  const second = names(await request(pods[0]!.netnsFile, clusterIp, 8000, 20));
   assert.ok(second.length === 1 && others.includes(second), second);
   one!.restart();
   await one!.network.start(one!.podCidr, one!.nodeIp);
   await one!.network.setServices(sticky(others), ranges);
-  assert.is(names(await ask(pods[0]!.netnsFile, clusterIp, 8000, 20)), second, 'also after a restart of the agent');
+  assert.is(names(await request(pods[0]!.netnsFile, clusterIp, 8000, 20)), second, 'also after a restart of the agent');
 });
 
 test('a connection attempt to a dead pod moves to its replacement', async () => {
@@ -270,12 +271,12 @@ test('a connection attempt to a dead pod moves to its replacement', async () => 
   two!.run('nft', `table ip dead { ${drop}; }`);
   try {
     await setServices([{ ...tcp, port: 8003, backends: backends('c') }]);
-    const answers = ask(client.netnsFile, clusterIp, 8003);
+    const responses = request(client.netnsFile, clusterIp, 8003);
     const isTracked = async () => one!.run('conntrack', '-L', '-p', 'tcp', '--dport', '8003').includes(dead.ip);
     await until(() => 'no conntrack entry', isTracked);
 
     await setServices([{ ...tcp, port: 8003, backends: backends('b') }]);
-    assert.is(names(await answers), 'b');
+    assert.is(names(await responses), 'b');
   } finally {
     two!.run('nft', 'delete table ip dead');
   }
@@ -302,29 +303,29 @@ test('connections to a dead pod are reset, also those that only wait, and no oth
   try {
     // An earlier test has restarted the agent, which then learns its pods' namespaces again.
     await one!.network.attach(`pod-${client.name}`, client.netnsFile);
-    for (const program of programs) await program.ask(['listen']);
+    for (const program of programs) await program.request(['listen']);
     const route = (name: string) =>
       setServices([
         { ...tcp, port: 8004, backends: backends(name, 82) },
         { protocol: 'tcp', port: 30082, public: true, backends: backends(name, 82) },
       ]);
     await route('b');
-    assert.is(await inPod.ask(['send', one!.nodeIp, 30082]), 'open');
+    assert.is(await inPod.request(['send', one!.nodeIp, 30082]), 'open');
     await route('c');
     const local = [
       [inPod, clusterIp, 8004],
       [inPod, dead.ip, 82],
       [onHost, clusterIp, 8004],
     ] as const;
-    for (const [program, ...target] of local) assert.is(await program.ask(['send', ...target]), 'open');
-    assert.is(await fromOutside.ask(['send', one!.nodeIp, 30082]), 'open');
+    for (const [program, ...target] of local) assert.is(await program.request(['send', ...target]), 'open');
+    assert.is(await fromOutside.request(['send', one!.nodeIp, 30082]), 'open');
 
     two!.run('nft', `table ip dead { ${drop}; }`);
     await route('');
     await one!.network.resetConnections(dead.ip);
-    for (const [program, ...target] of local) assert.is(await program.ask(['wait', ...target]), 'reset');
-    assert.is(await fromOutside.ask(['send', one!.nodeIp, 30082]), 'reset');
-    assert.is(await inPod.ask(['send', one!.nodeIp, 30082]), 'open');
+    for (const [program, ...target] of local) assert.is(await program.request(['wait', ...target]), 'reset');
+    assert.is(await fromOutside.request(['send', one!.nodeIp, 30082]), 'reset');
+    assert.is(await inPod.request(['send', one!.nodeIp, 30082]), 'open');
   } finally {
     two!.run('nft', 'add table ip dead; delete table ip dead');
     await Promise.all(programs.map((program) => program.end()));

@@ -11,7 +11,7 @@ import type { TraefikView } from '../../../src/routing/traefik/view.ts';
 import { test } from '../../support/uvu.ts';
 import { testCa } from '../../unit/api/certificates.ts';
 import { gateway, route, to, view } from '../../unit/routing/gateway/gateway-view.ts';
-import { type Answer, askBy, type Request, servicePorts } from './gateway-world.ts';
+import { type HttpResponse, type Request, requestVia, servicePorts } from './gateway-world.ts';
 
 const services = ['web', 'sign-in'];
 const server = 'http://sign-in.default.svc.cluster.local';
@@ -124,7 +124,7 @@ const cases: [Request, string][] = [
   [{ host: 'gateway.test', path: '/missing', headers: cookie }, '500'],
 ];
 
-const shown = ({ status, seen, headers }: Answer) =>
+const shown = ({ status, seen, headers }: HttpResponse) =>
   [status, seen ? `${seen.service} ${seen.path}` : (headers.location ?? headers['www-authenticate'])].join(' ').trim();
 
 test('another server decides who gets in', async () => {
@@ -142,16 +142,16 @@ test('another server decides who gets in', async () => {
     gatewayRouting(gateways).routing,
   );
   const requests = cases.map(([request]) => request);
-  const answers = await askBy(routing, requests, services, await testCa());
-  const found = answers.map((answer, index) => [JSON.stringify(cases[index]![0]).slice(0, 200), shown(answer)].join(' → '));
+  const responses = await requestVia(routing, requests, services, await testCa());
+  const found = responses.map((response, index) => [JSON.stringify(cases[index]![0]).slice(0, 200), shown(response)].join(' → '));
   const expected = cases.map(([request, wanted]) => [JSON.stringify(request).slice(0, 200), wanted].join(' → '));
   assert.equal(found, expected);
-  const answerOf = (host: string, status = 200) =>
-    answers[cases.findIndex(([one], index) => one.host === host && answers[index]!.status === status)]!;
-  const asked = (host: string) => JSON.parse(answerOf(host).seen?.headers['x-asked'] ?? '{}');
+  const responseOf = (host: string, status = 200) =>
+    responses[cases.findIndex(([one], index) => one.host === host && responses[index]!.status === status)]!;
+  const requested = (host: string) => JSON.parse(responseOf(host).seen?.headers['x-asked'] ?? '{}');
 
   // The auth server gets the request's metadata, but no body.
-  const { method, path, size, headers } = asked('plain.test');
+  const { method, path, size, headers } = requested('plain.test');
   assert.equal([method, path, size, headers['content-length']], ['GET', '/verify?a=b', 0, undefined]);
   assert.equal(
     ['x-original-method', 'x-original-url', 'x-forwarded-uri', 'x-forwarded-for', 'x-auth-request-redirect', 'host'].map(
@@ -159,19 +159,19 @@ test('another server decides who gets in', async () => {
     ),
     ['POST', 'http://plain.test/x?y', '/x?y', '127.0.0.1', '/x?y', 'sign-in.default.svc.cluster.local'],
   );
-  assert.is(asked('page.test').method, 'POST');
-  assert.equal([asked('short.test').headers.cookie, asked('short.test').headers.accept], ['user=ann', '*/*']);
+  assert.is(requested('page.test').method, 'POST');
+  assert.equal([requested('short.test').headers.cookie, requested('short.test').headers.accept], ['user=ann', '*/*']);
 
   // Pods get the user's identity only from the auth server, and clients get its cookies.
-  const { seen, headers: given } = answerOf('traefik.test');
+  const { seen, headers: given } = responseOf('traefik.test');
   assert.equal(
     ['x-user', 'x_user', 'x-asked', 'x-other'].map((name) => seen?.headers[name]),
     ['ann', undefined, undefined, 'kept'],
   );
   assert.equal(given['set-cookie'], ['more=2']);
-  assert.is(answerOf('short.test').seen?.headers['x-other'], undefined);
-  assert.equal(answerOf('plain.test').headers['set-cookie'], ['fresh=1; Path=/', 'more=2']);
-  assert.is(answerOf('traefik.test', 302).text, 'Who are you?');
+  assert.is(responseOf('short.test').seen?.headers['x-other'], undefined);
+  assert.equal(responseOf('plain.test').headers['set-cookie'], ['fresh=1; Path=/', 'more=2']);
+  assert.is(responseOf('traefik.test', 302).text, 'Who are you?');
 });
 
 test("an auth server's certificate is verified by the host's CAs, wherever haproxy's distribution keeps them", async () => {
@@ -184,8 +184,8 @@ test("an auth server's certificate is verified by the host's CAs, wherever hapro
     () => undefined,
     (_, name) => (name === 'web' ? web : undefined),
   );
-  const answers = await askBy(routing, [{ host: 'valid.test', headers: cookie }], services, ca, ca.ca);
-  assert.equal(answers.map(shown), ['200 web /']);
+  const responses = await requestVia(routing, [{ host: 'valid.test', headers: cookie }], services, ca, ca.ca);
+  assert.equal(responses.map(shown), ['200 web /']);
 });
 
 test.run();

@@ -76,7 +76,7 @@ export class SiteNode {
       this.annotations = annotations;
       this.#onChange();
     });
-    await this.#answer(0);
+    await this.#respond(0);
     await this.call('start', podCidr, nodeIp);
     this.sentPeers = '';
     this.#onChange();
@@ -93,7 +93,7 @@ export class SiteNode {
   call<M extends Method>(method: M, ...args: Parameters<Methods[M]>): ReturnType<Methods[M]> {
     const id = this.#calls.size;
     this.#child!.send({ id, method, args });
-    return this.#answer(id) as ReturnType<Methods[M]>;
+    return this.#respond(id) as ReturnType<Methods[M]>;
   }
 
   async run(script: string): Promise<string> {
@@ -102,7 +102,7 @@ export class SiteNode {
     return stdout;
   }
 
-  #answer(id: number): Promise<unknown> {
+  #respond(id: number): Promise<unknown> {
     this.#calls.set(id, Promise.withResolvers());
     return this.#calls.get(id)!.promise;
   }

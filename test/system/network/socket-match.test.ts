@@ -25,7 +25,7 @@ test('a Service answers without the socket expression', async () => {
     const { ip } = await network.attach('web', pod);
     await speakers.add(pod, 'web', 80);
     await network.setServices([{ ip: '10.43.0.2', protocol: 'tcp', port: 80, backends: [{ ip, port: 80 }] }], ['10.43.0.0/16']);
-    assert.match((await speakers.ask(node.netnsFile, '10.43.0.2', 80))[0] ?? '', /^web /);
+    assert.match((await speakers.request(node.netnsFile, '10.43.0.2', 80))[0] ?? '', /^web /);
   } finally {
     await speakers.end();
     await nodes.remove();

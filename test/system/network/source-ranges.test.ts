@@ -82,8 +82,8 @@ async function check(ranges: string[], admitted: { node?: string[]; pod?: string
   const wrong = await Promise.all(
     cases.map(async ({ name, file, ip, port }) => {
       const isAdmitted = admitted[name]?.includes(ip);
-      const [answer = ''] = await speakers.ask(file, ip, port, { timeoutMs: isAdmitted ? 10_000 : 400 });
-      return answer.startsWith(isAdmitted ? 'web ' : 'silence') ? [] : `${name} to ${ip} port ${port}: ${answer}`;
+      const [response = ''] = await speakers.request(file, ip, port, { timeoutMs: isAdmitted ? 10_000 : 400 });
+      return response.startsWith(isAdmitted ? 'web ' : 'silence') ? [] : `${name} to ${ip} port ${port}: ${response}`;
     }),
   );
   assert.equal(wrong.flat(), []);

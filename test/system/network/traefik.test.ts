@@ -9,7 +9,7 @@ import { traefikRouting } from '../../../src/routing/traefik/routing.ts';
 import type { TraefikView } from '../../../src/routing/traefik/view.ts';
 import { test } from '../../support/uvu.ts';
 import { testCa } from '../../unit/api/certificates.ts';
-import { type Answer, askBy, type Request } from './gateway-world.ts';
+import { type HttpResponse, type Request, requestVia } from './gateway-world.ts';
 
 const services = ['web', 'other'];
 const created = (name: string, more: object = {}) => ({ metadata: { name, namespace: 'default', ...more } });
@@ -93,7 +93,7 @@ const users = {
 } as unknown as Secret;
 const login = { authorization: `Basic ${Buffer.from('ann:secret').toString('base64')}` };
 
-const summarize = ({ status, seen, headers, text }: Answer) =>
+const summarize = ({ status, seen, headers, text }: HttpResponse) =>
   [status, seen ? `${seen.service} ${seen.path}` : (headers.location ?? (text?.startsWith('<') ? '' : text?.trim()))]
     .join(' ')
     .trim();
@@ -170,22 +170,24 @@ test('passwords, addresses, entry points, paths, limits and routes', async () =>
     routingOf(ingresses, () => users, findService, { traefik: view }),
     traefikRouting(view, () => users, findService),
   );
-  const answers = await askBy(
+  const responses = await requestVia(
     routing,
     cases.map(([request]) => request),
     services,
     await testCa(),
   );
-  const found = answers.map((answer, index) => [JSON.stringify(cases[index]![0]).slice(0, 200), summarize(answer)].join(' → '));
+  const found = responses.map((response, index) =>
+    [JSON.stringify(cases[index]![0]).slice(0, 200), summarize(response)].join(' → '),
+  );
   const expected = cases.map(([request, wanted]) => [JSON.stringify(request).slice(0, 200), wanted].join(' → '));
   assert.equal(found, expected);
-  const answerOf = (host: string, status = 200) =>
-    answers[cases.findIndex(([one], at) => one.host === host && answers[at]!.status === status)]!;
-  const { seen } = answerOf('auth.test');
+  const responseOf = (host: string, status = 200) =>
+    responses[cases.findIndex(([one], at) => one.host === host && responses[at]!.status === status)]!;
+  const { seen } = responseOf('auth.test');
   assert.equal([seen?.headers['x-user'], seen?.headers.authorization], ['ann', undefined]);
-  const here = answerOf('here.test');
+  const here = responseOf('here.test');
   assert.equal([here.seen?.headers['x-a'], here.headers['x-frame-options']], ['a "b" %[src] #c', 'DENY']);
-  assert.is(answerOf('paths.test').seen?.headers['x-forwarded-prefix'], '/api');
+  assert.is(responseOf('paths.test').seen?.headers['x-forwarded-prefix'], '/api');
 });
 
 test("a certificate without hosts serves its names and is the default, but replaces no host's own", async () => {
@@ -208,9 +210,9 @@ test("a certificate without hosts serves its names and is the default, but repla
 
   const routing = routingOf(all as never, (namespace) => secrets.get(namespace) as never);
   const requests = ['shop.test', 'a.blog.test', 'second.test', 'other.test'].map((host) => ({ host, port: 443, tls: host }));
-  const answers = await askBy(routing, requests, services, ca);
+  const responses = await requestVia(routing, requests, services, ca);
   assert.equal(
-    answers.map(({ by }) => by),
+    responses.map(({ by }) => by),
     ['owner', 'owner', 'second', 'first'],
   );
 });

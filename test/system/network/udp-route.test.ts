@@ -55,13 +55,13 @@ test('datagrams reach the pods of a UDPRoute, each its part', async () => {
     const { routing } = gatewayRouting(view([gateway('g', listeners)], { UDPRoute: routes }));
     const frontends = datagramFrontends(routing.datagrams, ({ service }) => [{ ip: pods.get(service)!, port: 8_080 }]);
     await network.setServices(frontends, []);
-    const ask = async (port: number, count: number) => {
+    const request = async (port: number, count: number) => {
       const args = [`--net=${outside!.netnsFile}`, 'timeout', '300', process.execPath, '-e', clientProgram];
       const client = spawn('nsenter', [...args, nodeIp, String(port), String(count)], { stdio: ['ignore', 'pipe', 'inherit'] });
       return JSON.parse(await readAll(client.stdout)) as Record<string, number>;
     };
-    assert.equal(await ask(5_301, 5), { a: 5 }, 'UDPRouteParentRefPortAndSectionName, UDPRouteMultipleRoutesAttachment');
-    const { b = 0, c = 0 } = await ask(5_302, 200);
+    assert.equal(await request(5_301, 5), { a: 5 }, 'UDPRouteParentRefPortAndSectionName, UDPRouteMultipleRoutesAttachment');
+    const { b = 0, c = 0 } = await request(5_302, 200);
     assert.is(b + c, 200);
     // One in ten; beyond these bounds less than once in a million runs.
     assert.ok(c > 2 && c < 50, `UDPRouteWeightedRouting: ${c} of 200`);

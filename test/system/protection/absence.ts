@@ -54,7 +54,7 @@ export class NodeOutage {
     // The silence is measured on the leader's own monotonic clock, so this holds under any host load.
     assert.ok(dead.silenceMs > 1_500 && dead.monotonicMs > 0);
     await this.#lab.eventually('a node that is not ready', async () => {
-      const { status } = await this.#lab.ask((client) => client.get(nodes, name), leader);
+      const { status } = await this.#lab.request((client) => client.get(nodes, name), leader);
       const ready = status?.conditions?.find(({ type }) => type === 'Ready');
       return (ready && ready.status !== 'True') || undefined;
     });

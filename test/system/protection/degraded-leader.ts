@@ -17,8 +17,8 @@ export function addDegradedLeaderTests(test: Test, lab: Lab): void {
   /** Reads through a separate connection. Undefined for an error or no response. */
   async function read(peer: number): Promise<string | undefined> {
     const options = { namespace, signal: AbortSignal.timeout(40_000) };
-    const answer = await lab.ask((client) => client.get(configMaps, 'register', options), peer).catch(() => undefined);
-    return answer?.data?.value;
+    const response = await lab.request((client) => client.get(configMaps, 'register', options), peer).catch(() => undefined);
+    return response?.data?.value;
   }
 
   test('paused: never answers with what was, once another leader has taken a write', async () => {
@@ -30,16 +30,16 @@ export function addDegradedLeaderTests(test: Test, lab: Lab): void {
     const value = 'new';
     await lab.eventually('a write through the others', async () => {
       const options = { namespace, signal: AbortSignal.timeout(20_000) };
-      await lab.ask((client) => client.patch(configMaps, 'register', 'merge', { data: { value } }, options), other);
+      await lab.request((client) => client.patch(configMaps, 'register', 'merge', { data: { value } }, options), other);
       return true;
     });
     await delay(systemClock, Math.max(0, pauseMs - (performance.now() - startedMs)));
     const waiting = Array.from({ length: readsWaiting }, () => read(old));
     await lab.dev('resume', String(old));
     const after = Array.from({ length: readsAfter }, () => read(old));
-    const answers = (await Promise.all([...waiting, ...after])).filter((seen) => seen !== undefined);
-    answers.push(await lab.eventually('a read through it', () => read(old)));
-    assert.equal([...new Set(answers)], [value]);
+    const responses = (await Promise.all([...waiting, ...after])).filter((seen) => seen !== undefined);
+    responses.push(await lab.eventually('a read through it', () => read(old)));
+    assert.equal([...new Set(responses)], [value]);
   });
 
   /** Twice the median that makes a disk slow; src/peer/leader-transfer/slow-disk.ts has the thresholds. */

@@ -81,7 +81,7 @@ class WriteLoad {
     for (const peer of [1, 2, 3]) {
       // A peer that was partitioned or restarted may not have reconnected yet.
       const { items } = await this.#lab.eventually(`an answer of peer ${peer}`, () =>
-        this.#lab.ask((client) => client.list(configMaps, { namespace: 'default' }), peer),
+        this.#lab.request((client) => client.list(configMaps, { namespace: 'default' }), peer),
       );
       const found = new Map(items.map((item) => [item.metadata.name, item.data?.value]));
       const lost = [...this.acknowledged].filter(([name, value]) => found.get(name) !== value).map(([name]) => name);
@@ -93,7 +93,7 @@ class WriteLoad {
 /** Tests for a three-node cluster with the image busybox:1 and a ConfigMap `settings` created a while ago. They leave it healthy. */
 export function addFaultTests(test: Test, lab: Lab): void {
   const running = async (): Promise<Pod[]> => {
-    const { items } = await lab.ask((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=steady' }));
+    const { items } = await lab.request((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=steady' }));
     return items.filter(
       (pod) =>
         !pod.metadata.deletionTimestamp && pod.status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'),
@@ -175,7 +175,7 @@ export function addFaultTests(test: Test, lab: Lab): void {
     await lab.ok(['wait', '--for=condition=Ready', `node/${name}`, '--timeout=180s']);
     await lab.eventually('an Event about the regained lease', async () => {
       const fieldSelector = `reason=NodeLeaseRegained,involvedObject.name=${name}`;
-      return (await lab.ask((client) => client.list(events, { fieldSelector }))).items[0];
+      return (await lab.request((client) => client.list(events, { fieldSelector }))).items[0];
     });
     await load.verify();
     await allRun();

@@ -38,7 +38,7 @@ test('all that was acknowledged to one client, or to several, is there after kil
       client.close();
     }
     await lab.startPeer('1');
-    const { items } = await lab.ask((again) => again.list(configMaps, { namespace }), 1);
+    const { items } = await lab.request((again) => again.list(configMaps, { namespace }), 1);
     const there = new Set(items.map(({ metadata }) => metadata.name));
     const lost = acknowledged.filter((name) => !there.has(name));
     assert.equal(lost, []);

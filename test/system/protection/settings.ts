@@ -15,7 +15,7 @@ export const makeSettings = (lab: Lab) => lab.ok(['create', 'configmap', 'settin
 /** The peer's local value, regardless of the others. */
 export async function colourAt(lab: Lab, peer: number): Promise<string> {
   const options = { namespace: 'default', fieldSelector: 'metadata.name=settings', resourceVersion: '0' };
-  const { items } = await lab.ask((client) => client.list(configMaps, options), peer);
+  const { items } = await lab.request((client) => client.list(configMaps, options), peer);
   return items[0]?.data?.colour ?? 'none';
 }
 

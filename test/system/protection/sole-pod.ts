@@ -14,7 +14,7 @@ export async function scheduleSolePod(lab: Lab, node: string): Promise<void> {
   await lab.eventually(`the pod on ${node}`, async () => {
     await makeSolePod(lab, node);
     await lab.ok(['rollout', 'status', 'statefulset/single', '--timeout=180s']);
-    const pod = await lab.ask((client) => client.get(pods, 'single-0', { namespace: 'default' }));
+    const pod = await lab.request((client) => client.get(pods, 'single-0', { namespace: 'default' }));
     return pod.spec?.nodeName === node || undefined;
   });
 }

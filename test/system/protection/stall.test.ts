@@ -74,7 +74,7 @@ async function startPeer(number: number): Promise<Peer> {
       onChanged: () => undefined,
       onHealth: (views) => void peer.reportsMs.push(views[0]!.lastHeartbeatMs),
       onFatal: (message) => void peer.fatal.push(message),
-      onAsk: async () => new Uint8Array(),
+      onRequest: async () => new Uint8Array(),
     },
     systemClock,
     threadRunner(),

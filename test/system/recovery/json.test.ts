@@ -31,15 +31,15 @@ test('recover reports directories and plan, changes nothing without --yes, and t
 
     const dataDir = join(dir, 'data');
     await writePeer(dataDir, { nodeName: 'one', members: ['one'], term: 2, entries, committed: 1, applied: 1 });
-    const asked = kontiki(dir, 'one', 'quorum', 'recover');
-    assert.equal([asked.status, asked.output.done, asked.output.problem], [1, false, 'Usage']);
-    assert.match(asked.output.message, /nothing was changed/);
-    assert.is(asked.output.folders[0].last.index, 2);
-    assert.equal([asked.output.plan.log, asked.output.plan.uncertain[0].index], [dataDir, 2]);
+    const request = kontiki(dir, 'one', 'quorum', 'recover');
+    assert.equal([request.status, request.output.done, request.output.problem], [1, false, 'Usage']);
+    assert.match(request.output.message, /nothing was changed/);
+    assert.is(request.output.folders[0].last.index, 2);
+    assert.equal([request.output.plan.log, request.output.plan.uncertain[0].index], [dataDir, 2]);
 
     const { status, output, stderr } = kontiki(dir, 'one', 'quorum', 'recover', '--yes');
     assert.equal([status, stderr, output.done, output.outcome.formerClusterId], [0, '', true, 'old']);
-    assert.equal([output.plan, output.folders], [asked.output.plan, asked.output.folders]);
+    assert.equal([output.plan, output.folders], [request.output.plan, request.output.folders]);
   });
 });
 
@@ -47,11 +47,11 @@ test('restore reports the snapshot, then the new cluster', async () => {
   await withDir(async (dir) => {
     const file = join(dir, 'snapshot');
     writeFileSync(file, Buffer.concat(await snapshotPieces(entries)));
-    const asked = kontiki(dir, 'fresh', 'backup', 'restore', file);
-    assert.equal([asked.status, asked.output.done, asked.output.problem], [1, false, 'Usage']);
-    assert.is(asked.output.snapshot.objects.nodes, 3);
+    const request = kontiki(dir, 'fresh', 'backup', 'restore', file);
+    assert.equal([request.status, request.output.done, request.output.problem], [1, false, 'Usage']);
+    assert.is(request.output.snapshot.objects.nodes, 3);
     const { status, output } = kontiki(dir, 'fresh', 'backup', 'restore', file, '--yes');
-    assert.equal([status, output.done, output.snapshot], [0, true, asked.output.snapshot]);
+    assert.equal([status, output.done, output.snapshot], [0, true, request.output.snapshot]);
     assert.equal(output.outcome.nodes.sort(), [...members].sort());
   });
 });

@@ -60,14 +60,14 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
   /** The ConfigMaps as read from this peer, or from any. */
   async function configMapsAt(peer?: number): Promise<ConfigMap[]> {
     const stored = { namespace: 'default', resourceVersion: '0' };
-    return (await lab.ask((client) => client.list(configMaps, stored), peer)).items;
+    return (await lab.request((client) => client.list(configMaps, stored), peer)).items;
   }
   const configMapNames = async (peer?: number) => new Set((await configMapsAt(peer)).map(({ metadata }) => metadata.name));
 
   const missing = (wanted: readonly string[], there: ReadonlySet<string>) => wanted.filter((name) => !there.has(name));
 
   async function revisionNow(): Promise<number> {
-    const { resourceVersion } = await lab.ask((client) => client.list(nodes));
+    const { resourceVersion } = await lab.request((client) => client.list(nodes));
     return Number(resourceVersion);
   }
 
@@ -120,7 +120,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
 
   const readyNodes = (names: string[]) =>
     lab.eventually(`ready: ${names}`, async () => {
-      const { items } = await lab.ask((client) => client.list(nodes));
+      const { items } = await lab.request((client) => client.list(nodes));
       const ready = items.filter(({ status }) =>
         status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'),
       );
@@ -157,8 +157,8 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     const early = await execute('./kontiki', ['quorum', 'recover', '--yes', '--config', survivor.configFile]);
     assert.match(early.stderr, /is already running/);
     await lab.dev('stop', '1');
-    const asked = await execute('./kontiki', ['quorum', 'recover', '--config', survivor.configFile]);
-    assert.match(asked.stderr, /nothing was changed/);
+    const requested = await execute('./kontiki', ['quorum', 'recover', '--config', survivor.configFile]);
+    assert.match(requested.stderr, /nothing was changed/);
     const recoverOutput = await kontiki('quorum', 'recover', '--config', survivor.configFile, '--yes');
     assert.match(recoverOutput, /Logs of 1 of the 3 voters are available/);
     assert.match(recoverOutput, /fenced .*peer-2 .*peer-3|fenced .*peer-3 .*peer-2/);
@@ -269,7 +269,7 @@ export function addRecoveryTests(test: Test, lab: Lab): void {
     assert.equal(missing(before, await configMapNames(another.number)), []);
     // Pods of removed nodes are garbage-collected every 20 s, and only then replaced.
     const pod = await lab.eventually('a pod of the deployment on the new node', async () => {
-      const { items } = await lab.ask((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=steady' }));
+      const { items } = await lab.request((client) => client.list(pods, { namespace: 'default', labelSelector: 'app=steady' }));
       return items.find(({ spec, status }) => spec?.nodeName === 'fresh' && status?.phase === 'Running')?.metadata.name;
     });
     assert.match(await lab.ok(['exec', pod, '--', 'echo', 'alive']), /alive/);

@@ -65,7 +65,7 @@ test('a file that has hung the previous release can be removed, and one that cra
 
     write('poison.yaml', configMap('poison'));
     await node.exited();
-    // It may die before it answers.
+    // It may die before it responds.
     await node.start(withDefect).catch(() => undefined);
     await node.exited();
     assert.ok(parseLog(node.log()).some(({ code }) => code === 'DaemonCrashed'));

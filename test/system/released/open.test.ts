@@ -54,10 +54,10 @@ async function demandAll(node: SoloNode, release: string): Promise<void> {
   const wanted = items.filter(({ kind }) => !kept.has(kind ?? ''));
   assert.ok(wanted.length > 100);
   const types = [...new Set(wanted.map(typeOf))].join(',');
-  const answer = JSON.parse(await node.kubectl('get', types, '-A', '-o', 'json')) as { items: KubeObject[] };
+  const response = JSON.parse(await node.kubectl('get', types, '-A', '-o', 'json')) as { items: KubeObject[] };
   // Some are expected in several versions.
   const keyOf = ({ apiVersion, metadata }: KubeObject) => `${apiVersion} ${metadata.uid}`;
-  const found = new Map(answer.items.map((object) => [keyOf(object), object]));
+  const found = new Map(response.items.map((object) => [keyOf(object), object]));
   const problems = wanted.flatMap(({ status: _status, ...object }: KubeObject & { status?: unknown }) => {
     const { namespace = '', name } = object.metadata;
     return [...differences(object, found.get(keyOf(object)), `${object.kind} ${namespace}/${name}`)].slice(0, 3);

@@ -66,9 +66,9 @@ class Hosts extends Lab {
 
   async logIn(): Promise<void> {
     const { peers, port } = this.state;
-    const ask = () =>
+    const request = () =>
       callDaemon(pathsOf(peers[0]!.dataDir).controlSocket, 'POST /kubeconfig', { server: `https://127.0.0.1:${port}` });
-    writeFileSync(kubeconfigOf(this.state), (await this.eventually('a kubeconfig', ask)).kubeconfig);
+    writeFileSync(kubeconfigOf(this.state), (await this.eventually('a kubeconfig', request)).kubeconfig);
   }
 
   /** The stored status of a pod says that it runs before it does. */

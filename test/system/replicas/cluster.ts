@@ -74,14 +74,14 @@ export class Cluster {
 
   async untilUnreachable(node: Node): Promise<void> {
     await this.lab.eventually(`${node} is unreachable`, async () => {
-      const found = await this.lab.ask((client) => client.get(r.nodes, node));
+      const found = await this.lab.request((client) => client.get(r.nodes, node));
       return readiness(found) === 'Unknown' ? true : undefined;
     });
   }
 
   async untilSchedulable(node: Node): Promise<void> {
     await this.lab.eventually(`${node} takes pods`, async () => {
-      const found = await this.lab.ask((client) => client.get(r.nodes, node));
+      const found = await this.lab.request((client) => client.get(r.nodes, node));
       return readiness(found) === 'True' && !found.spec?.taints?.length ? true : undefined;
     });
   }

@@ -52,9 +52,9 @@ export class Database {
     writeFileSync(join(this.#notes, 'acknowledged'), '');
     const statefulSet = this.#statefulSet(storage);
     edit?.(statefulSet.spec.template.spec);
-    await lab.ask((client) => client.create(r.statefulSets, statefulSet, { namespace }));
+    await lab.request((client) => client.create(r.statefulSets, statefulSet, { namespace }));
     assert.is(await this.writes(), this.#nodes[0]);
-    const claim = await lab.ask((client) => client.get(r.persistentVolumeClaims, this.claim, { namespace }));
+    const claim = await lab.request((client) => client.get(r.persistentVolumeClaims, this.claim, { namespace }));
     this.#volume = claim.spec?.volumeName ?? '';
     if (this.#nodes.length > 1) assert.equal((await this.inSync()).current, this.#nodes);
   }
@@ -115,7 +115,7 @@ export class Database {
   }
 
   volume(): Promise<PersistentVolume> {
-    return this.#cluster.lab.ask((client) => client.get(r.persistentVolumes, this.#volume));
+    return this.#cluster.lab.request((client) => client.get(r.persistentVolumes, this.#volume));
   }
 
   /** Resolves with the volume's record of replicas as soon as it satisfies `holds`. */
@@ -134,7 +134,7 @@ export class Database {
   /** Resolves when the PVC has an Event with this reason. */
   async event(reason: string): Promise<void> {
     await this.#eventually(`the Event ${reason}`, async () => {
-      const { items } = await this.#cluster.lab.ask((client) => client.list(r.events, { namespace }));
+      const { items } = await this.#cluster.lab.request((client) => client.list(r.events, { namespace }));
       return items.find((event) => event.reason === reason && event.involvedObject?.name === this.claim);
     });
   }
@@ -188,7 +188,7 @@ export class Database {
   }
 
   async #scale(replicas: number): Promise<void> {
-    await this.#cluster.lab.ask((client) =>
+    await this.#cluster.lab.request((client) =>
       client.patch(r.statefulSets, this.#name, 'merge', { spec: { replicas } }, { namespace }),
     );
   }

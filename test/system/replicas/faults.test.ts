@@ -9,7 +9,7 @@ import { standbyState } from '../../../src/machinery/pods/standby-images.ts';
 import { nodes as nodeObjects, pods } from '../../../src/machinery/resources/resources.ts';
 import { ioFaultFix, ioFaultOf } from '../../../src/machinery/volumes/io-fault.ts';
 import { mirrorPort } from '../../../src/machinery/volumes/replica-status.ts';
-import type { WhatIfAnswer } from '../../../src/what-if/what-if-answer.ts';
+import type { WhatIfResponse } from '../../../src/what-if/what-if-response.ts';
 import { assertBulkWrites, bulkWriterScript, stopBulkWriter } from '../../support/bulk-writer.ts';
 import { imageOrigins, sharedHost } from '../../support/image-origins.ts';
 import { forbidIoUring } from '../../support/io-uring.ts';
@@ -72,10 +72,10 @@ test('only the daemons have files of their stores open', async () => {
 
 /** Overwrites one block in the middle of the table, as a failing disk would. */
 function damageTable(file: string): void {
-  const ask = (request: string) => execFileSync('debugfs', ['-R', request, file], { encoding: 'utf8', stdio: 'pipe' });
-  const blockBytes = Number(/^Block size: +(\d+)$/m.exec(ask('stats -h'))?.[1]);
+  const send = (request: string) => execFileSync('debugfs', ['-R', request, file], { encoding: 'utf8', stdio: 'pipe' });
+  const blockBytes = Number(/^Block size: +(\d+)$/m.exec(send('stats -h'))?.[1]);
   const descriptor = openSync(file, 'r+');
-  writeSync(descriptor, Buffer.alloc(blockBytes, 'damaged'), 0, blockBytes, Number(ask('bmap /table 5000')) * blockBytes);
+  writeSync(descriptor, Buffer.alloc(blockBytes, 'damaged'), 0, blockBytes, Number(send('bmap /table 5000')) * blockBytes);
   closeSync(descriptor);
 }
 
@@ -114,7 +114,7 @@ test('the files of both replicas are deleted at once, and are saved while the po
 });
 
 test('a file system that turns read-only is reported, and works again after a restart of its pod', async () => {
-  const { metadata } = await lab.ask((client) => client.get(pods, local.pod, { namespace: 'default' }));
+  const { metadata } = await lab.request((client) => client.get(pods, local.pod, { namespace: 'default' }));
   const targets = execFileSync('findmnt', ['--raw', '--noheadings', '--types', 'ext4', '--output', 'TARGET'], {
     encoding: 'utf8',
   });
@@ -184,7 +184,7 @@ test('a pod fails over to its standby images while the registry is silent, and n
   const { name, password, line } = exampleAccount;
   const [image, archive] = [`${sharedHost}/team/database:latest`, `${lab.dir}/init.tar`];
   const kept = new Database(cluster, 'kept', 'peer-1', 'peer-2');
-  const read = () => lab.ask((client) => client.get(pods, kept.pod, { namespace: 'default' }));
+  const read = () => lab.request((client) => client.get(pods, kept.pod, { namespace: 'default' }));
   const registry = await start(sharedHost, 'registry', line);
   try {
     await push(registry, 'team/database:latest', `${name}:${password}`);
@@ -198,7 +198,7 @@ test('a pod fails over to its standby images while the registry is silent, and n
       Object.assign(spec.containers[0]!, { image, imagePullPolicy: 'Always' });
     });
     await lab.eventually('the standby images', async () => {
-      const state = standbyState(await read(), await lab.ask((client) => client.get(nodeObjects, 'peer-2')));
+      const state = standbyState(await read(), await lab.request((client) => client.get(nodeObjects, 'peer-2')));
       assert.equal(state, { state: 'ready' });
       return true;
     });
@@ -218,7 +218,7 @@ test('a pod fails over to its standby images while the registry is silent, and n
       'jsonpath={.status.containerStatuses[0].state.waiting.reason}',
     ]);
 
-    const whatIf = JSON.parse(await cluster.kontiki('what-if', 'peer-1', 'fails', '-o', 'json')) as Pick<WhatIfAnswer, 'pods'>;
+    const whatIf = JSON.parse(await cluster.kontiki('what-if', 'peer-1', 'fails', '-o', 'json')) as Pick<WhatIfResponse, 'pods'>;
     const { to, pulls } = whatIf.pods.find(({ pod }) => pod === `default/${kept.pod}`) ?? {};
     assert.equal([to, pulls], ['peer-2', undefined]);
 

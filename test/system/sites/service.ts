@@ -1,4 +1,4 @@
-/** A Service with a pod on every node, which answers with the node's name. */
+/** A Service with a pod on every node, which responds with the node's name. */
 import { pods } from '../../../src/machinery/resources/resources.ts';
 import type { Sites } from '../../support/sites.ts';
 
@@ -34,7 +34,7 @@ export async function serviceAnswers(sites: Sites, nodes: readonly number[]): Pr
     sites.eventually(`the Service answers on node ${peer}`, async () => {
       const ip = await sites.ok(['get', 'service', 'everywhere', '-o', 'jsonpath={.spec.clusterIP}'], { peer });
       const selectors = { labelSelector: 'app=everywhere', fieldSelector: `spec.nodeName=peer-${peer}` };
-      const [pod] = (await sites.ask((client) => client.list(pods, selectors), peer)).items;
+      const [pod] = (await sites.request((client) => client.list(pods, selectors), peer)).items;
       const script = `EVERYWHERE=${ip}; ${requests}`;
       const text = await sites.ok(['exec', pod?.metadata.name ?? '', '--', 'sh', '-c', script], { peer });
       if ([...new Set(text.trim().split('\n'))].sort().join() !== names.join()) throw new Error(text);

@@ -87,7 +87,7 @@ const lastSaved = () => Number(existsSync(join(saved, 'last')) && readFileSync(j
 /** The node on which the database is ready, once that is not `except`. */
 function databaseNode(except?: number): Promise<number> {
   return sites.eventually('the database runs', async () => {
-    const pod = await sites.ask((client) => client.get(pods, 'db-0', { namespace }), cloud);
+    const pod = await sites.request((client) => client.get(pods, 'db-0', { namespace }), cloud);
     const node = Number(pod.spec?.nodeName?.replace('peer-', ''));
     return isReady(pod) && !pod.metadata.deletionTimestamp && node !== except ? node : undefined;
   });
@@ -95,7 +95,7 @@ function databaseNode(except?: number): Promise<number> {
 
 function bothHomesInSync(): Promise<boolean> {
   return sites.eventually('an in-sync replica in each home', async () => {
-    const [volume] = (await sites.ask((client) => client.list(persistentVolumes), cloud)).items;
+    const [volume] = (await sites.request((client) => client.list(persistentVolumes), cloud)).items;
     const copies = volume && replicaRecordOf(volume);
     if (copies?.current.toSorted().join() !== 'peer-1,peer-2') throw new Error(JSON.stringify(copies));
     return true;
@@ -103,10 +103,12 @@ function bothHomesInSync(): Promise<boolean> {
 }
 
 /** The database writes again, and has every number that it had synced before. */
-async function hasAllNumbers(asked: number): Promise<void> {
+async function hasAllNumbers(requested: number): Promise<void> {
   const before = await sites.eventually('a saved number', async () => lastSaved() || undefined);
   await sites.eventually('more numbers', async () => lastSaved() > before + 1 || undefined);
-  const text = await sites.eventually('exec', () => sites.ok(['exec', 'db-0', '--', 'cat', '/data/numbers'], { peer: asked }));
+  const text = await sites.eventually('exec', () =>
+    sites.ok(['exec', 'db-0', '--', 'cat', '/data/numbers'], { peer: requested }),
+  );
   const numbers = text.trim().split('\n').map(Number);
   assert.ok(numbers.length > before, `${numbers.length} numbers, though ${before} were saved`);
   assert.equal(
@@ -131,7 +133,7 @@ test('a pod in one home gets its image from the other, and serves logs, exec and
   await kontiki(home, 'image', 'import', archive);
   const command = ['sh', '-c', 'echo hello | tee /index.html; exec httpd -f -p 80 -h /'];
   const spec = { nodeName: 'peer-2', containers: [{ name: 'web', image: 'busybox:test', command }] };
-  await sites.ask((client) => client.create(pods, { metadata: { name: 'web' }, spec }, { namespace }));
+  await sites.request((client) => client.create(pods, { metadata: { name: 'web' }, spec }, { namespace }));
   await podsReady(sites, 'web');
   await sites.prints('hello\n', ['logs', 'web'], { peer: home });
   assert.is(await sites.ok(['exec', '-i', 'web', '--', 'cat'], { peer: home, input: 'through the relay' }), 'through the relay');
@@ -147,7 +149,7 @@ test('a pod in one home gets its image from the other, and serves logs, exec and
 test('a Service answers from every site in every site, between the homes through the server', async () => {
   await createService(sites);
   await serviceAnswers(sites, [home, office, cloud]);
-  const node = await sites.ask((client) => client.get(nodes, 'peer-1'));
+  const node = await sites.request((client) => client.get(nodes, 'peer-1'));
   assert.equal([podPath(node, 'peer-2'), podPath(node, 'peer-3')], ['relay:peer-3', 'wireguard']);
 });
 
@@ -186,7 +188,7 @@ test('without the rented server the homes have no quorum and fence the database;
   await databaseNode();
   await hasAllNumbers(home);
   await serviceAnswers(sites, [home, office, cloud]);
-  assert.is((await sites.ask((client) => client.list(nodes))).items.length, 3);
+  assert.is((await sites.request((client) => client.list(nodes))).items.length, 3);
 });
 
 test.run();

@@ -72,7 +72,7 @@ async function kontiki(lab: Lab, ...args: string[]): Promise<void> {
 
 const hasReplicas = (lab: Lab, count: number) =>
   lab.eventually(`${count} replicas in sync`, () =>
-    lab.ask(async (client) => {
+    lab.request(async (client) => {
       const { spec } = await client.get(persistentVolumeClaims, 'data', { namespace: 'default' });
       return replicaRecordOf(await client.get(persistentVolumes, spec?.volumeName ?? ''))?.current.length === count || undefined;
     }),

@@ -35,7 +35,7 @@ import { copyOf } from '../../../src/machinery/volumes/snapshots.ts';
 import { imageOf } from '../../../src/restore-engine/volume/image.ts';
 import { LocalDisk } from '../../../src/storage/local/local-disk.ts';
 import { LocalVolumes } from '../../../src/storage/local/local-volumes.ts';
-import { volumeAnswer } from '../../../src/storage/local/volume-moves.ts';
+import { volumeResponse } from '../../../src/storage/local/volume-moves.ts';
 import { suite } from '../../support/uvu.ts';
 import { testClient } from '../../unit/api/test-client.ts';
 import { until } from '../agent/support/agent-lab.ts';
@@ -62,7 +62,7 @@ test.before(async () => {
       if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
       if (what === 'lineage') return Readable.from([JSON.stringify({ lineage: await moves.lineage(name) })]);
       const file = await moves.open(name);
-      return Readable.from(volumeAnswer(file, what, searchParams, signal)!, { objectMode: false }).on('close', () =>
+      return Readable.from(volumeResponse(file, what, searchParams, signal)!, { objectMode: false }).on('close', () =>
         file.close(),
       );
     };
@@ -220,11 +220,11 @@ test('a node with a stale view of a move does not copy over its verified copy', 
   await annotate('done', { [moveTarget]: 'two' });
   await until('all copied', () => annotations('done')[moveStep] === 'verified');
   const [verified, { ctimeMs }, { get }] = [volumeNamed('done'), statSync(file), client];
-  let asked = 0;
-  client.get = (async () => ++asked && verified) as never;
+  let requests = 0;
+  client.get = (async () => ++requests && verified) as never;
   try {
     await annotate('done', { [moveStep]: 'resting' });
-    await until('it has asked or copied', () => asked > 0 || annotations('done')[moveStep] === 'verified');
+    await until('it has asked or copied', () => requests > 0 || annotations('done')[moveStep] === 'verified');
     assert.is(statSync(file).ctimeMs, ctimeMs);
   } finally {
     client.get = get;
@@ -244,25 +244,25 @@ test('a node with a stale view confirms it before deleting a quiesced volume', a
   const seen = { metadata: { name: 'late', annotations: { [localSize]: '1' } }, spec };
   writeFileSync(join(dir, 'late.ext4.resting'), 'the only one');
   const { get } = client;
-  const asked: string[] = [];
+  const requested: string[] = [];
   client.get = (async (_resource: unknown, name: string) => {
-    asked.push(name);
+    requested.push(name);
     return { ...seen, spec: { ...spec, nodeAffinity: onNode('one') } };
   }) as never;
   try {
     await client.create<PersistentVolume>(persistentVolumes, seen);
-    await until('it has asked', () => asked.includes('late'));
+    await until('it has asked', () => requested.includes('late'));
     await new Promise((resolve) => setImmediate(resolve));
     assert.ok(filesOf('one').includes('late.ext4.resting'));
     await until('the other node misses it', () => annotations('late')[missingFile]);
     client.get = (async (_resource: unknown, name: string) => {
-      asked.push('while it is missing');
+      requested.push('while it is missing');
       return volumeNamed(name);
     }) as never;
     // The second request comes only after the decision about the first.
     for (const count of [1, 2]) {
       await annotate('late', { count: String(count) });
-      await until('it has asked again', () => asked.filter((what) => what === 'while it is missing').length >= count);
+      await until('it has asked again', () => requested.filter((what) => what === 'while it is missing').length >= count);
     }
     assert.ok(filesOf('one').includes('late.ext4.resting'));
   } finally {

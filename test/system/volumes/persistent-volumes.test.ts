@@ -98,12 +98,12 @@ test('a file outlives its pod, in a volume of the declared size', async () => {
 test('it grows under a running pod and at rest', async () => {
   await made('growing', '16Mi');
   await run('user', 'growing');
-  const ask = (size: string) =>
+  const request = (size: string) =>
     lab.api.patch(persistentVolumes, 'growing', 'merge', { metadata: { annotations: { [wantedSize]: size } } });
   const grown = (bytes: number) =>
     until('it has grown', async () => Number((await volumeNamed('growing')).metadata.annotations?.[localSize]) === bytes);
   await lab.shell('user', 'chmod 700 /data; echo kept > /data/file');
-  await ask('48Mi');
+  await request('48Mi');
   if (!(await readBoundingSet()).has('CAP_SYS_RESOURCE')) {
     // Then it grows only offline: the next pod finds it larger.
     const resizeFailedEvent = () => lab.events.find(({ reason }) => reason === 'VolumeResizeFailed');
@@ -114,7 +114,7 @@ test('it grows under a running pod and at rest', async () => {
   await grown(48 * mebibyte);
   assert.is(await lab.shell('user', 'dd if=/dev/zero of=/data/large bs=1M count=30 2>/dev/null && echo fits'), 'fits\n');
   await end('user');
-  await ask('96Mi');
+  await request('96Mi');
   await grown(96 * mebibyte);
   await run('later', 'growing');
   const script = 'dd if=/dev/zero of=/data/more bs=1M count=40 2>/dev/null && cat /data/file; stat -c %a /data; ls /data';

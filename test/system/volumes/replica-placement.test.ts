@@ -45,7 +45,7 @@ test.before.each(async (context) => {
     bootClock: context.clock,
     onLease: () => undefined,
     hasQuorum: async () => true,
-    askEndpoint: () => Promise.reject(new Error('there is no other node')),
+    requestEndpoint: () => Promise.reject(new Error('there is no other node')),
     connect: () => Promise.reject(new Error('there is no other node')),
   });
   await context.volume.serve(copies);

@@ -34,7 +34,7 @@ import {
 } from '../../../src/machinery/volumes/replica-record.ts';
 import { LocalDisk } from '../../../src/storage/local/local-disk.ts';
 import { LocalVolumes } from '../../../src/storage/local/local-volumes.ts';
-import { volumeAnswer } from '../../../src/storage/local/volume-moves.ts';
+import { volumeResponse } from '../../../src/storage/local/volume-moves.ts';
 import { MirrorProcess } from '../../../src/storage/replication/agent/mirror-process.ts';
 import { Mirrors } from '../../../src/storage/replication/agent/mirrors.ts';
 import { linuxLauncher } from '../../../src/storage/replication/linux/launcher.ts';
@@ -51,7 +51,7 @@ const { client } = await testRegistry();
 const agents = new Map<string, { dataDir: string; disk: LocalDisk; volumes: LocalVolumes; mirrors: Mirrors }>();
 const ended: Promise<void>[] = [];
 /** The paths of completed requests between the agents, successful or not. */
-const asked: string[] = [];
+const requested: string[] = [];
 let root: string;
 let executor: Executor;
 
@@ -67,14 +67,14 @@ const orphansOn = (node: string, name: string) =>
 async function read(node: string, path: string): Promise<AsyncIterable<Buffer>> {
   const { pathname, searchParams } = new URL(path, 'http://agent');
   const [, , name = '', what] = pathname.split('/');
-  asked.push(pathname);
+  requested.push(pathname);
   if (!agents.has(node)) throw new Error(`${node} does not answer`);
   const { moves } = agent(node).volumes;
   if (what === 'stored') return Readable.from([Buffer.from(String(await moves.isStored(name)))]);
   if (what === 'lineage' && name === 'mixed') throw forbidden(nodes, node, 'unknown path');
   if (what === 'lineage') return Readable.from([JSON.stringify({ lineage: await moves.lineage(name) })]);
   const file = await moves.open(name);
-  return Readable.from(volumeAnswer(file, what, searchParams, signal)!).on('close', () => file.close());
+  return Readable.from(volumeResponse(file, what, searchParams, signal)!).on('close', () => file.close());
 }
 
 function startAgent(nodeName: string): void {
@@ -92,8 +92,8 @@ function startAgent(nodeName: string): void {
     ...parts,
     process,
     signal,
-    askState: (node, name) => agent(node).mirrors.stateOf(name),
-    askEndpoint: (node, name, term) => agent(node).mirrors.way(name, term),
+    requestState: (node, name) => agent(node).mirrors.stateOf(name),
+    requestEndpoint: (node, name, term) => agent(node).mirrors.way(name, term),
     hasQuorum: () => false,
     takeFile: (handle) => disk.giveFile(handle, process.dir),
   });
@@ -199,7 +199,7 @@ for (const kind of ['resting', 'copied']) {
     await restored(kind, 'three');
     // Otherwise it could drop the lineage that it gets below.
     await until('node one has dropped its lineage', () => !existsSync(fileOn('one', `${kind}.ext4.lineage`)));
-    await until('it has asked twice', () => !existsSync(file) || asked.filter((path) => path.includes(kind)).length > 1);
+    await until('it has asked twice', () => !existsSync(file) || requested.filter((path) => path.includes(kind)).length > 1);
     assert.ok((await leftOn('two')).includes(kind));
     writeFileSync(fileOn('one', `${kind}.ext4`), 'another one');
     setLineage(kind, 'one', 'two');
@@ -294,7 +294,7 @@ test('a complete copy survives the repetition of a move whose source has lost th
   const file = fileOn('two', 'arrived.ext4.copied');
   writeFileSync(file, 'the only one');
   await restored('arrived', 'three', { [moveTarget]: 'two', [moveStep]: 'resting' });
-  await until('it has asked', () => asked.some((path) => path.includes('arrived')));
+  await until('it has asked', () => requested.some((path) => path.includes('arrived')));
   assert.is(readFileSync(file, 'utf8'), 'the only one');
 });
 

@@ -48,7 +48,9 @@ export const replaced =
 
 export async function remove(lab: Lab, object: KubeObject): Promise<void> {
   const [resource, { name }] = [resourceOf(object), object.metadata];
-  await lab.ask((client) => unless('NotFound', client.delete(resource, name, { namespace, propagationPolicy: 'Foreground' })));
+  await lab.request((client) =>
+    unless('NotFound', client.delete(resource, name, { namespace, propagationPolicy: 'Foreground' })),
+  );
   await when(lab, resource, name, (found) => !found, namespace);
 }
 

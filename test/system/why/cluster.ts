@@ -8,7 +8,7 @@ import { busyboxImage, type ImageArchive, programFiles, writeImageArchive } from
 import { labAccess } from '../../../src/local-cluster/api.ts';
 import { whyCodec } from '../../../src/machinery/codecs.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
-import type { Answer } from '../../../src/why/index.ts';
+import type { WhyResponse } from '../../../src/why/index.ts';
 import { create } from '../../support/api-objects.ts';
 import { Lab } from '../../support/lab.ts';
 import { isLongForm } from '../../support/long-form.ts';
@@ -30,9 +30,9 @@ export class MistakeCluster extends Lab {
     const spec = { encryption: { resources: ['secrets', 'namespaces'] } };
     await this.ok(['patch', 'clustersettings', 'cluster', '--type=merge', '-p', JSON.stringify({ spec })]);
     await this.#importImages();
-    await this.ask((client) => client.create(r.namespaces, { metadata: { name: namespace } }));
+    await this.request((client) => client.create(r.namespaces, { metadata: { name: namespace } }));
     await this.eventually('the ServiceAccount', () =>
-      this.ask((client) => client.get(r.serviceAccounts, 'default', { namespace })),
+      this.request((client) => client.get(r.serviceAccounts, 'default', { namespace })),
     );
 
     const binding = (name: User, kind: string) =>
@@ -48,7 +48,7 @@ export class MistakeCluster extends Lab {
     await create(this, role, binding('lister', 'Role'), binding('edit', 'ClusterRole'), binding('view', 'ClusterRole'));
   }
 
-  async why<T extends Answer = Answer>(of: string, user: User, inNamespace = namespace): Promise<T> {
+  async why<T extends WhyResponse = WhyResponse>(of: string, user: User, inNamespace = namespace): Promise<T> {
     this.#access ??= labAccess(this.state);
     const { url, ...tls } = this.#access;
     const headers = user === 'administrator' ? {} : { 'impersonate-user': user };
@@ -57,9 +57,9 @@ export class MistakeCluster extends Lab {
     const body = await new Promise((resolve, reject) =>
       get(path, { ...tls, headers }, (reply) => resolve(json(reply))).on('error', reject),
     );
-    const answer = whyCodec.decode<T>(body);
-    if (!answer.text) throw new Error(JSON.stringify(body));
-    return answer;
+    const result = whyCodec.decode<T>(body);
+    if (!result.text) throw new Error(JSON.stringify(body));
+    return result;
   }
 
   async #importImages(): Promise<void> {

@@ -9,7 +9,7 @@ import type { KubeObject } from '../../../src/machinery/kinds/types.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { claimNamesOf } from '../../../src/machinery/volumes/pod-claims.ts';
 import { findingCode } from '../../../src/why/finding-fixes.ts';
-import type { Answer, ClusterAnswer } from '../../../src/why/index.ts';
+import type { ClusterResponse, WhyResponse } from '../../../src/why/index.ts';
 import { eventTimeMs } from '../../../src/why/sources.ts';
 import { agreeingCodes } from '../../../src/why/warnings.ts';
 import { create, isReady, rolledOut } from '../../support/api-objects.ts';
@@ -24,23 +24,28 @@ import { nodeName, retained, staged } from './staged.ts';
 
 const test = suite('why');
 const lab = new MistakeCluster();
-const answers = new Map<KubeObject, Answer>();
-const codesOf = ({ causes = [] }: Pick<Answer, 'causes'>): string[] => [...new Set(causes.map(({ code }) => code))];
+const responses = new Map<KubeObject, WhyResponse>();
+const codesOf = ({ causes = [] }: Pick<WhyResponse, 'causes'>): string[] => [...new Set(causes.map(({ code }) => code))];
 
-function answerWhen<T extends Answer>(of: string, user: User, isSo: (answer: T) => unknown, inNamespace?: string): Promise<T> {
+function respondWhen<T extends WhyResponse>(
+  of: string,
+  user: User,
+  isSo: (result: T) => unknown,
+  inNamespace?: string,
+): Promise<T> {
   return lab.eventually(`${of} for ${user}`, async () => {
-    const answer = await lab.why<T>(of, user, inNamespace);
-    if (!isSo(answer)) throw new Error(answer.text);
-    return answer;
+    const result = await lab.why<T>(of, user, inNamespace);
+    if (!isSo(result)) throw new Error(result.text);
+    return result;
   });
 }
 
 /**
- * The pods of a case and their PVCs get no advice to ask about each other. While one has not begun, its answer has a cause that
+ * The pods of a case and their PVCs get no advice to ask about each other. While one has not begun, its response has a cause that
  * agrees with its newest Warning Event.
  */
 async function assertConsistent({ metadata }: KubeObject): Promise<void> {
-  const { items } = await lab.ask((client) => client.list(r.pods, { namespace, labelSelector: `app=${metadata.name}` }));
+  const { items } = await lab.request((client) => client.list(r.pods, { namespace, labelSelector: `app=${metadata.name}` }));
   const pending = items.filter(({ status }) => status?.phase === 'Pending');
   const claims = pending.flatMap(claimNamesOf).filter((name) => name !== 'absent');
   const named = [
@@ -50,15 +55,16 @@ async function assertConsistent({ metadata }: KubeObject): Promise<void> {
 
   for (const [kind, name] of named) {
     const fieldSelector = `involvedObject.kind=${kind},involvedObject.name=${name},type=Warning`;
-    const events = await lab.ask((client) => client.list(r.events, { namespace, fieldSelector }));
+    const events = await lab.request((client) => client.list(r.events, { namespace, fieldSelector }));
     const [newest] = events.items.sort((a, b) => eventTimeMs(b) - eventTimeMs(a));
     const observed = newest && findingCode(findingOn(newest));
     const allowed: readonly string[] | undefined = observed ? [observed] : agreeingCodes(newest?.reason ?? '');
 
     for (const user of ['administrator', 'edit'] as const) {
-      const answer = await lab.why(`${kind}/${name}`, user);
-      assert.not.match(answer.fixes.join(), 'kontiki why', answer.text);
-      if (allowed) assert.ok(codesOf(answer).length > 0 && codesOf(answer).every((code) => allowed.includes(code)), answer.text);
+      const response = await lab.why(`${kind}/${name}`, user);
+      assert.not.match(response.fixes.join(), 'kontiki why', response.text);
+      if (allowed)
+        assert.ok(codesOf(response).length > 0 && codesOf(response).every((code) => allowed.includes(code)), response.text);
     }
   }
 }
@@ -72,9 +78,9 @@ test.after(() => lab.down());
 
 test('working objects have no cause and no fix, whatever the user may not read', async () => {
   await lab.eventually('an address', () =>
-    lab.ask(async (client) => (await client.get(r.ingresses, 'web', { namespace })).status?.loadBalancer?.ingress?.[0]),
+    lab.request(async (client) => (await client.get(r.ingresses, 'web', { namespace })).status?.loadBalancer?.ingress?.[0]),
   );
-  await answerWhen('ing/web', 'edit', ({ state }) => state === 'served');
+  await respondWhen('ing/web', 'edit', ({ state }) => state === 'served');
   for (const user of ['administrator', 'edit', 'view', 'lister'] as const) {
     for (const name of ['deploy/web', 'svc/web', 'ing/web']) {
       const { causes, fixes, text } = await lab.why(name, user);
@@ -83,7 +89,7 @@ test('working objects have no cause and no fix, whatever the user may not read',
   }
 
   assert.is((await lab.why('cluster', 'administrator')).state, 'all is well');
-  const elsewhere = await lab.why<ClusterAnswer>('cluster', 'edit', 'default');
+  const elsewhere = await lab.why<ClusterResponse>('cluster', 'edit', 'default');
   assert.is.not(elsewhere.state, 'all is well');
   assert.ok(elsewhere.unread.includes('pods'));
 });
@@ -93,19 +99,19 @@ test("why cluster lists workloads, Ingresses and Services, also for a namespace'
   await create(lab, deployment('crashes', unknownError), ingress('dangling', 'absent', 80), service('astray', 'web', 81));
 
   for (const user of ['administrator', 'edit'] as const) {
-    const { problems } = await answerWhen<ClusterAnswer>('cluster', user, ({ problems }) => problems.length === 3);
+    const { problems } = await respondWhen<ClusterResponse>('cluster', user, ({ problems }) => problems.length === 3);
     const found = Object.fromEntries(problems.map((problem) => [problem.name, codesOf(problem)]));
     assert.equal(found, { crashes: [], dangling: ['object-missing'], astray: ['wrong-port'] });
   }
 });
 
 test('an unknown error gets no fix; its log and files need their permissions', async () => {
-  const isExamined = ({ log, checked }: Answer) => log && checked?.includes('program');
-  const { fixes, log } = await answerWhen('deploy/crashes', 'edit', isExamined);
+  const isExamined = ({ log, checked }: WhyResponse) => log && checked?.includes('program');
+  const { fixes, log } = await respondWhen('deploy/crashes', 'edit', isExamined);
   assert.equal([fixes, log?.lines.includes('FATAL: private-line')], [[], true]);
 
-  assert.equal((await answerWhen('deploy/crashes', 'view', ({ log }) => log)).checked, ['status', 'log']);
-  assert.equal((await answerWhen('deploy/crashes', 'lister', ({ checked }) => checked)).checked, ['status']);
+  assert.equal((await respondWhen('deploy/crashes', 'view', ({ log }) => log)).checked, ['status', 'log']);
+  assert.equal((await respondWhen('deploy/crashes', 'lister', ({ checked }) => checked)).checked, ['status']);
 });
 
 test('the log of a failed version is shown after its pod is gone', async () => {
@@ -113,16 +119,16 @@ test('the log of a failed version is shown after its pod is gone', async () => {
   await lab.ok(['patch', 'deployment', 'crashes', '-n', namespace, '-p', JSON.stringify(patch)]);
   await rolledOut(lab, 'crashes', namespace);
 
-  const { log } = await answerWhen('deploy/crashes', 'view', ({ log }) => log?.lines.includes('FATAL: private-line'));
-  const gone = await answerWhen(`pod/${log?.pod}`, 'view', ({ state, decisions }) => state === 'gone' && decisions.length > 0);
+  const { log } = await respondWhen('deploy/crashes', 'view', ({ log }) => log?.lines.includes('FATAL: private-line'));
+  const gone = await respondWhen(`pod/${log?.pod}`, 'view', ({ state, decisions }) => state === 'gone' && decisions.length > 0);
   assert.equal(gone.log, log);
-  assert.is(gone.decisions[0]?.namespaceUid, (await lab.ask((client) => client.get(r.namespaces, namespace))).metadata.uid);
+  assert.is(gone.decisions[0]?.namespaceUid, (await lab.request((client) => client.get(r.namespaces, namespace))).metadata.uid);
   for (const name of ['deploy/crashes', `pod/${log?.pod}`]) assert.is((await lab.why(name, 'lister')).log, undefined);
 });
 
 test('the API accepts the mistakes, and a pod is outdated only after its ConfigMap has changed', async () => {
   await create(lab, ...mistakes.flatMap(({ objects }) => objects));
-  await lab.ask(async (client) => {
+  await lab.request(async (client) => {
     for (const name of ['old-variable', 'old-file']) {
       await lab.eventually(name, async () => isReady(await client.get(r.pods, name, { namespace })) || undefined);
       assert.equal((await lab.why(`pod/${name}`, 'edit')).causes, []);
@@ -138,24 +144,24 @@ for (const { code, objects } of mistakes) {
 
   test(`${of}: ${code}`, async () => {
     for (const user of ['administrator', 'edit'] as const) {
-      const answer = await answerWhen(of, user, (answer) => codesOf(answer).join() === code);
-      assert.not.match(JSON.stringify(answer), 'private-value');
-      if (user === 'administrator') answers.set(subject, answer);
+      const response = await respondWhen(of, user, (response) => codesOf(response).join() === code);
+      assert.not.match(JSON.stringify(response), 'private-value');
+      if (user === 'administrator') responses.set(subject, response);
     }
-    assertRepairable(subject, answers.get(subject)!);
+    assertRepairable(subject, responses.get(subject)!);
     await assertConsistent(subject);
 
     // With less evidence there may be no cause, or a more general one, but no other.
     const allowed = [code, 'login-failed', 'no-pods', 'image-not-pulled', 'unschedulable', 'setup-failed'];
     for (const user of ['view', 'lister'] as const) {
-      const answer = await answerWhen(of, user, (answer) => codesOf(answer).every((one) => allowed.includes(one)));
-      assert.not.match(JSON.stringify(answer), user === 'view' ? /private-value/ : /private-|"log":/);
+      const response = await respondWhen(of, user, (response) => codesOf(response).every((one) => allowed.includes(one)));
+      assert.not.match(JSON.stringify(response), user === 'view' ? /private-value/ : /private-|"log":/);
     }
   });
 }
 
 test('an alert has the cause and the fix that why gives', async () => {
-  const workload = await lab.ask((client) => client.get(r.deployments, 'no-config-map', { namespace }));
+  const workload = await lab.request((client) => client.get(r.deployments, 'no-config-map', { namespace }));
   const [problem] = failingWorkloads([workload], new Map(), 0);
   const { causes = [] } = await lab.why('deploy/no-config-map', 'edit');
 
@@ -177,10 +183,10 @@ test('a refused request is no cause once it is allowed', async () => {
 const quickCodes: readonly RemedyCode[] = ['create-object', 'add-key', 'use-storage-class', 'label-node'];
 
 test('each workload works after its fix', async () => {
-  const fixable = [...answers].filter(([, { remedies = [] }]) =>
+  const fixable = [...responses].filter(([, { remedies = [] }]) =>
     remedies.some(({ code }) => isLongForm || quickCodes.includes(code)),
   );
-  await Promise.all(fixable.map(([subject, answer]) => repair(lab, subject, answer)));
+  await Promise.all(fixable.map(([subject, response]) => repair(lab, subject, response)));
 });
 
 for (const { code = '', subject, before, after, isOfNode, undo } of isLongForm ? [retained, ...staged] : [retained]) {
@@ -191,21 +197,21 @@ for (const { code = '', subject, before, after, isOfNode, undo } of isLongForm ?
     await create(lab, subject);
     await after?.(lab);
 
-    const isExplained = (answer: Answer) => codesOf(answer).join() === code && answer.remedies?.length;
-    const answer = await answerWhen(isOfNode ? `node/${nodeName}` : of, 'administrator', isExplained);
-    assertRepairable(subject, answer);
+    const isExplained = (response: WhyResponse) => codesOf(response).join() === code && response.remedies?.length;
+    const response = await respondWhen(isOfNode ? `node/${nodeName}` : of, 'administrator', isExplained);
+    assertRepairable(subject, response);
     await assertConsistent(subject);
-    await repair(lab, subject, answer);
+    await repair(lab, subject, response);
     await undo?.(lab);
   });
 }
 
 test('a pod that runs the previous image of its tag is outdated, until its fix', async () => {
   await lab.importImage(image, { 'app/index.html': { text: 'new' } });
-  const answer = await answerWhen('deploy/web', 'edit', ({ causes }) => causes?.length);
-  assert.equal(codesOf(answer), ['image-changed']);
+  const response = await respondWhen('deploy/web', 'edit', ({ causes }) => causes?.length);
+  assert.equal(codesOf(response), ['image-changed']);
 
-  await runCommand({ lab, command: answer.remedies?.[0]?.command });
+  await runCommand({ lab, command: response.remedies?.[0]?.command });
   await rolledOut(lab, 'web', namespace);
   assert.is(await lab.ok(['exec', 'deploy/web', '-n', namespace, '--', 'cat', '/app/index.html']), 'new');
 });

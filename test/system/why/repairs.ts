@@ -78,7 +78,7 @@ const renewed = (name: string): Repair => [name, replaced(() => certificate(name
 const memory = (limit: string) => inContainer({ resources: { limits: { memory: limit } } });
 
 const useOwnClass: Apply = async (context) => {
-  const { items } = await context.lab.ask((client) => client.list(r.ingressClasses));
+  const { items } = await context.lab.request((client) => client.list(r.ingressClasses));
   await inSpec({ ingressClassName: items[0]?.metadata.name })(context);
 };
 
@@ -257,7 +257,7 @@ export const repairs: Record<Exclude<RemedyCode, RegistryRemedyCode>, [Repair, .
   'raise-body-limit': [['upload', annotate('upload', 'proxy-body-size=1m')]],
 };
 
-/** Undefined for a case that must get only questions. */
+/** Undefined for a case that must get only requests. */
 export function repairOf(name: string): { code: string; apply: Apply } | undefined {
   const all = Object.entries(repairs).flatMap(([code, cases]) => cases.map(([of, apply]) => ({ code, of, apply })));
   return all.find(({ of }) => of === name);

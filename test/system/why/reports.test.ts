@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { KubeObject } from '../../../src/machinery/kinds/types.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
-import type { Answer, ClusterAnswer } from '../../../src/why/index.ts';
+import type { ClusterResponse, WhyResponse } from '../../../src/why/index.ts';
 import { isReady, when } from '../../support/api-objects.ts';
 import { isLongForm } from '../../support/long-form.ts';
 import { suite } from '../../support/uvu.ts';
@@ -19,7 +19,7 @@ const test = suite('why, for experienced users');
 const lab = new MistakeCluster();
 const users = ['administrator', 'edit'] as const;
 
-const answers = new Map<KubeObject, Answer>();
+const responses = new Map<KubeObject, WhyResponse>();
 
 async function request(name: string): Promise<void> {
   const [path, ...options] = requests[name] ?? [];
@@ -27,16 +27,16 @@ async function request(name: string): Promise<void> {
 }
 
 /** A reload of the proxy resets its counters, so each attempt sends a request. */
-function answerWhen(kind: string, name: string, user: User, isSo: (answer: Answer) => unknown): Promise<Answer> {
+function respondWhen(kind: string, name: string, user: User, isSo: (response: WhyResponse) => unknown): Promise<WhyResponse> {
   return lab.eventually(`${kind}/${name} for ${user}`, async () => {
     await request(name);
-    const answer = await lab.why(`${kind}/${name}`, user);
-    if (!isSo(answer)) throw new Error(answer.text);
-    return answer;
+    const response = await lab.why(`${kind}/${name}`, user);
+    if (!isSo(response)) throw new Error(response.text);
+    return response;
   });
 }
 
-const hasCause = (wanted: string) => (answer: Answer) => answer.causes?.some(({ code }) => code === wanted);
+const hasCause = (wanted: string) => (response: WhyResponse) => response.causes?.some(({ code }) => code === wanted);
 
 test.before(async () => {
   await lab.prepare();
@@ -46,7 +46,7 @@ test.before(async () => {
   await lab.ok(['create', '--validate=false', '-f', file]);
 
   for (const name of ['site', 'tls-pods', 'slow-stop']) await when(lab, r.pods, name, (pod) => pod && isReady(pod), namespace);
-  await lab.ask((client) => client.delete(r.pods, 'slow-stop', { namespace }));
+  await lab.request((client) => client.delete(r.pods, 'slow-stop', { namespace }));
 });
 test.after(() => lab.down());
 
@@ -55,30 +55,30 @@ for (const { cause, code, objects } of reports) {
 
   test(cause, async () => {
     for (const user of users) {
-      const answer = await answerWhen(kind, metadata.name, user, hasCause(code));
-      assert.not.match(answer.label, /^(healthy|working|served|running and ready)/);
-      assertRepairable(objects.at(-1)!, answer);
-      answers.set(objects.at(-1)!, answer);
+      const response = await respondWhen(kind, metadata.name, user, hasCause(code));
+      assert.not.match(response.label, /^(healthy|working|served|running and ready)/);
+      assertRepairable(objects.at(-1)!, response);
+      responses.set(objects.at(-1)!, response);
     }
   });
 }
 
 test('server errors and a full volume show at the objects around them', async () => {
-  await answerWhen('ing', 'errors', 'edit', hasCause('backend-errors'));
-  await answerWhen('svc', 'errors', 'edit', hasCause('backend-errors'));
-  await answerWhen('pvc', 'metrics', 'edit', hasCause('volume-full'));
+  await respondWhen('ing', 'errors', 'edit', hasCause('backend-errors'));
+  await respondWhen('svc', 'errors', 'edit', hasCause('backend-errors'));
+  await respondWhen('pvc', 'metrics', 'edit', hasCause('volume-full'));
 });
 
 test('a route with a prefix that gets only 4xx responses has unknown health', async () => {
-  const { causes } = await answerWhen('ing', 'sub-path', 'edit', ({ health, notes }) => health === 'unknown' && notes?.length);
+  const { causes } = await respondWhen('ing', 'sub-path', 'edit', ({ health, notes }) => health === 'unknown' && notes?.length);
   assert.equal(causes, []);
 });
 
 test('a working application is healthy, but only for those who may see the evidence', async () => {
   for (const user of users) {
-    await answerWhen('ing', 'calm', user, ({ label }) => label === 'served');
-    for (const asked of ['svc/calm', 'deploy/calm']) {
-      const { causes, health, text } = await lab.why(asked, user);
+    await respondWhen('ing', 'calm', user, ({ label }) => label === 'served');
+    for (const requested of ['svc/calm', 'deploy/calm']) {
+      const { causes, health, text } = await lab.why(requested, user);
       assert.equal([causes, health], [[], undefined], text);
     }
   }
@@ -92,8 +92,8 @@ test('why cluster lists failing Ready pods and routes', async () => {
 
   for (const user of users) {
     const { problems, text } = await lab.eventually('all counters', async () => {
-      const answer = await lab.why<ClusterAnswer>('cluster', user);
-      return answer.unknown.length === 0 ? answer : undefined;
+      const response = await lab.why<ClusterResponse>('cluster', user);
+      return response.unknown.length === 0 ? response : undefined;
     });
     const reasons = ['shm', 'errors', 'calm'].map((name) => problems.find((one) => one.name === name)?.reason);
     assert.equal(reasons, ['ReadyPodFailing', 'RequestsFailing', undefined], text);
@@ -102,11 +102,11 @@ test('why cluster lists failing Ready pods and routes', async () => {
 
 if (isLongForm) {
   test('each workload works after its fix', async () => {
-    const fixable = [...answers].filter(([, { remedies }]) => remedies?.length);
-    const repairs = fixable.map(async ([subject, answer]) => {
-      await repair(lab, subject, answer, requests[subject.metadata.name]);
+    const fixable = [...responses].filter(([, { remedies }]) => remedies?.length);
+    const repairs = fixable.map(async ([subject, response]) => {
+      await repair(lab, subject, response, requests[subject.metadata.name]);
       // Without its limit, it takes a whole CPU.
-      if (answer.remedies?.[0]?.code === 'remove-cpu-limit') await remove(lab, subject);
+      if (response.remedies?.[0]?.code === 'remove-cpu-limit') await remove(lab, subject);
     });
     await Promise.all(repairs);
   });

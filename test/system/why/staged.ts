@@ -55,7 +55,7 @@ export const retained: Staged = {
     await create(lab, kept, writer);
     await when(lab, r.pods, 'writer', (pod) => pod?.status?.phase === 'Succeeded', namespace);
 
-    const { spec } = await lab.ask((client) => client.get(r.persistentVolumeClaims, 'kept', { namespace }));
+    const { spec } = await lab.request((client) => client.get(r.persistentVolumeClaims, 'kept', { namespace }));
     await remove(lab, writer);
     await remove(lab, kept);
     await create(lab, withSpec(kept, { volumeName: spec?.volumeName }));
@@ -129,7 +129,7 @@ export const staged: Staged[] = [
     code: 'insufficient-resources',
     subject: pod('crowded-out', { resources: { requests: { cpu: '500m' } } }),
     async before(lab) {
-      const { status } = await lab.ask((client) => client.get(r.nodes, nodeName));
+      const { status } = await lab.request((client) => client.get(r.nodes, nodeName));
       const cpu = `${quantityNano(status?.allocatable?.cpu ?? '0') / 1_000_000n - 400n}m`;
       await run(lab, pod('hog', { resources: { requests: { cpu } } }));
     },

@@ -79,12 +79,12 @@ for (const [theme, table] of Object.entries(tables)) {
     const before = stateOf(it);
     const { revision, writes } = it.store;
     const wrong: string[] = [];
-    for (const [name, { path, ...ask }, [code, reason, message, causes = []]] of table) {
-      const answer = await it.request(path, ask);
-      const status = answer.json() as unknown as Status;
+    for (const [name, { path, ...request }, [code, reason, message, causes = []]] of table) {
+      const response = await it.request(path, request);
+      const status = response.json() as unknown as Status;
       const actualCauses = (status.details?.causes ?? []).map((cause) => `${cause.field ?? ''} ${cause.reason ?? ''}`.trim());
       const differences = [
-        [answer.code, code],
+        [response.code, code],
         [status.code, code],
         [status.kind, 'Status'],
         [status.status, 'Failure'],

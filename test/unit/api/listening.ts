@@ -16,14 +16,14 @@ import { type Identity, testCa } from './certificates.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 import { TestHealth, testKinds } from './widgets.ts';
 
-export interface Answer {
+export interface HttpResponse {
   code: number;
   headers: IncomingMessage['headers'];
   text: string;
   json<T = Record<string, unknown>>(): T;
 }
 
-export interface Ask {
+export interface RequestOptions {
   method?: string;
   headers?: Record<string, string>;
   body?: string | Buffer;
@@ -87,7 +87,11 @@ export async function listeningApi({ store: given, issuer: known, above, ...opti
   const extra: https.Agent[] = [];
 
   /** Returns the whole response. `as` selects another client certificate. */
-  async function request(path: string, { method = 'GET', headers = {}, body }: Ask = {}, agent = agents.admin): Promise<Answer> {
+  async function request(
+    path: string,
+    { method = 'GET', headers = {}, body }: RequestOptions = {},
+    agent = agents.admin,
+  ): Promise<HttpResponse> {
     const response = await open(path, { method, headers, body }, agent);
     const chunks: Buffer[] = [];
     for await (const chunk of response) chunks.push(chunk as Buffer);
@@ -95,7 +99,11 @@ export async function listeningApi({ store: given, issuer: known, above, ...opti
     return { code: response.statusCode ?? 0, headers: response.headers, text, json: () => JSON.parse(text) };
   }
 
-  function open(path: string, { method = 'GET', headers = {}, body }: Ask = {}, agent = agents.admin): Promise<IncomingMessage> {
+  function open(
+    path: string,
+    { method = 'GET', headers = {}, body }: RequestOptions = {},
+    agent = agents.admin,
+  ): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       // Node.js omits it for DELETE, which kubectl sends with a body.
       const length = body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) };

@@ -77,8 +77,8 @@ test('pods get every digit that the template of their workload has', async ({ it
     ],
   ] as const) {
     const body = `{"metadata":{"name":"${path.split('/').at(-1)}"},"spec":${text}}`;
-    const { code, text: answer } = await it.request(`/apis/${path}`, { method: 'POST', headers: as('json'), body });
-    assert.is(code, 201, answer);
+    const { code, text: response } = await it.request(`/apis/${path}`, { method: 'POST', headers: as('json'), body });
+    assert.is(code, 201, response);
   }
   const lastScheduleTime = new Date(Date.now() - 120_000).toISOString();
   await client.patch(

@@ -418,15 +418,15 @@ test('gathered events of watches that share a connection leave together, and bef
 test('concurrent requests of a controller start a few at a time', async () => {
   const { client, clock } = await withWidgets(['a']);
   makeSlow(clock);
-  let answered = 0;
+  let responded = 0;
   const all = Promise.all(
     Array.from({ length: 10 }, async () => {
       await client.get(widgets, 'a', { namespace });
-      answered++;
+      responded++;
     }),
   );
   await round();
-  assert.ok(answered < 10, `${answered} were answered in one round of the event loop`);
+  assert.ok(responded < 10, `${responded} were answered in one round of the event loop`);
   await all;
   const ending = new AbortController();
   const late = Promise.allSettled([1, 2].map(() => client.get(widgets, 'a', { namespace, signal: ending.signal })));
@@ -446,9 +446,9 @@ test('writes that come, and are stored, in the same moment are read and answered
     most[kind] = Math.max(most[kind], ++counts[kind]);
   };
   const { create } = registry;
-  registry.create = (...asked) => {
+  registry.create = (...requested) => {
     work('read');
-    return create.apply(registry, asked);
+    return create.apply(registry, requested);
   };
   let open = 20;
   let written = 0;
@@ -457,8 +457,8 @@ test('writes that come, and are stored, in the same moment are read and answered
     allWritten = resolve;
   });
   const write = store.write.bind(store);
-  store.write = async (...asked) => {
-    const result = await write(...asked);
+  store.write = async (...requested) => {
+    const result = await write(...requested);
     if (++written === 20) void round().then(allWritten);
     await together;
     return result;
@@ -532,7 +532,7 @@ test('tables and metadata cut out of stored bytes are what encoding the object w
   const { client, registry, target } = await withWidgets(['plain']);
   const metadata = { name: 'odd', labels: { a: 'b' }, annotations: { awkward, 'x/y': '}' } };
   await client.create(widgets, { metadata, spec: { color: awkward } }, { namespace });
-  const answer = await registry.list(target, {});
+  const response = await registry.list(target, {});
   const shown = async (view: Form['view']) => {
     let text = '';
     const exchange = {
@@ -550,7 +550,7 @@ test('tables and metadata cut out of stored bytes are what encoding the object w
     });
     return JSON.parse(text) as { items?: unknown[]; rows?: { object: unknown }[] };
   };
-  const objects = answer.entries.map(({ object }) => object);
+  const objects = response.entries.map(({ object }) => object);
   const partial = objects.map((object) => ({
     kind: 'PartialObjectMetadata',
     apiVersion: 'meta.k8s.io/v1',

@@ -12,7 +12,7 @@ export interface Review {
   request: ReviewRequest;
 }
 
-type Answer = (request: ReviewRequest, path: string) => Partial<ReviewResponse> | Promise<Partial<ReviewResponse>>;
+type Respond = (request: ReviewRequest, path: string) => Partial<ReviewResponse> | Promise<Partial<ReviewResponse>>;
 
 const group = 'admissionregistration.k8s.io';
 const configurations = (kind: string): Resource => ({
@@ -58,8 +58,8 @@ export async function httpsServer(
   };
 }
 
-/** A webhook that allows everything unless `answer` overrides it, and records its requests. */
-export async function webhookServer(answer: Answer = () => ({}), options: { issuer?: Ca; names?: string[] } = {}) {
+/** A webhook that allows everything unless `result` overrides it, and records its requests. */
+export async function webhookServer(result: Respond = () => ({}), options: { issuer?: Ca; names?: string[] } = {}) {
   const reviews: Review[] = [];
   const paths: string[] = [];
   const server = await httpsServer((request, response) => {
@@ -69,9 +69,9 @@ export async function webhookServer(answer: Answer = () => ({}), options: { issu
       const review = JSON.parse(Buffer.concat(chunks).toString()) as Review;
       reviews.push(review);
       paths.push(request.url ?? '');
-      const { apiVersion, request: asked } = review;
-      const verdict = await answer(asked, request.url ?? '');
-      const body = { kind: 'AdmissionReview', apiVersion, response: { uid: asked.uid, allowed: true, ...verdict } };
+      const { apiVersion, request: requested } = review;
+      const verdict = await result(requested, request.url ?? '');
+      const body = { kind: 'AdmissionReview', apiVersion, response: { uid: requested.uid, allowed: true, ...verdict } };
       response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(body));
     })();
   }, options);

@@ -1,7 +1,7 @@
 /** The libraries that Kubernetes adds: strings, lists, sets, regular expressions, URLs, addresses, quantities, versions, formats. */
 
 import * as assert from 'uvu/assert';
-import { CelAuthorizer, type CelAuthorizerQuestion, CelBudget, CelEnvironment, celTypes } from '../../../src/cel/index.ts';
+import { CelAuthorizer, type CelAuthorizerRequest, CelBudget, CelEnvironment, celTypes } from '../../../src/cel/index.ts';
 import { test } from '../../support/uvu.ts';
 import { checkFailures, checkProblems, checkValues } from './expressions.ts';
 
@@ -246,11 +246,11 @@ test('named formats', () => {
 });
 
 test('the authorizer gets the request that the expression describes', () => {
-  const asked: CelAuthorizerQuestion[] = [];
-  const authorizer = new CelAuthorizer((question) => {
-    asked.push(question);
-    if (question.verb === 'fail') return { allowed: false, reason: '', error: 'down' };
-    return { allowed: question.verb === 'get', reason: 'because' };
+  const requests: CelAuthorizerRequest[] = [];
+  const authorizer = new CelAuthorizer((request) => {
+    requests.push(request);
+    if (request.verb === 'fail') return { allowed: false, reason: '', error: 'down' };
+    return { allowed: request.verb === 'get', reason: 'because' };
   });
   const environment = new CelEnvironment({ variables: { authorizer: celTypes.authorizer } });
   const run = (text: string) => environment.compile(text).evaluate({ authorizer }, new CelBudget(10_000_000));
@@ -262,13 +262,13 @@ test('the authorizer gets the request that the expression describes', () => {
   assert.is(run("authorizer.path('/x').check('get').reason()"), 'because');
   assert.is(run("authorizer.path('/x').check('fail').errored() && authorizer.path('/x').check('fail').error() == 'down'"), true);
   const resource = { group: 'apps', resource: 'deployments', subresource: 'scale', namespace: 'n', name: 'x' };
-  assert.equal(asked[0], { verb: 'get', serviceAccount: undefined, ...resource, fieldSelector: '', labelSelector: '' });
-  assert.equal(asked[1], { verb: 'post', serviceAccount: { namespace: 'ns', name: 'robot' }, path: '/healthz' });
+  assert.equal(requests[0], { verb: 'get', serviceAccount: undefined, ...resource, fieldSelector: '', labelSelector: '' });
+  assert.equal(requests[1], { verb: 'post', serviceAccount: { namespace: 'ns', name: 'robot' }, path: '/healthz' });
   assert.throws(() => run("authorizer.group('').resource(' ').check('get').allowed()"), /resource must not be empty/);
   // One expression can afford two authorization checks.
-  const question = "authorizer.path('/x').check('get').allowed()";
-  assert.is(run(`${question} && ${question}`), true);
-  assert.throws(() => run(`${question} && ${question} && ${question}`), /actual cost limit exceeded/);
+  const request = "authorizer.path('/x').check('get').allowed()";
+  assert.is(run(`${request} && ${request}`), true);
+  assert.throws(() => run(`${request} && ${request} && ${request}`), /actual cost limit exceeded/);
 });
 
 test.run();

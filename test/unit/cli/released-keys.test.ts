@@ -36,8 +36,8 @@ test('lists show a released field as text, and keep its key in JSON', async () =
 });
 
 test('why and what-if print `cures`, `troubles` and `machine`', async () => {
-  const answer = { cures: ['x'], troubles: [{ cures: ['y'] }], failures: [{ machine: 'a' }] };
-  assert.equal(await jsonOf('why cluster', answer), answer);
+  const response = { cures: ['x'], troubles: [{ cures: ['y'] }], failures: [{ machine: 'a' }] };
+  assert.equal(await jsonOf('why cluster', response), response);
   assert.equal(await jsonOf('what-if a fails', { cures: ['x'] }), { cures: ['x'] });
 });
 

@@ -95,9 +95,13 @@ test('pending calls are bounded on the calling peer, and per peer on the leader'
   const own = Array.from({ length: 4 }, () => node.propose(text('own')).then(() => 'taken', codeOf));
   assert.is(await own[3], 'Busy');
   const refusals = () => sent.flatMap(({ to, wire }) => (wire.kind === 'refusal' ? `${to} ${wire.id} ${wire.code}` : []));
-  const asked = (id: number) => ({ kind: 'request' as const, id, request: { type: 'propose' as const, data: text('theirs') } });
-  report('c', ...[1, 2, 3, 4].map(asked));
-  report('a', asked(1));
+  const requested = (id: number) => ({
+    kind: 'request' as const,
+    id,
+    request: { type: 'propose' as const, data: text('theirs') },
+  });
+  report('c', ...[1, 2, 3, 4].map(requested));
+  report('a', requested(1));
   await holds(() => refusals().length > 0, 'the fourth is refused');
   assert.equal(refusals(), ['c 4 Busy']);
   await node.stop();

@@ -271,14 +271,14 @@ test('a snapshot that a former leader still has to send carries the term in whic
   core.step({ type: 'voteResponse', from: 'c', to: 'b', term: 4, granted: true });
   ready();
   assert.is(core.role, 'leader');
-  const answer = { type: 'appendResponse', to: 'b', term: 4, hintIndex: 0, hintTerm: 0 } as const;
-  core.step({ ...answer, from: 'c', rejected: false, index: 7 });
+  const response = { type: 'appendResponse', to: 'b', term: 4, hintIndex: 0, hintTerm: 0 } as const;
+  core.step({ ...response, from: 'c', rejected: false, index: 7 });
   ready();
   core.proposeMembership({ type: 'addLearner', peer: 'd' });
   ready();
   // In one step: a needs a snapshot, the change is committed, and c turns out to be leader.
-  core.step({ ...answer, from: 'a', rejected: true, index: 6 });
-  core.step({ ...answer, from: 'c', rejected: false, index: 8 });
+  core.step({ ...response, from: 'a', rejected: true, index: 6 });
+  core.step({ ...response, from: 'c', rejected: false, index: 8 });
   core.step({ type: 'append', from: 'c', to: 'b', term: 5, prevIndex: 8, prevTerm: 4, commit: 8, entries: [] });
   assert.equal(ready().snapshotsToSend, [{ to: 'a', term: 4 }]);
   assert.is(core.term, 5);

@@ -54,20 +54,20 @@ test('a request to the leader over a broken connection is resent over the next o
   const { node, sent, report, say, until, disconnect } = await startB();
   // a stays leader throughout.
   const beat = () => say({ type: 'heartbeat', from: 'a', to: 'b', term: 3, commit: 5, round: 0 });
-  const asked = () => sent.flatMap(({ to, wire }) => (to === 'a' && wire.kind === 'request' ? [wire.id] : []));
-  const askedTimes = (count: number) =>
+  const requested = () => sent.flatMap(({ to, wire }) => (to === 'a' && wire.kind === 'request' ? [wire.id] : []));
+  const requestTimes = (count: number) =>
     until(() => {
       beat();
-      return asked().length === count;
+      return requested().length === count;
     }, `it was asked ${count} times`);
   beat();
   const read = node.readIndex();
   const write = node.propose(Buffer.from('x')).catch((error: ConsensusError) => error.code);
-  await askedTimes(2);
+  await requestTimes(2);
   disconnect('a');
-  await askedTimes(3);
+  await requestTimes(3);
   assert.is(await write, 'ProposalUnknown', 'it may have arrived');
-  report('a', { kind: 'answer', id: asked()[2]!, index: 5 });
+  report('a', { kind: 'answer', id: requested()[2]!, index: 5 });
   assert.is(await read, 5);
   await node.stop();
 });

@@ -94,7 +94,7 @@ export class Cluster {
   /** Each pod's usage. Undefined: no metrics. */
   usageOf: (pod: Pod) => ResourceUsage | undefined = () => undefined;
   /** See ControllerOptions. */
-  extensionMetrics: (asked: { group: string; path: string }) => unknown = () => undefined;
+  extensionMetrics: (request: { group: string; path: string }) => unknown = () => undefined;
   /** Nodes whose agents do nothing. */
   readonly silent = new Set<string>();
   /** Nodes whose disk is full. */
@@ -126,7 +126,7 @@ export class Cluster {
       this.decisions.set(key, [...(this.decisions.get(key) ?? []), decision]);
     };
     const common = { client, clock, random, logger: silentLogger, record };
-    const extensionMetrics: Cluster['extensionMetrics'] = (asked) => this.extensionMetrics(asked);
+    const extensionMetrics: Cluster['extensionMetrics'] = (request) => this.extensionMetrics(request);
     const apiAddresses = () => this.apiAddresses;
     const options = { namespacedResources, ownableResources, apiAddresses, isMember, extensionMetrics, disabled, ...drivers };
     const controllers = { ...common, nodeHealth: health, clusterCidr: '10.42.0.0/16' };

@@ -33,8 +33,8 @@ export class Storage extends Cluster {
       const driver = drivers.get(node);
       if (!driver) throw new Error(`${node} is away`);
       try {
-        const answer = await driver.answer(method, decode(calls[method][0], Buffer.from(request)));
-        return { answer: encode(calls[method][1], answer as object).toString('base64') };
+        const response = await driver.answer(method, decode(calls[method][0], Buffer.from(request)));
+        return { answer: encode(calls[method][1], response as object).toString('base64') };
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
         return { error: { code: error.code, description: String(error.fields.description) } };

@@ -34,9 +34,9 @@ async function objectsRead(work: () => Promise<void>): Promise<Map<string, numbe
     };
   Object.assign(InformerCache.prototype, { all: counting(all), in: counting(inNamespace), byIndex: counting(byIndex) });
   ThreadClient.prototype.list = async function (this: ThreadClient, resource, options) {
-    const answer = await list.call(this, resource, options);
-    count(answer.items.map(() => resource));
-    return answer as never;
+    const response = await list.call(this, resource, options);
+    count(response.items.map(() => resource));
+    return response as never;
   };
   try {
     await work();

@@ -95,9 +95,9 @@ test('endpoints name their zone, and for whom they are near when the service ask
     }) as unknown as Pod;
   const pods = [pod('1', 'one', 'True'), pod('2', 'two', 'True'), pod('3', 'one', 'False')];
   const hintsOf = (trafficDistribution: string | undefined) => {
-    const asked = { ...service, spec: { ...service.spec, trafficDistribution } } as Service;
+    const requested = { ...service, spec: { ...service.spec, trafficDistribution } } as Service;
     const zones = { of: (nodeName: string) => (nodeName === 'one' ? 'west' : undefined), shares: () => '' };
-    const [slice] = planSlices(asked, pods, [], zones).create;
+    const [slice] = planSlices(requested, pods, [], zones).create;
     assert.equal(
       slice?.endpoints.map(({ zone }) => zone),
       ['west', undefined, 'west'],

@@ -148,7 +148,7 @@ function resolved(cluster: Cluster): string {
     zone.set(service, slices);
   }
 
-  const ips = zone.resolve('web.default.svc.local', 'A')!.answers.map((answer) => 'data' in answer && answer.data);
+  const ips = zone.resolve('web.default.svc.local', 'A')!.answers.map((response) => 'data' in response && response.data);
   const pods = ips.map((ip) => cluster.pods().find(({ status }) => status?.podIP === ip));
   return pods
     .map((pod) => pod?.spec?.containers[0]?.image ?? served(cluster)[0])

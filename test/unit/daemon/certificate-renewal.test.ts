@@ -53,7 +53,7 @@ test('a daemon that runs for more than a year has good certificates, and keeps i
   });
   const agents = [0, 1].map(() => new https.Agent({ keepAlive: true, rejectUnauthorized: false }));
   /** The expiry of the connection's certificate, and whether the connection was reused. */
-  const ask = (agent: https.Agent | undefined) =>
+  const send = (agent: https.Agent | undefined) =>
     new Promise<{ endMs: number; reused: boolean }>((resolve, reject) => {
       const request = https.get({ host: '127.0.0.1', port, path: '/livez', agent }, (response) => {
         const endMs = Date.parse((response.socket as TLSSocket).getPeerCertificate().valid_to);
@@ -62,15 +62,15 @@ test('a daemon that runs for more than a year has good certificates, and keeps i
       request.once('error', reject);
     });
   try {
-    const first = await ask(agents[0]);
+    const first = await send(agents[0]);
     renewal.start();
     clock.offMs = 400 * dayMs;
     await clock.advance(60_000);
     // Also waits for a renewal that is under way.
     await renewal.stop();
     assert.ok(first.endMs < clock.wallMs());
-    assert.equal(await ask(agents[0]), { ...first, reused: true });
-    assert.ok((await ask(agents[1])).endMs > clock.wallMs());
+    assert.equal(await send(agents[0]), { ...first, reused: true });
+    assert.ok((await send(agents[1])).endMs > clock.wallMs());
     assert.ok(Date.parse(new X509Certificate(frontProxy.cert).validTo) > clock.wallMs());
     assert.ok(adminEndMs(readFileSync(paths.kubeconfig, 'utf8'), ca) > clock.wallMs());
   } finally {
@@ -188,10 +188,21 @@ test('the CA certificate is renewed after five years, without breaking existing 
   }
 
   const self = { id: 'two', nodeName: 'two', addresses: ['/ip4/10.0.0.2/tcp/7420'], apiAddress: '10.0.0.2', apiPort: 6443 };
-  const ask = async (_: string, request: Uint8Array) => ({ from: 'one', answer: await service.answer('one', 'two', request) });
+  const send = async (_: string, request: Uint8Array) => ({
+    from: 'one',
+    response: await service.respond('one', 'two', request),
+  });
   assert.is(
-    (await joinCluster({ random: systemRandom, address: '10.0.0.1:7420', token, self, ask, isTooOldAt: async () => false }))
-      .length,
+    (
+      await joinCluster({
+        random: systemRandom,
+        address: '10.0.0.1:7420',
+        token,
+        self,
+        sendRequest: send,
+        isTooOldAt: async () => false,
+      })
+    ).length,
     2,
     'a token of before is good',
   );

@@ -16,7 +16,7 @@ import { silentLogger as logger } from '../../../src/lib/logging/logger.ts';
 import { Role } from '../../../src/lib/process/role.ts';
 import { namespaces, serviceAccounts } from '../../../src/machinery/resources/resources.ts';
 import { Store } from '../../../src/store/index.ts';
-import type { AskHandler, Transport } from '../../../src/transport/types.ts';
+import type { RequestHandler, Transport } from '../../../src/transport/types.ts';
 import { hostWith } from '../../support/host.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
@@ -65,7 +65,7 @@ async function eventually(what: string, holds: () => Promise<boolean>): Promise<
   }
 }
 
-const askHandlers = new Map<string, { id: string; answer: AskHandler }>();
+const requestHandlers = new Map<string, { id: string; respond: RequestHandler }>();
 
 /** A joining node connects by address, before it is a member. */
 function transportAt(ip: string, id: string): Transport {
@@ -74,13 +74,13 @@ function transportAt(ip: string, id: string): Transport {
   return {
     ...transport,
     addresses: () => [address],
-    onAsk(answer) {
-      askHandlers.set(address, { id, answer });
-      transport.onAsk(answer);
+    onRequest(respond) {
+      requestHandlers.set(address, { id, respond });
+      transport.onRequest(respond);
     },
-    async ask(to, request) {
-      const other = askHandlers.get(to)!;
-      return { from: other.id, answer: await other.answer(id, request) };
+    async request(to, request) {
+      const other = requestHandlers.get(to)!;
+      return { from: other.id, response: await other.respond(id, request) };
     },
   };
 }
@@ -160,7 +160,7 @@ async function startNode(number: number, join?: DaemonOptions['join']) {
       prepare: nothing,
       linkTo: done,
       ownersOf: async () => new Map(),
-      answererOf: done,
+      responderOf: done,
       assign: done,
       release: done,
       announce: done,

@@ -63,15 +63,15 @@ test('the cause is reported when pods cannot resolve names, even if no server re
   assert.equal([failed.state, failed.message.split(': ')[1]], ['problem', 'bind EADDRNOTAVAIL 10.43.0.10']);
   const server = createSocket('udp4').on('message', (query, { port, address }) => {
     // NXDOMAIN.
-    const answer = Buffer.from(query);
-    answer.writeUInt16BE(0x8183, 2);
-    server.send(answer, port, address);
+    const response = Buffer.from(query);
+    response.writeUInt16BE(0x8183, 2);
+    server.send(response, port, address);
   });
   server.bind(0, '127.0.0.1');
   await once(server, 'listening');
-  const asked = await examineDns(async () => ({ servers: [`127.0.0.1:${server.address().port}`] }));
+  const requested = await examineDns(async () => ({ servers: [`127.0.0.1:${server.address().port}`] }));
   server.close();
-  assert.equal([asked.state, /ENOTFOUND/.test(asked.message)], ['problem', true]);
+  assert.equal([requested.state, /ENOTFOUND/.test(requested.message)], ['problem', true]);
   const silent = await examineDns(() => Promise.reject(new Error('no daemon listens')));
   assert.match(silent.message, 'no daemon listens');
 });

@@ -8,8 +8,8 @@ import { heartbeat } from './cluster.ts';
 test('an agent is unready while its response is late, and ready when it arrives', async () => {
   const clock = new ManualClock();
   const errors: unknown[] = [];
-  const ask = (signal: AbortSignal) => delay(clock, 4_000, signal).then(() => heartbeat('a', 1));
-  const agent = new AgentSummary({ ask, clock, onError: (error) => errors.push(error) });
+  const request = (signal: AbortSignal) => delay(clock, 4_000, signal).then(() => heartbeat('a', 1));
+  const agent = new AgentSummary({ request, clock, onError: (error) => errors.push(error) });
   agent.start();
   const seen: boolean[] = [];
   for (let second = 1; second <= 11; second++) {

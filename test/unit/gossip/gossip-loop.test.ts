@@ -49,7 +49,7 @@ function loop(connected: string[], more: Partial<PeerThreadOptions> = {}, agentR
     },
     onRevived: () => undefined,
     onAddresses: () => undefined,
-    askAgent: async () => undefined,
+    callAgent: async () => undefined,
     holdsLog: () => true,
   });
   gossip.setMembers(['a', 'b', 'c'].map((id) => ({ id, addresses: [], nodeName: id })));

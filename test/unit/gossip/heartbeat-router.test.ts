@@ -79,7 +79,7 @@ test('in a large cluster workers are answered by members that hold the log, and 
       last: (peer) => last.get(peer),
       isDead: () => false,
       onHeartbeat: () => false,
-      onAnswer: (to) => void sent.push(`with it to ${to}`),
+      onResponse: (to) => void sent.push(`with it to ${to}`),
     });
     router.setMembers(members);
     return router;

@@ -126,18 +126,18 @@ test('peers whose heartbeats are answered share a round, and get their grants wi
   await clock.advance(400);
   world.isAnswered = true;
   await clock.advance(200);
-  const answer = async () => {
+  const respond = async () => {
     await a.grantGathered();
     a.withHeartbeat('b');
   };
   const heldMs = b.remainingMs();
   await a.grantGathered();
   assert.is(b.remainingMs(), heldMs, 'granted, but not yet told');
-  await answer();
+  await respond();
   assert.is(b.remainingMs(), leaseMs - 100, 'counted from the request, which came with the last heartbeat');
   await clock.advance(1_000);
   world.quorum = false;
-  await answer();
+  await respond();
   assert.is(b.remainingMs(), leaseMs - 1_100);
   assert.is(a.fencedAtMs('b'), 500 + fencedAfterMs);
   await end();
@@ -275,7 +275,7 @@ test('a node that returns to a busy leader gets what the last round still allows
   await clock.advance(3_400);
   Object.assign(world, { network: true, slow: true });
   const { length } = world.confirming;
-  b.askNow('a');
+  b.requestNow('a');
   await settle();
   assert.is(b.remainingMs(), leaseMs - 400, 'as if it had asked when that round began');
   assert.ok(world.confirming.length > length);
@@ -292,7 +292,7 @@ test('a leader grants nothing based on a round of an earlier term', async () => 
   world.network = false;
   await clock.advance(leaseMs);
   Object.assign(world, { network: true, slow: true, term: 7 });
-  b.askNow('a');
+  b.requestNow('a');
   await settle();
   assert.is(b.remainingMs(), 0);
   world.slow = false;
@@ -310,7 +310,7 @@ test('a formerly partitioned leader asks each voter that it reconnects to, while
   Object.assign(world, { network: true, quorum: true, leader: 'b', term: 6, isKnown: false });
   assert.not.ok(a.mayNeed('w', false), 'a worker never leads');
   assert.ok(a.mayNeed('b', true));
-  a.askNow('b');
+  a.requestNow('b');
   await settle();
   assert.is(a.remainingMs(), leaseMs);
   assert.ok(b.ledSinceMs() !== undefined);

@@ -184,7 +184,7 @@ test('a time resolves to the last revision made by then', async () => {
     const next = made.get(revision + 1);
     if (next !== atMs) assert.is((await busy.reader.momentAt(atMs)).revision, revision);
   }
-  const refusal = (asked: Promise<unknown>) => asked.then(() => 'none', errorMessage);
+  const refusal = (pending: Promise<unknown>) => pending.then(() => 'none', errorMessage);
   assert.match(await refusal(busy.reader.momentAt(999)), /^the history on this node starts at 1970/);
   assert.is(await refusal(busy.reader.stateAt(10_000)), 'revision 10000 does not exist yet');
 });

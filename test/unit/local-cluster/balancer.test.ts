@@ -42,7 +42,10 @@ function listening(target: [string] | [number, string], onConnection?: Serve): P
 /** `readiness`: the peer's reply to a readiness probe; undefined for no reply. */
 async function peer(readiness: string | undefined, serve: Serve) {
   const socket = join(dir, `${++count}.sock`);
-  await listening([socket], (asker) => readiness && asker.once('data', () => asker.end(`HTTP/1.1 ${readiness}\r\n\r\nok`)));
+  await listening(
+    [socket],
+    (requester) => readiness && requester.once('data', () => requester.end(`HTTP/1.1 ${readiness}\r\n\r\nok`)),
+  );
   const api = await listening([0, '127.0.0.1'], serve);
   return ['127.0.0.1', String(portOf(api)), socket];
 }
@@ -83,10 +86,10 @@ test('connections spread over the ready peers, skipping dead, partitioned and pa
   const cutOff = await peer('500 Internal Server Error', named('cut off'));
   const paused = await peer(undefined, named('paused'));
   const [port, ...own] = await balance(dead, cutOff, await peer('200 OK', named('a')), paused, await peer('200 OK', named('b')));
-  const answers = new Set<string>();
+  const responses = new Set<string>();
   // A peer that reports ready slightly after the other is skipped for a while.
-  for (let count = 0; count < 6 || answers.size < 2; count++) answers.add(String(await exchange(port)));
-  assert.equal([...answers].sort(), ['a', 'b']);
+  for (let count = 0; count < 6 || responses.size < 2; count++) responses.add(String(await exchange(port)));
+  assert.equal([...responses].sort(), ['a', 'b']);
   assert.is(String(await exchange(own[3])), 'paused', 'each peer has a port of its own');
 });
 
@@ -120,9 +123,9 @@ test('bytes pass whole in both directions, also when one side has ended or is sl
   const data = randomBytes(5_000_000);
   const echo = async (socket: Socket) => socket.end(await received(socket));
   const [port] = await balance(await peer('200 OK', echo));
-  const answers = await Promise.all([exchange(port, data), exchange(port, 'x')]);
-  assert.ok(data.equals(answers[0]));
-  assert.is(String(answers[1]), 'x');
+  const responses = await Promise.all([exchange(port, data), exchange(port, 'x')]);
+  assert.ok(data.equals(responses[0]));
+  assert.is(String(responses[1]), 'x');
 });
 
 test('the end of a cluster ends its balancer, also one of the first release, and no other program that has got its process id', async () => {

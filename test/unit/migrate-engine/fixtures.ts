@@ -66,7 +66,7 @@ export async function startTarget() {
   const whatIf = whatIfApplied({ clock: systemClock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] });
   const { signal } = new AbortController();
 
-  async function ask(method: string, path: string, body?: object): Promise<unknown> {
+  async function request(method: string, path: string, body?: object): Promise<unknown> {
     if (method === 'POST') return whatIf({ ...JSON.parse(JSON.stringify(body)), namespace, copy: api.api.openSandbox, signal });
     if (path.endsWith('/stats/summary')) return { node: { fs: { availableBytes: freeBytes } } };
     return json(await client.stream('GET', path));
@@ -75,7 +75,7 @@ export async function startTarget() {
   return {
     client,
     planned(archive: Archive, options: PlanOptions = {}) {
-      return checkedPlan({ client, ask: ask as Api['ask'] }, { dir: '', keys: [], archive }, options);
+      return checkedPlan({ client, request: request as Api['request'] }, { dir: '', keys: [], archive }, options);
     },
     async close() {
       client.close();

@@ -34,10 +34,10 @@ function nodes(reachesMs: Record<string, number>, hears = everybody, answersFor:
   return { clock, world, all };
 }
 
-async function answeredMs({ clock, all }: ReturnType<typeof nodes>, signal = new AbortController().signal) {
+async function respondedMs({ clock, all }: ReturnType<typeof nodes>, signal = new AbortController().signal) {
   let doneMs: number | undefined;
-  const asked = all.get('a')!.everywhere(Number.MAX_SAFE_INTEGER, signal);
-  void asked.then(() => {
+  const pending = all.get('a')!.everywhere(Number.MAX_SAFE_INTEGER, signal);
+  void pending.then(() => {
     doneMs = clock.monotonicMs();
   });
   await clock.until(() => doneMs !== undefined, 'all nodes have answered');
@@ -47,7 +47,7 @@ async function answeredMs({ clock, all }: ReturnType<typeof nodes>, signal = new
 test('the slowest live node decides, and a lost frame is resent', async () => {
   const world = nodes({ a: 0, b: 100, c: 600 });
   world.world.lost = 2;
-  const ms = await answeredMs(world);
+  const ms = await respondedMs(world);
   assert.ok(ms >= 600 && ms < 900, `${ms} ms`);
 });
 
@@ -58,20 +58,20 @@ test('a node that cannot reach the others learns their progress from the one tha
     (one, other) => [one, other].includes('b'),
     (id) => (id === 'b' ? ['a', 'c'] : []),
   );
-  const ms = await answeredMs(world);
+  const ms = await respondedMs(world);
   assert.ok(ms >= 600 && ms < 900, `${ms} ms`);
 });
 
 test('however many pods terminate, each node has one request in flight, for the latest revision', async () => {
   const clock = new ManualClock();
-  const asked: number[] = [];
+  const requested: number[] = [];
   const syncBarrier = new EndpointSyncBarrier({
     living: () => ['b'],
     answersFor: () => [],
     send(_to, frame) {
-      asked.push(Buffer.from(frame).readDoubleBE(5));
-      const answer = Buffer.from([4, ...Buffer.from(frame).subarray(1, 5)]);
-      clock.setTimer(100, () => syncBarrier.receive('b', answer));
+      requested.push(Buffer.from(frame).readDoubleBE(5));
+      const response = Buffer.from([4, ...Buffer.from(frame).subarray(1, 5)]);
+      clock.setTimer(100, () => syncBarrier.receive('b', response));
       return true;
     },
     ownAgent: async () => undefined,
@@ -81,13 +81,13 @@ test('however many pods terminate, each node has one request in flight, for the 
   let done = 0;
   for (let revision = 1; revision <= 100; revision++) void syncBarrier.everywhere(revision, signal).then(() => done++);
   await clock.until(() => done === 100, 'all are notified');
-  assert.equal(asked, [1, 100]);
+  assert.equal(requested, [1, 100]);
 });
 
 test('a node declared dead is not waited for', async () => {
   const world = nodes({ a: 0, b: 0, c: 1e9 });
   world.clock.setTimer(500, () => world.world.dead.add('c'));
-  const ms = await answeredMs(world);
+  const ms = await respondedMs(world);
   assert.ok(ms >= 500 && ms < 600, `${ms} ms`);
 });
 
@@ -95,7 +95,7 @@ test('a single node queries no peer, and unrelated frames are ignored', async ()
   const world = nodes({ a: 0 });
   for (const frame of [[], [3], [4, 0], [1, 0, 0, 0, 1], [3, 0, 0, 0, 1]])
     world.all.get('a')!.receive('x', Uint8Array.from(frame));
-  assert.is(await answeredMs(world), 0);
+  assert.is(await respondedMs(world), 0);
 });
 
 test.run();

@@ -16,7 +16,7 @@ if (isMainThread) {
   const rpc = new ThreadRpc(parentPort!, {});
   const logger = createLogger('peer', 'info');
   watchMainThread({
-    ask: () => rpc.call('alive', null),
+    request: () => rpc.call('alive', null),
     readStack: () => mainThreadStack(clock),
     state: () => 'never asked for',
     yieldLeadership: async () => logger.info({ code: 'LeadershipTransferred' }, 'transferred leadership'),

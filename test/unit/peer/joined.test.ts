@@ -56,11 +56,11 @@ test('an answer arrives whole although its sender has closed', async () => {
   await connected(async (client, socket) => {
     const [here, there] = duplexPair();
     join(socket, here, () => {});
-    const answer = Buffer.alloc(1 << 20, 'x');
-    there.end(answer);
+    const response = Buffer.alloc(1 << 20, 'x');
+    there.end(response);
     let bytes = 0;
     for await (const chunk of client) bytes += (chunk as Buffer).length;
-    assert.is(bytes, answer.length);
+    assert.is(bytes, response.length);
   });
 });
 
@@ -70,8 +70,8 @@ test('an asker that has finished still gets its answer', async () => {
     join(socket, here, () => {});
     client.end('question');
     there.on('end', () => there.end('answer')).resume();
-    const [answer] = await once(client, 'data');
-    assert.is(String(answer), 'answer');
+    const [response] = await once(client, 'data');
+    assert.is(String(response), 'answer');
   });
 });
 

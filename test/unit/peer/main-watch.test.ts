@@ -45,11 +45,11 @@ test('a hung main thread is reported with its stack, leadership is transferred, 
 async function outcome(seen: ThreadStack | undefined, answersMeanwhile = false): Promise<string[]> {
   const clock = new ManualClock();
   const steps: string[] = [];
-  let answer = () => {};
+  let respond = () => {};
   const watch = watchMainThread({
-    ask: () => new Promise<void>((resolve) => (answer = resolve)),
+    request: () => new Promise<void>((resolve) => (respond = resolve)),
     readStack: async () => {
-      if (answersMeanwhile) answer();
+      if (answersMeanwhile) respond();
       await setImmediate();
       return seen;
     },
@@ -59,7 +59,7 @@ async function outcome(seen: ThreadStack | undefined, answersMeanwhile = false):
     clock,
     logger: silentLogger,
   });
-  answer();
+  respond();
   await clock.advance(silenceMsMax + 2_000);
   await setImmediate();
   watch.stop();
@@ -76,11 +76,11 @@ test('a thread blocked in the kernel is terminated too; one under a debugger, or
 
 test("a hung disk is not the fault of the main thread's work", async () => {
   const never = () => new Promise(() => {});
-  async function isBlamed(isRunnable: boolean, silent: 'ask' | 'askThreadPool', seen?: ThreadStack): Promise<boolean> {
+  async function isBlamed(isRunnable: boolean, silent: 'request' | 'pingThreadPool', seen?: ThreadStack): Promise<boolean> {
     const clock = new ManualClock();
     const steps: string[] = [];
     watchMainThread({
-      ...{ ask: async () => {}, [silent]: never },
+      ...{ request: async () => {}, [silent]: never },
       activity: () => ({ isRunnable, ranMs: clock.monotonicMs() }),
       readStack: async () => seen,
       state: () => '',
@@ -93,10 +93,14 @@ test("a hung disk is not the fault of the main thread's work", async () => {
     await clock.until(() => steps.includes('ended'), 'the end of the process', starvedMsMax);
     return steps.includes('blamed');
   }
-  assert.is(await isBlamed(true, 'ask'), true);
-  assert.is(await isBlamed(false, 'ask'), false);
-  assert.is(await isBlamed(true, 'askThreadPool'), false);
-  assert.is(await isBlamed(false, 'ask', { stack: [], note: undefined, debugged: false }), true, 'it waits for its collector');
+  assert.is(await isBlamed(true, 'request'), true);
+  assert.is(await isBlamed(false, 'request'), false);
+  assert.is(await isBlamed(true, 'pingThreadPool'), false);
+  assert.is(
+    await isBlamed(false, 'request', { stack: [], note: undefined, debugged: false }),
+    true,
+    'it waits for its collector',
+  );
 });
 
 test('a peer thread that hangs is ended, which ends the daemon', async () => {

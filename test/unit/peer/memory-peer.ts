@@ -144,7 +144,7 @@ export function memoryPeer(host: Host, transport: Transport, { isWorker = false 
       onRestored: () => undefined,
       distrusted: () => undefined,
       onStateJudged: () => undefined,
-      onAsk: async (_from, request) => request,
+      onRequest: async (_from, request) => request,
     },
     host.clock,
     inThisThread(host, transport, log),

@@ -2,7 +2,7 @@
 import { duplexPair } from 'node:stream';
 import type { Clock } from '../../../src/lib/time/clock.ts';
 import { TransportError } from '../../../src/transport/errors.ts';
-import type { AskHandler, FrameHandler, GossipHandler, ServiceHandler, Transport } from '../../../src/transport/types.ts';
+import type { FrameHandler, GossipHandler, RequestHandler, ServiceHandler, Transport } from '../../../src/transport/types.ts';
 
 interface Endpoint {
   members: Set<string>;
@@ -11,7 +11,7 @@ interface Endpoint {
   topics: Map<string, GossipHandler>;
   services: Map<string, ServiceHandler>;
   onConnection: ((peer: string, connected: boolean) => void)[];
-  onAsk?: AskHandler;
+  onRequest?: RequestHandler;
 }
 
 export class MemoryNetwork {
@@ -48,7 +48,7 @@ export class MemoryNetwork {
       if (own.links.has(to)) this.#clock.setTimer(1, () => own.links.has(to) && arrive(linked(to)));
       return own.links.has(to);
     };
-    const askMember = async (to: string, request: Uint8Array) => linked(to).onAsk!(id, request);
+    const requestFromMember = async (to: string, request: Uint8Array) => linked(to).onRequest!(id, request);
     const send: Transport['send'] = (to, purpose, frame) => deliver(to, ({ frames }) => frames.get(purpose)?.(id, frame));
     const unsupported = () => {
       throw new Error('not supported in memory');
@@ -87,11 +87,11 @@ export class MemoryNetwork {
         return near;
       },
       handleStream: (service, handler) => void own.services.set(service, handler),
-      ask: async (address, request) => ({ from: address, answer: await askMember(address, request) }),
-      askMember,
+      request: async (address, request) => ({ from: address, response: await requestFromMember(address, request) }),
+      requestFromMember,
       isTooOldAt: async () => false,
-      onAsk(handler) {
-        own.onAsk = handler;
+      onRequest(handler) {
+        own.onRequest = handler;
       },
       introduce: unsupported,
       dismiss: () => undefined,

@@ -9,12 +9,12 @@ const entry = (index: number): Entry => ({ index, term: 1, kind: 'normal', data:
 function harness() {
   const confirmations: ReturnType<typeof deferred<void>>[] = [];
   const failures: unknown[] = [];
-  const ask = () => {
+  const request = () => {
     const confirmation = deferred<void>();
     confirmations.push(confirmation);
     return confirmation.promise;
   };
-  const stateMachine = new RemoteStateMachine(ask as never, { index: 0, term: 0 }, (error) => failures.push(error));
+  const stateMachine = new RemoteStateMachine(request as never, { index: 0, term: 0 }, (error) => failures.push(error));
   return { stateMachine, confirmations, failures };
 }
 

@@ -6,14 +6,14 @@ import { test } from '../../support/uvu.ts';
 
 const member = (id: string, log: Member['log']): Member => ({ id, log, addresses: [], nodeName: id });
 
-function holders(answers: Record<string, boolean | undefined>) {
+function holders(responses: Record<string, boolean | undefined>) {
   const clock = new ManualClock();
   const asked: string[] = [];
   const known = new StateHolders({
     connected: () => ['a', 'b', 'worker', 'new'],
-    ask: async (peer, about) => {
+    request: async (peer, about) => {
       asked.push(`${peer} about ${about}`);
-      return answers[peer];
+      return responses[peer];
     },
     clock,
   });
@@ -22,8 +22,8 @@ function holders(answers: Record<string, boolean | undefined>) {
 }
 
 test('a worker is rejected when the control-plane nodes identify it as one, or none replies', async () => {
-  for (const answers of [{ a: false, b: false }, {}]) {
-    const { known, asked } = holders(answers);
+  for (const responses of [{ a: false, b: false }, {}]) {
+    const { known, asked } = holders(responses);
     assert.ok(known.takesPart('a') && known.takesPart('b'), 'a record without a place is of one that holds the state');
     assert.not(await known.confirm('worker'));
     assert.not(known.takesPart('worker'));
@@ -43,10 +43,10 @@ test('a node that joined the control plane after the list was made is admitted, 
 });
 
 test('only a clear answer counts', () => {
-  const answer = (value: object) => holdsResponse(Buffer.from(JSON.stringify(value)));
-  assert.not(answer({ type: 'refused', message: 'malformed request' }));
-  assert.ok(answer({ type: 'holds', holds: true }));
-  assert.not(answer({ type: 'holds', holds: false }));
+  const respond = (value: object) => holdsResponse(Buffer.from(JSON.stringify(value)));
+  assert.not(respond({ type: 'refused', message: 'malformed request' }));
+  assert.ok(respond({ type: 'holds', holds: true }));
+  assert.not(respond({ type: 'holds', holds: false }));
   assert.equal(JSON.parse(Buffer.from(holdsRequest('x')).toString()), { type: 'holds', peer: 'x' });
 });
 

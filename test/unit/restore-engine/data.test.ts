@@ -27,7 +27,7 @@ function restoreOf(
     api: {
       clock: systemClock,
       client: { list: async (resource: object) => ({ items: objects.get(resource) ?? [] }) },
-      ask: async () => isOnDisk,
+      request: async () => isOnDisk,
     },
     plan: { startedMs: 0, nodes: [], leftOut, volumes: planned },
     choices: { backup: [], file: [] },

@@ -67,7 +67,7 @@ async function restoredCluster(files: string[], dataReplicas?: ReplicaRecord) {
 
   const volumeOf = (name: string) => client.get<PersistentVolume>(persistentVolumes, name);
   const handleOf = async (name: string) => localVolumeOf(await volumeOf(name))!.handle;
-  async function ask(method: string, path: string): Promise<unknown> {
+  async function request(method: string, path: string): Promise<unknown> {
     const [, , , , node, , , name = '', what] = path.split('/');
     if (what === 'trash') return [];
     if (what === 'formats') return { extents: true };
@@ -82,7 +82,7 @@ async function restoredCluster(files: string[], dataReplicas?: ReplicaRecord) {
   /** One run of the command. Returns the states of `data` and `wal`. */
   async function run(choices: Partial<Choices> = {}, allowsMixed = false): Promise<string[]> {
     const restore = new VolumeRestore({
-      api: { client, clock: systemClock, ask, stream: ask },
+      api: { client, clock: systemClock, request, stream: request },
       plan: { nodes: [{ name: 'a' }], volumes },
       ...{ target, secrets: noSecrets, successors: { a: 'a' }, progress: () => undefined },
       ...{ choices: { backup: [], file: [], ...choices }, allowsMixed },
@@ -90,7 +90,7 @@ async function restoredCluster(files: string[], dataReplicas?: ReplicaRecord) {
     await until(() => restore.pass([], true).then(() => restore.left === 0));
     return restore.results.map(({ state }) => state);
   }
-  return { run, disks, volumes, volumeOf, handleOf, client, ask };
+  return { run, disks, volumes, volumeOf, handleOf, client, request };
 }
 
 test('volumes without files get their backups, also when the command is repeated', async () => {
@@ -141,8 +141,8 @@ test('a file that is missing, or on another node, is not replaced by the backup'
 });
 
 test('data that was imported by hand counts only once the owner accepts it', async () => {
-  const { run, ask } = await restoredCluster([]);
-  await ask('POST', '/api/v1/nodes/a/proxy/volumes/data/backup');
+  const { run, request } = await restoredCluster([]);
+  await request('POST', '/api/v1/nodes/a/proxy/volumes/data/backup');
   assert.equal(await run({ backup: ['all'] }, true), ['failed', 'restored']);
   assert.equal(await run({ file: ['a/data'] }), ['kept', 'restored']);
 });

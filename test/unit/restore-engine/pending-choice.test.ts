@@ -63,12 +63,12 @@ test('doctor names the choice', () => assertPending(JSON.stringify(examineLeftVo
 
 function outputOf(...words: string[]): Promise<string> {
   const node = { metadata: { name: 'a' }, status: { conditions: [{ type: 'Ready', status: 'True' }] } };
-  const answer = (asked: string): object => {
-    if (asked.includes('/proxy/')) return [file];
-    if (asked.includes('deleted-volumes')) return { items: [], unreachable: [] };
-    return { items: [asked.includes('/nodes') ? node : volume] };
+  const respond = (requested: string): object => {
+    if (requested.includes('/proxy/')) return [file];
+    if (requested.includes('deleted-volumes')) return { items: [], unreachable: [] };
+    return { items: [requested.includes('/nodes') ? node : volume] };
   };
-  return outputAgainst(answer, ...words);
+  return outputAgainst(respond, ...words);
 }
 
 test('volume list names the choice, and a purge warns of it', async () => {

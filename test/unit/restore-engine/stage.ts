@@ -93,15 +93,15 @@ export async function restoreStage() {
   const stop = new AbortController();
   const running = [volumes.start(stop.signal), pods.start(stop.signal), startScheduler(common, stop.signal)];
 
-  async function ask<T>(method: string, path: string): Promise<T> {
-    const answer = await it.request(path, { method });
-    if (answer.code === 200) return answer.json<T>();
-    throw new Error(answer.text, { cause: new StatusError(answer.json()) });
+  async function request<T>(method: string, path: string): Promise<T> {
+    const response = await it.request(path, { method });
+    if (response.code === 200) return response.json<T>();
+    throw new Error(response.text, { cause: new StatusError(response.json()) });
   }
 
   /** `bytes`: the size of the backup. */
   function sessionFor(bytes: number, hasHistory = true): Session {
-    const askAgent = async (path: string) => {
+    const callAgent = async (path: string) => {
       const [name = '', what] = path.split('/').slice(7);
       if (what === 'stored') return !(await client.get(r.persistentVolumes, name)).metadata.annotations?.[missingFile];
       return what === 'formats' ? { extents: true } : [];
@@ -109,10 +109,10 @@ export async function restoreStage() {
     return {
       client,
       clock: systemClock,
-      ask: <T>(method: string, path: string) =>
+      request: <T>(method: string, path: string) =>
         path.includes('/proxy/')
-          ? (askAgent(path) as Promise<T>)
-          : ask<T>(method, hasHistory ? path : path.replace('/history', '/none')),
+          ? (callAgent(path) as Promise<T>)
+          : request<T>(method, hasHistory ? path : path.replace('/history', '/none')),
       async stream(_, path, body) {
         await (body as Readable).toArray();
         await report(path.split('/')[7]!, { [localSize]: String(bytes), [missingFile]: null });
@@ -124,10 +124,10 @@ export async function restoreStage() {
   /** `kontiki restore pvc/NAME`. `at`: a revision. */
   async function restoreDeleted(namespace: string, name: string, at?: string): Promise<RestorationRun> {
     const of = `of=pvc/${name}&namespace=${namespace}`;
-    const { revision } = await ask<{ revision: number }>('GET', `/kontiki/history/before-deletion?${of}`);
+    const { revision } = await request<{ revision: number }>('GET', `/kontiki/history/before-deletion?${of}`);
     const path = `/kontiki/history/restoration?${of}&revision=${at ?? revision}&id=${randomUUID()}`;
     return until(async () => {
-      const run = await ask<RestorationRun>('POST', path);
+      const run = await request<RestorationRun>('POST', path);
       return run.state !== 'running' && run;
     });
   }

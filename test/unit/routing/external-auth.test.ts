@@ -152,9 +152,9 @@ for (const annotations of closed) {
 }
 
 test('a page that is not understood is left out, and its parameter can have another name', () => {
-  const ask = { 'auth-url': 'http://authelia/' };
-  assert.is(found({ ...ask, 'auth-signin': 'javascript:alert(1)' }).signIn?.page, undefined);
-  const { signIn } = found({ ...ask, 'auth-signin': 'https://a.test/?rd=x', 'auth-signin-redirect-param': 'to' });
+  const request = { 'auth-url': 'http://authelia/' };
+  assert.is(found({ ...request, 'auth-signin': 'javascript:alert(1)' }).signIn?.page, undefined);
+  const { signIn } = found({ ...request, 'auth-signin': 'https://a.test/?rd=x', 'auth-signin-redirect-param': 'to' });
   assert.equal(signIn?.page?.slice(0, 2), ['https://a.test/?rd=x&to=', { part: 'scheme' }]);
 });
 

@@ -173,7 +173,7 @@ async function why(client: TestClient, of: string): Promise<string> {
 test('why names the field of an unreadable route', async () => {
   const client = await testClient();
   await client.put(ingressRoutes[0]!, typo);
-  for (const asked of ['ingressroute/typo', 'ways']) assert.match(await why(client, asked), 'spec.entryPoints');
+  for (const requested of ['ingressroute/typo', 'ways']) assert.match(await why(client, requested), 'spec.entryPoints');
 });
 
 test('why judges the routes of a user who may not read TLSOptions', async () => {
@@ -189,7 +189,7 @@ test('why judges the routes of a user who may not read TLSOptions', async () => 
       throw failure(403, 'Forbidden', 'not in the role');
   };
 
-  for (const asked of ['ingressroute/site', 'ingress/site']) assert.match(await why(client, asked), '"object-missing"');
+  for (const requested of ['ingressroute/site', 'ingress/site']) assert.match(await why(client, requested), '"object-missing"');
 });
 
 test.run();

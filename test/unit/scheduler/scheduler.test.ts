@@ -226,16 +226,16 @@ test('the scheduler ends at once, also while a pod is about to wait for its volu
     await client.create(r.storageClasses, { metadata: { name: 'slow' }, ...parts });
     await client.create(r.persistentVolumeClaims, { metadata: { name: 'data' }, spec: slowClaim }, inDefault);
     await client.create(r.nodes, nodeNamed('a'));
-    const asked = Promise.withResolvers<void>();
+    const pending = Promise.withResolvers<void>();
     client.intercept = async ({ resource, verb }) => {
       if (resource !== 'persistentvolumeclaims' || verb !== 'patch') return;
-      asked.resolve();
+      pending.resolve();
       await settle();
     };
     await addPod('p', '1', (spec) => {
       spec.volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];
     });
-    await asked.promise;
+    await pending.promise;
   }));
 
 test('a failed binding releases the resources and is retried after a second', () =>

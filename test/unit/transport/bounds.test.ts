@@ -10,7 +10,7 @@ import { encodeFrame } from '../../../src/lib/streams/frames.ts';
 import { Connections } from '../../../src/transport/connections.ts';
 import { toDuplex } from '../../../src/transport/duplex.ts';
 import { readFrame } from '../../../src/transport/duplex-frame.ts';
-import { askBytesMax, askProtocol } from '../../../src/transport/requests.ts';
+import { requestBytesMax, requestProtocol } from '../../../src/transport/requests.ts';
 import { test } from '../../support/uvu.ts';
 import { errorCodeOf, never, withPeers } from './peers.ts';
 
@@ -51,17 +51,17 @@ test('64 non-members are admitted, members always, and a silent non-member is di
   const guest = connectionOf('guest');
   connections.opened(guest);
 
-  const [asking, answered, idle] = [nonMembers[0]!, nonMembers[1]!, nonMembers[2]!];
-  connections.askStarted(asking);
-  connections.askStarted(answered);
+  const [asking, responded, idle] = [nonMembers[0]!, nonMembers[1]!, nonMembers[2]!];
+  connections.requestStarted(asking);
+  connections.requestStarted(responded);
   nowMs = 10_000;
-  connections.askEnded(answered);
+  connections.requestEnded(responded);
   nowMs = 15_000;
   connections.tick();
   assert.is(idle.status, 'open');
   nowMs = 15_001;
   connections.tick();
-  assert.equal([asking.status, answered.status, idle.status], ['open', 'open', 'aborted']);
+  assert.equal([asking.status, responded.status, idle.status], ['open', 'open', 'aborted']);
   for (const nonMember of nonMembers) if (nonMember.status !== 'open') connections.closed(nonMember);
   assert.ok(connections.admits('another'));
 
@@ -83,41 +83,41 @@ test('sixteen requests are served at a time, and the next one is rejected at onc
     const held = Promise.withResolvers<void>();
     const full = Promise.withResolvers<void>();
     let begun = 0;
-    a!.onAsk(async () => {
+    a!.onRequest(async () => {
       if (++begun === 16) full.resolve();
       await held.promise;
       return Buffer.from('yes');
     });
-    const ask = () => errorCodeOf(b!.askMember(a!.id, Buffer.from('?'), never));
-    const first = Array.from({ length: 16 }, ask);
+    const request = () => errorCodeOf(b!.requestFromMember(a!.id, Buffer.from('?'), never));
+    const first = Array.from({ length: 16 }, request);
     await full.promise;
-    assert.is(await ask(), 'AskFailed');
+    assert.is(await request(), 'AskFailed');
     held.resolve();
     assert.equal(new Set(await Promise.all(first)), new Set(['resolved']));
-    assert.is(await ask(), 'resolved');
+    assert.is(await request(), 'resolved');
   });
 });
 
 test('a question of more than 64 KiB is not taken in, though the asker sends it', async () => {
   await withPeers(1, async ([peer]) => {
     const lengths: number[] = [];
-    peer!.onAsk(async (_from, request) => {
+    peer!.onRequest(async (_from, request) => {
       lengths.push(request.length);
       return Buffer.from('yes');
     });
     // A client without the limit that our own callers keep.
     const nonMember = await createLibp2p({ transports: [tcp()], connectionEncrypters: [tls()], streamMuxers: [yamux()] });
-    const ask = async (length: number) => {
+    const send = async (length: number) => {
       const connection = await nonMember.dial(multiaddr(peer!.addresses()[0]!));
-      const duplex = toDuplex(await connection.newStream(askProtocol));
+      const duplex = toDuplex(await connection.newStream(requestProtocol));
       duplex.on('error', () => undefined);
       duplex.write(encodeFrame(Buffer.alloc(length)));
-      return await errorCodeOf(readFrame(duplex, askBytesMax, never));
+      return await errorCodeOf(readFrame(duplex, requestBytesMax, never));
     };
     try {
-      assert.is(await ask(askBytesMax), 'resolved');
-      assert.is(await ask(askBytesMax + 1), 'StreamReset');
-      assert.equal(lengths, [askBytesMax]);
+      assert.is(await send(requestBytesMax), 'resolved');
+      assert.is(await send(requestBytesMax + 1), 'StreamReset');
+      assert.equal(lengths, [requestBytesMax]);
     } finally {
       await nonMember.stop();
     }

@@ -10,7 +10,7 @@ import { CloneGuard, cloneProtocol, cloneReportedMs } from '../../../src/transpo
 import { generateIdentity, type Identity, readIdentity } from '../../../src/transport/identity.ts';
 import { createNode } from '../../../src/transport/libp2p-node.ts';
 import { createTransport } from '../../../src/transport/libp2p-transport.ts';
-import { askOver } from '../../../src/transport/requests.ts';
+import { requestOver } from '../../../src/transport/requests.ts';
 import type { Transport } from '../../../src/transport/types.ts';
 import { test } from '../../support/uvu.ts';
 import { addressOf, connectedTo, errorCodeOf, introduce, never, roundTrip } from './peers.ts';
@@ -29,7 +29,7 @@ async function start({ privateKey }: Identity, ip: string) {
   const { promise: refused, resolve: onCloned } = Promise.withResolvers<string>();
   const transport = await createTransport({ privateKey, listen: [`/ip4/${ip}/tcp/0`], onCloned, clock, logger });
   cleanups.push(() => transport.close());
-  transport.onAsk(async () => Buffer.from(ip));
+  transport.onRequest(async () => Buffer.from(ip));
   return Object.assign(transport, { refused });
 }
 
@@ -52,7 +52,8 @@ async function bareNode({ privateKey }: Identity) {
   return node;
 }
 
-const responder = async (member: Transport, id: string) => Buffer.from(await member.askMember(id, request, never)).toString();
+const responder = async (member: Transport, id: string) =>
+  Buffer.from(await member.requestFromMember(id, request, never)).toString();
 
 test('a clone that dials a member is refused, and the original keeps its link and reports it for a while', async () => {
   const { identity, member, original } = await linkedPair();
@@ -73,7 +74,7 @@ test('a clone that dials a member is refused, and the original keeps its link an
 test('a clone cannot send a request, and knows why before that fails', async () => {
   const { identity, member } = await linkedPair();
   const clone = await start(identity, '127.0.0.3');
-  const outcome = errorCodeOf(clone.ask(member.addresses()[0]!, request, never));
+  const outcome = errorCodeOf(clone.request(member.addresses()[0]!, request, never));
   assert.is(await Promise.race([outcome, clone.refused]), '127.0.0.2');
   assert.is.not(await outcome, 'resolved');
 });
@@ -81,7 +82,7 @@ test('a clone cannot send a request, and knows why before that fails', async () 
 test('a clone that a member dials is refused too', async () => {
   const { identity, member, original } = await linkedPair();
   const clone = await start(identity, '127.0.0.3');
-  assert.is(await errorCodeOf(member.ask(clone.addresses()[0]!, request, never)), 'AskFailed');
+  assert.is(await errorCodeOf(member.request(clone.addresses()[0]!, request, never)), 'AskFailed');
   assert.is(await clone.refused, '127.0.0.2');
   assert.equal(original.cloneSighting(), { ip: '127.0.0.2', cloneIp: '127.0.0.3' });
 });
@@ -124,7 +125,7 @@ test('a peer ignores an objection that was made against another instance, and gi
   const { identity, member, original } = await linkedPair();
   const other = await generateIdentity();
   const connection = await (await bareNode(other)).dial(multiaddr(original.addresses()[0]!));
-  const challenge = () => askOver(connection, Buffer.from('{"fingerprint":"other"}'), never, logger, cloneProtocol);
+  const challenge = () => requestOver(connection, Buffer.from('{"fingerprint":"other"}'), never, logger, cloneProtocol);
   assert.is((await challenge()).length, 0);
 
   original.setMembers([addressOf(member), { id: other.id, addresses: [] }]);

@@ -15,12 +15,12 @@ async function withTwo(
 ): Promise<void> {
   const [host, guest] = await Promise.all([startPeer(undefined, undefined, clock), startPeer()]);
   const received: string[] = [];
-  const answer = (from: string, stream: NodeJS.WritableStream) => {
+  const respond = (from: string, stream: NodeJS.WritableStream) => {
     received.push(from);
     stream.end('an image');
   };
-  host.handleStream('images', answer, { forGuests: true });
-  host.handleStream('secrets', answer);
+  host.handleStream('images', respond, { forGuests: true });
+  host.handleStream('secrets', respond);
   try {
     await run(host, guest, received);
   } finally {
@@ -28,8 +28,8 @@ async function withTwo(
   }
 }
 
-const asks = async (asker: Transport, asked: Transport, service = 'images') => {
-  const stream = await asker.openStream(asked.id, service, never);
+const asks = async (requester: Transport, requested: Transport, service = 'images') => {
+  const stream = await requester.openStream(requested.id, service, never);
   stream.end();
   return text(stream);
 };

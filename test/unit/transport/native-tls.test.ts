@@ -33,7 +33,7 @@ test("libp2p's own implementation reaches a peer of ours, is reached by it, and 
         });
       });
       const address = other.getMultiaddrs()[0]!.toString();
-      assert.match(await errorCodeOf(peer!.ask(address, Buffer.from('?'), never)), 'could not negotiate /kontiki/ask/1');
+      assert.match(await errorCodeOf(peer!.request(address, Buffer.from('?'), never)), 'could not negotiate /kontiki/ask/1');
       assert.is(await inbound, peer!.id);
     } finally {
       await other.stop();
@@ -61,8 +61,8 @@ test('a peer is not taken for a member whose address it has', async () => {
     try {
       peer!.setMembers([{ id: member.id, addresses: impostor.addresses() }]);
       // Each request is a round trip; meanwhile the link keeps dialing the address.
-      impostor.onAsk(async () => Buffer.alloc(0));
-      for (let asked = 0; asked < 8; asked++) await roundTrip(peer!, impostor);
+      impostor.onRequest(async () => Buffer.alloc(0));
+      for (let requests = 0; requests < 8; requests++) await roundTrip(peer!, impostor);
       assert.is(peer!.connected().includes(member.id), false);
       assert.is(peer!.send(member.id, 'consensus', Buffer.from('secret')), false);
     } finally {

@@ -14,34 +14,34 @@ async function withNonMember(run: (peers: Transport[], nonMember: Transport) => 
 
 test('a non-member may send requests, and is answered by a peer that it knows only by address', async () => {
   await withNonMember(async ([a], nonMember) => {
-    a!.onAsk(async (from, request) => Buffer.from(`${from} said ${Buffer.from(request)}`));
-    const { from, answer } = await nonMember.ask(a!.addresses()[0]!, Buffer.from('let me in'), never);
+    a!.onRequest(async (from, request) => Buffer.from(`${from} said ${Buffer.from(request)}`));
+    const { from, response } = await nonMember.request(a!.addresses()[0]!, Buffer.from('let me in'), never);
     assert.is(from, a!.id);
-    assert.is(Buffer.from(answer).toString(), `${nonMember.id} said let me in`);
+    assert.is(Buffer.from(response).toString(), `${nonMember.id} said let me in`);
   });
 });
 
 test('a question that cannot be answered is an error for the one who asks', async () => {
   await withNonMember(async ([a], nonMember) => {
     const address = a!.addresses()[0]!;
-    assert.is(await errorCodeOf(nonMember.ask(address, Buffer.from('?'), never)), 'AskFailed', 'nobody answers there');
-    a!.onAsk(async () => {
+    assert.is(await errorCodeOf(nonMember.request(address, Buffer.from('?'), never)), 'AskFailed', 'nobody answers there');
+    a!.onRequest(async () => {
       throw new Error('no idea');
     });
-    assert.is(await errorCodeOf(nonMember.ask(address, Buffer.from('?'), never)), 'AskFailed');
-    assert.is(await errorCodeOf(nonMember.ask(address, Buffer.alloc(70_000), never)), 'AskFailed', 'too long');
-    assert.is(await errorCodeOf(nonMember.ask('/ip4/127.0.0.1/tcp/1', Buffer.from('?'), never)), 'AskFailed', 'nobody there');
+    assert.is(await errorCodeOf(nonMember.request(address, Buffer.from('?'), never)), 'AskFailed');
+    assert.is(await errorCodeOf(nonMember.request(address, Buffer.alloc(70_000), never)), 'AskFailed', 'too long');
+    assert.is(await errorCodeOf(nonMember.request('/ip4/127.0.0.1/tcp/1', Buffer.from('?'), never)), 'AskFailed', 'nobody there');
   });
 });
 
 test('a question ends with its signal', async () => {
   await withNonMember(async ([a], nonMember) => {
     const abort = new AbortController();
-    a!.onAsk(() => {
+    a!.onRequest(() => {
       abort.abort(new Error('changed my mind'));
       return new Promise(() => {});
     });
-    assert.is(await errorCodeOf(nonMember.ask(a!.addresses()[0]!, Buffer.from('?'), abort.signal)), 'Error: changed my mind');
+    assert.is(await errorCodeOf(nonMember.request(a!.addresses()[0]!, Buffer.from('?'), abort.signal)), 'Error: changed my mind');
   });
 });
 
@@ -52,9 +52,9 @@ test('a non-member gets no frames, streams or gossip, although it believes it is
     a!.handleStream('secrets', (from) => received.push(from));
     a!.subscribe('news', (from) => received.push(from) > 0);
     nonMember.subscribe('news', (_from, data) => received.push(`the stranger heard ${Buffer.from(data)}`) > 0);
-    const asked: string[] = [];
-    a!.onAsk(async (from) => {
-      asked.push(from);
+    const requested: string[] = [];
+    a!.onRequest(async (from) => {
+      requested.push(from);
       return new Uint8Array();
     });
     nonMember.setMembers([addressOf(a!)]);
@@ -69,20 +69,20 @@ test('a non-member gets no frames, streams or gossip, although it believes it is
     }
     assert.equal(nonMember.connected(), []);
     assert.equal(received, []);
-    assert.ok(asked.length > 0);
+    assert.ok(requested.length > 0);
     assert.equal(a!.connected(), [b!.id]);
   });
 });
 
 test('one that asked and was made a member joins the others', async () => {
   await withNonMember(async ([a, b], nonMember) => {
-    a!.onAsk(async () => {
+    a!.onRequest(async () => {
       introduce([a!, b!]);
       for (const peer of [a!, b!]) peer.setMembers([a!, b!, nonMember].map(addressOf));
       return Buffer.from(JSON.stringify([a!, b!].map(addressOf)));
     });
-    const { answer } = await nonMember.ask(a!.addresses()[0]!, Buffer.from('let me in'), never);
-    nonMember.setMembers(JSON.parse(Buffer.from(answer).toString()));
+    const { response } = await nonMember.request(a!.addresses()[0]!, Buffer.from('let me in'), never);
+    nonMember.setMembers(JSON.parse(Buffer.from(response).toString()));
     await Promise.all([
       connectedTo(nonMember, [a!.id, b!.id]),
       connectedTo(a!, [b!.id, nonMember.id]),
@@ -94,7 +94,7 @@ test('one that asked and was made a member joins the others', async () => {
 test('one that joins before the others know of it gets in as soon as they do', async () => {
   await withNonMember(async ([a, b], nonMember) => {
     nonMember.setMembers([addressOf(a!), addressOf(b!)]);
-    a!.onAsk(async () => new Uint8Array());
+    a!.onRequest(async () => new Uint8Array());
     for (let i = 0; i < 5; i++) await roundTrip(nonMember, a!);
     assert.equal(nonMember.connected(), []);
     for (const peer of [a!, b!]) peer.setMembers([a!, b!, nonMember].map(addressOf));

@@ -63,9 +63,9 @@ export function lostConnection(peer: Transport, other: PeerId): Promise<void> {
 }
 
 /** Resolves when a request is answered on its own connection. Retries one that timed out on a stalled host. */
-export async function roundTrip(asker: Transport, asked: Transport): Promise<void> {
+export async function roundTrip(requester: Transport, requested: Transport): Promise<void> {
   let outcome: string;
-  do outcome = await errorCodeOf(asker.ask(asked.addresses()[0]!, Buffer.from('?'), never));
+  do outcome = await errorCodeOf(requester.request(requested.addresses()[0]!, Buffer.from('?'), never));
   while (outcome !== 'resolved');
 }
 

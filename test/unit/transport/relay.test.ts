@@ -47,9 +47,9 @@ test('frames, questions and streams pass a member that both reach, and prove the
     a.send(b.id, 'consensus', Buffer.from('vote'));
     assert.equal(await frame, [a.id, 'vote']);
 
-    b.onAsk(async (from) => Buffer.from(from));
-    const { from, answer } = await a.ask('/ip4/127.0.0.1/tcp/1', Buffer.from('?'), never, b.id);
-    assert.equal([from, String(answer)], [b.id, a.id]);
+    b.onRequest(async (from) => Buffer.from(from));
+    const { from, response } = await a.request('/ip4/127.0.0.1/tcp/1', Buffer.from('?'), never, b.id);
+    assert.equal([from, String(response)], [b.id, a.id]);
 
     echo(b);
     const sent = randomBytes(8 << 20);
@@ -171,11 +171,16 @@ test('a peer that cannot be dialed is asked over the connection that it opens, a
   await once(silent.listen(0, '127.0.0.1'), 'listening');
   await withUnlinked(2, async (peers) => {
     const [starting, home] = peers as [Transport, Transport];
-    home.onAsk(async () => Buffer.from('index 7'));
-    const asked = starting.ask(`/ip4/127.0.0.1/tcp/${(silent.address() as AddressInfo).port}`, Buffer.from('?'), never, home.id);
+    home.onRequest(async () => Buffer.from('index 7'));
+    const pending = starting.request(
+      `/ip4/127.0.0.1/tcp/${(silent.address() as AddressInfo).port}`,
+      Buffer.from('?'),
+      never,
+      home.id,
+    );
     home.setMembers([addressOf(starting)]);
-    const { from, answer } = await asked;
-    assert.equal([from, String(answer)], [home.id, 'index 7']);
+    const { from, response } = await pending;
+    assert.equal([from, String(response)], [home.id, 'index 7']);
   }).finally(() => {
     for (const socket of sockets) socket.destroy();
     silent.close();

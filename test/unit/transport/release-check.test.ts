@@ -85,8 +85,8 @@ test('a joining node learns the release of a member as soon as that knows it', a
   const same = await startPeer();
   try {
     same.setMembers([{ ...addressOf(transport), addresses: [] }]);
-    const answers = [old, previous, addressOf(same)].map(({ addresses }) => transport.isTooOldAt(addresses[0]!, never));
-    assert.equal(await Promise.all(answers), [true, false, false]);
+    const responses = [old, previous, addressOf(same)].map(({ addresses }) => transport.isTooOldAt(addresses[0]!, never));
+    assert.equal(await Promise.all(responses), [true, false, false]);
   } finally {
     await same.close();
   }

@@ -73,7 +73,7 @@ test('signs of life go with heartbeats that come once a second, whenever the tic
 });
 
 test('a member with the long timeout is not asked for a sign because of one tick without a frame', async () => {
-  const askedAt = async (allowsLongSilence: boolean) => {
+  const requestedAt = async (allowsLongSilence: boolean) => {
     let sent = 0;
     const writer = new FrameWriter(idleStream({ send: () => sent++ }));
     writer.send(Uint8Array.of(1));
@@ -84,7 +84,7 @@ test('a member with the long timeout is not asked for a sign because of one tick
       if (sent > 1) return ticks;
     }
   };
-  assert.equal([await askedAt(false), await askedAt(true)], [2, 3]);
+  assert.equal([await requestedAt(false), await requestedAt(true)], [2, 3]);
 });
 
 test.run();

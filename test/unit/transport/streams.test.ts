@@ -197,7 +197,7 @@ test('opening a stream ends with its signal', async () => {
 test('many streams at the same time do not disturb one another', async () => {
   await withPeers(2, async ([a, b]) => {
     b!.handleStream('echo', (_from, stream) => stream.pipe(stream));
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 200 }, async (_, i) => {
         const stream = await a!.openStream(b!.id, 'echo', never);
         stream.end(`stream ${i}`);
@@ -205,7 +205,7 @@ test('many streams at the same time do not disturb one another', async () => {
       }),
     );
     assert.equal(
-      answers,
+      responses,
       Array.from({ length: 200 }, (_, i) => `stream ${i}`),
     );
   });

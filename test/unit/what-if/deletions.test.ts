@@ -15,9 +15,9 @@ const claimSpec = { accessModes: ['ReadWriteOnce'], resources: { requests: { sto
 
 async function effectsOf(client: TestClient, of: string): Promise<string> {
   const resources = () => [r.configMaps, r.secrets, r.persistentVolumeClaims, r.serviceAccounts, r.nodes];
-  const answer = whatIf({ ...whatIfOptions(client, systemClock), resources });
+  const respond = whatIf({ ...whatIfOptions(client, systemClock), resources });
   const query = new URLSearchParams({ change: 'delete', of, namespace });
-  return (await answer({ query, client, signal: new AbortController().signal })).effects.join('\n');
+  return (await respond({ query, client, signal: new AbortController().signal })).effects.join('\n');
 }
 
 function forbid(client: TestClient, { resource }: r.Resource): void {

@@ -7,8 +7,8 @@ import type { KubeObject, Pod, PodSpec } from '../../../src/machinery/kinds/type
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { isReason } from '../../../src/machinery/values/status.ts';
 import { whatIf } from '../../../src/what-if/what-if.ts';
-import type { PodOutcome } from '../../../src/what-if/what-if-answer.ts';
 import { whatIfApplied } from '../../../src/what-if/what-if-applied.ts';
+import type { PodOutcome } from '../../../src/what-if/what-if-response.ts';
 import { test } from '../../support/uvu.ts';
 import { type WholeCluster, withWholeCluster } from '../controllers/whole-cluster.ts';
 import { whatIfOptions } from './options.ts';
@@ -67,9 +67,9 @@ const counts = (apps: readonly string[]) =>
       .map(([app, { length }]) => [app, length]),
   );
 
-async function ask({ client, clock }: WholeCluster, asked: Record<string, string>): Promise<PodOutcome[]> {
-  const answer = whatIf(whatIfOptions(client, clock));
-  const { pods } = await answer({ query: new URLSearchParams(asked), client, signal: new AbortController().signal });
+async function request({ client, clock }: WholeCluster, requested: Record<string, string>): Promise<PodOutcome[]> {
+  const respond = whatIf(whatIfOptions(client, clock));
+  const { pods } = await respond({ query: new URLSearchParams(requested), client, signal: new AbortController().signal });
   return pods;
 }
 
@@ -114,7 +114,7 @@ for (const change of ['fails', 'drain'] as const) {
         const names = await fill(world, random);
         assert.equal(waiting(pods.list(namespace)), {}, `seed ${seed}: all have a place at first`);
         const node = names[random.int(names.length)] as string;
-        const foretold = await ask(world, { change, of: node });
+        const foretold = await request(world, { change, of: node });
         if (change === 'drain') await drain(world, node);
         else {
           health.set(node, 'dead', false, true);
@@ -151,7 +151,7 @@ test('scale: the same pods get a node, stay pending, and are refused by the quot
       const name = `app-${seed % kinds.length}`;
       const scale = (await client.get(r.deployments, name, { namespace })).spec?.replicas ?? 0;
       const replicas = scale + 3 + random.int(6);
-      const foretold = await ask(world, { change: 'scale', of: `deploy/${name}`, replicas: String(replicas), namespace });
+      const foretold = await request(world, { change: 'scale', of: `deploy/${name}`, replicas: String(replicas), namespace });
       assert.is(nonTerminating(pods.list(namespace)).length, before, 'nothing is written');
       await client.patch(r.deployments, name, 'merge', { spec: { replicas } }, { namespace });
       await clock.advance(30_000);
@@ -170,9 +170,9 @@ const manifest = (object: object) => ({ object: object as KubeObject, file: 'all
 
 /** What `kubectl apply` would make of these now. */
 async function tryApply({ api, clock }: WholeCluster, objects: readonly object[]) {
-  const answer = whatIfApplied({ clock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] });
+  const respond = whatIfApplied({ clock, random: seededRandom(1), logger: silentLogger, defaultSpread: [] });
   const { signal } = new AbortController();
-  return answer({ manifests: objects.map(manifest), namespace, copy: (until) => api.openSandbox(until), signal });
+  return respond({ manifests: objects.map(manifest), namespace, copy: (until) => api.openSandbox(until), signal });
 }
 
 test('apply: roll-outs, new workloads and quotas end as foretold', async () => {

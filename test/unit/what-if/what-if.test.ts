@@ -1,7 +1,7 @@
 /** What `kontiki what-if` reports, and to whom. what-if-holds.test.ts checks that it comes true. */
 
 import * as assert from 'uvu/assert';
-import { questionOf } from '../../../src/cli/monitoring/what-if-command.ts';
+import { requestOf } from '../../../src/cli/monitoring/what-if-command.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import type { Client } from '../../../src/machinery/client/client.ts';
 import { type Exemption, exemptionPatch } from '../../../src/machinery/pods/lease-loss.ts';
@@ -16,7 +16,11 @@ import { replicatedVolume } from '../machinery/volumes/replicated-volume.ts';
 import { whatIfOptions } from './options.ts';
 
 /** `allowed`: whether the caller may read the objects that answers name. */
-async function ask(change: string, of: string, { allowed = true, voters = ['a', 'b'], more = async (_: TestClient) => {} } = {}) {
+async function request(
+  change: string,
+  of: string,
+  { allowed = true, voters = ['a', 'b'], more = async (_: TestClient) => {} } = {},
+) {
   const client = await testClient({ namespaces: ['shop'] });
   for (const name of ['a', 'b', 'c']) await client.put(r.nodes, nodeNamed(name));
   const pod = (app: string, nodeName: string, cpu: string, kind = 'ReplicaSet') => {
@@ -46,14 +50,14 @@ async function ask(change: string, of: string, { allowed = true, voters = ['a', 
   const status = { disruptionsAllowed: 0, currentHealthy: 1, desiredHealthy: 1 };
   await client.put(r.podDisruptionBudgets, { metadata: { name: 'db', namespace: 'shop' }, spec: budget, status });
   await more(client);
-  const answer = whatIf(whatIfOptions(client, systemClock, voters));
-  const asker = { create: async () => ({ status: { allowed } }) } as unknown as Client;
+  const respond = whatIf(whatIfOptions(client, systemClock, voters));
+  const requester = { create: async () => ({ status: { allowed } }) } as unknown as Client;
   const query = new URLSearchParams({ change, of });
-  return answer({ query, client: asker, signal: new AbortController().signal });
+  return respond({ query, client: requester, signal: new AbortController().signal });
 }
 
 test('a node fails: which pods wait and why, and where and when the others start', async () => {
-  const { text, pods, harm, fixes } = await ask('fails', 'a', { voters: ['a', 'b', 'c'] });
+  const { text, pods, harm, fixes } = await request('fails', 'a', { voters: ['a', 'b', 'c'] });
   assert.is(harm, 'some');
   const [about, crowded, gone, down, ...rest] = text.split('\n');
   assert.is(about, 'If a failed now:');
@@ -82,7 +86,7 @@ test('a pod that may not pull its missing image would not start', async () => {
         status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] },
       });
   };
-  const { text, pods } = await ask('drain', 'a', { more });
+  const { text, pods } = await request('drain', 'a', { more });
   const { fate, pulls } = pods.find(({ pod }) => pod === 'shop/site-a')!;
   assert.equal([fate, pulls], ['waits', undefined]);
   const lines = text.split('\n').filter((line) => line.includes('shop/site'));
@@ -98,13 +102,13 @@ const exempt = (exemption: Exemption) => async (client: TestClient) => {
 };
 
 test('a lost quorum fences the stateful pods of other nodes, unless they are exempt, and no pod moves', async () => {
-  const { effects, harm, pods } = await ask('fails', 'b');
+  const { effects, harm, pods } = await request('fails', 'b');
   assert.is(harm, 'all');
   assert.match(effects[0] ?? '', /^quorum would be lost, .* 1 of 2 voters would remain, 2 are needed$/);
   assert.match(effects[1] ?? '', /^shop\/db would be stopped/);
   assert.equal(pods.map(({ fate, from }) => `${fate} ${from}`).sort(), ['waits a', 'waits b', 'waits b']);
 
-  const tied = await ask('fails', 'b', { more: exempt('TiedToNode') });
+  const tied = await request('fails', 'b', { more: exempt('TiedToNode') });
   assert.equal(
     tied.pods.map(({ from }) => from),
     ['b', 'b'],
@@ -112,12 +116,12 @@ test('a lost quorum fences the stateful pods of other nodes, unless they are exe
 });
 
 test('without fencing, a stateful pod stays on its failed node', async () => {
-  const { pods } = await ask('fails', 'a', { voters: ['b'], more: exempt('FencingDisabled') });
+  const { pods } = await request('fails', 'a', { voters: ['b'], more: exempt('FencingDisabled') });
   assert.is(pods.find(({ pod }) => pod.startsWith('shop/db'))?.fate, 'stays');
 });
 
 test('a node is drained: budgets hold pods back, and quorum is kept', async () => {
-  const { text, harm, pods } = await ask('drain', 'a');
+  const { text, harm, pods } = await request('drain', 'a');
   assert.is(harm, 'some');
   assert.match(text, /^If a were drained now:\n {2}shop\/big could not be scheduled on another node/);
   assert.match(text, 'shop/db would block the drain: PodDisruptionBudget shop/db allows no more disruptions');
@@ -139,10 +143,10 @@ test('a drain waits for the last in-sync replica, and a pod that does not fit be
     });
     await client.put(r.persistentVolumes, replicatedVolume('data', { writer: 'a', current }));
   };
-  const held = await ask('drain', 'a', { more: withVolume(['a'], '0') });
+  const held = await request('drain', 'a', { more: withVolume(['a'], '0') });
   assert.match(held.text, 'the drain would wait for a replica on another node: a has the last in-sync replica of shop/data');
   assert.is(held.pods.find(({ pod }) => pod === 'shop/writer')?.fate, 'stays');
-  const moved = await ask('drain', 'a', { more: withVolume(['a', 'b'], '1950m') });
+  const moved = await request('drain', 'a', { more: withVolume(['a', 'b'], '1950m') });
   assert.not.match(moved.text, 'the drain would wait');
   assert.match(moved.text, 'shop/writer would be down until volume replicas are rebuilt');
   assert.is(moved.pods.find(({ pod }) => pod === 'shop/writer')?.to, 'c');
@@ -150,17 +154,17 @@ test('a drain waits for the last in-sync replica, and a pod that does not fit be
 
 test('only users who may read it all get an answer; a node that does not exist', async () => {
   const refused = (reason: Parameters<typeof isReason>[1]) => (error: unknown) => isReason(error, reason);
-  const outcome = (asked: Promise<unknown>) => asked.then(() => undefined).catch((error: unknown) => error);
-  assert.ok(refused('Forbidden')(await outcome(ask('fails', 'a', { allowed: false }))));
-  assert.ok(refused('NotFound')(await outcome(ask('drain', 'd'))));
-  assert.ok(refused('BadRequest')(await outcome(ask('burns', 'a'))));
+  const outcome = (pending: Promise<unknown>) => pending.then(() => undefined).catch((error: unknown) => error);
+  assert.ok(refused('Forbidden')(await outcome(request('fails', 'a', { allowed: false }))));
+  assert.ok(refused('NotFound')(await outcome(request('drain', 'd'))));
+  assert.ok(refused('BadRequest')(await outcome(request('burns', 'a'))));
 });
 
 test('the words of the command', () => {
-  assert.equal(questionOf(['machine-2', 'fails']), { change: 'fails', of: 'machine-2' });
-  assert.equal(questionOf(['drain', 'node/machine-2']), { change: 'drain', of: 'machine-2' });
-  assert.equal(questionOf(['scale', 'deploy/web', '20']), { change: 'scale', of: 'deploy/web', replicas: '20' });
-  for (const words of [[], ['machine-2'], ['machine-2', 'burns'], ['drain', 'a', 'b']]) assert.is(questionOf(words), undefined);
+  assert.equal(requestOf(['machine-2', 'fails']), { change: 'fails', of: 'machine-2' });
+  assert.equal(requestOf(['drain', 'node/machine-2']), { change: 'drain', of: 'machine-2' });
+  assert.equal(requestOf(['scale', 'deploy/web', '20']), { change: 'scale', of: 'deploy/web', replicas: '20' });
+  for (const words of [[], ['machine-2'], ['machine-2', 'burns'], ['drain', 'a', 'b']]) assert.is(requestOf(words), undefined);
 });
 
 test.run();

@@ -7,7 +7,7 @@ import { addressStatus } from '../../../src/controllers/address-service.ts';
 import type { Service } from '../../../src/machinery/kinds/types.ts';
 import { externalAddressesAnnotation } from '../../../src/machinery/network/external-addresses.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
-import type { AccessPathsAnswer, Answer } from '../../../src/why/index.ts';
+import type { AccessPathsResponse, WhyResponse } from '../../../src/why/index.ts';
 import { test } from '../../support/uvu.ts';
 import { problemCluster, type Stored } from '../cluster/problems/cluster.ts';
 import { addressService, balanced, closed, reportingNode, type State } from '../network/services/reporting-nodes.ts';
@@ -19,7 +19,7 @@ function clusterWith(service: Service, states: readonly State[], ...more: Stored
   return problemCluster([[r.services, service], ...nodes, ...more], [unreachableAddressDetector], {});
 }
 
-const isBlamed = ({ causes = [] }: Answer) => causes.some(({ code }) => code === 'address-unreachable');
+const isBlamed = ({ causes = [] }: WhyResponse) => causes.some(({ code }) => code === 'address-unreachable');
 const onlyHttps = { closed: ['80/tcp'] };
 
 const verdicts: [title: string, states: State[], evidence?: string][] = [
@@ -131,7 +131,7 @@ test("a site at a pool's address outside all subnets is only possibly served whi
 
 test('the Service that holds the address of a class is no entry point', async () => {
   await using cluster = await clusterWith(addressService('IngressClass'), [{}]);
-  assert.equal((await cluster.why<AccessPathsAnswer>('administrator', 'ways', 'kube-system')).entrances, []);
+  assert.equal((await cluster.why<AccessPathsResponse>('administrator', 'ways', 'kube-system')).entrances, []);
 });
 
 test.run();

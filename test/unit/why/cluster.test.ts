@@ -3,7 +3,7 @@
 import * as assert from 'uvu/assert';
 import type { Pod } from '../../../src/machinery/kinds/types.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
-import type { ClusterAnswer } from '../../../src/why/index.ts';
+import type { ClusterResponse } from '../../../src/why/index.ts';
 import { explainer } from '../../../src/why/index.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
@@ -11,7 +11,7 @@ import { testClient } from '../api/test-client.ts';
 import { ago, nowMs, problemCluster } from '../cluster/problems/cluster.ts';
 import { nodeNamed } from '../controllers/cluster.ts';
 
-async function askAbout(...objects: [r.Resource, object][]): Promise<ClusterAnswer> {
+async function queryAbout(...objects: [r.Resource, object][]): Promise<ClusterResponse> {
   await using cluster = await problemCluster(objects);
   return await cluster.why();
 }
@@ -42,7 +42,7 @@ const crashing = {
 };
 
 test('nothing is broken while pods are ready, just starting, finished or leaving', async () => {
-  const { state, problems } = await askAbout(
+  const { state, problems } = await queryAbout(
     [r.nodes, nodeNamed('a')],
     pod('ready', { phase: 'Running', conditions: condition('True', 500) }),
     pod('starting', { phase: 'Running', conditions: condition('False', 20) }),
@@ -63,7 +63,7 @@ test('a workload with several broken pods is one item, with the log that shows m
     status: { replicas: 2 },
   };
   const ownerReferences = [owned('ReplicaSet', 'web-1', 'set')];
-  const { state, problems, text } = await askAbout(
+  const { state, problems, text } = await queryAbout(
     [r.deployments, web],
     [r.replicaSets, set],
     pod('web-1-a', crashing, { ownerReferences }),
@@ -83,7 +83,7 @@ test('a workload whose pods cannot be created is broken, though it has none', as
     spec: { replicas: 2, selector: { matchLabels: { app: 'web' } } },
     status: {},
   };
-  const { problems } = await askAbout([r.deployments, web]);
+  const { problems } = await queryAbout([r.deployments, web]);
   assert.equal(
     problems.map(({ name }) => name),
     ['web'],
@@ -96,7 +96,7 @@ test('an unresponsive node comes before the pods that it had', async () => {
     ...lost.status,
     conditions: [{ type: 'Ready', status: 'Unknown', lastTransitionTime: ago(90) }],
   } as typeof lost.status;
-  const { problems } = await askAbout([r.nodes, lost], pod('single', { phase: 'Running', conditions: condition('False', 90) }));
+  const { problems } = await queryAbout([r.nodes, lost], pod('single', { phase: 'Running', conditions: condition('False', 90) }));
   assert.equal(
     problems.map(({ kind, name }) => [kind, name]),
     [
@@ -132,7 +132,7 @@ test('decisions belong to the namespace with their UID, whatever the dates', asy
 
 test('a namespace with many problems does not hide those of another', async () => {
   const many = Array.from({ length: 40 }, (_, index) => pod(`p${index}`, crashing, { namespace: 'other' }));
-  const { problems, text } = await askAbout(...many, pod('till', crashing));
+  const { problems, text } = await queryAbout(...many, pod('till', crashing));
   assert.is(problems.length, 41);
   assert.match(text, 'shop/till');
 });

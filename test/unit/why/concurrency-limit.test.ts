@@ -3,16 +3,16 @@ import { reservedSlots } from '../../../src/machinery/access/user-slots.ts';
 import { type Caller, limitConcurrency } from '../../../src/why/concurrency-limit.ts';
 import { test } from '../../support/uvu.ts';
 
-/** Asks all questions at once, and tells for each whether it got a slot. */
+/** Asks all requests at once, and tells for each whether it got a slot. */
 function limited() {
   let gate = Promise.withResolvers<void>();
-  const ask = limitConcurrency((_: Caller) => gate.promise);
+  const request = limitConcurrency((_: Caller) => gate.promise);
 
   return async (userNames: (string | undefined)[]): Promise<boolean[]> => {
     gate = Promise.withResolvers<void>();
-    const answers = Promise.allSettled(userNames.map((userName) => ask({ userName })));
+    const responses = Promise.allSettled(userNames.map((userName) => request({ userName })));
     gate.resolve();
-    return (await answers).map(({ status }) => status === 'fulfilled');
+    return (await responses).map(({ status }) => status === 'fulfilled');
   };
 }
 
@@ -28,9 +28,9 @@ test('a user and all service accounts of their namespace leave slots for others 
 });
 
 test('the total is bounded, and slots are free again after their answers', async () => {
-  const askAll = limited();
-  assert.is((await askAll(names('user', 50))).filter(Boolean).length, 4 + reservedSlots);
-  assert.equal(await askAll(Array(5).fill('editor')), [true, true, true, true, false]);
+  const requestAll = limited();
+  assert.is((await requestAll(names('user', 50))).filter(Boolean).length, 4 + reservedSlots);
+  assert.equal(await requestAll(Array(5).fill('editor')), [true, true, true, true, false]);
 });
 
 test.run();

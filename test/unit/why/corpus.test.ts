@@ -1,7 +1,7 @@
 /** No view doubts a healthy workload. Once it is broken in one way, `why` names that cause, and no other. */
 import * as assert from 'uvu/assert';
 import { healthOf } from '../../../src/ui/parts/health.ts';
-import type { AccessPathsAnswer, Answer, ClusterAnswer } from '../../../src/why/index.ts';
+import type { AccessPathsResponse, ClusterResponse, WhyResponse } from '../../../src/why/index.ts';
 import { suite } from '../../support/uvu.ts';
 import type { App } from './corpus/app.ts';
 import { healthyApps, repeating } from './corpus/charts.ts';
@@ -14,9 +14,9 @@ type Cluster = Awaited<ReturnType<typeof install>>;
 
 const goodStates = /^(complete|running and ready|Succeeded|waiting|working|served|Bound|in use)\b/;
 const idleLabels = ['no pod wanted', 'idle'];
-const codesOf = ({ causes = [] }: Answer): string[] => [...new Set(causes.map(({ code }) => code))];
+const codesOf = ({ causes = [] }: WhyResponse): string[] => [...new Set(causes.map(({ code }) => code))];
 
-async function viewsOf(cluster: Cluster, app: App): Promise<Record<string, Answer>> {
+async function viewsOf(cluster: Cluster, app: App): Promise<Record<string, WhyResponse>> {
   const { name, kind, ports, route, data } = app;
   const [pod] = podNames(app);
   const objects = {
@@ -28,8 +28,9 @@ async function viewsOf(cluster: Cluster, app: App): Promise<Record<string, Answe
     namespace: `ns/${name}`,
   };
 
-  const views: Record<string, Answer> = {};
-  for (const [view, of] of Object.entries(objects)) if (of) views[view] = await cluster.why<Answer>('administrator', of, name);
+  const views: Record<string, WhyResponse> = {};
+  for (const [view, of] of Object.entries(objects))
+    if (of) views[view] = await cluster.why<WhyResponse>('administrator', of, name);
   return views;
 }
 
@@ -48,19 +49,19 @@ test('no view doubts a healthy workload', async () => {
 
   const doubts: string[] = [];
   for (const app of healthyApps) {
-    for (const answer of Object.values(await viewsOf(cluster, app))) {
-      const { state, label, health, fixes, text } = answer;
+    for (const response of Object.values(await viewsOf(cluster, app))) {
+      const { state, label, health, fixes, text } = response;
       const isGood = goodStates.test(state) || (app.replicas === 0 && idleLabels.includes(label));
-      if (!isGood || health === 'suspect' || codesOf(answer).length + fixes.length > 0) doubts.push(text);
+      if (!isGood || health === 'suspect' || codesOf(response).length + fixes.length > 0) doubts.push(text);
     }
   }
   assert.equal(doubts, []);
 
-  const list = await cluster.why<ClusterAnswer>('administrator', 'cluster');
+  const list = await cluster.why<ClusterResponse>('administrator', 'cluster');
   assert.is(list.state, 'all is well', list.text);
   assert.equal((await cluster.problems()).items, []);
 
-  const { entrances } = await cluster.why<AccessPathsAnswer>('administrator', 'ways', '');
+  const { entrances } = await cluster.why<AccessPathsResponse>('administrator', 'ways', '');
   const hasBrokenRoute = entrances.some(({ problems }) => problems.length > 0);
   assert.is(entrances.length, healthyApps.filter(({ route }) => route).length);
   assert.is(healthOf({ problems: list.problems, hasBrokenRoute, lacksPods: false }, list), 'healthy');
@@ -73,9 +74,9 @@ test('each workload that is broken in one way gets that cause, and no other', as
 
   const wrong: string[] = [];
   for (const { app, mistake } of broken) {
-    for (const [view, answer] of Object.entries(await viewsOf(cluster, app))) {
-      const codes = codesOf(answer).join();
-      if (codes !== mistake.code && (codes || view === mistake.at)) wrong.push(`not ${mistake.code}: ${answer.text}`);
+    for (const [view, response] of Object.entries(await viewsOf(cluster, app))) {
+      const codes = codesOf(response).join();
+      if (codes !== mistake.code && (codes || view === mistake.at)) wrong.push(`not ${mistake.code}: ${response.text}`);
     }
   }
   assert.equal(wrong, []);
@@ -95,7 +96,7 @@ test('a start is no failure, a new restart is unknown, and an unknown error gets
     app('back', { status: restarted(1, { ran: 40, up: 5 }) }),
     app('odd', { status: crashing(), log: [[20, 'schema version 7 is newer than this release']] }),
   ]);
-  const why = (name: string) => cluster.why<Answer>('administrator', `deploy/${name}`, name);
+  const why = (name: string) => cluster.why<WhyResponse>('administrator', `deploy/${name}`, name);
 
   const [starting, stuck, back, odd] = [await why('slow'), await why('stuck'), await why('back'), await why('odd')];
   assert.equal([starting.label, starting.health, codesOf(starting)], ['starting up, 0 of 1 available', undefined, []]);
@@ -116,7 +117,7 @@ test("a ready replica that cannot connect is not healthy if its peer's name has 
     log: repeating('Unable to connect to MASTER: Resource temporarily unavailable'),
   });
   await using cluster = await install([replica('right', 'right'), replica('wrong', 'other')]);
-  const healthOfSet = async (name: string) => (await cluster.why<Answer>('administrator', `sts/${name}`, name)).health;
+  const healthOfSet = async (name: string) => (await cluster.why<WhyResponse>('administrator', `sts/${name}`, name)).health;
 
   assert.equal([await healthOfSet('right'), await healthOfSet('wrong')], [undefined, 'unknown']);
 });

@@ -25,9 +25,9 @@ const pod = {
   spec: { nodeName: 'a', restartPolicy: 'Always', containers: [{ name: 'app' }] },
 } as Pod;
 
-function emptyCluster(askAgent?: SourcesOptions['askAgent']): Sources {
+function emptyCluster(callAgent?: SourcesOptions['callAgent']): Sources {
   const client = { list: async () => ({ items: [] }), create: async () => ({ status: { allowed: true } }) };
-  return new Sources({ client, askAgent, records: () => [], signal: new AbortController().signal } as unknown as SourcesOptions);
+  return new Sources({ client, callAgent, records: () => [], signal: new AbortController().signal } as unknown as SourcesOptions);
 }
 
 function countersOf(requests: number, failure: string, times: number, idleSeconds = -1, backendOptions = {}) {
@@ -110,16 +110,16 @@ test('throttling and OOM kills at the start age out', () => {
 });
 
 test('a silent node makes health unknown, and only a failure changes the state for scripts', async () => {
-  const answer = async (askAgent: SourcesOptions['askAgent']) => {
-    const findings = await limitFindings(pod, emptyCluster(askAgent));
+  const respond = async (callAgent: SourcesOptions['callAgent']) => {
+    const findings = await limitFindings(pod, emptyCluster(callAgent));
     const { state, health } = withReleasedState(concluded({ ...findings, state: 'healthy, 1 of 1 ready', why: [], fixes: [] }));
     return [state, health];
   };
   const atPidLimit = [{ uid: 'u', containers: [], fullVolumes: [], pidLimit: 100 }];
 
-  assert.equal(await answer(async () => []), ['complete, 1 of 1 ready', undefined]);
-  assert.equal(await answer(() => Promise.reject(serviceUnavailable('down'))), ['complete, 1 of 1 ready', 'unknown']);
-  assert.equal(await answer(async () => atPidLimit), ['failing, 1 of 1 ready', undefined]);
+  assert.equal(await respond(async () => []), ['complete, 1 of 1 ready', undefined]);
+  assert.equal(await respond(() => Promise.reject(serviceUnavailable('down'))), ['complete, 1 of 1 ready', 'unknown']);
+  assert.equal(await respond(async () => atPidLimit), ['failing, 1 of 1 ready', undefined]);
 });
 
 test('a container that is killed every hour has recovered only after a much longer run', () => {

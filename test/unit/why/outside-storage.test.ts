@@ -83,9 +83,9 @@ async function whyIn(client: Client, of: string) {
 }
 
 async function whatIfIn(client: Client, change: string) {
-  const answer = whatIf(whatIfOptions(client, clock, ['a', 'b', 'c']));
-  const asker = { create: async () => ({ status: { allowed: true } }) } as unknown as Client;
-  const { pods, ...rest } = await answer({ query: new URLSearchParams({ change, of: 'a' }), client: asker, signal });
+  const respond = whatIf(whatIfOptions(client, clock, ['a', 'b', 'c']));
+  const requester = { create: async () => ({ status: { allowed: true } }) } as unknown as Client;
+  const { pods, ...rest } = await respond({ query: new URLSearchParams({ change, of: 'a' }), client: requester, signal });
   return { ...rest, fates: pods.map(({ pod, fate, afterSeconds }) => [pod, fate, afterSeconds].join()).sort() };
 }
 
@@ -116,11 +116,11 @@ function tenantOf(client: Client): Client {
 
 test('why names the volume that a pod on a lost node waits for, and how to release it', async () => {
   const { client, addPod } = await cluster();
-  const ask = (name: string) => whyIn(client, `pod/${name}`);
-  assert.not.match((await ask('disk')).why.join(), 'unmount');
+  const request = (name: string) => whyIn(client, `pod/${name}`);
+  assert.not.match((await request('disk')).why.join(), 'unmount');
 
   await cutOff(client);
-  const share = await ask('share');
+  const share = await request('share');
   assert.match(share.why.join(), /only writer of its volume data, .* confirms the stop and the unmount, or until/);
   assert.match(share.why.join(), secondWriterText);
   assert.equal(share.fixes, [outOfServiceFix('a'), secondWriterFix]);
@@ -130,7 +130,7 @@ test('why names the volume that a pod on a lost node waits for, and how to relea
   await client.create(r.volumeAttachments, { metadata: { name: 'disk' }, spec });
   await addPod('successor', 'disk', 'b', 'Pending');
   for (const name of ['disk', 'successor']) {
-    const { why, fixes } = await ask(name);
+    const { why, fixes } = await request(name);
     assert.match(why.at(-1) ?? '', /the unmount$/);
     assert.equal(fixes, [outOfServiceFix('a'), optInFix(driver)]);
   }
@@ -212,7 +212,8 @@ test('a StatefulSet whose pod is on a lost node is neither healthy nor starting'
 
   await patchDisk(client, nodeNotReady);
   await report(0);
-  for (const asker of [client, tenantOf(client)]) assert.is((await whyIn(asker, 'sts/db')).label, 'degraded, 0 of 1 ready');
+  for (const requester of [client, tenantOf(client)])
+    assert.is((await whyIn(requester, 'sts/db')).label, 'degraded, 0 of 1 ready');
 });
 
 test('why shows a leftover out-of-service taint', async () => {

@@ -1,4 +1,4 @@
-/** What holds for every answer: it admits an unknown cause, agrees with the newest Warning Event, and does not go in a circle. */
+/** What holds for every response: it admits an unknown cause, agrees with the newest Warning Event, and does not go in a circle. */
 
 import { execFileSync } from 'node:child_process';
 import * as assert from 'uvu/assert';
@@ -6,7 +6,7 @@ import { commandLine } from '../../../src/lib/text/command-line.ts';
 import { type Finding, findingAnnotation } from '../../../src/machinery/diagnosis/findings.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
 import { localProvisioner } from '../../../src/machinery/volumes/local.ts';
-import type { Answer } from '../../../src/why/index.ts';
+import type { WhyResponse } from '../../../src/why/index.ts';
 import { test } from '../../support/uvu.ts';
 import { inShop } from '../cluster/problems/cases.ts';
 import { ago, problemCluster, type Stored } from '../cluster/problems/cluster.ts';
@@ -14,7 +14,7 @@ import type { App } from './corpus/app.ts';
 import { install } from './corpus/installation.ts';
 import { crashing, waiting } from './corpus/statuses.ts';
 
-const codesOf = ({ causes = [] }: Answer) => causes.map(({ code }) => code);
+const codesOf = ({ causes = [] }: WhyResponse) => causes.map(({ code }) => code);
 
 function event(kind: string, name: string, reason: string, seconds: number, rest: object = {}, finding?: Finding): Stored {
   const annotations = finding && { [findingAnnotation]: JSON.stringify(finding) };
@@ -41,9 +41,9 @@ const creating = (container: object = {}) =>
     status: { phase: 'Pending', containerStatuses: [{ name: 'app', restartCount: 0, ...waiting('ContainerCreating') }] },
   });
 
-async function why(of: string, objects: Stored[], viewer: 'administrator' | 'owner' = 'administrator'): Promise<Answer> {
+async function why(of: string, objects: Stored[], viewer: 'administrator' | 'owner' = 'administrator'): Promise<WhyResponse> {
   await using cluster = await problemCluster(objects);
-  return await cluster.why<Answer>(viewer, of);
+  return await cluster.why<WhyResponse>(viewer, of);
 }
 
 test('without a known cause, each kind of workload shows the newest Warning Event and the log of its pod', async () => {
@@ -55,15 +55,15 @@ test('without a known cause, each kind of workload shows the newest Warning Even
   await using cluster = await install(apps);
 
   for (const { kind, name } of apps) {
-    const answer = await cluster.why<Answer>('administrator', `${kind}/${name}`, name);
-    assert.equal([codesOf(answer), answer.remedies, answer.event?.reason], [[], [], 'Newer'], answer.text);
-    for (const shown of ['no known cause', 'as Newer says', 'schema 7']) assert.match(answer.text, shown);
+    const response = await cluster.why<WhyResponse>('administrator', `${kind}/${name}`, name);
+    assert.equal([codesOf(response), response.remedies, response.event?.reason], [[], [], 'Newer'], response.text);
+    for (const shown of ['no known cause', 'as Newer says', 'schema 7']) assert.match(response.text, shown);
   }
 });
 
 test('a pod and its PVC that wait for each other say so, and do not refer to each other', async () => {
-  for (const asked of ['pod/web', 'pvc/web']) {
-    const { text, fixes, event: shown } = await why(asked, [ownClass(), claim(), unscheduled, event('Pod', 'web', 'Odd', 3)]);
+  for (const requested of ['pod/web', 'pvc/web']) {
+    const { text, fixes, event: shown } = await why(requested, [ownClass(), claim(), unscheduled, event('Pod', 'web', 'Odd', 3)]);
     assert.equal([fixes, shown?.reason], [[], 'Odd'], text);
     assert.match(text, 'no known cause');
   }
@@ -79,8 +79,8 @@ test('two workloads that wait for each other get an answer that names both', asy
   });
   await using cluster = await install([app('hen', 'egg'), app('egg', 'hen')]);
 
-  const answer = await cluster.why<Answer>('administrator', 'deploy/hen', 'hen');
-  assert.equal([codesOf(answer), answer.fixes], [['dependency-down', 'dependency-down'], []], answer.text);
+  const response = await cluster.why<WhyResponse>('administrator', 'deploy/hen', 'hen');
+  assert.equal([codesOf(response), response.fixes], [['dependency-down', 'dependency-down'], []], response.text);
 });
 
 test('a cause gives way to a Warning that stops the pod earlier, unless the pod has got further since', async () => {
@@ -101,10 +101,10 @@ test('a user who may not read a PV gets the Warning of its PVC as the cause', as
     unscheduled,
     event('PersistentVolumeClaim', 'web', 'FailedBinding', 5),
   ];
-  for (const asked of ['pod/web', 'pvc/web']) {
-    const answer = await why(asked, objects, 'owner');
-    assert.equal(codesOf(answer), ['volume-mismatch'], answer.text);
-    assert.match(answer.text, 'as FailedBinding says');
+  for (const requested of ['pod/web', 'pvc/web']) {
+    const response = await why(requested, objects, 'owner');
+    assert.equal(codesOf(response), ['volume-mismatch'], response.text);
+    assert.match(response.text, 'as FailedBinding says');
   }
 });
 
@@ -113,8 +113,8 @@ test('the failure of a PVC that was created before its StorageClass is no cause 
     event('PersistentVolumeClaim', 'web', 'ProvisioningFailed', 5),
     event('PersistentVolumeClaim', 'web', 'WaitForFirstConsumer', 5, { type: 'Normal' }),
   ];
-  const answer = await why('pvc/web', [ownClass(5), claim(), ...events]);
-  assert.equal([codesOf(answer), answer.event], [[], undefined], answer.text);
+  const response = await why('pvc/web', [ownClass(5), claim(), ...events]);
+  assert.equal([codesOf(response), response.event], [[], undefined], response.text);
 });
 
 test('a missing Secret is looked for under other names, kinds and namespaces, as far as the user may', async () => {

@@ -5,7 +5,7 @@ import { diskDetector } from '../../../src/cluster/problems/detectors/disks.ts';
 import { fullDiskAnnotation, refusalText } from '../../../src/machinery/nodes/full-disk.ts';
 import type { NodeHealthView } from '../../../src/machinery/nodes/node-health.ts';
 import * as r from '../../../src/machinery/resources/resources.ts';
-import type { Answer } from '../../../src/why/index.ts';
+import type { WhyResponse } from '../../../src/why/index.ts';
 import { test } from '../../support/uvu.ts';
 import { cronJob, failedRun, inShop } from '../cluster/problems/cases.ts';
 import { ago, nowMs, problemCluster, type Stored, type Viewer } from '../cluster/problems/cluster.ts';
@@ -16,12 +16,12 @@ import { repeating, responses } from './corpus/charts.ts';
 import { install } from './corpus/installation.ts';
 import { crashing } from './corpus/statuses.ts';
 
-const codesOf = ({ causes = [] }: Answer): string[] => causes.map(({ code }) => code);
+const codesOf = ({ causes = [] }: WhyResponse): string[] => causes.map(({ code }) => code);
 const web = (rest: Partial<App>): App => ({ name: 'web', kind: 'Deployment', ...rest });
 
-async function workloadAnswer(rest: Partial<App>): Promise<Answer> {
+async function workloadResponse(rest: Partial<App>): Promise<WhyResponse> {
   await using cluster = await install([web(rest)]);
-  return await cluster.why<Answer>('administrator', 'deploy/web', 'web');
+  return await cluster.why<WhyResponse>('administrator', 'deploy/web', 'web');
 }
 
 test('a pool address in externalIPs is a cause, unless it is announced or may be routed', async () => {
@@ -94,7 +94,7 @@ test('a node under pressure is not labelled as plain ready', async () => {
 test('an exec probe that cannot reach its own pod ends a slow start, if nothing listens', async () => {
   const probe = { probe: 'liveness', container: 'app' } as const;
   const killed = (host: string, listens: number[]) =>
-    workloadAnswer({
+    workloadResponse({
       listens,
       status: crashing({ exitCode: 137 }),
       container: { livenessProbe: { exec: { command: ['check'] } } },
@@ -110,13 +110,13 @@ test('an exec probe that cannot reach its own pod ends a slow start, if nothing 
 
 test("a port that is no number gets a note about a Service's variable, and no cause", async () => {
   const env = { N8N_PORT: 'tcp://10.43.0.7:80', N8N_SERVICE_HOST: '10.43.0.7' };
-  const answer = await workloadAnswer({
+  const response = await workloadResponse({
     status: crashing(),
     log: [[20, 'RangeError: options.port should be >= 0 and < 65536. Received type number (NaN).']],
     evidence: { process: { env, outdatedMounts: [] } },
   });
-  assert.equal([codesOf(answer), answer.fixes], [[], []]);
-  assert.match(answer.notes?.join() ?? '', 'N8N_PORT');
+  assert.equal([codesOf(response), response.fixes], [[], []]);
+  assert.match(response.notes?.join() ?? '', 'N8N_PORT');
 });
 
 test('a Secret that cert-manager should issue is not to be created by hand', async () => {
@@ -157,13 +157,13 @@ test('a problem and its effect on the same Service share a line, and the limits 
 test('a subPath that its ConfigMap or Secret lacks gets a note with the files that exist', async () => {
   const page = { metadata: { name: 'page' }, data: { 'index.html': 'aGk=' } };
   const notesFor = async (subPath: string, source: object) => {
-    const answer = await workloadAnswer({
+    const response = await workloadResponse({
       container: { volumeMounts: [{ name: 'page', mountPath: '/www/page', subPath }] },
       pod: { volumes: [{ name: 'page', ...source }] },
       others: [r.configMaps, r.secrets].map((resource) => [resource, page]),
     });
-    assert.equal([codesOf(answer), answer.health], [[], answer.notes?.length ? 'unknown' : undefined]);
-    return answer.notes?.join() ?? '';
+    assert.equal([codesOf(response), response.health], [[], response.notes?.length ? 'unknown' : undefined]);
+    return response.notes?.join() ?? '';
   };
   const items = [{ key: 'index.html', path: 'en/start.html' }];
 
@@ -178,40 +178,40 @@ test('a subPath that its ConfigMap or Secret lacks gets a note with the files th
 test('failing lookups and a policy that allows no DNS are a cause together, and neither is alone', async () => {
   const spec = { podSelector: {}, policyTypes: ['Egress'], egress: [{ to: [{ podSelector: {} }] }] };
   const others: Stored[] = [[r.networkPolicies, { metadata: { name: 'own' }, spec }]];
-  assert.equal(codesOf(await workloadAnswer({ others })), []);
+  assert.equal(codesOf(await workloadResponse({ others })), []);
 
   for (const start of ['Could not connect to Redis at web:6379:', 'socket.gaierror: [Errno -3]']) {
     const app = { ports: [6379], log: repeating(`${start} Temporary failure in name resolution`) };
-    const answer = await workloadAnswer({ ...app, others });
-    assert.equal([codesOf(answer), answer.fixes.length], [['policy-blocks'], 1]);
-    assert.equal(codesOf(await workloadAnswer(app)), []);
+    const response = await workloadResponse({ ...app, others });
+    assert.equal([codesOf(response), response.fixes.length], [['policy-blocks'], 1]);
+    assert.equal(codesOf(await workloadResponse(app)), []);
   }
 });
 
 test('initdb, which cannot chmod the root of its volume, is led to a subdirectory', async () => {
-  const answer = await workloadAnswer({
+  const response = await workloadResponse({
     data: '/pg',
     pod: { securityContext: { runAsUser: 999, fsGroup: 999 } },
     status: crashing(),
     log: [[20, 'initdb: error: could not change permissions of directory "/pg": Operation not permitted']],
   });
-  assert.equal(codesOf(answer), ['file-permission']);
-  assert.match(answer.fixes.join(), 'PGDATA=/pg/pgdata');
+  assert.equal(codesOf(response), ['file-permission']);
+  assert.match(response.fixes.join(), 'PGDATA=/pg/pgdata');
 });
 
 test('5xx responses lead to the log, and to variables that name a missing Service', async () => {
   const urls = { GONE: 'http://api', OWN: 'http://web', LOCAL: 'http://localhost:1', FAR: 'http://a.test', BUCKET: 's3://files' };
   const app = { ports: [80], route: '/', container: { env: Object.entries(urls).map(([name, value]) => ({ name, value })) } };
   const traffic = { ...responses(40, { serverErrors: 40 }), failures: { 'server-error': 40 } };
-  const named = ({ text }: Answer) => Object.keys(urls).filter((name) => text.includes(name));
+  const named = ({ text }: WhyResponse) => Object.keys(urls).filter((name) => text.includes(name));
   await using cluster = await install([web({ ...app, traffic })]);
 
   for (const kind of ['ingress', 'service', 'deploy']) {
-    const answer = await cluster.why<Answer>('administrator', `${kind}/web`, 'web');
-    assert.equal([codesOf(answer), named(answer)], [['backend-errors'], ['GONE']]);
-    assert.match(answer.fixes.join(), 'kubectl logs service/web -n web');
+    const response = await cluster.why<WhyResponse>('administrator', `${kind}/web`, 'web');
+    assert.equal([codesOf(response), named(response)], [['backend-errors'], ['GONE']]);
+    assert.match(response.fixes.join(), 'kubectl logs service/web -n web');
   }
-  assert.equal(named(await workloadAnswer({ ...app, traffic: responses(40) })), []);
+  assert.equal(named(await workloadResponse({ ...app, traffic: responses(40) })), []);
 });
 
 test('a CronJob whose last run failed has a label of its own, until a later run succeeds', async () => {
@@ -260,7 +260,7 @@ test('a CronJob that has only run manually shows that run', async () => {
 
 test('a grace period of 0 is named as the reason why a stop is not clean', async () => {
   const notesWith = async (terminationGracePeriodSeconds: number) =>
-    (await workloadAnswer({ evidence: { ignoresSigterm: true }, pod: { terminationGracePeriodSeconds } })).notes?.join() ?? '';
+    (await workloadResponse({ evidence: { ignoresSigterm: true }, pod: { terminationGracePeriodSeconds } })).notes?.join() ?? '';
   assert.match(await notesWith(0), 'higher terminationGracePeriodSeconds');
   assert.match(await notesWith(30), 'takes 30 s');
 });

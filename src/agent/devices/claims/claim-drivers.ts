@@ -113,7 +113,7 @@ export class ClaimDrivers {
   async #watchHealth(driver: string, { socket, end }: Plugin, service: string): Promise<void> {
     const { clock, logger } = this.#options;
     const signal = AbortSignal.any([end.signal, this.#stop.signal]);
-    const onAnswer = ({ devices = [] }: MessageOf<(typeof healthCall)[1]>) => {
+    const onResponse = ({ devices = [] }: MessageOf<(typeof healthCall)[1]>) => {
       for (const key of this.#health.keys()) if (key.startsWith(`${driver}/`)) this.#health.delete(key);
       for (const { device = {}, health = 0, healthCheckTimeoutSeconds: seconds = 0, message = '' } of devices) {
         const untilMs = clock.monotonicMs() + (seconds > 0 ? seconds : healthSeconds) * 1_000;
@@ -124,7 +124,7 @@ export class ClaimDrivers {
     };
     while (!signal.aborted) {
       try {
-        await callServerStream(socket, `${service}/NodeWatchResources`, healthCall, {}, { signal, onAnswer });
+        await callServerStream(socket, `${service}/NodeWatchResources`, healthCall, {}, { signal, onResponse });
       } catch (error) {
         if (!signal.aborted) logger.debug({ driver, error }, 'DRA driver does not report device health');
       }
@@ -134,13 +134,13 @@ export class ClaimDrivers {
 
   /** Resolves with the devices of each claim. AgentError 'Device', which names the driver, unless all are prepared. */
   async prepare(driver: string, claims: readonly ClaimRef[], signal: AbortSignal): Promise<Map<string, PreparedDevice[]>> {
-    const answer = await this.#ask(driver, 'NodePrepareResources', claims, signal);
-    return new Map(claims.map(({ uid }) => [uid, answer[uid]!.devices ?? []]));
+    const response = await this.#request(driver, 'NodePrepareResources', claims, signal);
+    return new Map(claims.map(({ uid }) => [uid, response[uid]!.devices ?? []]));
   }
 
   /** AgentError 'Device' unless all are unprepared. */
   async unprepare(driver: string, claims: readonly ClaimRef[], signal: AbortSignal): Promise<void> {
-    await this.#ask(driver, 'NodeUnprepareResources', claims, signal);
+    await this.#request(driver, 'NodeUnprepareResources', claims, signal);
   }
 
   /** AgentError 'Device' if the driver is not registered. */
@@ -150,18 +150,23 @@ export class ClaimDrivers {
     return plugin;
   }
 
-  async #ask(driver: string, name: keyof typeof claimCalls, claims: readonly ClaimRef[], signal: AbortSignal): Promise<Results> {
+  async #request(
+    driver: string,
+    name: keyof typeof claimCalls,
+    claims: readonly ClaimRef[],
+    signal: AbortSignal,
+  ): Promise<Results> {
     const { socket, service } = this.demand(driver);
     const complain = (what: string, cause?: unknown) =>
       new AgentError('Device', `DRA driver ${driver}: ${name}: ${what}`, { driver }, cause);
     const options = { timeoutMs: callMs, signal: AbortSignal.any([signal, this.#stop.signal]) };
-    const answer = await call(socket, `${service}/${name}`, claimCalls[name], { claims: [...claims] }, options).catch(
+    const response = await call(socket, `${service}/${name}`, claimCalls[name], { claims: [...claims] }, options).catch(
       (error: unknown) => {
         signal.throwIfAborted();
         throw complain(errorMessage(error), error);
       },
     );
-    const given: Results = answer.claims ?? {};
+    const given: Results = response.claims ?? {};
     for (const { uid, name: claim } of claims) {
       const error = given[uid] ? given[uid].error : 'the driver returned no result for this claim';
       if (error) throw complain(`ResourceClaim ${claim}: ${error}`);

@@ -131,8 +131,10 @@ export async function rotateLog(
 async function isReopenPending(file: string): Promise<boolean> {
   const rotatedFile = await lastRotatedFile(file);
   if (!rotatedFile) return false;
-  const [asked, written] = await Promise.all([`${file}.tmp`, rotatedFile].map((name) => stat(name).catch(ignoring('ENOENT'))));
-  return asked !== undefined && written !== undefined && written.mtimeMs <= asked.ctimeMs;
+  const [requested, written] = await Promise.all(
+    [`${file}.tmp`, rotatedFile].map((name) => stat(name).catch(ignoring('ENOENT'))),
+  );
+  return requested !== undefined && written !== undefined && written.mtimeMs <= requested.ctimeMs;
 }
 
 /**

@@ -31,7 +31,7 @@ const inspectAgainMs = 10 * 60_000;
 export const unreadable = "the node cannot read the VOLUME list in the image's configuration";
 
 /** Throws ContainerWaiting with the image report, for a pod that exists only to inspect its image. */
-export function answerInspection(pod: Pod, { id, digests, config }: Image, nowMs: number): void {
+export function respondToInspection(pod: Pod, { id, digests, config }: Image, nowMs: number): void {
   if (pod.metadata.annotations?.[inspectImageAnnotation] !== 'true') return;
   const { volumes, healthcheck, ports } = config;
   const report: ImageReport = { paths: volumes ?? [], healthcheck, ports, ids: [...digests, id] };

@@ -33,7 +33,7 @@ import type { PodRuntime, SandboxRequest, StartedContainer } from '../../runtime
 import type { PodVolumes } from '../../volumes/pod-volumes.ts';
 import type { CpuManager } from '../admission/cpu-manager.ts';
 import type { ComposeRoots } from './compose-roots.ts';
-import { answerInspection, awaitDependencies } from './compose-waits.ts';
+import { awaitDependencies, respondToInspection } from './compose-waits.ts';
 import { ContainerWaiting } from './container-waiting.ts';
 import type { ImagePuller } from './image-puller.ts';
 import { mountImageVolumes } from './image-volumes.ts';
@@ -122,7 +122,7 @@ export async function launchContainer(context: LaunchContext, container: Contain
   if (previous?.state === 'creating') await releaseRun(context, container.name, previous);
   const pull = () => context.puller.ensure(pod, wanted, signal);
   const image = await parts.composeRoots.restore({ pod, container, id, previous, pull, signal });
-  answerInspection(pod, image, clock.wallMs());
+  respondToInspection(pod, image, clock.wallMs());
   const mapping = mappingOf(pod, record, context.paths);
   await mountImageVolumes({ pod, images: parts.images, puller: context.puller, firstRunOf, mapping, signal }, container);
   const bundle = context.paths.bundle(container.name, attempt);

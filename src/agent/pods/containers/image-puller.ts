@@ -279,8 +279,8 @@ export class ImagePuller {
     events.record(pod, 'Warning', 'Failed', `Failed to pull image "${reference}": ${message}`, fieldPath, finding);
     events.record(pod, 'Warning', 'Failed', `Error: ${reason}`, fieldPath);
     const before = this.#failures.get(reference) ?? {};
-    const asked = isImageError(error, 'ImagePull') ? Number(error.fields.retryAfterMs ?? 0) : 0;
-    const retryAfterMs = Math.min(asked, backOffMaxMs);
+    const requested = isImageError(error, 'ImagePull') ? Number(error.fields.retryAfterMs ?? 0) : 0;
+    const retryAfterMs = Math.min(requested, backOffMaxMs);
     this.#failures.set(reference, { ...raiseBackOff(before, nowMs, nowMs), failedAtMs: nowMs, retryAfterMs, reason, message });
     // A retry during the back-off waits for the back-off instead.
     return new ContainerWaiting(reason, message, nowMs + 1_000);

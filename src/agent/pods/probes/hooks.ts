@@ -43,15 +43,15 @@ async function runHook(
     return exitCode === 0 ? undefined : failed('Exec', line, `command '${line}' exited with ${exitCode}: ${output.trim()}`);
   }
   if (handler.httpGet) {
-    const ask = (get: HttpGet) => parts.httpHook(get, container, address, signal);
-    let answer = await ask(handler.httpGet);
-    if (answer?.isWithoutTls) {
+    const request = (get: HttpGet) => parts.httpHook(get, container, address, signal);
+    let response = await request(handler.httpGet);
+    if (response?.isWithoutTls) {
       // Older kubelets never used TLS here, and manifests rely on that. Credentials are not sent unencrypted.
       const httpHeaders = handler.httpGet.httpHeaders?.filter(({ name }) => name.toLowerCase() !== 'authorization') ?? [];
-      answer = await ask({ ...handler.httpGet, scheme: 'HTTP', httpHeaders });
+      response = await request({ ...handler.httpGet, scheme: 'HTTP', httpHeaders });
     }
     // Any response counts as success.
-    return answer && failed('HTTP', handler.httpGet.path ?? '/', answer.failure);
+    return response && failed('HTTP', handler.httpGet.path ?? '/', response.failure);
   }
   const seconds = (handler as { sleep?: { seconds: number } }).sleep?.seconds;
   if (seconds !== undefined) {

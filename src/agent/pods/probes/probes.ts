@@ -165,7 +165,7 @@ export class PodProbes {
 
   async #startup(pod: Pod, container: Container, probe: Probe, probed: Probed, signal: AbortSignal): Promise<boolean> {
     let failures = 0;
-    for await (const ok of this.#answers('Startup', pod, container, probe, probed.run, signal)) {
+    for await (const ok of this.#responses('Startup', pod, container, probe, probed.run, signal)) {
       if (ok) return true;
       if (++failures >= (probe.failureThreshold ?? 3)) break;
     }
@@ -176,7 +176,7 @@ export class PodProbes {
   async #readiness(pod: Pod, container: Container, probe: Probe, probed: Probed): Promise<void> {
     let successes = 0;
     let failures = 0;
-    for await (const ok of this.#answers('Readiness', pod, container, probe, probed.run, probed.all.signal)) {
+    for await (const ok of this.#responses('Readiness', pod, container, probe, probed.run, probed.all.signal)) {
       successes = ok ? successes + 1 : 0;
       failures = ok ? 0 : failures + 1;
       const ready = ok
@@ -191,7 +191,7 @@ export class PodProbes {
 
   async #liveness(pod: Pod, container: Container, probe: Probe, probed: Probed, signal: AbortSignal): Promise<void> {
     let failures = 0;
-    for await (const ok of this.#answers('Liveness', pod, container, probe, probed.run, signal)) {
+    for await (const ok of this.#responses('Liveness', pod, container, probe, probed.run, signal)) {
       failures = ok ? 0 : failures + 1;
       if (failures >= (probe.failureThreshold ?? 3)) break;
     }
@@ -199,7 +199,7 @@ export class PodProbes {
   }
 
   /** Runs a probe periodically after its initial delay, and yields the results of those that could run. */
-  async *#answers(
+  async *#responses(
     kind: Kind,
     pod: Pod,
     container: Container,

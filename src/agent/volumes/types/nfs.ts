@@ -8,7 +8,7 @@ import { StorageError } from '../../../storage/index.ts';
 import type { VolumeType } from '../volume-type.ts';
 
 /** An unresponsive server blocks only its own pods. */
-const answerMsMax = 60_000;
+const responseMsMax = 60_000;
 
 export function nfsVolumes({ executor }: { executor: Executor }): VolumeType {
   return {
@@ -26,14 +26,14 @@ export interface NfsMount {
   signal: AbortSignal;
 }
 
-/** Rejects with StorageError 'Volume', or 'CommandFailed' when the server does not answer. */
+/** Rejects with StorageError 'Volume', or 'CommandFailed' when the server does not respond. */
 export async function mountNfs(executor: Executor, { source, dir, mountOptions = [], signal }: NfsMount): Promise<void> {
   const { server, path, readOnly } = source;
   const options = [...mountOptions, ...(readOnly ? ['ro'] : [])];
   const from = hostPort(server, path);
   await mkdir(dir, { recursive: true });
   const args = ['-t', 'nfs', ...(options.length > 0 ? ['-o', options.join()] : []), '--', from, dir];
-  const { exitCode, stderr } = await executor.run('mount', args, { timeoutMs: answerMsMax, signal });
+  const { exitCode, stderr } = await executor.run('mount', args, { timeoutMs: responseMsMax, signal });
   if (exitCode === 0) return;
   const help = /helper program/.test(stderr) ? '; install nfs-common on this node' : '';
   throw new StorageError('Volume', `failed to mount ${from}: ${stderr.trim()}${help}`);

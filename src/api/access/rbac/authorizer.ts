@@ -25,24 +25,24 @@ const alwaysReadable = new Set(['/version', '/healthz', '/livez', '/readyz']);
 
 export function rbacAuthorizer(index: RoleIndex, references: NodeReferences): Authorizer {
   return {
-    decide(asked) {
-      const { user } = asked;
+    decide(requested) {
+      const { user } = requested;
       if (user.groups.includes(mastersGroup)) return { allowed: true, reason: '' };
-      const agent = nodeDecision(asked, references);
+      const agent = nodeDecision(requested, references);
       if (agent?.allowed) return agent;
-      for (const grant of index.grants(user, asked.namespace)) {
-        if (grant.rules.some((rule) => ruleAllowsResource(rule, asked))) return allowedBy(grant);
+      for (const grant of index.grants(user, requested.namespace)) {
+        if (grant.rules.some((rule) => ruleAllowsResource(rule, requested))) return allowedBy(grant);
       }
-      return refusedFor(agent?.reason, withPrefix(missingRoles(index, user, asked.namespace)));
+      return refusedFor(agent?.reason, withPrefix(missingRoles(index, user, requested.namespace)));
     },
-    decidePath(asked) {
-      const { user } = asked;
-      if (user.groups.includes(mastersGroup) || isHealth(asked)) return { allowed: true, reason: '' };
-      if ((isOpenToAll(asked) && user.groups.includes(authenticatedGroup)) || isOpenToAgents(asked)) {
+    decidePath(requested) {
+      const { user } = requested;
+      if (user.groups.includes(mastersGroup) || isHealth(requested)) return { allowed: true, reason: '' };
+      if ((isOpenToAll(requested) && user.groups.includes(authenticatedGroup)) || isOpenToAgents(requested)) {
         return { allowed: true, reason: '' };
       }
       for (const grant of index.grants(user, undefined)) {
-        if (grant.rules.some((rule) => ruleAllowsPath(rule, asked))) return allowedBy(grant);
+        if (grant.rules.some((rule) => ruleAllowsPath(rule, requested))) return allowedBy(grant);
       }
       return refusedFor(withPrefix(missingRoles(index, user, undefined)));
     },

@@ -4,17 +4,17 @@ import type { PathAttributes, ResourceAttributes } from '../../requests/authoriz
 
 const has = (list: string[] | undefined, value: string) => list !== undefined && (list.includes('*') || list.includes(value));
 
-export function ruleAllowsResource(rule: PolicyRule, asked: Omit<ResourceAttributes, 'user'>): boolean {
+export function ruleAllowsResource(rule: PolicyRule, requested: Omit<ResourceAttributes, 'user'>): boolean {
   return (
-    has(rule.verbs, asked.verb) &&
-    has(rule.apiGroups, asked.group) &&
-    resourceMatches(rule.resources ?? [], asked) &&
-    nameMatches(rule.resourceNames ?? [], asked.name)
+    has(rule.verbs, requested.verb) &&
+    has(rule.apiGroups, requested.group) &&
+    resourceMatches(rule.resources ?? [], requested) &&
+    nameMatches(rule.resourceNames ?? [], requested.name)
   );
 }
 
-export function ruleAllowsPath(rule: PolicyRule, asked: Omit<PathAttributes, 'user'>): boolean {
-  return has(rule.verbs, asked.verb) && (rule.nonResourceURLs ?? []).some((pattern) => pathCovers(pattern, asked.path));
+export function ruleAllowsPath(rule: PolicyRule, requested: Omit<PathAttributes, 'user'>): boolean {
+  return has(rule.verbs, requested.verb) && (rule.nonResourceURLs ?? []).some((pattern) => pathCovers(pattern, requested.path));
 }
 
 /** `pods/log` matches itself, the wildcard for all `log` subresources, and `*`, but not `pods`. */

@@ -9,7 +9,7 @@ import { type ClientAuthMethod, clientAuthMethods } from './client-secret.ts';
 import { googleIssuer, textsOf } from './id-token-claims.ts';
 import { untrustedParts } from './jwt.ts';
 import type { OpenId } from './open-id.ts';
-import { type Answer, endpointIn, errorIn, unexpected } from './open-id-requests.ts';
+import { endpointIn, errorIn, type ProviderResponse, unexpected } from './open-id-requests.ts';
 import { scopeAttempts } from './scopes.ts';
 
 /** State that the browser keeps until the callback. */
@@ -127,10 +127,10 @@ export class OpenIdFlow {
       });
       for (const [index, way] of methods.entries()) {
         const sent = new URLSearchParams({ ...form, ...secrets, ...way.members });
-        const answer = await requests.ask(tokenUrl, sent, way.authorization);
-        if (answer.json?.error === 'invalid_client' && index < methods.length - 1) continue;
+        const response = await requests.request(tokenUrl, sent, way.authorization);
+        if (response.json?.error === 'invalid_client' && index < methods.length - 1) continue;
         this.#authMethod = way;
-        return replyOf(tokenUrl, answer, [...Object.values(secrets), secret ?? '', way.authorization?.split(' ')[1] ?? '']);
+        return replyOf(tokenUrl, response, [...Object.values(secrets), secret ?? '', way.authorization?.split(' ')[1] ?? '']);
       }
       throw new Error('it offers no supported client authentication method');
     });
@@ -174,8 +174,8 @@ interface Reply {
 }
 
 /** Throws if the provider has made no decision, so that an outage ends no session. */
-function replyOf(address: string, answer: Answer, secrets: readonly string[]): Reply {
-  const { code, json } = answer;
-  if (!json || code >= 500 || code === 429) throw new Error(unexpected(address, answer, secrets));
-  return { json, error: errorIn(json, secrets) || (code === 200 ? '' : unexpected(address, answer, secrets)) };
+function replyOf(address: string, response: ProviderResponse, secrets: readonly string[]): Reply {
+  const { code, json } = response;
+  if (!json || code >= 500 || code === 429) throw new Error(unexpected(address, response, secrets));
+  return { json, error: errorIn(json, secrets) || (code === 200 ? '' : unexpected(address, response, secrets)) };
 }

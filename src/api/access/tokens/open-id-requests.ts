@@ -11,14 +11,14 @@ import { quoted, textsOf } from './id-token-claims.ts';
 
 /** Time and size limits for the provider's response. Beyond them, tokens with unknown keys are rejected. */
 const requestTimeoutMs = 5_000;
-const answerBytesMax = 1024 * 1024;
+const responseBytesMax = 1024 * 1024;
 /** Only the start of a longer error is read. */
 const errorLengthMax = 16_384;
 const reasonLengthMax = 500;
 
 type Json = Record<string, unknown>;
 
-export interface Answer {
+export interface ProviderResponse {
   code: number;
   /** Undefined unless the body is a JSON object. */
   json: Json | undefined;
@@ -27,9 +27,9 @@ export interface Answer {
 
 export class OpenIdRequests {
   readonly #settings: OpenIdSettings;
-  readonly #upstreams: Pick<Upstreams, 'ask'>;
+  readonly #upstreams: Pick<Upstreams, 'request'>;
 
-  constructor(settings: OpenIdSettings, upstreams: Pick<Upstreams, 'ask'>) {
+  constructor(settings: OpenIdSettings, upstreams: Pick<Upstreams, 'request'>) {
     this.#settings = settings;
     this.#upstreams = upstreams;
   }
@@ -43,13 +43,13 @@ export class OpenIdRequests {
   }
 
   async get(address: string): Promise<Json> {
-    const answer = await this.ask(address);
-    if (answer.code === 200 && answer.json) return answer.json;
-    throw new Error(unexpected(address, answer));
+    const response = await this.request(address);
+    if (response.code === 200 && response.json) return response.json;
+    throw new Error(unexpected(address, response));
   }
 
   /** Sends the form, if any. Rejects when there is no response. */
-  async ask(address: string, form?: URLSearchParams, authorization?: string): Promise<Answer> {
+  async request(address: string, form?: URLSearchParams, authorization?: string): Promise<ProviderResponse> {
     try {
       const { code, body } = await this.#send(new URL(address), form, authorization);
       const text = body.toString('utf8');
@@ -61,14 +61,14 @@ export class OpenIdRequests {
     }
   }
 
-  #send(url: URL, form: URLSearchParams | undefined, authorization: string | undefined): ReturnType<Upstreams['ask']> {
+  #send(url: URL, form: URLSearchParams | undefined, authorization: string | undefined): ReturnType<Upstreams['request']> {
     const { ca } = this.#settings;
     const { protocol, host, port, pathname, search } = url;
     if (protocol !== 'https:') throw new Error('https is required');
     const name = url.hostname.replace(/^\[|\]$/g, '');
     const endpoint = (): Destination => ({ type: 'address', host: name, port: Number(port || 443), url });
     const server = { key: `issuer:${host}`, destination: endpoint, tls: { serverName: name, ...(ca ? { ca: ca() } : {}) } };
-    return this.#upstreams.ask(server, {
+    return this.#upstreams.request(server, {
       method: form ? 'POST' : 'GET',
       path: `${pathname}${search}`,
       headers: {
@@ -78,7 +78,7 @@ export class OpenIdRequests {
         ...(authorization && { authorization }),
       },
       body: Buffer.from(form?.toString() ?? ''),
-      bytesMax: answerBytesMax,
+      bytesMax: responseBytesMax,
       signal: AbortSignal.timeout(requestTimeoutMs),
     });
   }
@@ -98,7 +98,7 @@ export function errorIn({ error, error_description }: Json, secrets: readonly st
 }
 
 /** Describes a response that is of no use. Its body is left out where it may hold tokens. */
-export function unexpected(address: string, { code, json, text }: Answer, secrets: readonly string[] = []): string {
+export function unexpected(address: string, { code, json, text }: ProviderResponse, secrets: readonly string[] = []): string {
   const body = code === 200 ? 'the body is not a JSON object' : withoutMarkup(text.slice(0, errorLengthMax));
   const why = (json && errorIn(json, secrets)) || body;
   return reasonText(`${address} responded with ${code}${why.trim() && `: ${why}`}`, reasonLengthMax, secrets);

@@ -22,7 +22,7 @@ const logWindowMs = 60_000;
 const logLinesMax = 100;
 
 export interface OpenIdContext {
-  upstreams: Pick<Upstreams, 'ask'>;
+  upstreams: Pick<Upstreams, 'request'>;
   clock: Clock;
   logger: Logger;
 }

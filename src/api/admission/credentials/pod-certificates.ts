@@ -25,14 +25,14 @@ export const podCertificates: AdmissionPlugin = {
   name: 'PodCertificateRequest',
   handles: (request) => isAbout(request, group, plural, ['CREATE']) || isAbout(request, group, plural, ['UPDATE'], 'status'),
   async validate(request, context) {
-    const asked = request.object as PodCertificateRequest;
+    const requested = request.object as PodCertificateRequest;
     if (request.operation === 'CREATE') {
-      admitNode(asked, request, context);
-      await checkRequest(asked, request);
+      admitNode(requested, request, context);
+      await checkRequest(requested, request);
       return;
     }
-    authorizeSigner(request, context, 'sign', asked.spec.signerName);
-    if (asked.status?.certificateChain) await checkCertificate(asked, request);
+    authorizeSigner(request, context, 'sign', requested.spec.signerName);
+    if (requested.status?.certificateChain) await checkCertificate(requested, request);
   },
 };
 

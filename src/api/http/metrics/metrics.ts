@@ -59,7 +59,7 @@ interface Counted {
   end(code: number, seconds?: number, waitedSeconds?: number): void;
 }
 
-export interface Asked {
+export interface MeteredRequest {
   route: ResourceRoute;
   verb: string;
   /** A server-side apply patch. */
@@ -70,9 +70,9 @@ export interface Asked {
 }
 
 /** Counts a request from now to its end. */
-export function countRequest(asked: Asked): Counted {
-  const labels = labelsOf(asked);
-  const { route, verb, long } = asked;
+export function countRequest(requested: MeteredRequest): Counted {
+  const labels = labelsOf(requested);
+  const { route, verb, long } = requested;
   const removed = route.resolved?.version.removedRelease;
   if (removed !== undefined) {
     const { group, version, resource, subresource } = labels;
@@ -93,7 +93,7 @@ export function countRequest(asked: Asked): Counted {
   };
 }
 
-function labelsOf({ route, verb, apply, dryRun }: Asked): SeriesLabels {
+function labelsOf({ route, verb, apply, dryRun }: MeteredRequest): SeriesLabels {
   const { group, version, resource, resolved, subresource = '', name, namespace } = route;
   const dry_run = dryRun ? 'All' : '';
   const shown = connecting.has(subresource) ? 'CONNECT' : apply ? 'APPLY' : (shownVerbs[verb] ?? verb.toUpperCase());

@@ -1,11 +1,11 @@
 /**
- * Reviews: questions about a user's identity and permissions. They can only be created, are answered at once and never stored.
- * src/api/access/reviews.ts computes the answers.
+ * Reviews: requests about a user's identity and permissions. They can only be created, are answered at once and never stored.
+ * src/api/access/reviews.ts computes the responses.
  */
 import type { KindDefinition, KindVersion } from '../../../machinery/resources/kind.ts';
 import { nameColumn } from '../../objects/columns.ts';
 
-interface Question {
+interface ReviewKind {
   group: 'authentication.k8s.io' | 'authorization.k8s.io';
   kind: string;
   namespaced?: true;
@@ -13,7 +13,7 @@ interface Question {
   older?: { name: string; removedRelease: string }[];
 }
 
-const questions: Question[] = [
+const reviews: ReviewKind[] = [
   // kubectl 1.27 uses v1beta1.
   { group: 'authentication.k8s.io', kind: 'SelfSubjectReview', older: [{ name: 'v1beta1', removedRelease: '1.33' }] },
   { group: 'authentication.k8s.io', kind: 'TokenReview' },
@@ -23,7 +23,7 @@ const questions: Question[] = [
   { group: 'authorization.k8s.io', kind: 'SubjectAccessReview' },
 ];
 
-export const reviewKinds: KindDefinition[] = questions.map(({ group, kind, namespaced = false, older = [] }) => {
+export const reviewKinds: KindDefinition[] = reviews.map(({ group, kind, namespaced = false, older = [] }) => {
   const schemaOf = (version: string) => `${group.split('.')[0]}.${version}.${kind}`;
   const rest: KindVersion[] = older.map(({ name, removedRelease }) => ({ name, schema: schemaOf(name), removedRelease }));
   return {

@@ -36,7 +36,7 @@ export interface RetirementPlan {
   waits: readonly string[];
 }
 
-export type PlanApi = Pick<Api, 'client' | 'stream' | 'ask'>;
+export type PlanApi = Pick<Api, 'client' | 'stream' | 'request'>;
 
 const concurrencyMax = 16;
 /** More items of one kind are only counted. */

@@ -28,12 +28,12 @@ export async function postMessage({ method, url, headers, body }: Message, signa
   for (let redirects = 0; ; redirects++) {
     const target = new URL(`${at.origin}${at.pathname}${at.search}`);
     const request = { method: method ?? 'POST', headers: { ...sent, connection: 'close' }, body, signal: limited };
-    const answer = await client.sendOnce(target, request).catch(rethrowWithFix);
-    const { status } = answer;
-    const text = (await readUpTo(answer.message, responseBytesMax)).toString();
+    const response = await client.sendOnce(target, request).catch(rethrowWithFix);
+    const { status } = response;
+    const text = (await readUpTo(response.message, responseBytesMax)).toString();
     if (status < 300) return;
 
-    const next = redirectTarget(answer);
+    const next = redirectTarget(response);
     if (!next) throw refused(`the server returned ${status}${reasonIn(text)}`);
     if (!sameRequest.includes(status))
       throw refused(`the server returned ${status}: the endpoint has moved to ${next.origin}; update the URL`);

@@ -12,7 +12,7 @@ import { systemClock } from '../../../lib/time/clock.ts';
 import { type DiskPolicy, shareDisk } from '../../../machinery/nodes/disk-shares.ts';
 import { agentBlobsPath, isBlobId, isImportedName } from '../../../machinery/pods/imported-images.ts';
 
-async function ask(socketPath: string, path: string, signal?: AbortSignal): Promise<IncomingMessage> {
+async function request(socketPath: string, path: string, signal?: AbortSignal): Promise<IncomingMessage> {
   const [response] = (await once(get({ socketPath, path, signal }), 'response')) as [IncomingMessage];
   if (response.statusCode === 200) return response;
 
@@ -22,8 +22,11 @@ async function ask(socketPath: string, path: string, signal?: AbortSignal): Prom
 
 /** An image from a registry has a digest, and can be pulled again. Each blob of a namespace's images is backed up like an image. */
 export async function importedImages(agentSocket: string, signal: AbortSignal): Promise<ImportedImage[]> {
-  const all = (await json(await ask(agentSocket, '/images', signal))) as (ImportedImage & { digests: string[] })[];
-  const blobs = (await json(await ask(agentSocket, agentBlobsPath, signal))) as Omit<ImportedImage, 'references' | 'pinned'>[];
+  const all = (await json(await request(agentSocket, '/images', signal))) as (ImportedImage & { digests: string[] })[];
+  const blobs = (await json(await request(agentSocket, agentBlobsPath, signal))) as Omit<
+    ImportedImage,
+    'references' | 'pinned'
+  >[];
   return all
     .filter(({ digests, references }) => digests.every(isImportedName) && !references.every(isImportedName))
     .map(({ id, references, sizeBytes, pinned, addedAtMs }) => ({ id, references, sizeBytes, pinned, addedAtMs }))
@@ -42,7 +45,7 @@ export async function runImageTask({
   const { target, repository } = await openRepository({ place, isUndecided }, systemClock);
 
   async function* exported(id: string): AsyncGenerator<Uint8Array> {
-    yield* await ask(agentSocket, isBlobId(id) ? `${agentBlobsPath}/content?id=${id}` : `/images/export?name=${id}`);
+    yield* await request(agentSocket, isBlobId(id) ? `${agentBlobsPath}/content?id=${id}` : `/images/export?name=${id}`);
   }
   const images = await importedImages(agentSocket, AbortSignal.timeout(60_000));
   const keepFree = (capacityBytes: number) => shareDisk(capacityBytes, diskPolicy).trash;

@@ -12,7 +12,7 @@ import { guidePath } from '../../../lib/manual.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { delay } from '../../../lib/time/clock.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
-import type { AskPeer } from '../../../rpc/peer-requests.ts';
+import type { SendPeerRequest } from '../../../rpc/peer-requests.ts';
 import { decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-requests.ts';
 import { decodeKeys, encodeKeys, encryptionKeysKey, firstKeys, namedBySecret } from '../../../store/index.ts';
 import type { ClusterStore } from '../../../store/types.ts';
@@ -25,7 +25,7 @@ export interface ClusterKeyOptions {
   file: string;
   store: ClusterStore;
   ownId: string;
-  ask: AskPeer;
+  sendRequest: SendPeerRequest;
   host: Pick<Host, 'clock' | 'files' | 'random'>;
   logger: Logger;
   signal: AbortSignal;
@@ -44,7 +44,7 @@ export async function openClusterKey(options: ClusterKeyOptions): Promise<Cluste
     if (record) {
       const { clusterKey } = decodeKeys(record.value);
       if (own.use(clusterKey)) return own;
-      own.add(await askForClusterKey(options, clusterKey));
+      own.add(await requestClusterKey(options, clusterKey));
       if (own.use(clusterKey)) return own;
       if (round % warnEveryRounds === 0) logger.warn({ clusterKey }, 'waiting for a member that has the cluster key');
     } else {
@@ -74,8 +74,8 @@ async function makeFirst({ store, host, logger, signal }: ClusterKeyOptions, own
  * All keys of the first other member that has the named key; empty when none returns it. Throws NodeError 'ClusterKeyMissing'
  * when there is no other member.
  */
-export async function askForClusterKey(
-  { file, store, ownId, ask, logger }: Omit<ClusterKeyOptions, 'host' | 'signal'>,
+export async function requestClusterKey(
+  { file, store, ownId, sendRequest, logger }: Omit<ClusterKeyOptions, 'host' | 'signal'>,
   name: string,
 ): Promise<Buffer[]> {
   const listed = () => membersIn(store).filter(({ id }) => id !== ownId);
@@ -98,9 +98,9 @@ export async function askForClusterKey(
   for (const { id, addresses } of others) {
     for (const address of addresses) {
       try {
-        const { from, answer } = await ask(address, encodePeerRequest({ type: 'cluster-key' }), id);
+        const { from, response } = await sendRequest(address, encodePeerRequest({ type: 'cluster-key' }), id);
         if (from !== id) continue;
-        const { key = '', others: more = [] } = decodePeerResponse('cluster-key', answer) ?? {};
+        const { key = '', others: more = [] } = decodePeerResponse('cluster-key', response) ?? {};
         const keys = [key, ...more].map((text) => Buffer.from(text, 'base64')).filter(({ length }) => length === clusterKeyBytes);
         if (keys.some((each) => namedBySecret(each).id === name)) return keys;
       } catch (error) {

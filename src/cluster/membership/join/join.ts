@@ -26,7 +26,7 @@ import { createToken, formatToken, hashOf, hashOfCa, joinProof, parseToken, same
 import { knownAmong } from '../../../records/links.ts';
 import { caOf } from '../../../records/pki.ts';
 import { membersIn } from '../../../records/recorded-members.ts';
-import { type AskPeer, helloResponse, type PeerResponse } from '../../../rpc/peer-requests.ts';
+import { helloResponse, type PeerResponse, type SendPeerRequest } from '../../../rpc/peer-requests.ts';
 import type { ClusterStore, StoreReader } from '../../../store/types.ts';
 import { isTooOld, tooOldText, upgradeFix } from '../../../transport/oldest-release.ts';
 import { rangeProblems, routeProblems } from '../cidrs.ts';
@@ -40,13 +40,13 @@ type Newcomer = Omit<MemberRecord, 'id'> & { version?: string; networks?: readon
 
 type JoinRequest = { type: 'hello' } | { type: 'join'; tokenId: string; nonce: string; member: Newcomer; proof: string };
 
-type JoinAnswer =
+type JoinResponse =
   | PeerResponse<'hello'>
   | { type: 'admitted'; members: Member[]; caHash: string; proof: string }
   | { type: 'refused'; message: string };
 
-const refused = (message: string): JoinAnswer => ({ type: 'refused', message });
-const encode = (message: JoinRequest | JoinAnswer) => Buffer.from(JSON.stringify(message));
+const refused = (message: string): JoinResponse => ({ type: 'refused', message });
+const encode = (message: JoinRequest | JoinResponse) => Buffer.from(JSON.stringify(message));
 
 export interface JoinOptions {
   /** `host:port` of any member's peer port. */
@@ -56,7 +56,7 @@ export interface JoinOptions {
   /** This node's networks, which must not overlap the cluster's CIDRs. */
   networks?: readonly Network[];
   routes?: readonly Route[];
-  ask: AskPeer;
+  sendRequest: SendPeerRequest;
   /** See Transport. */
   isTooOldAt: (address: string) => Promise<boolean>;
   random: Random;
@@ -77,38 +77,38 @@ export async function joinCluster({
   self,
   networks = [],
   routes = [],
-  ask,
+  sendRequest,
   isTooOldAt,
   random,
 }: JoinOptions): Promise<Member[]> {
   const token = parseToken(text);
   const multiaddr = multiaddrOf(address);
   try {
-    const { from, answer: greeting } = await ask(multiaddr, encode({ type: 'hello' }));
+    const { from, response: greeting } = await sendRequest(multiaddr, encode({ type: 'hello' }));
     const nonce = randomBytes(random, 16).toString('hex');
     const secretHash = hashOf(token.secret);
     const { id: _id, ...record } = self;
     const reach = { networks: networks.slice(0, networksMax), routes: routes.slice(0, networksMax) };
     const member: Newcomer = { ...record, ...memberFlags, version, ...reach };
     const proof = joinProof('newcomer', secretHash, self.id, from, nonce, JSON.stringify(member));
-    const reply = await ask(multiaddr, encode({ type: 'join', tokenId: token.id, nonce, member, proof }));
+    const reply = await sendRequest(multiaddr, encode({ type: 'join', tokenId: token.id, nonce, member, proof }));
     if (reply.from !== from) throw new NodeError('JoinRefused', `the identity of ${address} changed during the join`);
-    const answer = decodeJson<JoinAnswer>(reply.answer);
-    if (answer.type === 'refused') throw new NodeError('JoinRefused', answer.message);
-    if (answer.type !== 'admitted') throw new NodeError('JoinRefused', `unexpected response from ${address}`);
-    const content = JSON.stringify([answer.members, answer.caHash]);
+    const response = decodeJson<JoinResponse>(reply.response);
+    if (response.type === 'refused') throw new NodeError('JoinRefused', response.message);
+    if (response.type !== 'admitted') throw new NodeError('JoinRefused', `unexpected response from ${address}`);
+    const content = JSON.stringify([response.members, response.caHash]);
     const expected = joinProof('member', secretHash, self.id, from, nonce, content);
-    if (!sameProof(expected, answer.proof) || answer.caHash.slice(0, 32) !== token.caHash) {
+    if (!sameProof(expected, response.proof) || response.caHash.slice(0, 32) !== token.caHash) {
       throw new NodeError('JoinRefused', `${address} is not a member of the cluster that issued this token`);
     }
 
     // A member that names no version shows its release only now that it knows this node. A witness never does.
-    const contact = answer.members.find(({ id, log }) => id === from && !isWitness({ log }));
+    const contact = response.members.find(({ id, log }) => id === from && !isWitness({ log }));
     if (contact && decodeJson<PeerResponse<'hello'>>(greeting).version === undefined && (await isTooOldAt(multiaddr))) {
       const undo = `Then join again, or run on a member: kontiki member remove ${self.nodeName}`;
       throw new NodeError('JoinRefused', `${tooOldText(contact.nodeName)}: ${upgradeFix}. ${undo}`);
     }
-    return answer.members;
+    return response.members;
   } catch (error) {
     if (error instanceof NodeError) throw error;
     const port = Number(address.split(':').at(-1));
@@ -142,7 +142,7 @@ export class JoinService {
   }
 
   /** Answers one request of the peer `from`. `ownId` is the id of this peer. */
-  async answer(ownId: string, from: string, bytes: Uint8Array): Promise<Uint8Array> {
+  async respond(ownId: string, from: string, bytes: Uint8Array): Promise<Uint8Array> {
     let request: JoinRequest;
     try {
       request = decodeJson<JoinRequest>(bytes);
@@ -154,7 +154,7 @@ export class JoinService {
     return encode(await this.#admit(ownId, from, request));
   }
 
-  async #admit(ownId: string, from: string, request: Extract<JoinRequest, { type: 'join' }>): Promise<JoinAnswer> {
+  async #admit(ownId: string, from: string, request: Extract<JoinRequest, { type: 'join' }>): Promise<JoinResponse> {
     const store = await this.#opening;
     await store.barrier();
     const token = typeof request.tokenId === 'string' ? tokenRecords.at(request.tokenId).get(store) : undefined;

@@ -13,7 +13,7 @@ import { type Clock, delay } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import { memberKey, tokenRecords } from '../../../records/cluster-records.ts';
 import { hashOf, joinProof, parseToken, sameProof } from '../../../records/join-token.ts';
-import { type AskPeer, readPeerMessage } from '../../../rpc/peer-requests.ts';
+import { readPeerMessage, type SendPeerRequest } from '../../../rpc/peer-requests.ts';
 import type { StoreReader } from '../../../store/types.ts';
 import { type JoinOptions, joinCluster } from './join.ts';
 import { isExpired } from './tokens.ts';
@@ -61,7 +61,7 @@ export interface InviterOptions {
   ownId: string;
   /** Decrypts tokens. */
   store: Promise<StoreReader>;
-  ask: AskPeer;
+  sendRequest: SendPeerRequest;
   network: Pick<HostNetwork, 'resolve'>;
   clock: Clock;
   logger: Logger;
@@ -93,7 +93,7 @@ export class Inviter {
   }
 
   async #dialUntilJoined({ host, port }: DialTarget, tokenId: string): Promise<void> {
-    const { ownId, ask, network, clock, logger, signal } = this.#options;
+    const { ownId, sendRequest, network, clock, logger, signal } = this.#options;
     const store = await this.#options.store;
     for (let round = 0; ; round++) {
       const token = tokenRecords.at(tokenId).get(store);
@@ -103,7 +103,7 @@ export class Inviter {
           const ips = await network.resolve(host, signal);
           const address = peerAddress(ips[round % ips.length]!, port);
           const invitation: Invitation = { type: 'invite', address, proof: proofOf(token.secretHash, ownId, address) };
-          return await ask(address, Buffer.from(JSON.stringify(invitation)));
+          return await sendRequest(address, Buffer.from(JSON.stringify(invitation)));
         });
         if (store.get(memberKey(from))) return;
       } catch (error) {
@@ -126,8 +126,8 @@ export class Joiner {
     this.#clock = clock;
   }
 
-  /** Undefined unless the question is a valid invitation to this node, while it joins. */
-  answer(from: string, bytes: Uint8Array): Promise<Uint8Array> | undefined {
+  /** Undefined unless the request is a valid invitation to this node, while it joins. */
+  respond(from: string, bytes: Uint8Array): Promise<Uint8Array> | undefined {
     if (this.#secretHash === undefined) return undefined;
     const { type, address, proof } = (readPeerMessage(bytes) ?? {}) as Partial<Invitation>;
     if (type !== 'invite' || typeof address !== 'string') return undefined;
@@ -167,7 +167,10 @@ export class Joiner {
       }
       try {
         if (invitation) requireReachable(invitation.address, options.self.addresses);
-        return await joinCluster({ ...options, ask: (to, request) => options.ask(to, request, invitation?.from) });
+        return await joinCluster({
+          ...options,
+          sendRequest: (to, request) => options.sendRequest(to, request, invitation?.from),
+        });
       } catch (error) {
         // A member that has given up on its connection dials again.
         if (!isUnreachable(error)) throw error;

@@ -9,13 +9,13 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { PeerThread } from '../../../peer/peer-thread-handle.ts';
-import type { AskPeer } from '../../../rpc/peer-requests.ts';
+import type { SendPeerRequest } from '../../../rpc/peer-requests.ts';
 import { decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-requests.ts';
 import { Reconciler } from '../../part.ts';
 
 const intervalMs = 2_000;
 /** How many are asked in one round; the next round asks others. */
-const askedMax = 3;
+const requestsMax = 3;
 const addressesMax = 4;
 
 export interface RemovalWatchOptions {
@@ -23,7 +23,7 @@ export interface RemovalWatchOptions {
   logger: Logger;
   /** Members that do not accept this peer as a member. */
   refusers: () => Promise<Member[]>;
-  ask: AskPeer;
+  sendRequest: SendPeerRequest;
   onRemoved: (reportedBy: string) => void;
 }
 
@@ -46,23 +46,26 @@ export class RemovalWatch extends Reconciler {
       return;
     }
     // Skips the first round, because other members may not know a new node yet.
-    const first = this.#misses++ * askedMax;
+    const first = this.#misses++ * requestsMax;
     if (first === 0) return;
-    const asked = Array.from({ length: Math.min(askedMax, members.length) }, (_, n) => members[(first + n) % members.length]);
-    const answers = await Promise.all(asked.map((member) => this.#isMember(member as Member)));
-    const denial = answers.indexOf(false);
+    const requested = Array.from(
+      { length: Math.min(requestsMax, members.length) },
+      (_, n) => members[(first + n) % members.length],
+    );
+    const responds = await Promise.all(requested.map((member) => this.#isMember(member as Member)));
+    const denial = responds.indexOf(false);
     if (denial < 0 || this.#removed) return;
     this.#removed = true;
-    onRemoved((asked[denial] as Member).nodeName);
+    onRemoved((requested[denial] as Member).nodeName);
   }
 
   /** Undefined when the member did not respond. */
   async #isMember({ id, addresses, nodeName }: Member): Promise<boolean | undefined> {
-    const { ask, logger } = this.#options;
+    const { sendRequest, logger } = this.#options;
     for (const address of addresses.slice(0, addressesMax)) {
       try {
-        const { from, answer } = await ask(address, encodePeerRequest({ type: 'standing' }), id);
-        if (from === id) return decodePeerResponse('standing', answer)?.member;
+        const { from, response } = await sendRequest(address, encodePeerRequest({ type: 'standing' }), id);
+        if (from === id) return decodePeerResponse('standing', response)?.member;
       } catch (error) {
         logger.debug({ nodeName, address, error: errorMessage(error) }, 'a member did not respond to the membership check');
       }
@@ -89,7 +92,7 @@ export function watchForRemoval(context: {
     clock,
     logger,
     refusers,
-    ask: (address, request, member) => peer.call('ask', { address, request, peer: member }),
+    sendRequest: (address, request, member) => peer.call('request', { address, request, peer: member }),
     onRemoved: (reportedBy) => {
       logger.warn({ toldBy: reportedBy }, 'a member reports that this node was removed');
       onRemoved().catch((error: unknown) => logger.error({ error }, 'failed to clean up completely after leaving the cluster'));

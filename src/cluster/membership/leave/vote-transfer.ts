@@ -37,7 +37,7 @@ export async function transferSoleVote(options: VoteTransferOptions): Promise<vo
   if (nodeName === undefined || !(await staysUp(nodeName, options, signal))) return;
 
   // A successor that has just died still looks alive, and a change that has begun cannot finish without it.
-  await state.peer.call('askMember', { peer: successor, request: encodePeerRequest({ type: 'logged' }) }, signal);
+  await state.peer.call('requestFromMember', { peer: successor, request: encodePeerRequest({ type: 'logged' }) }, signal);
 
   const learners = [status.id, ...status.membership.learners.filter((peer) => peer !== successor)];
   await state.peer.changeMembership({ type: 'set', voters: [successor], learners }, signal);

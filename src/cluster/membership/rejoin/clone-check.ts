@@ -5,14 +5,19 @@ import { type Clock, timeoutSignal } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
 import { isWorker } from '../../../records/links.ts';
-import { type AskPeer, encodePeerRequest } from '../../../rpc/peer-requests.ts';
+import { encodePeerRequest, type SendPeerRequest } from '../../../rpc/peer-requests.ts';
 
 /** After this the node starts. If it is a clone, it is refused at its first contact. */
 const timeoutMs = 2_000;
 const addressesMax = 6;
 
 /** A refusal ends the daemon before this resolves. */
-export async function greetIfMoved(self: MemberRecord, members: readonly Member[], ask: AskPeer, clock: Clock): Promise<void> {
+export async function greetIfMoved(
+  self: MemberRecord,
+  members: readonly Member[],
+  sendRequest: SendPeerRequest,
+  clock: Clock,
+): Promise<void> {
   if (!hasMoved(members, self.id, self.apiAddress)) return;
 
   const greetings = members
@@ -20,7 +25,7 @@ export async function greetIfMoved(self: MemberRecord, members: readonly Member[
     .sort((a, b) => Number(isWorker(a)) - Number(isWorker(b)))
     .flatMap(({ addresses }) => addresses)
     .slice(0, addressesMax)
-    .map((address) => ask(address, encodePeerRequest({ type: 'hello' })));
+    .map((address) => sendRequest(address, encodePeerRequest({ type: 'hello' })));
   // Unreachable members must not keep a node from starting.
   await abortable(Promise.any(greetings), timeoutSignal(clock, timeoutMs)).catch(() => undefined);
 }

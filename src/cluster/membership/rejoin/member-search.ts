@@ -11,7 +11,7 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import { randomBytes } from '../../../lib/random.ts';
 import type { Member, Neighbors } from '../../../peer/peer-protocol.ts';
 import { holdsState } from '../../../records/cluster-records.ts';
-import { type AskPeer, decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-requests.ts';
+import { decodePeerResponse, encodePeerRequest, type SendPeerRequest } from '../../../rpc/peer-requests.ts';
 import type { Stranger } from '../../../transport/types.ts';
 import { Reconciler } from '../../part.ts';
 import { membershipFileWriter } from '../membership-file.ts';
@@ -23,23 +23,23 @@ const firstRoundMs = 1_000;
 /** A node trusts a rotated CA for at most this much longer, if it is connected. */
 const keyRefreshMs = 300_000;
 
-interface Asking {
+interface SearchDeps {
   identity: Identity;
-  ask: AskPeer;
+  sendRequest: SendPeerRequest;
   host: Pick<Host, 'random'>;
   logger: Logger;
 }
 
 /** The current control-plane nodes. Undefined unless a stranger proves that it speaks for this node's cluster. */
-export async function askStrangers(asking: Asking, strangers: readonly Stranger[]): Promise<Member[] | undefined> {
-  const { identity, ask, host, logger } = asking;
+export async function queryStrangers(asking: SearchDeps, strangers: readonly Stranger[]): Promise<Member[] | undefined> {
+  const { identity, sendRequest, host, logger } = asking;
   const { caPublicKey } = identity;
   if (caPublicKey === undefined || strangers.length === 0) return undefined;
 
   const nonce = randomBytes(host.random, 16).toString('hex');
   const lists = strangers.map(async ({ id, address }) => {
-    const { answer } = await ask(address, encodePeerRequest({ type: 'members', nonce }), id);
-    const signed = decodePeerResponse('members', answer)?.signed;
+    const { response } = await sendRequest(address, encodePeerRequest({ type: 'members', nonce }), id);
+    const signed = decodePeerResponse('members', response)?.signed;
     if (!signed || !isSignedBy(caPublicKey, { from: identity.id, nonce }, signed)) throw new Error(`${address} has no proof`);
     return signed.members;
   });
@@ -49,7 +49,7 @@ export async function askStrangers(asking: Asking, strangers: readonly Stranger[
   });
 }
 
-export interface MemberSearchOptions extends Asking {
+export interface MemberSearchOptions extends SearchDeps {
   config: Pick<NodeConfig, 'dataDir' | 'noteFile'>;
   paths: NodePaths;
   /** The members that are known now. */
@@ -61,17 +61,17 @@ export interface MemberSearchOptions extends Asking {
 }
 
 export function memberSearch(options: MemberSearchOptions): Reconciler {
-  const { identity, paths, members, neighbors, ask, onFound, host, logger } = options;
+  const { identity, paths, members, neighbors, sendRequest, onFound, host, logger } = options;
   const clock = host.alignedClock;
   const writeNote = membershipFileWriter({ ...options, clock });
   const controlPlane = () => members().filter((member) => member.id !== identity.id && holdsState(member));
   let refreshedMs: number | undefined;
 
   async function refreshKey({ id, addresses: [address = ''] }: Member, signal: AbortSignal): Promise<void> {
-    const { from, answer } = await abortable(ask(address, encodePeerRequest({ type: 'ca' }), id), signal);
+    const { from, response } = await abortable(sendRequest(address, encodePeerRequest({ type: 'ca' }), id), signal);
     if (from !== id) return;
 
-    const caPublicKey = decodePeerResponse('ca', answer)?.publicKey;
+    const caPublicKey = decodePeerResponse('ca', response)?.publicKey;
     if (caPublicKey !== undefined && caPublicKey !== identity.caPublicKey) {
       saveIdentity(host.files, paths, { ...identity, caPublicKey });
       identity.caPublicKey = caPublicKey;
@@ -91,7 +91,7 @@ export function memberSearch(options: MemberSearchOptions): Reconciler {
       return;
     }
 
-    const found = await abortable(askStrangers(options, strangers), signal);
+    const found = await abortable(queryStrangers(options, strangers), signal);
     if (!found) return;
     logger.info(
       { code: 'MembersFound' },

@@ -17,11 +17,11 @@ import { NodeError } from '../../../lib/node-error.ts';
 import { delay } from '../../../lib/time/clock.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
-import type { AskPeer } from '../../../rpc/peer-requests.ts';
+import type { SendPeerRequest } from '../../../rpc/peer-requests.ts';
 import { decodePeerResponse, encodePeerRequest } from '../../../rpc/peer-requests.ts';
 import { Store, type StoreOptions } from '../../../store/index.ts';
 import type { Stranger } from '../../../transport/types.ts';
-import { askStrangers } from '../rejoin/member-search.ts';
+import { queryStrangers } from '../rejoin/member-search.ts';
 import { type IdentityHost, newReplacement, stampOf } from './log-damage.ts';
 
 /** The node cannot be readmitted without a quorum. After this time the daemon exits and says what to do. */
@@ -59,7 +59,7 @@ export interface ReplacementOptions {
   /** What is damaged. */
   reason: string;
   /** Uses the old identity, which proves that this node may hand over its membership. */
-  ask: AskPeer;
+  sendRequest: SendPeerRequest;
   /** The peers met since the last call. They are asked for the current members. */
   strangers: () => Promise<Stranger[]>;
   signal?: AbortSignal;
@@ -72,7 +72,7 @@ export interface ReplacementOptions {
  * Resolves with the members when the cluster has replaced the old identity; then call `finishReplacement`. Throws NodeError
  * 'LogDamaged' when no member can do that, and 'Removed' when the old identity is no longer a member.
  */
-export async function askForReplacement(options: ReplacementOptions): Promise<Member[]> {
+export async function requestReplacement(options: ReplacementOptions): Promise<Member[]> {
   const { paths, identity, members, reason, host, logger } = options;
   const { clock, files } = host;
   const others = members.filter(({ id }) => id !== identity.id);
@@ -94,10 +94,10 @@ export async function askForReplacement(options: ReplacementOptions): Promise<Me
   const endMs = clock.monotonicMs() + (options.timeoutMs ?? timeoutMs);
   let current = [...members];
   for (;;) {
-    const refusals = await askMembers(options, current, next.id);
+    const refusals = await queryMembers(options, current, next.id);
     if (refusals === 'replaced') return current;
 
-    const found = await askStrangers(options, await options.strangers());
+    const found = await queryStrangers(options, await options.strangers());
     if (found) {
       // The new identity starts with this list.
       files.write(paths.members, JSON.stringify(found));
@@ -126,11 +126,11 @@ function hopeless(reason: string, refusals: readonly Reply[]): string {
 }
 
 /** Returns the refusals, unless a member has made the replacement. */
-async function askMembers(options: ReplacementOptions, members: readonly Member[], id: string): Promise<'replaced' | Reply[]> {
+async function queryMembers(options: ReplacementOptions, members: readonly Member[], id: string): Promise<'replaced' | Reply[]> {
   const { paths, identity, host } = options;
   const refusals: Reply[] = [];
   for (const member of members.filter((other) => other.id !== identity.id)) {
-    const reply = await askMember(options, member, id);
+    const reply = await requestFromMember(options, member, id);
     if (reply.outcome === 'replaced') return 'replaced';
     if (reply.outcome === 'unknown') {
       identity.removed = true;
@@ -142,16 +142,16 @@ async function askMembers(options: ReplacementOptions, members: readonly Member[
   return refusals;
 }
 
-async function askMember(options: ReplacementOptions, member: Member, id: string): Promise<Reply> {
-  const { self, ask } = options;
+async function requestFromMember(options: ReplacementOptions, member: Member, id: string): Promise<Reply> {
+  const { self, sendRequest } = options;
   const { nodeName } = member;
-  const question = encodePeerRequest({ type: 'replace', member: { ...self, id } });
+  const request = encodePeerRequest({ type: 'replace', member: { ...self, id } });
   let refusal = 'no known address';
   for (const address of member.addresses.slice(0, addressesMax)) {
     try {
-      const { from, answer } = await ask(address, question, member.id);
+      const { from, response } = await sendRequest(address, request, member.id);
       if (from === member.id) {
-        const outcome = decodePeerResponse('replace', answer)?.outcome;
+        const outcome = decodePeerResponse('replace', response)?.outcome;
         return { nodeName, outcome: outcome ?? 'malformed response', hasTried: outcome !== undefined };
       }
       refusal = 'a peer with another identity has its address';

@@ -78,7 +78,7 @@ export class ClusterRelay implements RpcClient {
   }
 
   /** Forwards a request that another peer sent to this node. */
-  async answer(asked: string, from: string, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  async respond(asked: string, from: string, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const body = { asked, from, request: Buffer.from(bytes).toString('base64') };
     const { answer } = await this.call('POST /cluster/ask', body, signal);
     return Buffer.from(answer, 'base64');
@@ -86,12 +86,12 @@ export class ClusterRelay implements RpcClient {
 
   /** Calls the other node's control socket. Throws the other node's error message, or NodeError 'NoVoter'. */
   async call<Name extends JsonCall>(name: Name, body: RequestOf<Name>, signal: AbortSignal): Promise<ResponseOf<Name>> {
-    const answer = await this.#send(
+    const response = await this.#send(
       name,
       encodeCallRequest(name, body),
       timeoutSignal(this.#node.host.clock, callTimeoutMs, signal),
     );
-    return decodeCallResponse(name, await json(answer));
+    return decodeCallResponse(name, await json(response));
   }
 
   stream<Name extends StreamCall>(name: Name, body: RequestOf<Name>, signal: AbortSignal): Promise<ByteStream> {
@@ -101,13 +101,13 @@ export class ClusterRelay implements RpcClient {
   async #send(name: CallName, body: unknown, signal: AbortSignal): Promise<IncomingMessage> {
     const [method, path] = name.split(' ');
     const socket = await this.connect('door-control', signal);
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const call = request({ createConnection: () => socket, method, path, signal }, resolve);
       call.once('error', reject);
       call.end(body === undefined ? undefined : JSON.stringify(body));
     });
-    if (answer.statusCode === 200) return answer;
-    const { error } = (await json(answer)) as { error?: string };
-    throw new NodeError('MemberRefused', error ?? `the remote node returned ${answer.statusCode}`);
+    if (response.statusCode === 200) return response;
+    const { error } = (await json(response)) as { error?: string };
+    throw new NodeError('MemberRefused', error ?? `the remote node returned ${response.statusCode}`);
   }
 }

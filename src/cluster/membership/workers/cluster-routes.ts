@@ -39,7 +39,7 @@ export interface ClusterRoutesOptions {
   store: ClusterStore;
   /** The last log entry that the store has applied. */
   applied: () => number;
-  asks: PeerResponder;
+  responder: PeerResponder;
   /** Shared by all parts, and updated in place when the CA changes. */
   ca: CaRecord;
   settings: () => SettingsUpdate;
@@ -48,7 +48,7 @@ export interface ClusterRoutesOptions {
   clock: Clock;
 }
 
-export function clusterRoutes({ store, applied, asks, ca, settings, client, host, clock }: ClusterRoutesOptions) {
+export function clusterRoutes({ store, applied, responder, ca, settings, client, host, clock }: ClusterRoutesOptions) {
   const members = latestMembers(store);
   const common = latestCommonUpdate(store);
   return {
@@ -92,8 +92,8 @@ export function clusterRoutes({ store, applied, asks, ca, settings, client, host
       if (member) await returnToService(client(), member.apiAddress, member.apiPort, signal);
     },
     'POST /cluster/ask': async ({ asked, from, request }) => {
-      const answer = await asks.respondFor(asked, from, Buffer.from(request, 'base64'));
-      return { answer: Buffer.from(answer).toString('base64') };
+      const response = await responder.respondFor(asked, from, Buffer.from(request, 'base64'));
+      return { answer: Buffer.from(response).toString('base64') };
     },
   } satisfies Partial<Handlers>;
 }

@@ -27,8 +27,8 @@ export function memberFeed({ relay, onUpdate, clock, logger }: MemberFeedOptions
     clock,
     intervalMs: retryMs,
     async run(signal) {
-      const answer = await relay.stream('GET /cluster/members', undefined, signal);
-      for await (const line of lines(answer)) {
+      const response = await relay.stream('GET /cluster/members', undefined, signal);
+      for await (const line of lines(response)) {
         await onUpdate(JSON.parse(line) as MemberUpdate);
         // A healthy stream also ends with an error one day.
         health.succeeded();

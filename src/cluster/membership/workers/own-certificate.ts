@@ -9,7 +9,7 @@ import { RepeatingTask } from '../../../lib/async/repeating-task.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { TlsFiles } from '../../../machinery/access/credentials.ts';
-import { askedCertificate } from '../../../records/node-certificate.ts';
+import { createCertificateRequest } from '../../../records/node-certificate.ts';
 import type { ClusterRelay } from './cluster-relay.ts';
 
 const pollIntervalMs = { without: 1_000, with: 60_000 };
@@ -37,7 +37,7 @@ export function keepOwnCertificate(options: OwnCertificateOptions): RepeatingTas
       const ageMs = clock.wallMs() - (held?.sinceMs ?? 0);
       // After the clock was set back, it may not be valid yet.
       if (held?.ca === ca && ageMs >= 0 && ageMs < renewalAgeMs) return;
-      const { key, question } = await askedCertificate(nodeName, addresses, { keys });
+      const { key, question } = await createCertificateRequest(nodeName, addresses, { keys });
       const signed = await relay.call('POST /cluster/certificate', question, signal);
       onTls({ ...signed, key });
       held = { ca: signed.ca, sinceMs: clock.wallMs() };

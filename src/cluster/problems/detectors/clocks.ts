@@ -20,7 +20,7 @@ export const clockDetector: Detector = {
   },
 };
 
-const askMs = 5_000;
+const requestTimeoutMs = 5_000;
 /** Beyond this, no node prunes backups: with two nodes, nobody knows which clock is right. */
 const pruningApartMsMax = 5 * 60_000;
 
@@ -44,7 +44,7 @@ async function clockOffsets(facts: Facts): Promise<Map<string, number>> {
 
   const ahead = new Map<string, number>();
   for (const nodeName of await liveNodes(facts)) {
-    const summary = await api.askAgent({ nodeName, path, timeoutMs: askMs }).catch((cause: unknown) => {
+    const summary = await api.callAgent({ nodeName, path, timeoutMs: requestTimeoutMs }).catch((cause: unknown) => {
       throw new Error(`${nodeName} did not respond: ${errorMessage(cause)}`, { cause });
     });
     const thereMs = Date.parse((summary as { node?: { cpu?: { time?: string } } }).node?.cpu?.time ?? '');

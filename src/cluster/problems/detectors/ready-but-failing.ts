@@ -20,9 +20,9 @@ export const podLimitDetector: Detector = {
   area: 'failing-pods',
   async search(scope, sources) {
     if (!(await scope.mayList(r.pods))) return [];
-    const answers = await Promise.all(sources.readyNodes().map((node) => sources.nodeEvidence.allPodCounters(node)));
-    const known = answers.filter((answer) => typeof answer !== 'string');
-    reportSilence(scope, podLimitDetector, answers.length - known.length);
+    const responses = await Promise.all(sources.readyNodes().map((node) => sources.nodeEvidence.allPodCounters(node)));
+    const known = responses.filter((response) => typeof response !== 'string');
+    reportSilence(scope, podLimitDetector, responses.length - known.length);
 
     const problems = new Map<string, Problem>();
     for (const { namespace, name } of known.flat().filter((one) => scope.covers(one) && hasHitLimit(one))) {

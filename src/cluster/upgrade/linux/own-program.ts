@@ -118,12 +118,12 @@ export class InstalledBinary {
     const program = `${this.#binaryPath()}${suffix}`;
     const file = configFileOf(process.argv);
 
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       file && configRefusal({ program, file }, signal),
       settings && this.settingsRefusal(suffix, settings, signal),
     ]);
 
-    const refusals = answers.filter(Boolean);
+    const refusals = responses.filter(Boolean);
     if (refusals.length > 0) throw new NodeError('UpgradeRefused', refusals.join('\n'));
   }
 

@@ -59,7 +59,7 @@ export class VipAssigner {
   }
 
   /** The MAC address of another host that answers for `ip`. */
-  async answererOf(ip: string, link: Link): Promise<string | undefined> {
+  async responderOf(ip: string, link: Link): Promise<string | undefined> {
     return (await resolveMacs(await this.#run(), link, [ip])).get(ip);
   }
 

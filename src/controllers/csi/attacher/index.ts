@@ -245,7 +245,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     const sinceMs = unneededSinceMs.get(uid) ?? clock.monotonicMs();
     unneededSinceMs.set(uid, sinceMs);
 
-    const isMounted = await askNode(attachment);
+    const isMounted = await queryNode(attachment);
     if (isMounted !== undefined) return isMounted;
     if (stopped.isAbandoned(nodeName)) return false;
 
@@ -259,8 +259,8 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
     return isHealthy || nowMs < sinceMs + forceDetachMs;
   }
 
-  /** Whether the node has the volume mounted. Undefined: it does not answer. */
-  async function askNode(attachment: VolumeAttachment): Promise<boolean | undefined> {
+  /** Whether the node has the volume mounted. Undefined: it does not respond. */
+  async function queryNode(attachment: VolumeAttachment): Promise<boolean | undefined> {
     const { nodeName = '', attacher } = attachment.spec ?? {};
     if (nodeHealth.get(nodeName)?.verdict === 'dead') return undefined;
 

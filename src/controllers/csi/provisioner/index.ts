@@ -131,12 +131,12 @@ export function csiProvisioner(context: ControllerContext, services: DriverServi
     const about = `External provisioner is provisioning volume for claim "${keyOf(claim)}"`;
     recorder.record(claim, 'Normal', 'Provisioning', about);
     const secrets = await services.secret(settings.provisioner, signal);
-    const ask = (parameters: Record<string, string>) => {
+    const send = (parameters: Record<string, string>) => {
       const request = requestFor({ ...plan, settings: { ...settings, parameters } }, secrets);
       return services.call(service, 'csi.v1.Controller/CreateVolume', request);
     };
-    const { volume } = await ask({ ...settings.parameters, ...claimParameters(claim) }).catch((error: unknown) => {
-      if (refusesClaimParameters(error, settings.parameters)) return ask(settings.parameters);
+    const { volume } = await send({ ...settings.parameters, ...claimParameters(claim) }).catch((error: unknown) => {
+      if (refusesClaimParameters(error, settings.parameters)) return send(settings.parameters);
       throw error;
     });
     if (!volume?.volumeId) throw new Error('the CSI driver returned a volume without an ID');

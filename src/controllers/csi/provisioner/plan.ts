@@ -152,9 +152,9 @@ export function requestFor(plan: VolumePlan, secrets: Record<string, string>): R
 
 /** Why the created volume does not satisfy the PVC and must be deleted; undefined if it does. */
 export function whyUseless({ capacityBytes: has, contentSource }: CsiVolume, { claim, source }: VolumePlan): string | undefined {
-  const asked = quantityValue(claim.spec?.resources?.requests?.storage ?? '0');
+  const requested = quantityValue(claim.spec?.resources?.requests?.storage ?? '0');
   // 0 means that the size is unknown.
-  if (has && has < asked) return `created volume capacity ${has} less than requested capacity ${asked}`;
+  if (has && has < requested) return `created volume capacity ${has} less than requested capacity ${requested}`;
   return source && !contentSource ? 'volume content source missing: the driver created an empty volume' : undefined;
 }
 

@@ -24,8 +24,8 @@ export function handleOfSnapshot({ claim, snapshot, content, driver }: Restoring
     const why = `${allowsOtherMode} annotation is not present on snapshotcontent ${content.metadata.name}`;
     throw new Error(`the PVC changes the volumeMode of the source (${mode}) without permission: ${why}`);
   }
-  const [asked, needed] = [claim.spec?.resources?.requests?.storage ?? '0', snapshot.status.restoreSize ?? '0'];
-  if (compareQuantities(asked, needed) < 0)
-    throw new Error(`requested volume size ${asked} is less than the size ${needed} for the source snapshot ${name}`);
+  const [requested, needed] = [claim.spec?.resources?.requests?.storage ?? '0', snapshot.status.restoreSize ?? '0'];
+  if (compareQuantities(requested, needed) < 0)
+    throw new Error(`requested volume size ${requested} is less than the size ${needed} for the source snapshot ${name}`);
   return handle;
 }

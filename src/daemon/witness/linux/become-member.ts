@@ -3,7 +3,7 @@
 import { Joiner } from '../../../cluster/membership/join/reverse-join.ts';
 import { readGivenToken } from '../../../cluster/membership/linux/token-file.ts';
 import type { Joining } from '../../../cluster/membership/node.ts';
-import { askForReplacement, finishReplacement } from '../../../cluster/membership/replace/replacement.ts';
+import { finishReplacement, requestReplacement } from '../../../cluster/membership/replace/replacement.ts';
 import type { NodeConfig, NodePaths } from '../../../config/config.ts';
 import { cloneRefusalHandler } from '../../../data-dir/clone-file.ts';
 import { type Identity, saveIdentity } from '../../../data-dir/identity.ts';
@@ -12,14 +12,14 @@ import type { Logger } from '../../../lib/logging/logger.ts';
 import { peerAddress } from '../../../lib/net/addresses.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { timeoutSignal } from '../../../lib/time/clock.ts';
-import { askMemberTimeoutMs } from '../../../peer/peer.ts';
+import { memberRequestTimeoutMs } from '../../../peer/peer.ts';
 import type { Member } from '../../../peer/peer-protocol.ts';
 import type { MemberRecord } from '../../../records/cluster-records.ts';
-import type { AskPeer } from '../../../rpc/peer-requests.ts';
+import type { SendPeerRequest } from '../../../rpc/peer-requests.ts';
 import { createTransport } from '../../../transport/index.ts';
 import type { Transport } from '../../../transport/types.ts';
 
-const askMs = 10_000;
+const requestTimeoutMs = 10_000;
 
 export interface Entering {
   config: NodeConfig;
@@ -48,7 +48,8 @@ export async function becomeMember(entering: Entering): Promise<Member[]> {
     logger: logger.child({ part: 'transport' }),
   });
   try {
-    const ask: AskPeer = (address, request, peer) => transport.ask(address, request, timeoutSignal(host.clock, askMs), peer);
+    const sendRequest: SendPeerRequest = (address, request, peer) =>
+      transport.request(address, request, timeoutSignal(host.clock, requestTimeoutMs), peer);
     const self: MemberRecord = {
       id: identity.id,
       nodeName: config.nodeName,
@@ -60,7 +61,7 @@ export async function becomeMember(entering: Entering): Promise<Member[]> {
     };
     if (reason !== undefined) {
       const strangers = async () => transport.takeStrangers();
-      const current = await askForReplacement({ ...entering, self, reason, ask, strangers, signal: cloned.signal });
+      const current = await requestReplacement({ ...entering, self, reason, sendRequest, strangers, signal: cloned.signal });
       finishReplacement(host.files, config.dataDir, paths, identity, logger);
       return current;
     }
@@ -73,10 +74,10 @@ export async function becomeMember(entering: Entering): Promise<Member[]> {
     }
     const joiner = new Joiner(host.clock);
     const refusal = Buffer.from(JSON.stringify({ type: 'refused', message: `${config.nodeName} is not a cluster member yet` }));
-    transport.onAsk(async (from, request) => joiner.answer(from, request) ?? refusal);
-    const isTooOldAt = (at: string) => transport.isTooOldAt(at, timeoutSignal(host.clock, askMemberTimeoutMs));
+    transport.onRequest(async (from, request) => joiner.respond(from, request) ?? refusal);
+    const isTooOldAt = (at: string) => transport.isTooOldAt(at, timeoutSignal(host.clock, memberRequestTimeoutMs));
     const networks = host.network.subnets();
-    const all = await joiner.join({ address, token, self, networks, ask, isTooOldAt, random: host.random });
+    const all = await joiner.join({ address, token, self, networks, sendRequest, isTooOldAt, random: host.random });
     const holders = all.filter(({ log }) => log !== 'none');
     host.files.write(paths.members, JSON.stringify(holders));
     saveIdentity(host.files, paths, Object.assign(identity, { member: true, witness: true }));

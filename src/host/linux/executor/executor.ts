@@ -137,7 +137,7 @@ export class ExecutorClient implements Executor {
   #watchOver(child: ChildProcess): void {
     const watch = new Watchdog({
       clock: this.#clock,
-      ask: () => {
+      request: () => {
         this.#pong = deferred();
         child.stdin?.write(encodeRequest({ kind: 'ping', id: 0 }));
         return this.#pong.promise;

@@ -12,8 +12,8 @@ import type { FileProcess, Request } from './file-process.ts';
 
 /** How long a call may delay those on other file systems. */
 const turnMs = 250;
-/** After this, all calls on the file system fail, until it answers. Sleeping disks spin up sooner. */
-export const answerMsMax = 20_000;
+/** After this, all calls on the file system fail, until it responds. Sleeping disks spin up sooner. */
+export const responseMsMax = 20_000;
 /** An unused process ends after this. */
 const idleMs = 90_000;
 
@@ -78,7 +78,7 @@ export class FileCalls {
     const process = this.#process?.hasEnded === false ? this.#process : await start();
     this.#process = undefined;
 
-    const reply = process.ask(request);
+    const reply = process.request(request);
     const settled = succeeds(reply).then(() => true);
     if (!(await waitAtMost(clock, turnMs, settled))) return { reply, slow: this.#setAside(path, process, settled, killIfLate) };
 
@@ -99,12 +99,12 @@ export class FileCalls {
     const slow: SlowCall = { path, mount, ended: ended.promise, isOverdue: false };
     this.#slow.add(slow);
 
-    // The call stays pending, because its answer shows that the file system is back.
+    // The call stays pending, because its response shows that the file system is back.
     const killOnceUnmounted = () => {
       if (killIfLate || !this.#isMounted(slow)) process.kill();
-      else timer = background.setTimer(answerMsMax, killOnceUnmounted);
+      else timer = background.setTimer(responseMsMax, killOnceUnmounted);
     };
-    let timer = clock.setTimer(answerMsMax, () => {
+    let timer = clock.setTimer(responseMsMax, () => {
       slow.isOverdue = true;
       killOnceUnmounted();
       ended.reject(new KontikiError('MountUnresponsive', `the file system at ${nameOf(slow)} is not responding`));

@@ -13,7 +13,7 @@ export type Request = readonly (string | Uint8Array)[];
 export interface FileProcess {
   readonly hasEnded: boolean;
   /** One at a time. Rejects with 'FileProcessLost' when the process ends. */
-  ask(request: Request): Promise<Buffer[]>;
+  request(request: Request): Promise<Buffer[]>;
   kill(): void;
 }
 
@@ -46,7 +46,7 @@ export async function startFileProcess(): Promise<FileProcess> {
     get hasEnded() {
       return hasEnded;
     },
-    ask(request) {
+    request(request) {
       reply = Promise.withResolvers();
       child.stdin.write(listOf(request));
       return reply.promise;

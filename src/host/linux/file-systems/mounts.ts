@@ -119,7 +119,7 @@ export async function unmountBelow(dir: string, executor: Executor, options: Unm
   throw new HostError('StillMounted', `still mounted: ${points.join(', ')}`, { mounts: points });
 }
 
-/** A server that does not answer, an export that is gone, a FUSE daemon that has exited, a device that has failed. */
+/** A server that does not respond, an export that is gone, a FUSE daemon that has exited, a device that has failed. */
 const deadCodes = new Set(['MountUnresponsive', 'ESTALE', 'EHOSTDOWN', 'ENOTCONN', 'EIO']);
 
 const isDead = (point: string): Promise<boolean> =>

@@ -95,7 +95,7 @@ export const userFiles = {
     return { bsize: field(1), blocks: field(2), bfree: field(3), bavail: field(4), files: field(5), ffree: field(6) };
   },
 
-  /** Rejects only with 'MountUnresponsive': any other error is an answer. Unlike `stat`, it is not served from a cache. */
+  /** Rejects only with 'MountUnresponsive': any other error is a response. Unlike `stat`, it is not served from a cache. */
   async probe(path: string): Promise<void> {
     await call('statfs', path, path).catch((error: unknown) => {
       if (isUnresponsive(error)) throw error;

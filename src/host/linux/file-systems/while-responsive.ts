@@ -21,17 +21,17 @@ export async function whileResponsive<T>(watched: Watched, work: (signal: AbortS
   await abortable(probe(dir), signal);
 
   const hung = new AbortController();
-  let answeredMs = clock.monotonicMs();
+  let respondedMs = clock.monotonicMs();
   const probes = new RepeatingTask({
     health: undefined,
     clock,
     intervalMs: probeIntervalMs,
     async run(stopped) {
       await abortable(probe(dir), stopped);
-      answeredMs = clock.monotonicMs();
+      respondedMs = clock.monotonicMs();
     },
     onError(error) {
-      if (clock.monotonicMs() - answeredMs >= outageMsMax) hung.abort(error);
+      if (clock.monotonicMs() - respondedMs >= outageMsMax) hung.abort(error);
     },
   });
 

@@ -23,7 +23,7 @@ export function credentialsBy(plugin: ExecPlugin, cluster: Cluster): () => Promi
   let run: Promise<Given> | undefined;
   return async () => {
     if (given && given.untilMs > Date.now()) return given.credentials;
-    run ??= ask(plugin, cluster).finally(() => {
+    run ??= request(plugin, cluster).finally(() => {
       run = undefined;
     });
     given = await run;
@@ -31,7 +31,7 @@ export function credentialsBy(plugin: ExecPlugin, cluster: Cluster): () => Promi
   };
 }
 
-async function ask(plugin: ExecPlugin, cluster: Cluster): Promise<Given> {
+async function request(plugin: ExecPlugin, cluster: Cluster): Promise<Given> {
   const failed = (why: string, cause?: unknown) =>
     commandFailed(`the kubeconfig's credential plugin ${plugin.command} ${why}`, cause);
   const { apiVersion = '', interactiveMode = 'IfAvailable' } = plugin;
@@ -48,7 +48,7 @@ async function ask(plugin: ExecPlugin, cluster: Cluster): Promise<Given> {
     throw failed(errorCode(error) === 'ENOENT' ? `is not installed${hint}` : `failed: ${errorMessage(error)}`, error);
   }
   // Output that is not JSON counts as having no credentials.
-  const { status } = (tryParse(text) ?? {}) as Answer;
+  const { status } = (tryParse(text) ?? {}) as PluginOutput;
   const { token, clientCertificateData: cert, clientKeyData: key, expirationTimestamp } = status ?? {};
   if (!token && !(cert && key)) throw failed('returned neither a token nor a certificate and key');
   return {
@@ -57,7 +57,7 @@ async function ask(plugin: ExecPlugin, cluster: Cluster): Promise<Given> {
   };
 }
 
-interface Answer {
+interface PluginOutput {
   status?: { token?: string; clientCertificateData?: string; clientKeyData?: string; expirationTimestamp?: string };
 }
 

@@ -55,14 +55,14 @@ export class AddressAnnouncer {
     });
   }
 
-  /** Those of the addresses for which another host answers, or may answer: without a carrier this node hears nobody. */
+  /** Those of the addresses for which another host answers, or may respond: without a carrier this node hears nobody. */
   async answeredElsewhere(addresses: readonly string[]): Promise<Set<string>> {
-    const answered = new Set<string>();
+    const responded = new Set<string>();
     for (const [link, ips] of this.#byLink(await this.#linksFor(addresses), addresses)) {
       const found = hasCarrier(link) ? (await resolveMacs(this.#options.executor, link, ips)).keys() : ips;
-      for (const ip of found) answered.add(ip);
+      for (const ip of found) responded.add(ip);
     }
-    return answered;
+    return responded;
   }
 
   /** Restores what the kernel drops with a link flap or an address flush, and what a network manager resets. Follows a change of interface. */
@@ -181,7 +181,7 @@ const canProbe = (links: readonly Link[], link: Link, ip: string): boolean =>
   linkTo([link], ip) !== undefined && !link.flags?.includes('NOARP') && !linkWith(links, ip);
 
 /**
- * The default of `proxy_delay` makes the kernel wait up to 0.8 s before each answer. A router's reachability probe is sent to the
+ * The default of `proxy_delay` makes the kernel wait up to 0.8 s before each response. A router's reachability probe is sent to the
  * address itself, and would be forwarded without `all/proxy_ndp`.
  */
 const settingsFor = (device: string, ip: string): Record<string, string> =>

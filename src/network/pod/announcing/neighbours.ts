@@ -18,12 +18,12 @@ export async function announceAddresses(executor: Executor, link: Link, ips: rea
 
 /** The MAC addresses of other hosts that answer for `ips`, by IP address. Takes 250 ms for each family with an unanswered one. */
 export function resolveMacs(executor: Executor, link: Link, ips: readonly string[]): Promise<Map<string, string>> {
-  return ask(executor, link, ips, (own, ofFamily) => ['resolve', own, ...ofFamily]);
+  return request(executor, link, ips, (own, ofFamily) => ['resolve', own, ...ofFamily]);
 }
 
 /** Like `resolveMacs`, but leaves out proxies, such as other nodes. Takes 600 ms for each family. */
 export async function probeOwners(executor: Executor, link: Link, ips: readonly string[]): Promise<Map<string, string>> {
-  const macs = await ask(executor, link, ips, (own, ofFamily) => ['probe', ...ofFamily, ...(own ? [own] : [])]);
+  const macs = await request(executor, link, ips, (own, ofFamily) => ['probe', ...ofFamily, ...(own ? [own] : [])]);
 
   // A device that claims this node's own address answers for others too.
   const proxies = [...macs].flatMap(([ip, mac]) => (ips.includes(ip) ? [] : mac));
@@ -31,7 +31,7 @@ export async function probeOwners(executor: Executor, link: Link, ips: readonly 
 }
 
 /** `commandFor` gets the link's own address and the addresses of one family. */
-async function ask(
+async function request(
   executor: Executor,
   link: Link,
   ips: readonly string[],

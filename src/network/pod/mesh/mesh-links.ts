@@ -11,7 +11,7 @@ export type MeshPath = { type: 'wireguard' | 'vxlan' | 'none' } | { type: 'relay
 /** A node's round-trip time in ms to each peer that it reaches, by key. Null: it does not know yet, as after a restart. */
 export type LinkReport = Readonly<Record<string, number | null>>;
 
-export interface ProbeAnswer {
+export interface ProbeResponse {
   rttMs: number;
   /** Unset: the kernel answered, but no agent. The last report is kept, so that an agent restart moves no traffic. */
   report?: LinkReport | undefined;
@@ -114,21 +114,21 @@ export class MeshLinks {
     return due.map(([key, link]) => ({ key, alsoVxlan: isDown(link) && !link.isRequired && link.path.type !== 'relay' }));
   }
 
-  /** Undefined: no answer. */
-  record(key: string, answer: ProbeAnswer | undefined): void {
+  /** Undefined: no response. */
+  record(key: string, response: ProbeResponse | undefined): void {
     const link = this.#links.get(key);
     if (!link) return;
-    if (!answer) {
+    if (!response) {
       link.misses++;
       return;
     }
     this.heardFrom(key);
-    link.samples = [...link.samples, answer.rttMs].slice(-samplesMax);
+    link.samples = [...link.samples, response.rttMs].slice(-samplesMax);
     const [rttMs, before] = [Math.round(Math.min(...link.samples)), link.reportedMs];
     // A small change is not reported: it could move traffic to another relay, which loses packets until both ends have moved.
     if (before === null || Math.abs(rttMs - before) > Math.max(10, before / 3)) link.reportedMs = rttMs;
-    if (!answer.report) return;
-    link.report = Object.fromEntries(Object.entries(answer.report).map(([to, ms]) => [to, ms ?? link.report?.[to] ?? null]));
+    if (!response.report) return;
+    link.report = Object.fromEntries(Object.entries(response.report).map(([to, ms]) => [to, ms ?? link.report?.[to] ?? null]));
   }
 
   /** The peer's own probe has arrived, which proves both directions. */
@@ -137,9 +137,9 @@ export class MeshLinks {
     if (link) Object.assign(link, { hasAnswered: true, misses: 0, vxlanStreak: 0 });
   }
 
-  recordVxlan(key: string, hasAnswered: boolean): void {
+  recordVxlan(key: string, hasResponded: boolean): void {
     const link = this.#links.get(key);
-    if (link) link.vxlanStreak = hasAnswered ? Math.max(link.vxlanStreak, 0) + 1 : Math.min(link.vxlanStreak, 0) - 1;
+    if (link) link.vxlanStreak = hasResponded ? Math.max(link.vxlanStreak, 0) + 1 : Math.min(link.vxlanStreak, 0) - 1;
   }
 
   /** Updates the paths. To be called after results were recorded. */

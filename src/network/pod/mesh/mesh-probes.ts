@@ -9,7 +9,7 @@ import { isObject, tryParse } from '../../../lib/collections/json.ts';
 import { errorCode } from '../../../lib/errors.ts';
 import { formatAddress } from '../../../lib/net/addresses.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
-import type { LinkReport, ProbeAnswer } from './mesh-links.ts';
+import type { LinkReport, ProbeResponse } from './mesh-links.ts';
 
 /** Reserved addresses (RFC 1112), used only inside WireGuard. A link needs addresses that stay on it while its pod range takes a relay. */
 export const probeCidr = '246.0.0.0/7';
@@ -22,19 +22,19 @@ const reportBytesMax = 128 * 1024;
 export const probeAddressOf = (publicKey: string): string =>
   formatAddress(246 * 2 ** 24 + (createHash('sha256').update(publicKey).digest().readUInt32BE() % 2 ** 25));
 
-/** Undefined: no answer in time. Never rejects. */
-export function probe(from: string, to: string, clock: Clock, signal: AbortSignal): Promise<ProbeAnswer | undefined> {
+/** Undefined: no response in time. Never rejects. */
+export function probe(from: string, to: string, clock: Clock, signal: AbortSignal): Promise<ProbeResponse | undefined> {
   return new Promise((resolve) => {
     const startMs = clock.monotonicMs();
     const socket = connect({ localAddress: from, host: to, port, signal });
     const timer = clock.setTimer(probeTimeoutMs, () => socket.destroy());
     let rttMs: number | undefined;
     let text = '';
-    const answered = () => {
+    const responded = () => {
       rttMs ??= clock.monotonicMs() - startMs;
     };
-    socket.on('connect', answered);
-    socket.on('error', (error) => errorCode(error) === 'ECONNREFUSED' && answered());
+    socket.on('connect', responded);
+    socket.on('error', (error) => errorCode(error) === 'ECONNREFUSED' && responded());
     socket.setEncoding('latin1').on('data', (chunk: string) => {
       text += chunk;
       if (text.length > reportBytesMax) socket.destroy();
@@ -47,7 +47,7 @@ export function probe(from: string, to: string, clock: Clock, signal: AbortSigna
 }
 
 function parseReport(text: string): LinkReport | undefined {
-  // The text is not JSON if no agent has answered, or if the timeout has cut the report.
+  // The text is not JSON if no agent has responded, or if the timeout has cut the report.
   const report = tryParse(text);
   const isValid = isObject(report) && Object.values(report).every((ms) => ms === null || Number.isFinite(ms));
   return isValid ? (report as LinkReport) : undefined;

@@ -9,17 +9,17 @@ import type { Family } from '../../../lib/net/addresses.ts';
  * interface id, and of the Service address.
  */
 const client = '@nh,96,32 . @nh,160,32';
-const asked = '@nh,288,32';
+const requested = '@nh,288,32';
 const port = 'meta l4proto . th dport';
 
 const words: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   [/^(add|delete|flush) (\w+) ip kontiki\b/, '$1 $2 ip6 kontiki'],
-  [/ sticky \{ type ipv4_addr \. ipv4_addr : mark/, ` sticky { typeof ${client} . ${asked} : meta mark`],
+  [/ sticky \{ type ipv4_addr \. ipv4_addr : mark/, ` sticky { typeof ${client} . ${requested} : meta mark`],
   [
     / sticky_nodes \{ type ipv4_addr \. inet_proto \. inet_service : mark/,
     ` sticky_nodes { typeof ${client} . ${port} : meta mark`,
   ],
-  [/\bip saddr \. ip daddr (?=map @sticky\b|timeout|: meta mark)/g, `${client} . ${asked} `],
+  [/\bip saddr \. ip daddr (?=map @sticky\b|timeout|: meta mark)/g, `${client} . ${requested} `],
   [/\bip saddr \. meta l4proto \. th dport (?=map @sticky_nodes|timeout|: meta mark)/g, `${client} . ${port} `],
   [/\bipv4_addr\b/g, 'ipv6_addr'],
   [/\bip (saddr|daddr|nexthop)\b/g, 'ip6 $1'],

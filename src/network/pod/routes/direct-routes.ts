@@ -18,8 +18,8 @@ import { type Uplink, uplinkOf } from './uplink.ts';
 
 /** Marks these routes and the probe packets, and is the id of the probes' routing table. */
 const number = 242;
-/** A neighbor that does not answer in time is reached through the tunnel until the next check. */
-const answerSeconds = 1;
+/** A neighbor that does not respond in time is reached through the tunnel until the next check. */
+const responseSeconds = 1;
 /** Nothing listens on the `discard` port. */
 const probePort = 9;
 
@@ -31,7 +31,7 @@ export class DirectRoutes {
   readonly #logger: Logger;
   /** The peers' pod CIDRs that have a direct route in the kernel. */
   #applied = new Map<string, string>();
-  #asked = '';
+  #requested = '';
   /** The interface of the last check, if all neighbors answered. `start` follows each change to it. */
   #working: { uplink?: Uplink } = {};
 
@@ -43,7 +43,7 @@ export class DirectRoutes {
 
   /** `own` is this node. Without it the routes are removed. */
   async start(own?: Pick<Peer, 'podCidr'>): Promise<void> {
-    this.#asked = '';
+    this.#requested = '';
     this.#working = {};
     const routes = await this.#ip.routes(['proto', String(number)]);
     const source = own && sourceOf(own);
@@ -81,23 +81,23 @@ export class DirectRoutes {
     const routes = near.map(
       (peer) => `route replace ${tunnelAddress(peer)} via ${peer.nodeIp} dev ${device.name} src ${from} table ${number}`,
     );
-    if (routes.join() !== this.#asked) {
+    if (routes.join() !== this.#requested) {
       // Set first: `start` may clear it meanwhile.
-      this.#asked = routes.join();
+      this.#requested = routes.join();
       try {
         await this.#removeProbeRoutes();
         const rule = ['pref', number, 'fwmark', number, 'lookup', number].map(String);
         await this.#executor.check('ip', [this.#ip.family, 'rule', 'add', ...rule]);
         await this.#ip.batch(routes);
       } catch (error) {
-        this.#asked = '';
+        this.#requested = '';
         throw error;
       }
     }
     const targetOf = (peer: Peer) => socketAddress(tunnelAddress(peer), probePort);
-    const args = namedArguments({ mark: number, seconds: answerSeconds, source: socketAddress(from, 0) }, near.map(targetOf));
-    const answers = new Set((await this.#executor.check('perl', [probeProgram, ...args])).split('\n'));
-    return near.filter((peer) => answers.has(targetOf(peer)));
+    const args = namedArguments({ mark: number, seconds: responseSeconds, source: socketAddress(from, 0) }, near.map(targetOf));
+    const responses = new Set((await this.#executor.check('perl', [probeProgram, ...args])).split('\n'));
+    return near.filter((peer) => responses.has(targetOf(peer)));
   }
 
   /** Must be called before the tunnel gives up its routes to these peers. Returns the devices of new routes. */

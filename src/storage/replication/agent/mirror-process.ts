@@ -15,7 +15,7 @@ import { socketRpc } from '../process/agent-connection.ts';
 import { decodingHandlers } from '../process/codecs.ts';
 import type { AgentCalls, ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from '../process/process-calls.ts';
 import { replicationSocketIn } from '../process/process-calls.ts';
-import type { Answer, Launcher, ReplicaProcess } from '../process/replica-host.ts';
+import type { CallResponse, Launcher, ReplicaProcess } from '../process/replica-host.ts';
 import { keyFor } from '../protocol/connection-keys.ts';
 import { repeatEventMs } from './replica-reports.ts';
 
@@ -44,7 +44,7 @@ export interface MirrorProcessOptions {
   logger: Logger;
 }
 
-const answerTimeoutSeconds = 30;
+const responseTimeoutSeconds = 30;
 const [exitPollMs, exitPollsMax] = [20, 250];
 /** All that an unsupported process is asked: enough to keep its pods' volumes running, to fence them and to unmount them. */
 const callsToUnsupported: readonly (keyof ProcessCalls)[] = ['served', 'keep', 'follow', 'fail', 'rest'];
@@ -56,7 +56,7 @@ export class MirrorProcess implements ReplicaProcess {
   readonly dir: string;
   readonly mountsDir: string;
   onEnd: (() => void) | undefined;
-  #answers: AgentCalls | undefined;
+  #responses: AgentCalls | undefined;
   #connected: Promise<ThreadRpc> | undefined;
   /** The running process is from another version. */
   #isOutdated = false;
@@ -81,14 +81,14 @@ export class MirrorProcess implements ReplicaProcess {
     return this.#isUnsupported;
   }
 
-  answer(answers: AgentCalls): void {
-    this.#answers = answers;
+  respond(responses: AgentCalls): void {
+    this.#responses = responses;
   }
 
-  async call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>> {
+  async call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<CallResponse<M>> {
     const rpc = await this.#connect();
     if (this.#isUnsupported && !callsToUnsupported.includes(method)) throw new StorageError('Volume', this.#refusal);
-    return rpc.call<Answer<M>>(method, argument);
+    return rpc.call<CallResponse<M>>(method, argument);
   }
 
   /**
@@ -100,7 +100,7 @@ export class MirrorProcess implements ReplicaProcess {
     // Counts ticks instead of reading the clock, so that an agent that was paused does not blame the process.
     let seconds = 0;
     const tick = () => {
-      if (++seconds < answerTimeoutSeconds) {
+      if (++seconds < responseTimeoutSeconds) {
         timer = clock.setTimer(1_000, tick);
         return;
       }
@@ -143,7 +143,7 @@ export class MirrorProcess implements ReplicaProcess {
   async #find(): Promise<ThreadRpc> {
     if (await this.#process.isAlive()) {
       const rpc = await this.#open();
-      const about = await rpc.call<Answer<'about'>>('about', undefined);
+      const about = await rpc.call<CallResponse<'about'>>('about', undefined);
       this.#isUnsupported = !about.savesDeletedFiles;
       this.#isSecretPrivate = !this.#isUnsupported;
       this.#isOutdated = about.version !== version || this.#isUnsupported;
@@ -205,7 +205,7 @@ export class MirrorProcess implements ReplicaProcess {
 
   async #open(): Promise<ThreadRpc> {
     const socket = await this.#process.connect(this.#socketPath);
-    const rpc = socketRpc(socket, decodingHandlers(this.#answers!));
+    const rpc = socketRpc(socket, decodingHandlers(this.#responses!));
     this.#options.leases?.watch();
     socket.once('close', async () => {
       // A replacement may already be starting.

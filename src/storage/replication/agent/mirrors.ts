@@ -38,7 +38,7 @@ export interface MirrorsOptions extends VolumeRecordsOptions, Pick<TermStartOpti
   process: ReplicaProcess;
   files: ReplicaFiles;
   /** Asks another node's agent for its replication endpoint: see `way`. */
-  askEndpoint(node: string, volume: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint>;
+  requestEndpoint(node: string, volume: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint>;
   /** See AgentCalls. */
   hasQuorum(): boolean;
   /** Called when pods can no longer use the volume on this node. */
@@ -85,9 +85,9 @@ export class Mirrors {
     this.#reports = new ReplicaReports(shared);
     this.#start = { ...shared, replicas: this.#replicas, onBehind: (volume) => this.#options.onLost?.(volume, 'behind') };
     const nameOf = (file: string) => this.#volumeOf(file).metadata.name;
-    options.process.answer({
+    options.process.respond({
       change: ({ file, change }) => this.#records.change(nameOf(file), change),
-      way: ({ file, node, term }) => options.askEndpoint(node, nameOf(file), term, options.signal),
+      way: ({ file, node, term }) => options.requestEndpoint(node, nameOf(file), term, options.signal),
       hasQuorum: () => options.hasQuorum(),
       rescue: ({ file, step }) => this.#onRescue(this.#volumeOf(file), step),
       log: ({ level, fields, message }) => options.logger[level](fields, message),

@@ -20,7 +20,7 @@ import { changeRecord } from './record-change.ts';
 export interface VolumeRecordsOptions {
   client: Client;
   /** Asks another node's agent for the on-disk state of its replica. */
-  askState(node: string, volume: string, signal: AbortSignal): Promise<ReplicaState | undefined>;
+  requestState(node: string, volume: string, signal: AbortSignal): Promise<ReplicaState | undefined>;
   clock: Clock;
   logger: Logger;
   signal: AbortSignal;
@@ -90,17 +90,17 @@ export class VolumeRecords {
 
   /** The replica states of these nodes, omitting nodes that are down or do not respond. */
   async survey(name: string, others: readonly string[]): Promise<Map<string, ReplicaState | undefined>> {
-    const { askState, logger, signal } = this.#options;
+    const { requestState, logger, signal } = this.#options;
     const found = new Map<string, ReplicaState | undefined>();
-    const ask = async (node: string) => {
+    const request = async (node: string) => {
       if (((await this.readiness(node)) ?? 'Unknown') === 'Unknown') return;
       try {
-        found.set(node, await askState(node, name, timeoutSignal(this.#options.clock, surveyTimeoutMs, signal)));
+        found.set(node, await requestState(node, name, timeoutSignal(this.#options.clock, surveyTimeoutMs, signal)));
       } catch (error) {
         logger.debug({ volume: name, node, error }, 'failed to get replica state from a node');
       }
     };
-    await Promise.all(others.map(ask));
+    await Promise.all(others.map(request));
     return found;
   }
 }

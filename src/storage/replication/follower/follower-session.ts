@@ -188,10 +188,10 @@ export class FollowerSession {
 
   /** The writer decides what a failure means: the disk may only be full. */
   async #reply(id: number, work: Promise<void>): Promise<void> {
-    const answer = await work.then(
+    const response = await work.then(
       () => ({ type: 'done', id }) as const,
       (error) => failure(id, errorCode(error) ?? 'EIO'),
     );
-    this.#options.channel.send(answer);
+    this.#options.channel.send(response);
   }
 }

@@ -11,7 +11,7 @@ export const replicaLeaseMs = 5_000;
 /** Adds clock drift and the time to kill pods. Below `fencedAfterMs`, so that the failover from a dead node never waits for it. */
 export const takeoverAfterMs = replicaLeaseMs + 500;
 const renewIntervalMs = 1_000;
-/** A link is closed after so many requests without an answer. TCP sends no keepalive probes while data is unacknowledged. */
+/** A link is closed after so many requests without a response. TCP sends no keepalive probes while data is unacknowledged. */
 const unansweredMax = 10;
 
 export interface WriterLeaseOptions {
@@ -37,7 +37,7 @@ export class WriterLease {
   #untilMs = 0;
   #timer: Timer | undefined;
   #isPinging = false;
-  /** The agent's last answer. */
+  /** The agent's last response. */
   #hadQuorum = false;
   #hasEnded = false;
 
@@ -57,8 +57,8 @@ export class WriterLease {
     }
 
     this.#isPinging = true;
-    void hasQuorum().then((answer) => {
-      this.#hadQuorum = answer;
+    void hasQuorum().then((result) => {
+      this.#hadQuorum = result;
       this.#isPinging = false;
       this.renew();
     });
@@ -70,14 +70,14 @@ export class WriterLease {
 
     this.#renewedMs = clock.monotonicMs();
     for (const link of links.values()) {
-      if (link.unansweredLeaseRequests >= unansweredMax) link.close();
+      if (link.pendingLeaseRequests >= unansweredMax) link.close();
       else link.requestLease({ type: 'lease', askedMs: this.#renewedMs, isAgentDown });
     }
     this.update();
   }
 
-  noteGrant(node: string, askedMs: number): void {
-    this.#grantedMs.set(node, Math.max(askedMs, this.#grantedMs.get(node) ?? askedMs));
+  noteGrant(node: string, requestedMs: number): void {
+    this.#grantedMs.set(node, Math.max(requestedMs, this.#grantedMs.get(node) ?? requestedMs));
     this.update();
   }
 

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { errorCode } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { ffi, libcFunction } from '../../../lib/process/libc.ts';
-import { putAnswerHead, putWriteAnswer, type RequestId, requestBytesMax } from './fuse-protocol.ts';
+import { putReplyHead, putWriteReply, type RequestId, requestBytesMax } from './fuse-protocol.ts';
 import { pollDescriptor } from './polled-descriptor.ts';
 
 /** A volume's turn ends after this many requests or bytes. Those of one turn share a packet and a system call. */
@@ -13,8 +13,8 @@ const turnMax = { requests: 32, bytes: 128 << 10 };
 
 /** All devices share these, since each request and reply is handled at once. */
 const request = Buffer.allocUnsafeSlow(requestBytesMax);
-const answerHead = Buffer.alloc(16);
-const writeAnswer = Buffer.alloc(24);
+const responseHead = Buffer.alloc(16);
+const writeReply = Buffer.alloc(24);
 
 /** Node.js' own `read` throws when there is no request, which takes longer than a request. Without it, each turn serves one. */
 const read = libcFunction<(fd: number, address: bigint, length: number) => number>('read', ['int32', 'uint64', 'uint32']);
@@ -37,14 +37,14 @@ export class FuseDevice {
     });
   }
 
-  answer(id: RequestId, body?: Uint8Array, errno = 0): void {
-    putAnswerHead(answerHead, id, body?.length ?? 0, errno);
-    this.#send(answerHead, body);
+  reply(id: RequestId, body?: Uint8Array, errno = 0): void {
+    putReplyHead(responseHead, id, body?.length ?? 0, errno);
+    this.#send(responseHead, body);
   }
 
-  answerWrite(id: RequestId, length: number): void {
-    putWriteAnswer(writeAnswer, id, length);
-    this.#send(writeAnswer, undefined);
+  replyToWrite(id: RequestId, length: number): void {
+    putWriteReply(writeReply, id, length);
+    this.#send(writeReply, undefined);
   }
 
   #send(head: Buffer, body: Uint8Array | undefined): void {

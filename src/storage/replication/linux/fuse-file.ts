@@ -57,7 +57,7 @@ export class FuseFile implements MountedFile {
         return;
       default:
         this.#other(operation, fuse.bodyOf(request))
-          .then((answer) => this.#device.answer(id, answer))
+          .then((response) => this.#device.reply(id, response))
           .catch((error) => this.#fail(id, operation, error));
     }
   }
@@ -65,7 +65,7 @@ export class FuseFile implements MountedFile {
   async #read(id: fuse.RequestId, at: number, length: number): Promise<void> {
     try {
       const data = await this.#file.read(at, length);
-      this.#device.answer(id, data);
+      this.#device.reply(id, data);
       returnBuffer(data);
     } catch (error) {
       this.#fail(id, fuse.operations.read, error);
@@ -78,7 +78,7 @@ export class FuseFile implements MountedFile {
 
     try {
       await this.#file.write(fuse.positionOf(request), data);
-      this.#device.answerWrite(id, data.length);
+      this.#device.replyToWrite(id, data.length);
       returnBuffer(data);
     } catch (error) {
       this.#fail(id, fuse.operations.write, error);
@@ -88,7 +88,7 @@ export class FuseFile implements MountedFile {
   async #flush(id: fuse.RequestId): Promise<void> {
     try {
       await this.#file.flush();
-      this.#device.answer(id);
+      this.#device.reply(id);
     } catch (error) {
       this.#fail(id, fuse.operations.fsync, error);
     }
@@ -99,7 +99,7 @@ export class FuseFile implements MountedFile {
     const file = this.#file;
     switch (operation) {
       case fuse.operations.init:
-        return fuse.initAnswer(body);
+        return fuse.initReply(body);
       case fuse.operations.getattr:
         return fuse.attributes(await file.attributes());
       case fuse.operations.setattr: {
@@ -109,7 +109,7 @@ export class FuseFile implements MountedFile {
       }
       case fuse.operations.open:
         this.users++;
-        return fuse.openAnswer();
+        return fuse.openReply();
       case fuse.operations.release:
         if (--this.users === 0) this.onIdle?.();
         return undefined;
@@ -132,6 +132,6 @@ export class FuseFile implements MountedFile {
     const errno = fuse.errnoOf(error);
     if (errno !== constants.errno.ENOSYS)
       this.#logger.warn({ path: this.#path, operation, error }, 'a FUSE request to a replicated volume failed');
-    this.#device.answer(id, undefined, errno);
+    this.#device.reply(id, undefined, errno);
   }
 }

@@ -56,15 +56,15 @@ export function copyWrittenData(request: Buffer, target: Buffer): void {
   request.copy(target, 0, headBytes + 40);
 }
 
-export function putAnswerHead(out: Buffer, { low, high }: RequestId, bodyBytes: number, errno: number): void {
+export function putReplyHead(out: Buffer, { low, high }: RequestId, bodyBytes: number, errno: number): void {
   out.writeUInt32LE(16 + bodyBytes, 0);
   out.writeInt32LE(-errno, 4);
   out.writeInt32LE(low, 8);
   out.writeInt32LE(high, 12);
 }
 
-export function putWriteAnswer(out: Buffer, id: RequestId, length: number): void {
-  putAnswerHead(out, id, 8, 0);
+export function putWriteReply(out: Buffer, id: RequestId, length: number): void {
+  putReplyHead(out, id, 8, 0);
   out.writeUInt32LE(length, 16);
 }
 
@@ -74,7 +74,7 @@ export function errnoOf(error: unknown): number {
   return (code && constants.errno[code]) || constants.errno.EIO;
 }
 
-export function initAnswer(body: Buffer): Buffer {
+export function initReply(body: Buffer): Buffer {
   const [asyncRead, bigWrites, asyncDirect, maxPages] = [1 << 0, 1 << 5, 1 << 15, 1 << 22];
   const offered = body.readUInt32LE(12);
   const out = Buffer.alloc(64);
@@ -114,7 +114,7 @@ export function attributes({ size, taken, modifiedMs }: Attributes): Buffer {
 }
 
 /** Bypasses the page cache: the file system inside the file has its own. */
-export function openAnswer(): Buffer {
+export function openReply(): Buffer {
   const [direct, parallelWrites] = [1 << 0, 1 << 6];
   const out = Buffer.alloc(16);
   out.writeUInt32LE(direct | parallelWrites, 8);

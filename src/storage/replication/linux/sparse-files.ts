@@ -18,39 +18,39 @@ const idleMs = 10_000;
 
 type Command = 'allocate' | 'punch' | 'release' | 'extents';
 
-interface Asked {
+interface PendingRequest {
   command: Command;
   resolve(results: number[]): void;
   reject(error: Error): void;
 }
 
 let running:
-  | { child: ChildProcessByStdio<Writable, Readable, null>; asked: Asked[]; timer: NodeJS.Timeout | undefined }
+  | { child: ChildProcessByStdio<Writable, Readable, null>; asked: PendingRequest[]; timer: NodeJS.Timeout | undefined }
   | undefined;
 
 /** Keeps the content and the size. */
 export async function preallocate(file: FileHandle, at: number, length: number): Promise<void> {
-  await ask('allocate', file, at, length);
+  await request('allocate', file, at, length);
 }
 
 /** The range reads as zeros afterwards. */
 export async function deallocate(file: FileHandle, at: number, length: number): Promise<void> {
-  await ask('punch', file, at, length);
+  await request('punch', file, at, length);
 }
 
 /** See VolumeReplica. */
 export async function releaseUnwritten(file: FileHandle): Promise<void> {
   // ZFS has no FIEMAP, and preallocates nothing.
-  await ask('release', file, 0, (await file.stat()).size).catch(ignoring('ENOTSUP', 'ENOTTY'));
+  await request('release', file, 0, (await file.stat()).size).catch(ignoring('ENOTSUP', 'ENOTTY'));
 }
 
 /** See VolumeReplica. */
 export async function extentsOf(file: FileHandle, at: number, length: number): Promise<Extent[]> {
-  const bounds = await ask('extents', file, at, length);
+  const bounds = await request('extents', file, at, length);
   return Array.from({ length: bounds.length / 2 }, (_, index) => ({ from: bounds[2 * index]!, to: bounds[2 * index + 1]! }));
 }
 
-function ask(command: Command, file: FileHandle, at: number, length: number): Promise<number[]> {
+function request(command: Command, file: FileHandle, at: number, length: number): Promise<number[]> {
   running ??= start();
   const { child, asked, timer } = running;
   clearTimeout(timer);
@@ -64,7 +64,7 @@ function start(): NonNullable<typeof running> {
   const child = spawn('perl', [...program, ...namedArguments({ ...namedCalls('fallocate'), pid: process.pid })], {
     stdio: ['pipe', 'pipe', 'ignore'],
   });
-  const started = { child, asked: [] as Asked[], timer: undefined as NodeJS.Timeout | undefined };
+  const started = { child, asked: [] as PendingRequest[], timer: undefined as NodeJS.Timeout | undefined };
   const end = (error: Error) => {
     if (running === started) running = undefined;
     for (const { reject } of started.asked.splice(0)) reject(error);

@@ -3,23 +3,23 @@ import { type Clock, delay } from '../../../lib/time/clock.ts';
 import type { ReplicaEndpoint } from './process-calls.ts';
 
 /** How long the API may take before the last endpoint is used. */
-const answerTimeoutMs = 250;
+const responseTimeoutMs = 250;
 
 export class EndpointCache {
-  readonly #ask: (node: string, signal: AbortSignal) => Promise<ReplicaEndpoint>;
+  readonly #request: (node: string, signal: AbortSignal) => Promise<ReplicaEndpoint>;
   readonly #clock: Clock;
   readonly #known = new Map<string, ReplicaEndpoint>();
   /** The nodes with an unanswered request. */
   readonly #pending = new Set<string>();
 
-  constructor(ask: (node: string, signal: AbortSignal) => Promise<ReplicaEndpoint>, clock: Clock) {
-    this.#ask = ask;
+  constructor(request: (node: string, signal: AbortSignal) => Promise<ReplicaEndpoint>, clock: Clock) {
+    this.#request = request;
     this.#clock = clock;
   }
 
   /** Asks the node's agent, which also prepares its replica for a resync. */
   async fresh(node: string, signal: AbortSignal): Promise<ReplicaEndpoint> {
-    const endpoint = await this.#ask(node, signal);
+    const endpoint = await this.#request(node, signal);
     this.#known.set(node, endpoint);
     return endpoint;
   }
@@ -31,10 +31,10 @@ export class EndpointCache {
     if (this.#pending.has(node)) return Promise.resolve(last);
 
     // If the last endpoint is wrong, the failed connection is reported.
-    const answer = this.fresh(node, signal)
+    const response = this.fresh(node, signal)
       .catch(() => last)
       .finally(() => this.#pending.delete(node));
     this.#pending.add(node);
-    return Promise.race([answer, delay(this.#clock, answerTimeoutMs, signal).then(() => last)]);
+    return Promise.race([response, delay(this.#clock, responseTimeoutMs, signal).then(() => last)]);
   }
 }

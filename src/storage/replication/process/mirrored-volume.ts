@@ -29,7 +29,7 @@ export interface MirroredVolumeOptions
   keepFree: number;
   mountPoint: MountPoint;
   change(change: ReplicaRecordChange): Promise<ReplicaRecord>;
-  askEndpoint(node: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint>;
+  requestEndpoint(node: string, term: number, signal: AbortSignal): Promise<ReplicaEndpoint>;
   connect(node: string, endpoint: ReplicaEndpoint, term: number, signal: AbortSignal): Promise<ReplicaChannel>;
   clock: Clock;
   random: Random;
@@ -119,8 +119,8 @@ export class MirroredVolume {
   }
 
   #connector(term: number): WriterOptions['connect'] {
-    const { askEndpoint, connect, clock } = this.#options;
-    const endpoints = new EndpointCache((node, signal) => askEndpoint(node, term, signal), clock);
+    const { requestEndpoint, connect, clock } = this.#options;
+    const endpoints = new EndpointCache((node, signal) => requestEndpoint(node, term, signal), clock);
 
     return async (node, signal) => {
       const isInSync = this.#served?.writer.record.current.includes(node);

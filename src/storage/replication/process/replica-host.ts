@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import type { Removal } from '../../../lib/removal.ts';
 import type { AgentCalls, ProcessCalls, ProcessOptions, ReplicaEndpoint, ServedVolume } from './process-calls.ts';
 
-export type Answer<M extends keyof ProcessCalls> = Awaited<ReturnType<ProcessCalls[M]>>;
+export type CallResponse<M extends keyof ProcessCalls> = Awaited<ReturnType<ProcessCalls[M]>>;
 
 /** The replication process. */
 export interface ReplicaProcess {
@@ -17,8 +17,8 @@ export interface ReplicaProcess {
   readonly mountsDir: string;
   /** Called when the process has exited. Pods may have been using its volumes. */
   onEnd: (() => void) | undefined;
-  answer(answers: AgentCalls): void;
-  call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<Answer<M>>;
+  respond(responses: AgentCalls): void;
+  call<M extends keyof ProcessCalls>(method: M, argument: Parameters<ProcessCalls[M]>[0]): Promise<CallResponse<M>>;
   served(): Promise<ServedVolume[]>;
   way(file: string, term: number): Promise<ReplicaEndpoint>;
   /** Tells it to exit, unless it writes a volume or has a deleted file to save. */

@@ -280,13 +280,13 @@ export class ReplicaServer implements ProcessCalls {
         keepFree,
         clock,
         bootClock,
-        // An agent that does not answer in time has no quorum.
+        // An agent that does not respond in time has no quorum.
         hasQuorum: (until) => this.#agent.call<boolean>('hasQuorum', undefined, until).catch(() => false),
         onLease: (untilMs) => this.leases.publish(file, untilMs),
         logger: this.#logger.child({ file }),
         change: (change: ReplicaRecordChange) =>
           this.#agent.call<ReplicaRecord>('change', changeCallCodec.encode({ file, change }), signal),
-        askEndpoint: (other, term, stopped) =>
+        requestEndpoint: (other, term, stopped) =>
           this.#agent.call<ReplicaEndpoint>('way', endpointCallCodec.encode({ file, node: other, term }), stopped),
         connect: async (other, endpoint, term, stopped) => {
           try {

@@ -19,7 +19,7 @@ import type { Extent } from './volume-replica.ts';
 
 export type ReplicaChannel = Channel<ToReplica, FromReplica>;
 export type Welcome = Extract<FromReplica, { type: 'welcome' }>;
-type Answer = Extract<FromReplica, { id: number }>;
+type ReplicaResponse = Extract<FromReplica, { id: number }>;
 
 /** The connection has closed. Carries the replica's error code, if it sent one. */
 export class LinkEnded extends Error {
@@ -31,14 +31,14 @@ export class LinkEnded extends Error {
   }
 }
 
-/** Asks for a replica's state, and closes the channel. Undefined without an answer. */
+/** Asks for a replica's state, and closes the channel. Undefined without a response. */
 export async function inspect(channel: ReplicaChannel, clock: Clock): Promise<MarkedState | undefined> {
   const timeout = clock.setTimer(followerTimeoutMs, () => channel.close());
   try {
     channel.send({ type: 'inspect' });
     for await (const message of channel.received) if (message.type === 'inspection') return message;
   } catch {
-    // A reset is no answer either. The next connection shows whether the follower is there.
+    // A reset is no response either. The next connection shows whether the follower is there.
   } finally {
     timeout.cancel();
     channel.close();
@@ -49,7 +49,7 @@ export async function inspect(channel: ReplicaChannel, clock: Clock): Promise<Ma
 export class ReplicaLink {
   readonly #channel: ReplicaChannel;
   readonly #clock: Clock;
-  readonly #answers = new Map<number, { resolve(answer: Answer): void; reject(error: Error): void }>();
+  readonly #responses = new Map<number, { resolve(response: ReplicaResponse): void; reject(error: Error): void }>();
   /** The start times of outstanding requests, oldest first. */
   readonly #owed = new Map<unknown, number>();
   readonly #welcome = deferred<Welcome>();
@@ -68,8 +68,8 @@ export class ReplicaLink {
   history: History | undefined;
   checkpoint = 0;
   /** The lease requests since the replica's last message. */
-  unansweredLeaseRequests = 0;
-  onGrant: ((askedMs: number) => void) | undefined;
+  pendingLeaseRequests = 0;
+  onGrant: ((requestedMs: number) => void) | undefined;
   /** The follower's ApplicationLoad. */
   load = 0;
   readonly window: SendWindow;
@@ -127,46 +127,46 @@ export class ReplicaLink {
   /** Does not count as outstanding: no write waits for it. */
   requestLease(request: LeaseRequest): void {
     if (!this.isWelcomed) return;
-    this.unansweredLeaseRequests++;
+    this.pendingLeaseRequests++;
     this.send(request);
   }
 
   /** Rejects with LinkEnded, or with the replica's disk error. */
-  ask(message: (id: number) => ToReplica): Promise<Answer> {
+  request(message: (id: number) => ToReplica): Promise<ReplicaResponse> {
     if (this.#ended) return Promise.reject(this.#ended);
     const id = ++this.#id;
-    const answered = new Promise<Answer>((resolve, reject) => this.#answers.set(id, { resolve, reject }));
+    const responded = new Promise<ReplicaResponse>((resolve, reject) => this.#responses.set(id, { resolve, reject }));
     this.send(message(id));
-    return this.#expect(id, answered);
+    return this.#expect(id, responded);
   }
 
   /** Empty if the follower cannot read the range. */
   async digest(at: number, length: number): Promise<Uint8Array> {
-    const answer = await this.ask((id) => ({ type: 'digest', id, at, length }));
-    assert(answer.type === 'digest', 'a follower answers what it was asked');
-    return answer.digest;
+    const response = await this.request((id) => ({ type: 'digest', id, at, length }));
+    assert(response.type === 'digest', 'a follower answers what it was asked');
+    return response.digest;
   }
 
   /** See VolumeReplica. */
   async extents(at: number, length: number): Promise<Extent[]> {
-    const answer = await this.ask((id) => ({ type: 'extents', id, at, length }));
-    assert(answer.type === 'extents', 'a follower answers what it was asked');
-    return answer.extents;
+    const response = await this.request((id) => ({ type: 'extents', id, at, length }));
+    assert(response.type === 'extents', 'a follower answers what it was asked');
+    return response.extents;
   }
 
   async #ping(): Promise<void> {
-    const answer = await this.ask((id) => ({ type: 'ping', id }));
-    if (answer.type === 'pong') this.load = answer.load;
+    const response = await this.request((id) => ({ type: 'ping', id }));
+    if (response.type === 'pong') this.load = response.load;
   }
 
   close(): void {
     this.#end(new LinkEnded());
   }
 
-  async #expect<T>(what: unknown, answered: Promise<T>): Promise<T> {
+  async #expect<T>(what: unknown, responded: Promise<T>): Promise<T> {
     this.#owed.set(what, this.#clock.monotonicMs());
     try {
-      return await answered;
+      return await responded;
     } finally {
       this.#owed.delete(what);
     }
@@ -176,7 +176,7 @@ export class ReplicaLink {
     try {
       for await (const message of this.#channel.received) {
         this.#lastReceivedMs = this.#clock.monotonicMs();
-        this.unansweredLeaseRequests = 0;
+        this.pendingLeaseRequests = 0;
         if (message.type === 'welcome') {
           if (!(message.revision >= protocolRevision)) return new LinkEnded(unsupportedPeer);
           this.isWelcomed = true;
@@ -184,7 +184,7 @@ export class ReplicaLink {
         } else if (message.type === 'granted') this.onGrant?.(message.askedMs);
         else if (message.type === 'failed' && message.id === 0) return new LinkEnded(message.code);
         else if (message.type === 'here') this.isHung ||= message.isHung === true;
-        else if (message.type !== 'inspection') this.#answer(message);
+        else if (message.type !== 'inspection') this.#respond(message);
       }
     } catch {
       // Whatever the error, the next connection determines the replica's state.
@@ -192,11 +192,11 @@ export class ReplicaLink {
     return new LinkEnded();
   }
 
-  #answer(answer: Answer): void {
-    const waiting = this.#answers.get(answer.id);
-    this.#answers.delete(answer.id);
-    if (answer.type !== 'failed') waiting?.resolve(answer);
-    else waiting?.reject(Object.assign(new Error(`the replica's disk returned ${answer.code}`), { code: answer.code }));
+  #respond(response: ReplicaResponse): void {
+    const waiting = this.#responses.get(response.id);
+    this.#responses.delete(response.id);
+    if (response.type !== 'failed') waiting?.resolve(response);
+    else waiting?.reject(Object.assign(new Error(`the replica's disk returned ${response.code}`), { code: response.code }));
   }
 
   #end(error: LinkEnded): void {
@@ -205,8 +205,8 @@ export class ReplicaLink {
     this.isWhole = false;
     this.#channel.close();
     this.#welcome.reject(error);
-    for (const { reject } of this.#answers.values()) reject(error);
-    this.#answers.clear();
+    for (const { reject } of this.#responses.values()) reject(error);
+    this.#responses.clear();
     this.#closed.resolve(error);
   }
 }

@@ -138,7 +138,7 @@ export class Resync {
   async #keep(at: number, length: number): Promise<void> {
     const { link } = this.#options;
     await link
-      .ask((id) => ({ type: 'keep', id, at, length }))
+      .request((id) => ({ type: 'keep', id, at, length }))
       .catch((error) => {
         throw link.isOpen ? new CannotKeep(`${errorMessage(error)}; free space on its node, or evacuate it`) : error;
       });

@@ -41,9 +41,9 @@ export class Flushes {
     this.#history = history ?? this.#history;
     for (const link of this.#links.values()) if (link.isWhole) this.sendTo(link);
     const checkpoint = checkpointOf(history);
-    const answered = new Promise<void>((resolve, reject) => this.#waiting.push({ order, checkpoint, resolve, reject }));
-    this.answer();
-    return answered;
+    const responded = new Promise<void>((resolve, reject) => this.#waiting.push({ order, checkpoint, resolve, reject }));
+    this.respond();
+    return responded;
   }
 
   sendTo(link: ReplicaLink): void {
@@ -52,18 +52,18 @@ export class Flushes {
     const history = link.history === this.#history ? undefined : this.#history;
     link.history = this.#history;
     link
-      .ask((id) => ({ type: 'flush', id, ...(history && { history }) }))
+      .request((id) => ({ type: 'flush', id, ...(history && { history }) }))
       .then(() => {
         link.flushed = Math.max(link.flushed, order);
         link.checkpoint = Math.max(link.checkpoint, checkpointOf(history));
-        this.answer();
+        this.respond();
       })
       // The flush waits until this replica reconnects, or is removed from the in-sync set.
       .catch(() => undefined);
   }
 
   /** Call this when fewer replicas may be needed. */
-  answer(): void {
+  respond(): void {
     const links = this.#needed().map((node) => this.#links.get(node));
     const isDone = ({ order, checkpoint }: Waiting) =>
       links.every((link) => link?.isWhole && link.flushed >= order && link.checkpoint >= checkpoint);

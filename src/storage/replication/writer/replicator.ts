@@ -114,7 +114,7 @@ export class Replicator {
   async #replicate(): Promise<boolean> {
     const { node, links, lease, recordFill, onWhole, onDeposed, clock, signal } = this.#options;
     const link = new ReplicaLink(await this.#connectInTurn(), clock);
-    link.onGrant = (askedMs) => lease.noteGrant(node, askedMs);
+    link.onGrant = (requestedMs) => lease.noteGrant(node, requestedMs);
 
     try {
       // A strike may be in flight for as long as there is no quorum. Until its result is known, nothing is acknowledged without
@@ -202,7 +202,7 @@ export class Replicator {
 
     // The link has missed the changes before its welcome, so the resync must find them on the disk.
     await locks.settled();
-    if (replica.size > size) await link.ask((id) => ({ type: 'resize', id, size: replica.size }));
+    if (replica.size > size) await link.request((id) => ({ type: 'resize', id, size: replica.size }));
     return welcome;
   }
 

@@ -53,7 +53,7 @@ export interface WriterOptions {
   markEveryMs?: number;
   /** Called with each new end of the replica lease, on `bootClock`. */
   onLease(untilMs: number): void;
-  /** Asks this node's agent. False if the signal is aborted before it answers. */
+  /** Asks this node's agent. False if the signal is aborted before it responds. */
   hasQuorum(signal: AbortSignal): Promise<boolean>;
   clock: Clock;
   bootClock: Clock;
@@ -211,7 +211,7 @@ export class Writer {
     for (const [node, link] of this.#links) if (!this.#isReplica(node) || left.includes(node)) link.close();
     this.#replicateToAll();
     this.#lease.update();
-    this.#flushes.answer();
+    this.#flushes.respond();
   }
 
   async read(at: number, length: number): Promise<Uint8Array> {
@@ -243,9 +243,9 @@ export class Writer {
 
   async resize(size: number): Promise<void> {
     const needed = this.#needed;
-    const asked = [...this.#links].map(async ([node, link]) => {
+    const pending = [...this.#links].map(async ([node, link]) => {
       try {
-        await link.ask((id) => ({ type: 'resize', id, size }));
+        await link.request((id) => ({ type: 'resize', id, size }));
       } catch (error) {
         // A disconnected replica's size is checked on reconnect. One without space continues until a write needs it.
         if (!(error instanceof LinkEnded) && errorCode(error) !== 'ENOSPC' && needed.includes(node)) throw error;
@@ -255,7 +255,7 @@ export class Writer {
 
     // The resync of a replica that connects meanwhile waits for the lock.
     const own = this.#locks.run(size, 1, () => this.#replica.resize(size));
-    await this.#untilStopped(Promise.all([own, ...asked]).finally(() => this.#made++));
+    await this.#untilStopped(Promise.all([own, ...pending]).finally(() => this.#made++));
   }
 
   async flush(): Promise<void> {
@@ -283,12 +283,12 @@ export class Writer {
   async #flushAll(history?: History): Promise<void> {
     this.#stopping.signal.throwIfAborted();
     const made = this.#made;
-    const answered = this.#flushes.request(history);
+    const responded = this.#flushes.request(history);
     this.#health.scheduleCheck();
     const own = this.#replica.sync().then(async () => {
       if (history && !this.isStopped) await this.#replica.setState({ history, baseline: this.#baseline });
     });
-    await this.#untilStopped(Promise.all([own, answered]));
+    await this.#untilStopped(Promise.all([own, responded]));
     // The disk may have lost earlier writes meanwhile.
     this.#stopping.signal.throwIfAborted();
     this.#safe = Math.max(this.#safe, made);
@@ -473,7 +473,7 @@ export class Writer {
       this.#updateMembers();
       // The next hello tells it that it is still behind.
       if (!this.#record.current.includes(node)) this.#links.get(node)?.close();
-      this.#flushes.answer();
+      this.#flushes.respond();
     }
   }
 

@@ -63,13 +63,13 @@ async function explainAll(cluster: Cluster): Promise<Verdict[]> {
 /** An object that has been deleted since the list has no verdict. */
 async function explain(owner: User, resource: string, object: Named, agent: Agent): Promise<Verdict[]> {
   const { namespace = 'default', name } = object;
-  const answer = await owner
+  const response = await owner
     .get<Explanation>(`/kontiki/why?of=${resource}/${name}&namespace=${namespace}`, agent)
     .catch((error) => (error instanceof HttpError && error.status === 404 ? undefined : Promise.reject(error)));
-  if (!answer || answer.state === 'gone') return [];
+  if (!response || response.state === 'gone') return [];
 
-  const { state, health, why } = answer;
-  const codes = codesOf(answer);
+  const { state, health, why } = response;
+  const codes = codesOf(response);
   const isGood = resources[resource]![1].test(state) && codes.length === 0;
   const says = !isGood ? 'broken' : health === 'suspect' ? 'suspect' : 'healthy';
   return [

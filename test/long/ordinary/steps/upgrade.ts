@@ -38,7 +38,7 @@ const teamCommands = [
 ];
 const nodeCommands = ['status', 'doctor', 'alert list', 'member list', 'backup create --volumes', 'backup list'];
 
-/** Replaces every pod, deploys everything again, and records the answers. */
+/** Replaces every pod, deploys everything again, and records the responses. */
 async function observe(month: Month, version: string): Promise<Behavior> {
   const { cluster } = month;
   const exitCodes: Record<string, number> = {};

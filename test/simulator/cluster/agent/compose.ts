@@ -173,7 +173,7 @@ const simulatedParts = agentParts
 
 function serve({ host }: SimProcess, context: ServingContext): ReturnType<typeof servingPart> {
   const { options, hostInfo, signal, ledger, endpointsSynced, onStart } = context;
-  const answer = async ([what, ...names]: string[], gone: AbortSignal) => {
+  const respond = async ([what, ...names]: string[], gone: AbortSignal) => {
     const { capacity, usage } = hostInfo;
     if (what === 'summary')
       return { capacity, allocatable: ledger.allocatable, reserved: ledger.reserved(), usage: await usage() };
@@ -194,7 +194,7 @@ function serve({ host }: SimProcess, context: ServingContext): ReturnType<typeof
     const served =
       path[0] === 'volumes'
         ? serveVolume(volumeSourcesOf(context), { request, response, names: path.slice(1), query }, gone.signal)
-        : answer(path, gone.signal).then((body) => send(200, body));
+        : respond(path, gone.signal).then((body) => send(200, body));
     served.catch((error: unknown) => {
       const { code, status } = error instanceof StatusError ? error : serviceUnavailable(errorMessage(error));
       if (response.headersSent) response.destroy();

@@ -47,11 +47,11 @@ async function guard(process: SimProcess, { leaseSocket, awayFile, aloneFile, st
   const replicaLeases = new ReplicaLeases(process, dataDir);
   let nextExpiryMs = Number.POSITIVE_INFINITY;
   for (;;) {
-    const askedMs = clock.monotonicMs();
-    const waitMs = Math.min(Math.max(Math.min(untilMs + stopAfterMs, nextExpiryMs) - askedMs, lastTimeoutMs), timeoutMs);
+    const requestedMs = clock.monotonicMs();
+    const waitMs = Math.min(Math.max(Math.min(untilMs + stopAfterMs, nextExpiryMs) - requestedMs, lastTimeoutMs), timeoutMs);
     const leftMs = !isAlone() || away() !== returnedFrom ? await daemon.remainingMs(waitMs) : 0;
     if (leftMs) {
-      untilMs = Math.max(untilMs, askedMs + leftMs);
+      untilMs = Math.max(untilMs, requestedMs + leftMs);
       if (daemon.wasGone) returnedFrom = away();
       daemon.wasGone = false;
     }
@@ -122,7 +122,7 @@ class LeaseConnection {
   readonly #process: SimProcess;
   readonly #path: string;
   #socket: Duplex | undefined;
-  #answer: (remainingMs: number | undefined) => void = () => undefined;
+  #respond: (remainingMs: number | undefined) => void = () => undefined;
 
   constructor(process: SimProcess, path: string) {
     this.#process = process;
@@ -132,36 +132,36 @@ class LeaseConnection {
   async remainingMs(waitMs: number): Promise<number | undefined> {
     const { clock } = this.#process.host;
     const endMs = clock.monotonicMs() + waitMs;
-    const first = await this.#ask(endMs);
+    const first = await this.#request(endMs);
     if (first !== undefined || clock.monotonicMs() >= endMs) return first;
     await this.#connect();
-    return this.#ask(endMs);
+    return this.#request(endMs);
   }
 
   async #connect(): Promise<void> {
     const socket = await this.#process.host.sockets.dial(this.#path).catch(() => undefined);
     this.#socket = socket;
     if (!socket) this.wasGone = true;
-    const lost = () => socket === this.#socket && this.#answer(undefined);
+    const lost = () => socket === this.#socket && this.#respond(undefined);
     socket?.on('end', lost).on('error', lost);
     socket?.on('data', (bytes: Buffer) => {
       const [, digits] = /"remainingMs":(\d+)\}/.exec(bytes.toString()) ?? [];
-      if (digits) this.#answer(Number(digits));
+      if (digits) this.#respond(Number(digits));
     });
   }
 
-  async #ask(endMs: number): Promise<number | undefined> {
+  async #request(endMs: number): Promise<number | undefined> {
     const { clock } = this.#process.host;
     const socket = this.#socket;
     if (!socket?.readable) return void socket?.destroy();
     const { promise, resolve } = Promise.withResolvers<number | undefined>();
-    this.#answer = resolve;
+    this.#respond = resolve;
     const timer = clock.setTimer(endMs - clock.monotonicMs(), () => resolve(undefined));
     socket.write('GET /lease HTTP/1.1\r\nHost: kontiki\r\n\r\n');
-    const answer = await promise;
+    const result = await promise;
     timer.cancel();
     // A late reply must not be mistaken for the next one.
-    if (answer === undefined) socket.destroy();
-    return answer;
+    if (result === undefined) socket.destroy();
+    return result;
   }
 }

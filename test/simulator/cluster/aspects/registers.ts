@@ -1,5 +1,5 @@
 /**
- * Clients read, write and watch ConfigMaps through all servers. The committed state gives the one order of writes, so each answer
+ * Clients read, write and watch ConfigMaps through all servers. The committed state gives the one order of writes, so each response
  * is checked at once. Invariants: the API is linearizable, and watches are complete and ordered.
  */
 
@@ -52,7 +52,7 @@ export const registers = defineAspect({ 'read and write': 6, watch: 2 }, (cluste
       if (kind === 'patch') return client.patch(configMaps, name, 'merge', { data }, { namespace, signal });
       return client.update(configMaps, { ...seen!, data }, { signal });
     });
-    const answer = await attempt(
+    const response = await attempt(
       sent.catch((error: unknown) => {
         if (!(error instanceof StatusError && error.status.code === 409)) throw error;
         refused.add(data.value);
@@ -60,19 +60,19 @@ export const registers = defineAspect({ 'read and write': 6, watch: 2 }, (cluste
         return undefined;
       }),
     );
-    world.count(`API: ${kind} ${answer ? 'succeeds' : 'fails'}`);
-    if (!answer || state.epoch !== epoch) return undefined;
-    const { revision, value } = versionOf(answer);
+    world.count(`API: ${kind} ${response ? 'succeeds' : 'fails'}`);
+    if (!response || state.epoch !== epoch) return undefined;
+    const { revision, value } = versionOf(response);
     const versions = history.filter((one) => one.name === name);
     const missed = versions.find((one) => one.revision > revision && one.revision <= calledAt);
     if (missed) fail(`${kind} ${name} returns revision ${revision}, but ${missed.revision} was committed before it began`);
-    if (kind === 'get') return answer;
+    if (kind === 'get') return response;
     const at = versions.findIndex((one) => one.value === data.value);
     if (value !== data.value || versions[at]?.revision !== revision) fail(`${data.value} is acknowledged, but not committed`);
     if (versions.findLastIndex((one) => one.value === value) !== at) fail(`the write of ${value} took effect twice`);
     if (kind === 'update' && (versions[at - 1]?.revision ?? 0) > versionOf(seen!).revision)
       fail(`${value} overwrites a newer version`);
-    return answer;
+    return response;
   }
 
   async function client(random: Random): Promise<void> {

@@ -6,10 +6,10 @@ import { startControllerManager } from '../../../../src/daemon/leader/controller
 import type { ControllerRunner } from '../../../../src/daemon/leader/controller-protocol.ts';
 import { peerAddress } from '../../../../src/lib/net/addresses.ts';
 import { ThreadRpc } from '../../../../src/lib/process/thread-rpc.ts';
-import { summaryReader } from '../../../../src/peer/ask-summary.ts';
 import { type EntryBatch, unpackEntries } from '../../../../src/peer/log/entry-batch.ts';
 import { runNodePeer } from '../../../../src/peer/node-peer.ts';
 import type { PeerRunner } from '../../../../src/peer/peer-protocol.ts';
+import { summaryReader } from '../../../../src/peer/summary-request.ts';
 import type { SimProcess } from '../kernel/index.ts';
 import type { SimCluster } from './cluster.ts';
 import { DurabilityAudit } from './durability.ts';
@@ -75,7 +75,7 @@ export function peerRunner({ world, network, leases }: SimCluster, daemon: SimPr
         openLog: (_directory, mayBlock) => audit.openLog({ mayBlock }),
         logLimits: limits && { logEntriesMax: limits.logEntriesMax },
         onStarted: () => leases.observe(thread, peer, options.raftDir !== undefined),
-        askAgent: summaryReader(thread.host, options.agentSocket),
+        callAgent: summaryReader(thread.host, options.agentSocket),
         connect: (served, unhurried) => new ThreadRpc(far, served, unhurried),
         logger: thread.logger,
       });

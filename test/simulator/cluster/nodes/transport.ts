@@ -45,7 +45,7 @@ export class SimTransport implements t.Transport {
   readonly #services = new Map<string, t.ServiceHandler>();
   readonly #onConnection: ((peer: string, connected: boolean) => void)[] = [];
   readonly #seenGossip = new WeakSet<Uint8Array>();
-  #onAsk: t.AskHandler | undefined;
+  #onRequest: t.RequestHandler | undefined;
   #allowsLongSilence = (_peer: string) => false;
   #isClosed = false;
 
@@ -93,8 +93,8 @@ export class SimTransport implements t.Transport {
     this.#process.post(() => this.connected().forEach(this.reconnect));
   }
 
-  onAsk(handler: t.AskHandler): void {
-    this.#onAsk = handler;
+  onRequest(handler: t.RequestHandler): void {
+    this.#onRequest = handler;
   }
 
   allowLongSilence(isAllowed: (peer: string) => boolean): void {
@@ -159,26 +159,26 @@ export class SimTransport implements t.Transport {
     });
   }
 
-  async askMember(to: string, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  async requestFromMember(to: string, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     return this.#exchange(this.#link(to).other.own, request, signal);
   }
 
-  async ask(address: string, request: Uint8Array, signal: AbortSignal, peer = ''): Promise<t.Answer> {
+  async request(address: string, request: Uint8Array, signal: AbortSignal, peer = ''): Promise<t.TransportResponse> {
     const other = this.#links.get(peer)?.other.own ?? (await abortable(this.#reach(address), signal));
     if (!other) throw new TransportError('AskFailed', `no connection to ${address}`);
-    return { from: other.id, answer: await this.#exchange(other, request, signal) };
+    return { from: other.id, response: await this.#exchange(other, request, signal) };
   }
 
   #exchange(other: SimTransport, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const [there, back] = [this.#flowTo(other), other.#flowTo(this)];
-    const answered = new Promise<Uint8Array>((resolve, reject) => {
+    const responded = new Promise<Uint8Array>((resolve, reject) => {
       const fail = () => back.send(() => reject(new TransportError('AskFailed', 'the request got no response')));
       there.send(() => {
-        if (!other.#onAsk || other.#isClosed) fail();
-        else other.#onAsk(this.id, request).then((answer) => back.send(() => resolve(answer)), fail);
+        if (!other.#onRequest || other.#isClosed) fail();
+        else other.#onRequest(this.id, request).then((response) => back.send(() => resolve(response)), fail);
       });
     });
-    return abortable(answered, signal).catch((error: unknown) => {
+    return abortable(responded, signal).catch((error: unknown) => {
       throw error instanceof TransportError ? error : new TransportError('AskFailed', 'the request timed out');
     });
   }

@@ -26,10 +26,10 @@ export class VirtualIp {
     return {
       prepare: () => undefined,
       linkTo: async () => ({ ifname: 'eth0' }) as Link,
-      answererOf: async () => {
-        const answerer = others().find((holder) => this.#network.isOpen(computer, holder));
+      responderOf: async () => {
+        const responder = others().find((holder) => this.#network.isOpen(computer, holder));
         await delay(host.clock, probeMs);
-        return answerer?.name;
+        return responder?.name;
       },
       ownersOf: async () => new Map(),
       assign: async () => {

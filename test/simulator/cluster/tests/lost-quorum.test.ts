@@ -27,7 +27,7 @@ const sent = ({ notifications }: SimCluster): string[] =>
 
 const lossOn = async (cluster: SimCluster, node: SimNode) => (await cluster.call(node, 'GET /status', undefined))?.noQuorum;
 
-async function answersLocally(cluster: SimCluster, node: SimNode, unreachable: string[]): Promise<void> {
+async function respondsLocally(cluster: SimCluster, node: SimNode, unreachable: string[]): Promise<void> {
   const startMs = cluster.world.nowMs;
   const loss = await lossOn(cluster, node);
   assert.equal(loss?.unreachable, unreachable);
@@ -57,7 +57,7 @@ test('two survivors of five notify once, also when the first node restarts, and 
     await first.stop();
     first.start();
     await eventually(cluster, () => first.isReady, 20_000);
-    await answersLocally(cluster, first, ['n3', 'n4', 'n5']);
+    await respondsLocally(cluster, first, ['n3', 'n4', 'n5']);
     await cluster.sleep(40_000);
     assert.equal(sent(cluster), ['firing']);
     assert.is(pings(cluster), pingsBefore);
@@ -79,7 +79,7 @@ test('a learner notifies when the only voter is lost, and a worker reports it', 
 
     voter.host.powerOff();
     await eventually(cluster, () => sent(cluster).length > 0, 45_000);
-    await answersLocally(cluster, learner, ['n1']);
+    await respondsLocally(cluster, learner, ['n1']);
     assert.equal((await lossOn(cluster, worker))?.unreachable, ['n1']);
   }));
 

@@ -44,17 +44,17 @@ class FuseFile implements MountedFile {
   request<T>(caller: SimProcess, work: (served: ServedFile) => Promise<T>): Promise<T> {
     const server = this.#server;
     return new Promise((resolve, reject) => {
-      const answer = (settle: () => void) => {
+      const respond = (settle: () => void) => {
         server.onEnd.delete(onEnd);
         caller.post(settle);
       };
-      const onEnd = () => answer(() => reject(systemError('ENOTCONN', 'transport endpoint is not connected')));
+      const onEnd = () => respond(() => reject(systemError('ENOTCONN', 'transport endpoint is not connected')));
       if (!server.isAlive) return onEnd();
       server.onEnd.add(onEnd);
       server.post(() =>
         work(this.#served).then(
-          (value) => answer(() => resolve(value)),
-          (error) => answer(() => reject(error)),
+          (value) => respond(() => resolve(value)),
+          (error) => respond(() => reject(error)),
         ),
       );
     });

@@ -51,7 +51,7 @@ async function* vanishing(user: User): ReturnType<Behavior['run']> {
   yield ['a new pod on a vanished volume', [(await user.warning('too-late')).reason, onHost(user, 'ls disk')]];
 }
 
-/** A FUSE mount whose server never answers. Its calls fail once the input has ended. */
+/** A FUSE mount whose server never responds. Its calls fail once the input has ended. */
 const hungMount = `mkdir nas; exec 3<>/dev/fuse
   mount -i -t fuse -o fd=3,rootmode=40000,user_id=0,group_id=0,allow_other nas nas
   echo mounted; cat; exec 3>&-; umount --lazy nas`;

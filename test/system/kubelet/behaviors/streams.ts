@@ -34,7 +34,7 @@ async function onTerminal({ node }: User, pod: string, script: string): Promise<
 }
 
 /** The container ends only after its output has arrived, since containerd drops what is still on its way. */
-async function answerOf(user: User): Promise<unknown> {
+async function responseOf(user: User): Promise<unknown> {
   await user.ready('answering');
   const kubectl = execFile('nsenter', [...user.node.kubectlArgs, 'attach', '--stdin', '--quiet', 'answering']);
   const closed = once(kubectl, 'close');
@@ -125,7 +125,7 @@ export const streams: Behavior = {
       await user.ready(pod);
       return user.kubectl(['attach', '--stdin', '--quiet', pod], input);
     };
-    yield ['the output of attach', await answerOf(user)];
+    yield ['the output of attach', await responseOf(user)];
     yield ['output from before the attach', await earlyOutputOf(user)];
     yield ['a dump to a slow reader', await slowDumpOf(user)];
     (await stuckReader(user, 'abandoned')).kubectl.kill('SIGKILL');

@@ -234,7 +234,7 @@ spec:
     // Admission uses the presets that the serving node knows, and a read waits until that node is up to date.
     const { namespace } = bench;
     for (const { number } of bench.lab.state.peers)
-      await bench.lab.ask((client) => client.get(presets, 'allow-database', { namespace }), number);
+      await bench.lab.request((client) => client.get(presets, 'allow-database', { namespace }), number);
     const pod = (name: string, more = '') =>
       `apiVersion: v1\nkind: Pod${websiteTemplate(more).replaceAll(/^ {2}/gm, '').replace('metadata: {', `metadata: {name: ${name}, `)}`;
     await bench.ok('create -f -', [], { input: pod('website') });

@@ -87,7 +87,7 @@ const probes: SeedCase = {
   because: 'fragments of 000 and 001, put into a pod; delays belong beside httpGet, not into it, and are shortened',
   async run(bench) {
     // One write: httpd expects headers in the first bytes that it gets.
-    const answer = `
+    const response = `
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: healthz}
@@ -109,7 +109,7 @@ data:
     const tcp = (probe: string, port: number) =>
       `    ${probe}: {tcpSocket: {port: ${port}}, periodSeconds: 1, timeoutSeconds: 30, failureThreshold: 60}\n`;
     await bench.apply(
-      answer +
+      response +
         script('http', 'Always', 'exec httpd -f -p 8080 -h /www', headers) +
         script('tcp', 'Always', 'exec httpd -f -p 8080', tcp('livenessProbe', 8080)) +
         script('not-ready', 'Always', 'exec httpd -f -p 8080', tcp('readinessProbe', 8081)),

@@ -69,8 +69,8 @@ const identity: SeedCase = {
       shows(await bench.ok(`get pvc www-${name}`), /Bound +pvc-\S+ +16Mi +RWO /);
       await bench.ok(`exec ${name} -- sh -c`, [`echo ${name} >/usr/share/nginx/html/index.html; sync`]);
     }
-    const ask = `wget -q -O - http://web-0.nginx.${bench.namespace}.svc.cluster.local/`;
-    const showsPage = () => bench.prints('web-0\n', 'exec web-1 -- sh -c', [ask]);
+    const request = `wget -q -O - http://web-0.nginx.${bench.namespace}.svc.cluster.local/`;
+    const showsPage = () => bench.prints('web-0\n', 'exec web-1 -- sh -c', [request]);
     const address = async () => (await activePods(bench)).get('web-0')?.status?.podIP;
     const before = await address();
     await showsPage();

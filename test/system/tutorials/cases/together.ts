@@ -49,8 +49,8 @@ spec:
     ]);
     shows(await bench.ok('get pod two-containers'), /two-containers +1\/2 +(NotReady|Completed) +0 /);
     const hello = 'Hello from the debian container\n';
-    const ask = 'wget -q -O - http://localhost/';
-    await bench.prints(hello, 'exec two-containers -c nginx-container -- sh -c', [ask]);
+    const request = 'wget -q -O - http://localhost/';
+    await bench.prints(hello, 'exec two-containers -c nginx-container -- sh -c', [request]);
     assert.is(readFileSync(`${data}/index.html`, 'utf8'), hello);
   },
 };
@@ -81,8 +81,8 @@ spec:
     const node = await execute('nsenter', [`--net=${netnsFile}`, 'sh', '-c', spaces]);
     assert.is(await bench.sh('nginx', spaces, 'shell'), node.stdout);
     assert.is(await bench.sh('nginx', `kill -0 ${process.pid} && echo seen`, 'shell'), 'seen\n');
-    const ask = [`--net=${netnsFile}`, 'busybox', 'wget', '-q', '-O', '-', 'http://127.0.0.1/'];
-    await bench.lab.eventually('its page', async () => (await execute('nsenter', ask)).stdout === 'welcome' || undefined);
+    const request = [`--net=${netnsFile}`, 'busybox', 'wget', '-q', '-O', '-', 'http://127.0.0.1/'];
+    await bench.lab.eventually('its page', async () => (await execute('nsenter', request)).stdout === 'welcome' || undefined);
     shows(await bench.terminal('attach -it nginx -c shell', 'echo sum $((40+2)); exit\n'), 'sum 42');
     await bench.podUntil('nginx', 'has its shell again', (pod) => pod.status?.containerStatuses?.[1]?.restartCount === 1);
   },
@@ -186,8 +186,8 @@ const shell: SeedCase = {
   because: 'what it then asks is there in the StatefulSets of the same tutorial',
   async run(bench) {
     const run = 'run -i --tty --image busybox dns-test --restart=Never --rm /bin/sh';
-    const ask = 'nslookup kubernetes.default.svc.cluster.local';
-    const seen = await bench.terminal(run, `echo sum $((40+2)); ${ask}; exit\n`);
+    const request = 'nslookup kubernetes.default.svc.cluster.local';
+    const seen = await bench.terminal(run, `echo sum $((40+2)); ${request}; exit\n`);
     shows(seen, 'sum 42');
     shows(seen, 'Address: 10.77.128.1');
     shows(seen, 'pod "dns-test" deleted');

@@ -21,9 +21,9 @@ test('a plugin that asks for nonsense or stays silent is named, and its devices 
   await plugins.start();
   const register = async (resource: string, version?: string) => {
     const plugin = new TestDevicePlugin({ resource, dir }, ['a']);
-    const answer = await plugin.start(version).catch(String);
+    const response = await plugin.start(version).catch(String);
     await plugin.stop();
-    return String(answer);
+    return String(response);
   };
   assert.match(await register('example.com/gpu', 'v1alpha'), /"v1alpha" is not supported by kubelet/);
   assert.match(await register('gpu'), /the ResourceName "gpu" is invalid/);

@@ -27,16 +27,16 @@ test('exporters hear which container has which device, and what works', async ()
     ownProcessors: { main: '0,2-3' },
   });
   const server = await servePodResources(dir, stock, { devicesOf: () => [] }, () => [1, 2, 3]);
-  const ask = (name: keyof typeof podResourcesCalls, request: object = {}) =>
+  const send = (name: keyof typeof podResourcesCalls, request: object = {}) =>
     call(join(dir, 'kubelet.sock'), `${podResourcesService}/${name}`, podResourcesCalls[name] as Method, request, {
       timeoutMs: 30_000,
     });
   const a = { resourceName: gpu, deviceIds: ['a'], topology: { nodes: [{}, { ID: 1 }] } };
   const web = { name: 'web', namespace: 'shop', containers: [{ name: 'main', devices: [a], cpuIds: [0, 2, 3] }] };
-  assert.equal(await ask('List'), { podResources: [web] });
-  assert.equal(await ask('Get', { podName: 'web', podNamespace: 'shop' }), { podResources: web });
-  assert.match(String(await ask('Get', { podName: 'web' }).catch(String)), /NotFound desc = pod web in namespace {2}not found/);
-  assert.equal(await ask('GetAllocatableResources'), { devices: [a], cpuIds: [1, 2, 3] });
+  assert.equal(await send('List'), { podResources: [web] });
+  assert.equal(await send('Get', { podName: 'web', podNamespace: 'shop' }), { podResources: web });
+  assert.match(String(await send('Get', { podName: 'web' }).catch(String)), /NotFound desc = pod web in namespace {2}not found/);
+  assert.equal(await send('GetAllocatableResources'), { devices: [a], cpuIds: [1, 2, 3] });
   await server.close();
   rmSync(dir, { recursive: true });
 });

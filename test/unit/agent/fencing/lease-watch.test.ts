@@ -4,13 +4,13 @@ import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 
-function watch(answer: () => number | undefined | Promise<number | undefined>, isAlone = () => false) {
+function watch(respond: () => number | undefined | Promise<number | undefined>, isAlone = () => false) {
   const clock = new ManualClock();
   const seen: string[] = [];
   const first: string[] = [];
   const overdue: boolean[] = [];
   const lease = new LeaseWatch({
-    ask: async () => answer(),
+    request: async () => respond(),
     isAlone,
     events: { record: (_about, type, reason) => void seen.push(`${type} ${reason}`) },
     node: () => ({ metadata: { name: 'one', uid: 'u' } }) as never,
@@ -36,17 +36,17 @@ test('a renewed lease is held, and nothing is reported', async () => {
 });
 
 test('it is asked about every second, and twice as often as soon as it is no longer renewed', async () => {
-  let asked = 0;
+  let requests = 0;
   let remainingMs = 3_800;
   const { clock, lease } = watch(() => {
-    asked++;
+    requests++;
     return remainingMs;
   });
   await clock.advance(60_000);
-  assert.is(asked, 61);
+  assert.is(requests, 61);
   remainingMs = 2_400;
   await clock.advance(10_000);
-  assert.is(asked, 61 + 2 + 17, 'from when less than 2.5 s are left');
+  assert.is(requests, 61 + 2 + 17, 'from when less than 2.5 s are left');
   await lease.stop();
 });
 
@@ -64,16 +64,16 @@ test('it is overdue as soon as 2.5 s are left, also between two polls, and until
 });
 
 test('without answers it is lost when it runs out, and regained with the next grant', async () => {
-  let answer: number | undefined = 3_800;
-  const { clock, seen, lease } = watch(() => answer);
+  let result: number | undefined = 3_800;
+  const { clock, seen, lease } = watch(() => result);
   await clock.advance(1_000);
-  answer = undefined;
+  result = undefined;
   await clock.advance(3_700);
   assert.ok(lease.held);
   await clock.advance(200);
   assert.not(lease.held);
   assert.equal(seen, ['Warning NodeLeaseLost', 'lost']);
-  answer = 3_800;
+  result = 3_800;
   await clock.advance(600);
   assert.ok(lease.held);
   assert.equal(seen.slice(2), ['Normal NodeLeaseRegained', 'regained']);
@@ -92,8 +92,8 @@ test('one that was renewed just before its end is not lost', async () => {
 });
 
 test('it is lost in time although the daemon takes a question and never answers', async () => {
-  let answered = 0;
-  const { clock, seen, lease } = watch(() => (answered++ === 0 ? 2_000 : new Promise(() => {})));
+  let responded = 0;
+  const { clock, seen, lease } = watch(() => (responded++ === 0 ? 2_000 : new Promise(() => {})));
   await clock.advance(2_001);
   assert.equal(seen, ['Warning NodeLeaseLost', 'lost']);
   assert.not(lease.held);
@@ -101,8 +101,8 @@ test('it is lost in time although the daemon takes a question and never answers'
 
 test('a late answer extends from the asking, not from the answering', async () => {
   const { promise, resolve } = Promise.withResolvers<number>();
-  let asked = 0;
-  const { clock, lease } = watch(() => (asked++ === 0 ? promise : undefined));
+  let requests = 0;
+  const { clock, lease } = watch(() => (requests++ === 0 ? promise : undefined));
   await clock.advance(900);
   resolve(1_000);
   await clock.advance(50);
@@ -136,17 +136,17 @@ test('a single node needs no reply, and gets a full lease period when another no
   await lease.stop();
 });
 
-/** The agent stalls for longer than its lease, `atMs` after the start. Answers take 50 ms; `after` is the answer from then on. */
+/** The agent stalls for longer than its lease, `atMs` after the start. Answers take 50 ms; `after` is the response from then on. */
 async function stalled(atMs: number, after: number | undefined) {
-  let answer: number | undefined = 5_000;
+  let result: number | undefined = 5_000;
   const watched = watch(async () => {
-    const given = answer;
+    const given = result;
     await null;
     await new Promise<void>((resolve) => watched.clock.setTimer(50, resolve));
     return given;
   });
   await watched.clock.advance(atMs);
-  answer = after;
+  result = after;
   watched.clock.stall(10_000);
   return watched;
 }

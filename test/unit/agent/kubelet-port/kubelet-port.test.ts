@@ -26,12 +26,12 @@ const tls = { ca: ca.cert, ...(await issue('one', [], 'server')) };
 
 /** Who may use which subresources of the node. */
 const rights: Record<string, string[]> = { prometheus: ['metrics'], admin: ['proxy'], 'system:node:two': ['proxy'] };
-const asked: string[] = [];
+const requested: string[] = [];
 const client = {
   async create(_: unknown, review: object) {
     const { spec } = review as TokenReview | SubjectAccessReview;
     if ('token' in spec) {
-      asked.push('token');
+      requested.push('token');
       const username = Object.keys(rights).find((name) => spec.token === `token-of-${name}`);
       // Only the leaver's token has a record.
       const jti = `JTI=00000000-0000-${username === 'leaver' ? 8 : 4}000-8000-000000000000`;
@@ -39,7 +39,7 @@ const client = {
       return { status: username ? { authenticated: true, user } : { user: {} } };
     }
     const { verb, resource, subresource = '', name } = spec.resourceAttributes!;
-    asked.push(`${spec.user} ${verb} ${subresource}`);
+    requested.push(`${spec.user} ${verb} ${subresource}`);
     return { status: { allowed: resource === 'nodes' && name === 'one' && !!rights[spec.user!]?.includes(subresource) } };
   },
 } as unknown as KubeletPortOptions['client'];
@@ -49,7 +49,7 @@ async function open(more: Partial<KubeletPortOptions> = {}) {
   const port = await freePort();
   const kubelet = new KubeletPort({
     ...{ nodeName: 'one', address: '127.0.0.1', port, client, clock: systemClock, logger: silentLogger },
-    answer: (request, response) => response.end(`${request.method} ${request.url}`),
+    respond: (request, response) => response.end(`${request.method} ${request.url}`),
     warn: () => undefined,
     onChange: () => listening.resolve(),
     ...more,
@@ -63,7 +63,7 @@ interface Caller {
   method?: string;
 }
 
-function ask(port: number, path: string, { token, certificate, method = 'GET' }: Caller = {}): Promise<[number, string]> {
+function send(port: number, path: string, { token, certificate, method = 'GET' }: Caller = {}): Promise<[number, string]> {
   return new Promise((resolve, reject) => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     const trust = { ca: ca.cert, ...certificate, agent: false };
@@ -80,22 +80,22 @@ test('only who may use the fitting subresource of the node gets an answer', asyn
   try {
     const prometheus = { token: 'token-of-prometheus' };
     const admin = { certificate: await issue('admin', [], 'client') };
-    for (const path of ['/metrics', '/healthz', '/pods', '/']) assert.is((await ask(port, path))[0], 401, path);
-    assert.is((await ask(port, '/metrics', { token: 'guessed' }))[0], 401);
+    for (const path of ['/metrics', '/healthz', '/pods', '/']) assert.is((await send(port, path))[0], 401, path);
+    assert.is((await send(port, '/metrics', { token: 'guessed' }))[0], 401);
     const foreign = await issue('admin', [], 'client', await createCa(linuxHost(), 'ca'));
-    assert.is((await ask(port, '/pods', { certificate: foreign }))[0], 401, 'of another authority');
-    assert.equal(await ask(port, '/metrics/cadvisor?a=1', prometheus), [200, 'GET /metrics/cadvisor?a=1']);
+    assert.is((await send(port, '/pods', { certificate: foreign }))[0], 401, 'of another authority');
+    assert.equal(await send(port, '/metrics/cadvisor?a=1', prometheus), [200, 'GET /metrics/cadvisor?a=1']);
     const refusal = 'Forbidden (user=prometheus, verb=get, resource=nodes, subresource(s)=[pods proxy])\n';
-    assert.equal(await ask(port, '/pods', prometheus), [403, refusal]);
-    assert.is((await ask(port, '/metrics/../pods', prometheus))[0], 403, 'dots lead nowhere else');
-    assert.is((await ask(port, '/constructor', prometheus))[0], 403);
-    assert.equal(await ask(port, '/pods', admin), [200, 'GET /pods']);
-    assert.equal(await ask(port, '/containerLogs/a/b/c?follow=1', admin), [200, 'GET /logs/a/b/c?follow=1']);
-    assert.is((await ask(port, '/metrics', admin))[0], 403, 'proxy is another permission');
-    assert.is((await ask(port, '/images', admin))[0], 404, 'the agent answers that to the API alone');
-    assert.is((await ask(port, '/pods', { ...admin, method: 'POST' }))[0], 405);
+    assert.equal(await send(port, '/pods', prometheus), [403, refusal]);
+    assert.is((await send(port, '/metrics/../pods', prometheus))[0], 403, 'dots lead nowhere else');
+    assert.is((await send(port, '/constructor', prometheus))[0], 403);
+    assert.equal(await send(port, '/pods', admin), [200, 'GET /pods']);
+    assert.equal(await send(port, '/containerLogs/a/b/c?follow=1', admin), [200, 'GET /logs/a/b/c?follow=1']);
+    assert.is((await send(port, '/metrics', admin))[0], 403, 'proxy is another permission');
+    assert.is((await send(port, '/images', admin))[0], 404, 'the agent answers that to the API alone');
+    assert.is((await send(port, '/pods', { ...admin, method: 'POST' }))[0], 405);
     const node = { certificate: await issue('system:node:two', ['system:nodes'], 'client') };
-    assert.is((await ask(port, '/pods', node))[0], 403, "nodes may not read each other's kubelet API");
+    assert.is((await send(port, '/pods', node))[0], 403, "nodes may not read each other's kubelet API");
   } finally {
     await kubelet.close();
   }
@@ -107,16 +107,16 @@ test('the API is asked once for a while, and sooner after a refusal', async () =
   kubelet.renewTls(tls);
   try {
     const prometheus = { token: 'token-of-prometheus' };
-    asked.length = 0;
-    for (let round = 0; round < 3; round++) await ask(port, '/metrics', prometheus);
-    assert.equal(asked, ['token', 'prometheus get metrics']);
-    await ask(port, '/stats/summary', prometheus);
+    requested.length = 0;
+    for (let round = 0; round < 3; round++) await send(port, '/metrics', prometheus);
+    assert.equal(requested, ['token', 'prometheus get metrics']);
+    await send(port, '/stats/summary', prometheus);
     await clock.advance(11_000);
-    await ask(port, '/stats/summary', prometheus);
-    assert.equal(asked.slice(2), ['prometheus get stats', 'prometheus get stats']);
+    await send(port, '/stats/summary', prometheus);
+    assert.equal(requested.slice(2), ['prometheus get stats', 'prometheus get stats']);
     await clock.advance(120_000);
-    await ask(port, '/metrics', prometheus);
-    assert.equal(asked.slice(4), ['token', 'prometheus get metrics']);
+    await send(port, '/metrics', prometheus);
+    assert.equal(requested.slice(4), ['token', 'prometheus get metrics']);
   } finally {
     await kubelet.close();
   }
@@ -128,11 +128,11 @@ test('the expiry of a certificate is checked for each request, not only in the h
   kubelet.renewTls(tls);
   try {
     const certificate = await issue('admin', [], 'client');
-    assert.is((await ask(port, '/pods', { certificate }))[0], 200);
+    assert.is((await send(port, '/pods', { certificate }))[0], 200);
 
     clock.offMs = 2 * 86_400_000;
-    assert.is((await ask(port, '/pods', { certificate }))[0], 401);
-    assert.is((await ask(port, '/metrics', { certificate, token: 'token-of-prometheus' }))[0], 200);
+    assert.is((await send(port, '/pods', { certificate }))[0], 401);
+    assert.is((await send(port, '/metrics', { certificate, token: 'token-of-prometheus' }))[0], 200);
   } finally {
     await kubelet.close();
   }
@@ -141,7 +141,7 @@ test('the expiry of a certificate is checked for each request, not only in the h
 for (const kind of ['certificate', 'token'])
   test(`a revoked ${kind} is rejected at once, and its log stream ends`, async () => {
     const clock = new ManualClock(Date.now());
-    const { kubelet, port } = await open({ clock, answer: (_, response) => void response.writeHead(200).write('a line') });
+    const { kubelet, port } = await open({ clock, respond: (_, response) => void response.writeHead(200).write('a line') });
     kubelet.renewTls(tls);
     try {
       const caller: Caller =
@@ -156,7 +156,7 @@ for (const kind of ['certificate', 'token'])
       rights.leaver = [];
       await clock.advance(1_000);
       assert.match(String((await broken)[0]), 'aborted');
-      assert.is((await ask(port, '/pods', caller))[0], 403);
+      assert.is((await send(port, '/pods', caller))[0], 403);
     } finally {
       await kubelet.close();
     }
@@ -183,7 +183,7 @@ test('a port in use by another process is reported, and bound once it is free', 
   changed = Promise.withResolvers();
   await clock.advance(10_000);
   await changed.promise;
-  const [code] = await ask(port, '/metrics', { token: 'token-of-prometheus' });
+  const [code] = await send(port, '/metrics', { token: 'token-of-prometheus' });
   const [later] = await examineKubeletPort(configOf(port));
   await kubelet.close();
   assert.equal([kubelet.port, code, warnings.length, later?.state], [port, 200, 1, 'good']);

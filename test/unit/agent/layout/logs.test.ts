@@ -10,7 +10,7 @@ import { purgeRetainedLogs, RetainedLogs } from '../../../../src/agent/layout/re
 import { expired } from '../../../../src/agent/layout/retention.ts';
 import { purgeOldLogs, renameFullLog, rotatedFiles } from '../../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { type PodRecord, podPaths } from '../../../../src/agent/pod-facts/record.ts';
-import { answerRetainedLogs } from '../../../../src/agent/server/retained-logs.ts';
+import { serveRetainedLogs } from '../../../../src/agent/server/retained-logs.ts';
 import { silentLogger as logger } from '../../../../src/lib/logging/logger.ts';
 import { systemClock as clock } from '../../../../src/lib/time/clock.ts';
 import type { Pod } from '../../../../src/machinery/kinds/types.ts';
@@ -37,7 +37,7 @@ test.after.each(() => rmSync(dataDir, { recursive: true }));
 const open = (threshold = Number.NEGATIVE_INFINITY) =>
   new RetainedLogs({ dataDir, nodeName: 'n', trashThreshold: () => threshold, clock, logger });
 const read = (namespaceUid: string, query = '') =>
-  answerRetainedLogs(
+  serveRetainedLogs(
     open(),
     ['retained-logs', namespaceUid, 'u', 'main', '0'],
     new URLSearchParams(query),

@@ -20,9 +20,9 @@ test('containers with a pulled tag count, also exited ones, each tag once, by an
     imported: run('own:1', `sha256:${'1'.repeat(64)}`),
     pinned: run(`web:1@sha256:${'1'.repeat(64)}`, digest('web', '1')),
   };
-  const asked: string[] = [];
+  const requested: string[] = [];
   const tagDigest = async (image: string) => {
-    asked.push(image);
+    requested.push(image);
     return digest(image.split(':')[0]!, image === 'db:1' ? '1' : '2');
   };
   const worker = { record: { containers }, runs: () => ({ tagDigest }) };
@@ -36,7 +36,7 @@ test('containers with a pulled tag count, also exited ones, each tag once, by an
     { image: 'web:1', digest: digest('web', '2') },
     { image: 'job:1', digest: digest('job', '2') },
   ]);
-  assert.equal(asked, ['web:1', 'db:1', 'cache:1', 'job:1']);
+  assert.equal(requested, ['web:1', 'db:1', 'cache:1', 'job:1']);
   const gone = await movedTags({ manager, images }, { ...address, pod: 'b' }, signal).catch(({ code }) => code);
   assert.is(gone, 404);
 });

@@ -38,8 +38,8 @@ test.after(() => {
 });
 
 const get = async (path: string) => {
-  const answer = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}/${path}`);
-  return { code: answer.status, text: await answer.text() };
+  const response = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}/${path}`);
+  return { code: response.status, text: await response.text() };
 };
 
 test('files are answered as they are, also through links among them', async () => {

@@ -84,8 +84,8 @@ function agentOn(dir: string, usedAt: (minute: number) => readonly Used[]) {
       nowMs += downtimeMs;
       history = open();
     },
-    ask: (name: string, sinceMs: number, points = 2_000, kind: 'nodes' | 'pods' | 'volumes' = 'pods') =>
-      history.answer({ kind, name, ...(kind === 'nodes' ? {} : { namespace: 'default' }), sinceMs: nowMs - sinceMs, points }),
+    request: (name: string, sinceMs: number, points = 2_000, kind: 'nodes' | 'pods' | 'volumes' = 'pods') =>
+      history.query({ kind, name, ...(kind === 'nodes' ? {} : { namespace: 'default' }), sinceMs: nowMs - sinceMs, points }),
   };
 }
 
@@ -94,26 +94,29 @@ test('a pod that was killed for memory shows its curve up to that moment, the da
     minute <= 30 ? [{ name: 'web', memory: minute * mebibyte, received: minute * 6_400 * 60 }] : [],
   );
   await agent.run(20 * 60);
-  const [web] = await agent.ask('web', 24 * hourMs);
+  const [web] = await agent.request('web', 24 * hourMs);
   assert.is(web?.node, 'n1');
   assert.is(web?.points.length, 30);
   assert.equal(web?.points.at(-1), {
     atMs: startMs + 30 * minuteMs,
     values: { cpu: 100, memory: 30 * mebibyte, received: 6_400, sent: 0 },
   });
-  const thin = (await agent.ask('web', 24 * hourMs, 144))[0]?.points ?? [];
+  const thin = (await agent.request('web', 24 * hourMs, 144))[0]?.points ?? [];
   assert.ok(thin.length <= 5);
   assert.is(thin.at(-1)?.values.memory, 30 * mebibyte);
-  assert.equal((await agent.ask('data', 24 * hourMs, 2_000, 'volumes'))[0]?.points[0]?.values, { disk: mebibyte, size: 2 ** 30 });
-  assert.is((await agent.ask('n1', 24 * hourMs, 2_000, 'nodes'))[0]?.points[0]?.values.cpuPressure, 12.5);
-  assert.equal(await agent.ask('other', 24 * hourMs), []);
+  assert.equal((await agent.request('data', 24 * hourMs, 2_000, 'volumes'))[0]?.points[0]?.values, {
+    disk: mebibyte,
+    size: 2 ** 30,
+  });
+  assert.is((await agent.request('n1', 24 * hourMs, 2_000, 'nodes'))[0]?.points[0]?.values.cpuPressure, 12.5);
+  assert.equal(await agent.request('other', 24 * hourMs), []);
 });
 
 test('what is there for a short time only has a curve at once', async ({ dir }) => {
   const agent = agentOn(dir, (minute) => (minute < 600 ? [] : [{ name: 'new', memory: mebibyte }]));
   await agent.run(610);
-  assert.is((await agent.ask('new', 24 * hourMs, 120))[0]?.points.length, 10);
-  assert.ok(((await agent.ask('n1', 24 * hourMs, 120, 'nodes'))[0]?.points.length ?? 0) > 100);
+  assert.is((await agent.request('new', 24 * hourMs, 120))[0]?.points.length, 10);
+  assert.ok(((await agent.request('n1', 24 * hourMs, 120, 'nodes'))[0]?.points.length ?? 0) > 100);
 });
 
 test('a clock that is ahead for a minute costs that minute', async ({ dir }) => {
@@ -123,7 +126,7 @@ test('a clock that is ahead for a minute costs that minute', async ({ dir }) => 
   await agent.run(1);
   agent.setClock(0);
   await agent.run(9);
-  const [web] = await agent.ask('web', 4 * hourMs);
+  const [web] = await agent.request('web', 4 * hourMs);
   const early = web?.points.filter(({ atMs }) => atMs < startMs + hourMs) ?? [];
   assert.ok(early.length > 50, `${early.length} points are left of the first hour`);
 });
@@ -136,13 +139,13 @@ test('restarts and a kill in the middle of a write cost a minute each', async ({
   await appendFile(join(day, file), Buffer.from([40, 0, 0, 0, 1, 2, 3]));
   agent.restart();
   await agent.run(16);
-  const [web] = await agent.ask('web', hourMs);
+  const [web] = await agent.request('web', hourMs);
   // An agent's first minute has no baseline.
   assert.is(web?.points.length, 14 + 15);
   // After 25 hours only the monthly log has them, including the ten minutes that contain the restart.
   agent.restart(25 * hourMs);
   await agent.run(3);
-  const old = (await agent.ask('web', 30 * hourMs))[0]?.points.filter(({ atMs }) => atMs < startMs + hourMs) ?? [];
+  const old = (await agent.request('web', 30 * hourMs))[0]?.points.filter(({ atMs }) => atMs < startMs + hourMs) ?? [];
   assert.equal(
     old.map(({ atMs }) => (atMs - startMs) / minuteMs),
     [9, 19, 29, 30],
@@ -172,7 +175,7 @@ test('a month of 100 pods takes some megabytes, and an answer about one is as lo
   const [day, month] = [await bytesOf('day'), await bytesOf('month')];
   assert.ok(day * 3 < 2 * mebibyte, `a day takes ${day * 3} bytes`);
   assert.ok(month * 3 * 30 < 6 * mebibyte, `a month takes ${month * 3 * 30} bytes`);
-  assert.ok(((await agent.ask('pod-7', 24 * hourMs, 100))[0]?.points.length ?? 0) <= 101);
+  assert.ok(((await agent.request('pod-7', 24 * hourMs, 100))[0]?.points.length ?? 0) <= 101);
 });
 
 test.run();

@@ -28,8 +28,8 @@ const pod: Pod = {
 const chain = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
 
 /** Key generation takes real time, not simulated time. */
-const requests = async (asked: readonly unknown[], count: number) => {
-  while (asked.length < count) await new Promise((resolve) => setImmediate(resolve));
+const requests = async (requests: readonly unknown[], count: number) => {
+  while (requests.length < count) await new Promise((resolve) => setImmediate(resolve));
 };
 
 type Status = NonNullable<PodCertificateRequest['status']>;
@@ -62,7 +62,7 @@ function setUp(volumesDir = dir) {
     objects,
     node,
     volumesDir,
-    onAnswer: () => {},
+    onResponse: () => {},
   });
   const answer = (status: Status) => {
     state.answer = status;

@@ -23,16 +23,16 @@ async function post(it: ListeningApi, path: string, body: object, headers = {}) 
 
 test('a subject access review reports who is allowed, and stores nothing', async ({ it }) => {
   const { revision } = it.store;
-  const ask = async (spec: object) => {
-    const answer = await post(it, `${access}/subjectaccessreviews`, { spec });
-    assert.is(answer.code, 201, answer.text);
-    return answer.json<{ status: { allowed: boolean } }>().status.allowed;
+  const request = async (spec: object) => {
+    const response = await post(it, `${access}/subjectaccessreviews`, { spec });
+    assert.is(response.code, 201, response.text);
+    return response.json<{ status: { allowed: boolean } }>().status.allowed;
   };
-  assert.ok(await ask({ user: 'x', groups: ['system:masters'], resourceAttributes: { verb: 'delete', resource: 'nodes' } }));
-  assert.not(await ask({ user: 'x', resourceAttributes: { verb: 'get', resource: 'pods', namespace: 'default' } }));
-  assert.ok(await ask({ groups: ['system:authenticated'], nonResourceAttributes: { verb: 'get', path: '/api' } }));
+  assert.ok(await request({ user: 'x', groups: ['system:masters'], resourceAttributes: { verb: 'delete', resource: 'nodes' } }));
+  assert.not(await request({ user: 'x', resourceAttributes: { verb: 'get', resource: 'pods', namespace: 'default' } }));
+  assert.ok(await request({ groups: ['system:authenticated'], nonResourceAttributes: { verb: 'get', path: '/api' } }));
   assert.ok(
-    await ask({ user: 'system:node:a', groups: ['system:nodes'], resourceAttributes: { verb: 'get', resource: 'services' } }),
+    await request({ user: 'system:node:a', groups: ['system:nodes'], resourceAttributes: { verb: 'get', resource: 'services' } }),
   );
   assert.is(it.store.revision, revision);
   assert.is((await it.request(`${access}/subjectaccessreviews`)).code, 405);
@@ -54,9 +54,9 @@ test('questions that make no sense', async ({ it }) => {
     ['namespaces/default/localsubjectaccessreviews', { user: 'x', nonResourceAttributes: {} }, 422, /disallowed on this kind/],
   ];
   for (const [path, spec, code, message] of table) {
-    const answer = await post(it, `${access}/${path}`, { spec });
-    assert.is(answer.code, code, answer.text);
-    assert.match(answer.text, message);
+    const response = await post(it, `${access}/${path}`, { spec });
+    assert.is(response.code, code, response.text);
+    assert.match(response.text, message);
   }
 });
 
@@ -90,7 +90,7 @@ test('a bearer token counts only when it is good, and only for this API', async 
 });
 
 test('a rules review reports when it is incomplete or a role is missing', async ({ it }) => {
-  const ask = async (headers: Record<string, string>) =>
+  const request = async (headers: Record<string, string>) =>
     (await post(it, `${access}/selfsubjectrulesreviews`, { spec: { namespace: 'default' } }, headers)).json<{
       status: { incomplete: boolean; evaluationError?: string };
     }>().status;
@@ -104,23 +104,23 @@ test('a rules review reports when it is incomplete or a role is missing', async 
     subjects,
   });
   await it.request(`${bound}/roles/gone`, { method: 'DELETE' });
-  const { incomplete, evaluationError } = await ask({ 'impersonate-user': 'bob' });
+  const { incomplete, evaluationError } = await request({ 'impersonate-user': 'bob' });
   assert.equal([incomplete, evaluationError], [false, `role.${apiGroup} "gone" not found`]);
-  const agent = await ask({ 'impersonate-user': 'system:node:n', 'impersonate-group': 'system:nodes' });
+  const agent = await request({ 'impersonate-user': 'system:node:n', 'impersonate-group': 'system:nodes' });
   assert.equal([agent.incomplete, agent.evaluationError], [true, 'node authorizer does not support user rule resolution']);
 });
 
 test('impersonation needs permission for each part of the identity', async ({ it }) => {
   const who = async (headers: Record<string, string>, agent = it.agents.admin) => {
     const body = JSON.stringify({});
-    const answer = await it.request(
+    const response = await it.request(
       `${identity}/selfsubjectreviews`,
       { method: 'POST', headers: { ...json, ...headers }, body },
       agent,
     );
-    return answer.code === 201
-      ? answer.json<{ status: { userInfo: Record<string, unknown> } }>().status.userInfo
-      : `${answer.code} ${answer.json<{ message: string }>().message}`;
+    return response.code === 201
+      ? response.json<{ status: { userInfo: Record<string, unknown> } }>().status.userInfo
+      : `${response.code} ${response.json<{ message: string }>().message}`;
   };
   assert.equal(await who({ 'impersonate-user': 'bob', 'impersonate-group': 'team' }), {
     username: 'bob',
@@ -178,8 +178,8 @@ test('impersonation can be limited to certain requests', async ({ it }) => {
   ]);
   const alice = it.as(await it.issuer.issue('CN=alice'));
   const as = async (path: string, headers: Record<string, string>) => {
-    const answer = await it.request(path, { headers }, alice);
-    return answer.code === 200 ? 'done' : answer.json<{ message: string }>().message;
+    const response = await it.request(path, { headers }, alice);
+    return response.code === 200 ? 'done' : response.json<{ message: string }>().message;
   };
   const lists = '/api/v1/namespaces/default/services';
   const bob = { 'impersonate-user': 'bob' };
@@ -205,8 +205,8 @@ test('impersonation can be limited to certain requests', async ({ it }) => {
 
 test('a token for an account that was made anew in the meantime is refused', async ({ it }) => {
   const path = '/api/v1/namespaces/default/serviceaccounts/default/token';
-  const answer = await post(it, path, { metadata: { uid: 'former' }, spec: {} });
-  assert.is(answer.code, 409, answer.text);
+  const response = await post(it, path, { metadata: { uid: 'former' }, spec: {} });
+  assert.is(response.code, 409, response.text);
 });
 
 test('a pod gets its service account mount in every container that has none', async () => {

@@ -68,25 +68,25 @@ test('a refusal keeps the object as it was, also for a deletion', async () => {
 });
 
 test('a condition that a plugin sets holds for the write: the plugin is asked again when it does not', async () => {
-  let asked = 0;
+  let requests = 0;
   const { client, store } = await testRegistry({
     plugins: [
       plugin({
         handles: ({ target, operation }) => target.name === 'counted' && operation === 'CREATE',
         async validate(request) {
-          asked++;
+          requests++;
           const key = '/test/counter';
           const record = store.get(key);
           request.with.conditions.push({ key, modRevision: record?.modRevision ?? 0 });
-          request.with.operations.push({ type: 'put', key, value: Buffer.from(String(asked)) });
+          request.with.operations.push({ type: 'put', key, value: Buffer.from(String(requests)) });
           // A concurrent writer wins, once.
-          if (asked === 1) await store.write({ conditions: [], operations: [{ type: 'put', key, value: Buffer.from('x') }] });
+          if (requests === 1) await store.write({ conditions: [], operations: [{ type: 'put', key, value: Buffer.from('x') }] });
         },
       }),
     ],
   });
   await client.create(configMaps, { metadata: { name: 'counted' } }, { namespace });
-  assert.is(asked, 2);
+  assert.is(requests, 2);
   assert.is(Buffer.from(store.get('/test/counter')?.value ?? []).toString(), '2');
 });
 

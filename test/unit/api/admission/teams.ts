@@ -11,15 +11,15 @@ export async function twoTeams() {
     (identity: Record<string, string>) =>
     async (method: 'POST' | 'PATCH' | 'DELETE', path: string, body = {}) => {
       const headers = { ...identity, 'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json' };
-      const answer = await it.request(path, { method, headers, body: JSON.stringify(body) });
-      return { ...answer, warning: String(answer.headers.warning ?? '') };
+      const response = await it.request(path, { method, headers, body: JSON.stringify(body) });
+      return { ...response, warning: String(response.headers.warning ?? '') };
     };
   const admin = as({});
 
   async function create(path: string, object: object) {
-    const answer = await admin('POST', path, object);
-    assert.is(answer.code, 201, answer.text);
-    return answer;
+    const response = await admin('POST', path, object);
+    assert.is(response.code, 201, response.text);
+    return response;
   }
 
   const bind = (kind: string, name: string) =>

@@ -73,7 +73,7 @@ let agents: FakeAgents;
 let world: ListeningApi;
 let extension: Awaited<ReturnType<typeof httpsServer>>;
 let renewFrontProxy: () => Promise<void>;
-let asked: { url: string; client: string | undefined; serial: string | undefined; headers: IncomingMessage['headers'] }[] = [];
+let requests: { url: string; client: string | undefined; serial: string | undefined; headers: IncomingMessage['headers'] }[] = [];
 let watcher: ServerResponse | undefined;
 let stop = new AbortController();
 let running = Promise.resolve();
@@ -97,7 +97,7 @@ function serve(request: IncomingMessage, response: ServerResponse): void {
   const socket = request.socket as TLSSocket;
   const certificate = socket.authorized ? socket.getPeerCertificate() : undefined;
   const client = certificate?.subject?.CN as string | undefined;
-  asked.push({ url, client, serial: certificate?.serialNumber, headers });
+  requests.push({ url, client, serial: certificate?.serialNumber, headers });
   const send = (body: object) => response.setHeader('content-type', 'application/json').end(JSON.stringify(body));
   if (url === root) send({ kind: 'APIResourceList', groupVersion: 'metrics.example.com/v1', resources: [resource, status] });
   else if (url === '/openapi/v3') {
@@ -122,7 +122,7 @@ test.before(async () => {
   world = await listeningApi({ agents: agents.connector, frontProxy });
   extension = await httpsServer(serve, { issuer: ca, names: ['ext.default.svc'] });
   extension.server.on('upgrade', ({ url = '', headers }, socket) => {
-    asked.push({ url, client: undefined, serial: undefined, headers });
+    requests.push({ url, client: undefined, serial: undefined, headers });
     if (url.endsWith('/moved')) {
       return void socket.end('HTTP/1.1 302 Found\r\nLocation: https://elsewhere.test/take\r\nContent-Length: 0\r\n\r\n');
     }
@@ -203,12 +203,12 @@ test('a response that its client does not read is reset at the deadline', async 
 });
 
 test('requests go on with the front proxy’s certificate and the caller’s name, and only when the caller may', async () => {
-  asked = [];
+  requests = [];
   const alice = world.as(await world.issuer.issue('CN=alice, O=system:masters'));
   const headers = { 'x-remote-user': 'mallory', 'x-remote-group': 'system:masters', authorization: 'Bearer x' };
-  const answer = await world.request(`${root}/namespaces/a/meters?limit=5`, { headers }, alice);
-  assert.equal(answer.json(), { kind: 'MeterList', url: `${root}/namespaces/a/meters?limit=5` });
-  const meters = () => asked.filter(({ url }) => url.includes('/meters'));
+  const response = await world.request(`${root}/namespaces/a/meters?limit=5`, { headers }, alice);
+  assert.equal(response.json(), { kind: 'MeterList', url: `${root}/namespaces/a/meters?limit=5` });
+  const meters = () => requests.filter(({ url }) => url.includes('/meters'));
   const [first] = meters();
   assert.is(first?.client, 'front-proxy-client');
   assert.is(first?.headers['x-remote-user'], 'alice');
@@ -224,18 +224,18 @@ test('requests go on with the front proxy’s certificate and the caller’s nam
 });
 
 test('an extension server gets no user credentials, and cannot set cookies or redirect', async () => {
-  asked = [];
+  requests = [];
   const token = 'base64url.bearer.authorization.k8s.io.c2VjcmV0';
   const headers = { cookie: 'a=b; __Host-kontiki-abc=SESSION', 'x-forwarded-client-cert': 'Subject="CN=admin"' };
-  const answer = await world.request(`${root}/meters`, { headers });
-  assert.equal([answer.code, answer.headers['set-cookie']], [200, undefined]);
+  const response = await world.request(`${root}/meters`, { headers });
+  assert.equal([response.code, response.headers['set-cookie']], [200, undefined]);
   const upgrade = { ...headers, connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-protocol': `${token}, chat` };
   for (const more of [{}, upgrade]) {
     const moved = await world.request(`${root}/meters/a/moved`, { headers: { ...headers, ...more } });
     assert.equal([moved.code, moved.headers.location], [502, undefined]);
     assert.match(moved.json<{ message: string }>().message, 'attempted to redirect this request');
   }
-  const seen = asked.filter(({ url }) => url.includes('/meters'));
+  const seen = requests.filter(({ url }) => url.includes('/meters'));
   assert.equal(
     seen.map((one) => [one.headers.cookie, one.headers['x-forwarded-client-cert'], one.headers['sec-websocket-protocol']]),
     [
@@ -247,19 +247,19 @@ test('an extension server gets no user credentials, and cannot set cookies or re
 });
 
 test('a renewed certificate of the front proxy is shown at once, though a connection with the former one is open', async () => {
-  asked = [];
+  requests = [];
   await world.request(`${root}/meters`);
   await renewFrontProxy();
   await world.request(`${root}/meters`);
-  const [before, after] = asked.filter(({ url }) => url.includes('/meters'));
+  const [before, after] = requests.filter(({ url }) => url.includes('/meters'));
   assert.is(after?.client, 'front-proxy-client');
   assert.is.not(after?.serial, before?.serial);
 });
 
 test('internal clients read it in the preferred version, and learn when a group is not served', async () => {
   const path = '/namespaces/a/meters?limit=5';
-  const answer = await world.api.readExtension({ group: 'metrics.example.com', path });
-  assert.equal(answer, { kind: 'MeterList', url: `${root}${path}` });
+  const response = await world.api.readExtension({ group: 'metrics.example.com', path });
+  assert.equal(response, { kind: 'MeterList', url: `${root}${path}` });
   assert.is(await world.api.readExtension({ group: 'other.example.com', path }), undefined);
 });
 
@@ -270,11 +270,11 @@ test('the namespace controller learns what can be deleted, and its requests carr
     unavailable: [],
   });
 
-  asked = [];
+  requests = [];
   const path = `${root}/namespaces/a/meters/gas`;
   assert.is((await send({ method: 'DELETE', path, body: {} })).code, 200);
   assert.equal(
-    asked.map(({ url, headers }) => [url, headers['content-length']]),
+    requests.map(({ url, headers }) => [url, headers['content-length']]),
     [[path, '2']],
   );
 });
@@ -385,33 +385,33 @@ test('the document of OpenAPI v2 has our groups and those of other servers, in J
 });
 
 test('the document of OpenAPI v2 is sent again only when it has changed', async () => {
-  const ask = (headers: Record<string, string>) => world.request('/openapi/v2', { headers });
-  const { headers } = await ask({ 'accept-encoding': 'gzip' });
+  const request = (headers: Record<string, string>) => world.request('/openapi/v2', { headers });
+  const { headers } = await request({ 'accept-encoding': 'gzip' });
   const etag = String(headers.etag);
   assert.match(etag, /^"[0-9A-F]{64}"$/);
   assert.is(headers.vary, 'accept, accept-encoding');
-  const same = await ask({ 'if-none-match': `W/"other", ${etag}` });
+  const same = await request({ 'if-none-match': `W/"other", ${etag}` });
   assert.equal([same.code, same.text, same.headers.etag], [304, '', etag]);
-  assert.is((await ask({ 'if-none-match': '"other"' })).code, 200);
+  assert.is((await request({ 'if-none-match': '"other"' })).code, 200);
   const accept = 'application/com.github.proto-openapi.spec.v2.v1.0+protobuf';
-  assert.is((await ask({ accept, 'if-none-match': etag })).code, 200);
-  assert.is((await ask({ accept: 'text/html' })).code, 406);
+  assert.is((await request({ accept, 'if-none-match': etag })).code, 200);
+  assert.is((await request({ accept: 'text/html' })).code, 406);
 });
 
 test('an OpenAPI document is kept while its server’s index is unavailable, and dropped when there is none', async () => {
   const clock = new ManualClock();
-  const answers = new Map<string, object | Error>([[root, { resources: [resource] }]]);
-  const ask = async (_: unknown, { path }: { path: string }) => {
-    const answer = answers.get(path);
-    if (answer instanceof Error) throw answer;
-    return { code: answer ? 200 : 404, body: Buffer.from(JSON.stringify(answer ?? {})) };
+  const responses = new Map<string, object | Error>([[root, { resources: [resource] }]]);
+  const request = async (_: unknown, { path }: { path: string }) => {
+    const response = responses.get(path);
+    if (response instanceof Error) throw response;
+    return { code: response ? 200 : 404, body: Buffer.from(JSON.stringify(response ?? {})) };
   };
   const known = new ApiServices(world.store);
   const dependencies = { store: world.store, random: systemRandom, frontProxy: undefined, clock, logger: silentLogger };
-  const discovery = new RemoteDiscovery(known, { ...dependencies, upstreams: { ask } as unknown as Upstreams });
-  const pathsAfter = async (answer: object | Error | undefined) => {
-    if (answer) answers.set('/openapi/v3', answer);
-    else answers.delete('/openapi/v3');
+  const discovery = new RemoteDiscovery(known, { ...dependencies, upstreams: { request } as unknown as Upstreams });
+  const pathsAfter = async (response: object | Error | undefined) => {
+    if (response) responses.set('/openapi/v3', response);
+    else responses.delete('/openapi/v3');
     await discovery.refresh();
     await clock.advance(10_000);
     return discovery.openApiPaths();

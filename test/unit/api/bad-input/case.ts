@@ -1,10 +1,10 @@
 /** A row of the bad-input tables: the request and its expected rejection. */
-import type { Ask } from '../listening.ts';
+import type { RequestOptions } from '../listening.ts';
 
 /** Code, reason (undefined where Kubernetes gives none), message, and for each cause `FIELD REASON`. */
 export type Refusal = [code: number, reason: string | undefined, message: string, causes?: string[]];
 
-export type BadInput = [name: string, ask: Ask & { path: string }, refusal: Refusal];
+export type BadInput = [name: string, request: RequestOptions & { path: string }, refusal: Refusal];
 
 const json = { 'content-type': 'application/json' };
 const text = (body: unknown) => (typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body));

@@ -183,8 +183,8 @@ test('a watch from a compacted revision, and one that is too slow, end with 410'
 test('what is asked when the term is over is not done', () =>
   withClient(async ({ client, own, term }) => {
     term.abort(new Error('leadership lost'));
-    const asked = client.create(nodes, { metadata: { name: 'late' } });
-    const message = await asked.then(
+    const pending = client.create(nodes, { metadata: { name: 'late' } });
+    const message = await pending.then(
       () => 'done',
       (error: Error) => error.message,
     );

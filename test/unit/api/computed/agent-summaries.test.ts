@@ -11,12 +11,12 @@ const hangMs = 5_000;
 function agents() {
   const clock = new ManualClock();
   const asked: string[] = [];
-  const ask = async ({ key }: { key: string }) => {
+  const request = async ({ key }: { key: string }) => {
     asked.push(key.replace('usage:', ''));
     if (key.endsWith('hung')) await delay(clock, hangMs).then(() => Promise.reject(new Error('no answer')));
     return { code: 200, body: Buffer.from(JSON.stringify({ node: {}, pods: [], windowMs: asked.length })) };
   };
-  return { clock, asked, summaries: new AgentSummaries({ ask } as never, clock) };
+  return { clock, asked, summaries: new AgentSummaries({ request } as never, clock) };
 }
 
 test('those who ask at about the same time share an answer, and later ones get a new one', async () => {

@@ -21,8 +21,8 @@ const [own, foreign, ofSecret, ofNode] = alerts.map(({ id }) => id);
 test('a user sees the alerts of objects that they may read, and only with the permission for logs', async () => {
   const it = await listeningApi({ kinds, alerts: async () => activeAlerts([...alerts, { ...alerts[0]!, endedMs: 1 }]) });
   const seenBy = async (user?: string, query = '') => {
-    const answer = await it.request(alertsPath + query, { headers: user ? { 'impersonate-user': user } : {} });
-    return answer.json<ActiveAlertList>().items.map(({ id }) => id);
+    const response = await it.request(alertsPath + query, { headers: user ? { 'impersonate-user': user } : {} });
+    return response.json<ActiveAlertList>().items.map(({ id }) => id);
   };
   const allow = async (resource: string) => {
     const metadata = { name: resource.replace('/', '-'), namespace: 'default' };

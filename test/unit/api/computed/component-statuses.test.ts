@@ -10,8 +10,8 @@ test('all components are healthy while reads are confirmed, and report why when 
   const world = await listeningApi();
   const headers = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io' };
   const rows = async (path: string) => {
-    const answer = await world.request(path, { headers });
-    return [answer.headers.warning, answer.json<{ rows: { cells: string[] }[] }>().rows.map(({ cells }) => cells)];
+    const response = await world.request(path, { headers });
+    return [response.headers.warning, response.json<{ rows: { cells: string[] }[] }>().rows.map(({ cells }) => cells)];
   };
   const warning = '299 - "v1 ComponentStatus is deprecated in v1.19+"';
   const path = '/api/v1/componentstatuses';

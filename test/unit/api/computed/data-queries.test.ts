@@ -22,7 +22,7 @@ const create = (resource: r.Resource, name: string, rest: object, namespace = 'd
       resource.namespaced ? { namespace } : {},
     );
 
-const ask = (path: string, resource: string, name: string, user?: string) =>
+const request = (path: string, resource: string, name: string, user?: string) =>
   it.request(`${path}?resource=${resource}&namespace=default&name=${name}`, {
     headers: user ? { 'impersonate-user': user } : {},
   });
@@ -95,7 +95,7 @@ test('each kind of reference is found, and an owner stands for its ReplicaSets',
   };
   await create(r.storageClasses, 'disks', { provisioner: csi.driver, parameters });
 
-  const secret = (await ask(usedByPath, 'secrets', 'x')).json<UsedBy>();
+  const secret = (await request(usedByPath, 'secrets', 'x')).json<UsedBy>();
   assert.equal(secret.forbidden, []);
   assert.equal(lines(secret), [
     'Deployment default/web: environment,volume',
@@ -110,7 +110,7 @@ test('each kind of reference is found, and an owner stands for its ReplicaSets',
     'PersistentVolume /disk: CSI driver',
     'StorageClass /disks: CSI driver',
   ]);
-  assert.equal(lines((await ask(usedByPath, 'configmaps', 'x')).json()), [
+  assert.equal(lines((await request(usedByPath, 'configmaps', 'x')).json()), [
     'Deployment default/web: volume',
     'Pod default/web-1-a: volume',
     'Gateway default/own: CA certificate',
@@ -119,18 +119,18 @@ test('each kind of reference is found, and an owner stands for its ReplicaSets',
 });
 
 test('a caller gets only what they may list, and the kinds that they may not', async () => {
-  const report = (await ask(usedByPath, 'secrets', 'x', 'ann')).json<UsedBy>();
+  const report = (await request(usedByPath, 'secrets', 'x', 'ann')).json<UsedBy>();
   assert.equal(lines(report), ['Pod default/web-1-a: environment,volume', 'Gateway default/own: TLS certificate']);
 
   const where = (kind: string) => report.forbidden.find((one) => one.kind === kind)?.where;
   assert.equal(['Pod', 'Gateway', 'Deployment', 'PersistentVolume'].map(where), [undefined, 'elsewhere', 'anywhere', 'anywhere']);
-  assert.is((await ask(usedByPath, 'pods', 'x')).code, 400);
-  assert.is((await ask(usedByPath, 'secrets', '')).code, 400);
+  assert.is((await request(usedByPath, 'pods', 'x')).code, 400);
+  assert.is((await request(usedByPath, 'secrets', '')).code, 400);
 });
 
 test('many users are counted', async () => {
   for (let index = 0; index < 22; index++) await create(r.serviceAccounts, `a${index}`, { imagePullSecrets: [{ name: 'many' }] });
-  const [accounts] = (await ask(usedByPath, 'secrets', 'many')).json<UsedBy>().kinds;
+  const [accounts] = (await request(usedByPath, 'secrets', 'many')).json<UsedBy>().kinds;
   assert.equal([accounts?.items.length, accounts?.more], [20, 2]);
 });
 
@@ -138,13 +138,13 @@ test('certificates need the right to read that Secret, and the answer has nothin
   const stringData = { 'tls.crt': it.admin.cert, 'tls.key': it.admin.key };
   for (const name of ['mine', 'theirs']) await create(r.secrets, name, { type: 'kubernetes.io/tls', stringData });
 
-  const answer = await ask(certificatesPath, 'secrets', 'mine', 'ann');
+  const response = await request(certificatesPath, 'secrets', 'mine', 'ann');
   assert.equal(
-    answer.json<Certificates>().keys.map(({ key }) => key),
+    response.json<Certificates>().keys.map(({ key }) => key),
     ['tls.crt'],
   );
-  assert.not.match(answer.text, it.admin.key.split('\n')[1]!);
-  assert.is((await ask(certificatesPath, 'secrets', 'theirs', 'ann')).code, 403);
+  assert.not.match(response.text, it.admin.key.split('\n')[1]!);
+  assert.is((await request(certificatesPath, 'secrets', 'theirs', 'ann')).code, 403);
 });
 
 test('each certificate of a chain is described, also beside a broken one', async () => {

@@ -16,11 +16,11 @@ async function following({ costMs = 1 } = {}) {
   const clock = new ManualClock();
   const asked: string[] = [];
   let workedMs = 0;
-  const answers = new LiveQueries({
+  const responses = new LiveQueries({
     store,
     clock,
     cpuMs: () => workedMs,
-    answerer:
+    responder:
       ({ name }) =>
       async () => {
         asked.push(name);
@@ -34,7 +34,7 @@ async function following({ costMs = 1 } = {}) {
   const subscribe = (user: typeof jane) => {
     const received: string[] = [];
     const end = new AbortController();
-    const over = answers.follow(user, new URLSearchParams('of=cluster'), end.signal, (line) => received.push(line.toString()));
+    const over = responses.follow(user, new URLSearchParams('of=cluster'), end.signal, (line) => received.push(line.toString()));
     return { received, end: () => end.abort(), over };
   };
   return { clock, asked, put, follow: subscribe };
@@ -103,8 +103,8 @@ test('over HTTP each result is one line, computed with the caller’s permission
     }),
   });
   const client = it.api.client();
-  const answer = await it.open('/kontiki/why?of=cluster&watch=true');
-  const lines = createInterface(answer)[Symbol.asyncIterator]();
+  const response = await it.open('/kontiki/why?of=cluster&watch=true');
+  const lines = createInterface(response)[Symbol.asyncIterator]();
   assert.is((await lines.next()).value, '{"names":[]}');
   await client.create(r.namespaces, { metadata: { name: 'shop' } });
   assert.is((await lines.next()).value, '{"names":["shop"]}');

@@ -10,7 +10,7 @@ test("deleted pods' logs need the permission for pod logs, and are requested by 
   const connect = (node: string, signal: AbortSignal) =>
     node === 'dead' ? Promise.reject(new Error('no route')) : agents.connector.connect(node, signal);
   const it = await listeningApi({ agents: { connect } });
-  const ask = (path: string, user = 'jane') => it.request(`/kontiki/logs${path}`, { headers: { 'impersonate-user': user } });
+  const request = (path: string, user = 'jane') => it.request(`/kontiki/logs${path}`, { headers: { 'impersonate-user': user } });
 
   try {
     const client = it.api.client();
@@ -28,19 +28,19 @@ test("deleted pods' logs need the permission for pod logs, and are requested by 
     }
 
     const pods = ['web', 'db'].map((name) => ({ name: `${name}-1`, owners: [`deployment/${name}`], deletedAt: '' }));
-    const answers = { [`/retained-logs/${uid}`]: pods, [`/retained-logs/${uid}/u/main/0?tailLines=1`]: { text: 'line\n' } };
-    agents.answers.get = (path) => JSON.stringify(answers[path]);
+    const responses = { [`/retained-logs/${uid}`]: pods, [`/retained-logs/${uid}/u/main/0?tailLines=1`]: { text: 'line\n' } };
+    agents.answers.get = (path) => JSON.stringify(responses[path]);
     const text = '/text?node=n1&uid=u&container=main&attempt=0&tailLines=1&';
 
-    assert.equal((await ask('?namespace=shop&of=deployment/web')).json(), { items: [pods[0]], unreachable: ['dead'] });
-    assert.equal((await ask('?namespace=shop&of=pod/db-1')).json<RetainedList>().items, [pods[1]]);
-    assert.equal((await ask(`${text}namespace=shop`)).json(), { text: 'line\n' });
+    assert.equal((await request('?namespace=shop&of=deployment/web')).json(), { items: [pods[0]], unreachable: ['dead'] });
+    assert.equal((await request('?namespace=shop&of=pod/db-1')).json<RetainedList>().items, [pods[1]]);
+    assert.equal((await request(`${text}namespace=shop`)).json(), { text: 'line\n' });
     for (const path of ['?', text]) {
-      assert.is((await ask(`${path}namespace=shop`, 'joe')).code, 403);
-      for (const other of ['default', 'missing']) assert.is((await ask(`${path}namespace=${other}`)).code, 403);
-      assert.is((await ask(path)).code, 400);
+      assert.is((await request(`${path}namespace=shop`, 'joe')).code, 403);
+      for (const other of ['default', 'missing']) assert.is((await request(`${path}namespace=${other}`)).code, 403);
+      assert.is((await request(path)).code, 400);
     }
-    assert.is((await ask(`${text.replace('uid=u', 'uid=..')}namespace=shop`)).code, 400);
+    assert.is((await request(`${text.replace('uid=u', 'uid=..')}namespace=shop`)).code, 400);
   } finally {
     await it.close();
     agents.close();

@@ -67,30 +67,30 @@ const thing = (name: string, fields: Json = {}, at = 'v1') => ({
   ...fields,
 });
 
-type Asked = Pick<ListeningApi, 'request'>;
+type SentRequest = Pick<ListeningApi, 'request'>;
 
-async function ask<T = Json>(
-  it: Asked,
+async function request<T = Json>(
+  it: SentRequest,
   method: string,
   path: string,
   body?: unknown,
   headers: Record<string, string> = json,
 ): Promise<T> {
-  const answer = await it.request(path, { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
-  assert.ok(answer.code < 300, `${method} ${path}: ${answer.text}`);
-  return answer.json<T>();
+  const response = await it.request(path, { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
+  assert.ok(response.code < 300, `${method} ${path}: ${response.text}`);
+  return response.json<T>();
 }
 
 async function refusal(
-  it: Asked,
+  it: SentRequest,
   method: string,
   path: string,
   body?: unknown,
   headers: Record<string, string> = json,
 ): Promise<string> {
-  const answer = await it.request(path, { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
-  assert.ok(answer.code >= 400, answer.text);
-  return `${answer.code} ${answer.json<{ message: string }>().message}`;
+  const response = await it.request(path, { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
+  assert.ok(response.code >= 400, response.text);
+  return `${response.code} ${response.json<{ message: string }>().message}`;
 }
 
 interface Line {
@@ -100,7 +100,7 @@ interface Line {
 
 /** Reads a watch's lines until one matches. */
 async function watchFor(
-  it: Asked & { open: ListeningApi['open'] },
+  it: SentRequest & { open: ListeningApi['open'] },
   path: string,
   wanted: (line: Line) => boolean,
 ): Promise<Line[]> {
@@ -123,15 +123,15 @@ async function watchFor(
 }
 
 /** The version from which a watch delivers all future events. */
-async function versionOf(it: Asked, path: string): Promise<string> {
-  return (await ask<KubeObject>(it, 'GET', path)).metadata.resourceVersion ?? '';
+async function versionOf(it: SentRequest, path: string): Promise<string> {
+  return (await request<KubeObject>(it, 'GET', path)).metadata.resourceVersion ?? '';
 }
 
 const conditionsOf = ({ status }: Line['object']) =>
   (status?.conditions ?? []) as { type: string; status: string; reason: string; message: string }[];
 
 async function establish(it: DefiningApi, body: ReturnType<typeof definition>): Promise<void> {
-  await ask(it, 'POST', definitions, body);
+  await request(it, 'POST', definitions, body);
   await watchFor(it, `${definitions}?fieldSelector=metadata.name=${body.metadata.name}`, ({ object }) =>
     conditionsOf(object).some(({ type, status }) => type === 'Established' && status === 'True'),
   );
@@ -139,24 +139,24 @@ async function establish(it: DefiningApi, body: ReturnType<typeof definition>): 
 
 test('is discovered and described as soon as it is established, and no longer when it is gone', async ({ it }) => {
   const hashes = async () =>
-    (await ask<{ paths: Record<string, { serverRelativeURL: string }> }>(it, 'GET', '/openapi/v3')).paths;
+    (await request<{ paths: Record<string, { serverRelativeURL: string }> }>(it, 'GET', '/openapi/v3')).paths;
   assert.is((await hashes())['apis/example.com/v1'], undefined);
   await establish(it, definition());
   const first = (await hashes())['apis/example.com/v1']?.serverRelativeURL ?? '';
-  const described = await ask<{ components: { schemas: Record<string, Json> } }>(it, 'GET', first);
+  const described = await request<{ components: { schemas: Record<string, Json> } }>(it, 'GET', first);
   assert.ok(described.components.schemas['com.example.v1.Thing']);
-  const list = await ask<{ resources: { name: string }[] }>(it, 'GET', '/apis/example.com/v1');
+  const list = await request<{ resources: { name: string }[] }>(it, 'GET', '/apis/example.com/v1');
   assert.equal(
     list.resources.map(({ name }) => name),
     ['things', 'things/status'],
   );
   const spec = { type: 'object', properties: { size: { type: 'integer', default: 3 } } };
-  await ask(it, 'PATCH', `${definitions}/things.example.com`, { spec: { versions: [version('v1', {}, spec)] } }, merge);
+  await request(it, 'PATCH', `${definitions}/things.example.com`, { spec: { versions: [version('v1', {}, spec)] } }, merge);
   const second = (await hashes())['apis/example.com/v1']?.serverRelativeURL ?? '';
   assert.is.not(second, first);
-  assert.match(JSON.stringify(await ask(it, 'GET', second)), /"default":3/);
+  assert.match(JSON.stringify(await request(it, 'GET', second)), /"default":3/);
   const from = await versionOf(it, definitions);
-  await ask(it, 'DELETE', `${definitions}/things.example.com`);
+  await request(it, 'DELETE', `${definitions}/things.example.com`);
   await watchFor(it, `${definitions}?resourceVersion=${from}`, ({ type }) => type === 'DELETED');
   assert.is((await hashes())['apis/example.com/v1'], undefined);
   assert.is((await it.request('/apis/example.com/v1')).code, 404);
@@ -170,7 +170,7 @@ test('a lagging peer catches up before it reports that there is no such resource
   try {
     const write = { conditions: [], operations: [{ type: 'put' as const, key: record.key, value: record.value }] };
     other.store.writeElsewhere(write);
-    await ask(other, 'POST', things, thing('a'));
+    await request(other, 'POST', things, thing('a'));
     const removed = { conditions: [], operations: [{ type: 'delete' as const, key: record.key }] };
     other.store.writeElsewhere(removed);
     assert.is((await other.request('/apis/example.com/v1')).code, 404);
@@ -185,13 +185,13 @@ test('a lagging peer catches up before it reports that there is no such resource
 
 test('status and spec are apart, and count generations as they should', async ({ it }) => {
   await establish(it, definition());
-  const made = await ask<Line['object']>(it, 'POST', things, thing('a', { spec: { x: 1 }, status: { seen: 9 }, odd: 1 }));
+  const made = await request<Line['object']>(it, 'POST', things, thing('a', { spec: { x: 1 }, status: { seen: 9 }, odd: 1 }));
   assert.equal([made.metadata.generation, made.status, (made as unknown as Json).odd], [1, undefined, undefined]);
-  const seen = await ask<Line['object']>(it, 'PATCH', `${things}/a/status`, { status: { seen: 1 }, spec: { x: 2 } }, merge);
+  const seen = await request<Line['object']>(it, 'PATCH', `${things}/a/status`, { status: { seen: 1 }, spec: { x: 2 } }, merge);
   assert.equal([seen.metadata.generation, seen.status, seen.spec], [1, { seen: 1 }, { x: 1 }]);
-  const next = await ask<Line['object']>(it, 'PATCH', `${things}/a`, { status: { seen: 5 }, spec: { x: 2 } }, merge);
+  const next = await request<Line['object']>(it, 'PATCH', `${things}/a`, { status: { seen: 5 }, spec: { x: 2 } }, merge);
   assert.equal([next.metadata.generation, next.status, next.spec], [2, { seen: 1 }, { x: 2 }]);
-  const labelled = await ask<Line['object']>(it, 'PATCH', `${things}/a`, { metadata: { labels: { a: 'b' } } }, merge);
+  const labelled = await request<Line['object']>(it, 'PATCH', `${things}/a`, { metadata: { labels: { a: 'b' } } }, merge);
   assert.is(labelled.metadata.generation, 2);
   const wrong = await refusal(it, 'PATCH', `${things}/a/status`, { status: { seen: 'x' } }, merge);
   assert.is(
@@ -203,31 +203,31 @@ test('status and spec are apart, and count generations as they should', async ({
 test('is scaled, also when the object has no replica count yet', async ({ it }) => {
   const scale = { specReplicasPath: '.spec.replicas', statusReplicasPath: '.status.replicas' };
   await establish(it, definition({ versions: [version('v1', { subresources: { status: {}, scale } })] }));
-  await ask(it, 'POST', things, thing('a'));
+  await request(it, 'POST', things, thing('a'));
   const missing = '500 Internal error occurred: the spec replicas field ".spec.replicas" does not exist';
   assert.is(await refusal(it, 'GET', `${things}/a/scale`), missing);
   const labels = { metadata: { labels: { a: 'b' } } };
   const empty = '400 the spec replicas field ".spec.replicas" cannot be empty';
   assert.is(await refusal(it, 'PATCH', `${things}/a/scale`, labels, merge), empty);
-  const scaled = await ask<Line['object']>(it, 'PATCH', `${things}/a/scale`, { spec: { replicas: 3 } }, merge);
+  const scaled = await request<Line['object']>(it, 'PATCH', `${things}/a/scale`, { spec: { replicas: 3 } }, merge);
   assert.equal([scaled.kind, scaled.spec], ['Scale', { replicas: 3 }]);
-  assert.equal((await ask<Line['object']>(it, 'GET', `${things}/a`)).spec, { replicas: 3 });
-  assert.equal((await ask<Line['object']>(it, 'GET', `${things}/a/scale`)).spec, { replicas: 3 });
+  assert.equal((await request<Line['object']>(it, 'GET', `${things}/a`)).spec, { replicas: 3 });
+  assert.equal((await request<Line['object']>(it, 'GET', `${things}/a/scale`)).spec, { replicas: 3 });
 });
 
 test('a schema that changes shows in old objects: defaults, pruned fields, columns; and updates store them anew', async ({
   it,
 }) => {
   await establish(it, definition());
-  await ask(it, 'POST', things, thing('a', { spec: { size: 1, gone: true } }));
+  await request(it, 'POST', things, thing('a', { spec: { size: 1, gone: true } }));
   const spec = { type: 'object', properties: { size: { type: 'integer' }, color: { type: 'string', default: 'red' } } };
   const additionalPrinterColumns = [{ name: 'Color', type: 'string', jsonPath: '.spec.color' }];
   const selectableFields = [{ jsonPath: '.spec.color' }];
   const versions = [version('v1', { additionalPrinterColumns, selectableFields }, spec)];
-  await ask(it, 'PATCH', `${definitions}/things.example.com`, { spec: { versions } }, merge);
-  const read = await ask<Line['object']>(it, 'GET', `${things}/a`);
+  await request(it, 'PATCH', `${definitions}/things.example.com`, { spec: { versions } }, merge);
+  const read = await request<Line['object']>(it, 'GET', `${things}/a`);
   assert.equal(read.spec, { size: 1, color: 'red' });
-  const list = await ask<{ items: Line['object'][] }>(it, 'GET', `${things}?fieldSelector=spec.color%3Dred`);
+  const list = await request<{ items: Line['object'][] }>(it, 'GET', `${things}?fieldSelector=spec.color%3Dred`);
   assert.equal(
     list.items.map((item) => item.spec),
     [{ size: 1, color: 'red' }],
@@ -238,13 +238,13 @@ test('a schema that changes shows in old objects: defaults, pruned fields, colum
     [['ADDED', { size: 1, color: 'red' }]],
   );
   const accept = 'application/json;as=Table;v=v1;g=meta.k8s.io';
-  const table = await ask<{ rows: { cells: unknown[] }[] }>(it, 'GET', things, undefined, { accept });
+  const table = await request<{ rows: { cells: unknown[] }[] }>(it, 'GET', things, undefined, { accept });
   assert.equal(
     table.rows.map(({ cells }) => cells),
     [['a', 'red']],
   );
   const versionAfter = async (patch?: Json) => {
-    const { metadata } = await ask<KubeObject>(it, patch ? 'PATCH' : 'GET', `${things}/a`, patch, patch && merge);
+    const { metadata } = await request<KubeObject>(it, patch ? 'PATCH' : 'GET', `${things}/a`, patch, patch && merge);
     return metadata.resourceVersion;
   };
   const before = await versionAfter();
@@ -258,9 +258,9 @@ test('a watch ends when its kind changes, so that clients are served by the new 
   const response = await it.open(`${things}?watch=true&timeoutSeconds=600`);
   response.resume();
   const ended = new Promise((resolve) => response.on('end', resolve));
-  await ask(it, 'PATCH', `${definitions}/things.example.com`, { metadata: { labels: { a: 'b' } } }, merge);
+  await request(it, 'PATCH', `${definitions}/things.example.com`, { metadata: { labels: { a: 'b' } } }, merge);
   const spec = { type: 'object', properties: { size: { type: 'integer' } } };
-  await ask(it, 'PATCH', `${definitions}/things.example.com`, { spec: { versions: [version('v1', {}, spec)] } }, merge);
+  await request(it, 'PATCH', `${definitions}/things.example.com`, { spec: { versions: [version('v1', {}, spec)] } }, merge);
   await ended;
 });
 
@@ -268,14 +268,14 @@ test('is served in each of its versions; without a webhook they differ by name o
   const old = { type: 'object', properties: { size: { type: 'integer', maximum: 5 } } };
   await establish(it, definition({ versions: [version('v1'), version('v1beta1', { deprecated: true }, old)] }));
   const beta = things.replace('/v1/', '/v1beta1/');
-  await ask(it, 'POST', beta, thing('a', { spec: { size: 1 } }, 'v1beta1'));
-  assert.is((await ask(it, 'GET', `${things}/a`)).apiVersion, 'example.com/v1');
+  await request(it, 'POST', beta, thing('a', { spec: { size: 1 } }, 'v1beta1'));
+  assert.is((await request(it, 'GET', `${things}/a`)).apiVersion, 'example.com/v1');
   const shown = await it.request(`${beta}/a`);
   assert.is(shown.json().apiVersion, 'example.com/v1beta1');
   assert.match(String(shown.headers.warning), /example.com\/v1beta1 Thing is deprecated; use example.com\/v1 Thing/);
   assert.match(await refusal(it, 'PATCH', `${beta}/a`, { spec: { size: 9 } }, merge), /less than or equal to 5/);
-  await ask(it, 'PATCH', `${things}/a`, { spec: { size: 9 } }, merge);
-  const groups = await ask<{ groups: { name: string; preferredVersion: { version: string } }[] }>(it, 'GET', '/apis');
+  await request(it, 'PATCH', `${things}/a`, { spec: { size: 9 } }, merge);
+  const groups = await request<{ groups: { name: string; preferredVersion: { version: string } }[] }>(it, 'GET', '/apis');
   assert.is(groups.groups.find(({ name }) => name === 'example.com')?.preferredVersion.version, 'v1');
   const stored = it.store.get('/registry/example.com/things/default/a');
   assert.match(Buffer.from(stored?.value ?? []).toString(), /^\{"apiVersion":"example.com\/v1"/);
@@ -303,11 +303,11 @@ test('takes definitions of the first version, which kept unknown fields', async 
   const isReady = ({ object }: Line) =>
     object.metadata.name === 'things.example.com' && conditionsOf(object).some(({ type }) => type === 'Established');
   await watchFor(it, definitions, isReady);
-  const read = await ask<{ spec: Json }>(it, 'GET', `${first}/things.example.com`);
+  const read = await request<{ spec: Json }>(it, 'GET', `${first}/things.example.com`);
   assert.equal([read.spec.version, read.spec.additionalPrinterColumns], ['v1', body.spec.additionalPrinterColumns]);
-  const current = await ask<{ spec: { versions: Json[] } }>(it, 'GET', `${definitions}/things.example.com`);
+  const current = await request<{ spec: { versions: Json[] } }>(it, 'GET', `${definitions}/things.example.com`);
   assert.equal(current.spec.versions[0]?.additionalPrinterColumns, [{ name: 'Size', type: 'integer', jsonPath: '.spec.size' }]);
-  const object = await ask<Line['object']>(it, 'POST', things, thing('a', { spec: { size: 1, free: { deep: 1 } } }));
+  const object = await request<Line['object']>(it, 'POST', things, thing('a', { spec: { size: 1, free: { deep: 1 } } }));
   assert.equal(object.spec, { size: 1, free: { deep: 1 } });
   assert.match(await refusal(it, 'POST', things, thing('b', { spec: { size: 0 } })), /greater than or equal to 1/);
 });
@@ -319,11 +319,11 @@ test('a webhook converts what is read, listed, watched and written', async ({ it
   };
   await establish(it, definition({ conversion, versions: [version('v1'), version('v2')] }));
   const newer = things.replace('/v1/', '/v2/');
-  await ask(it, 'POST', things, thing('a', { spec: { size: 1 } }));
-  assert.equal((await ask<Line['object']>(it, 'GET', `${newer}/a`)).spec, { length: 1 });
-  await ask(it, 'POST', newer, thing('b', { spec: { length: 2 } }, 'v2'));
-  await ask(it, 'PATCH', `${newer}/a`, { spec: { length: 3 } }, merge);
-  const list = await ask<{ items: Line['object'][] }>(it, 'GET', things);
+  await request(it, 'POST', things, thing('a', { spec: { size: 1 } }));
+  assert.equal((await request<Line['object']>(it, 'GET', `${newer}/a`)).spec, { length: 1 });
+  await request(it, 'POST', newer, thing('b', { spec: { length: 2 } }, 'v2'));
+  await request(it, 'PATCH', `${newer}/a`, { spec: { length: 3 } }, merge);
+  const list = await request<{ items: Line['object'][] }>(it, 'GET', things);
   assert.equal(
     list.items.map(({ spec }) => spec),
     [{ size: 3 }, { size: 2 }],
@@ -333,7 +333,7 @@ test('a webhook converts what is read, listed, watched and written', async ({ it
     lines.map(({ object }) => object.spec),
     [{ length: 3 }, { length: 2 }],
   );
-  await ask(it, 'DELETE', `${newer}/b`);
+  await request(it, 'DELETE', `${newer}/b`);
 });
 
 test('when the webhook does not answer only the stored version is there', async () => {
@@ -344,12 +344,12 @@ test('when the webhook does not answer only the stored version is there', async 
       webhook: { conversionReviewVersions: ['v1'], clientConfig: { url: 'https://127.0.0.1:1/convert' } },
     };
     await establish(it, definition({ conversion, versions: [version('v1'), version('v2')] }));
-    await ask(it, 'POST', things, thing('a'));
+    await request(it, 'POST', things, thing('a'));
     const newer = things.replace('/v1/', '/v2/');
     const why = /^500 Internal error occurred: conversion webhook for example\.com\/v1, Kind=Thing failed: /;
     assert.match(await refusal(it, 'GET', `${newer}/a`), why);
     assert.match(await refusal(it, 'GET', newer), why);
-    await ask(it, 'GET', `${things}/a`);
+    await request(it, 'GET', `${things}/a`);
     const lines = await watchFor(it, newer, () => true);
     assert.is(lines[0]?.type, 'ERROR');
   } finally {
@@ -360,32 +360,32 @@ test('when the webhook does not answer only the stored version is there', async 
 test('names that another definition has are not accepted until they are free', async ({ it }) => {
   await establish(it, definition({}, { shortNames: ['tt'] }));
   const body = definition({}, { plural: 'thingies', singular: 'thing', kind: 'Thingy' });
-  await ask(it, 'POST', definitions, body);
+  await request(it, 'POST', definitions, body);
   const path = `${definitions}?fieldSelector=metadata.name=thingies.example.com`;
   const lines = await watchFor(it, path, ({ object }) => conditionsOf(object).length > 0);
   const [names, established] = conditionsOf((lines.at(-1) as Line).object);
   assert.equal([names?.status, names?.reason, names?.message], ['False', 'SingularConflict', '"thing" is already in use']);
   assert.equal([established?.status, established?.reason], ['False', 'NotAccepted']);
   assert.is((await it.request('/apis/example.com/v1/thingies')).code, 404);
-  await ask(it, 'DELETE', `${definitions}/things.example.com`);
+  await request(it, 'DELETE', `${definitions}/things.example.com`);
   await watchFor(it, path, ({ object }) =>
     conditionsOf(object).some(({ type, status }) => type === 'Established' && status === 'True'),
   );
-  await ask(it, 'GET', '/apis/example.com/v1/thingies');
+  await request(it, 'GET', '/apis/example.com/v1/thingies');
 });
 
 test('a definition goes with its objects, and waits for their finalizers', async ({ it }) => {
   await establish(it, definition());
-  await ask(it, 'POST', things, { ...thing('held'), metadata: { name: 'held', finalizers: ['example.com/hold'] } });
-  await ask(it, 'POST', things, thing('free'));
+  await request(it, 'POST', things, { ...thing('held'), metadata: { name: 'held', finalizers: ['example.com/hold'] } });
+  await request(it, 'POST', things, thing('free'));
   const from = await versionOf(it, things);
-  await ask(it, 'DELETE', `${definitions}/things.example.com`);
+  await request(it, 'DELETE', `${definitions}/things.example.com`);
   await watchFor(
     it,
     `${things}?resourceVersion=${from}`,
     ({ type, object }) => type === 'DELETED' && object.metadata.name === 'free',
   );
-  const left = await ask<{ items: Line['object'][] }>(it, 'GET', things);
+  const left = await request<{ items: Line['object'][] }>(it, 'GET', things);
   assert.equal(
     left.items.map(({ metadata }) => metadata.name),
     ['held'],
@@ -395,7 +395,7 @@ test('a definition goes with its objects, and waits for their finalizers', async
     late,
     '403 things.example.com "late" is forbidden: create not allowed while custom resource definition is terminating',
   );
-  await ask(it, 'PATCH', `${things}/held`, { metadata: { finalizers: null } }, merge);
+  await request(it, 'PATCH', `${things}/held`, { metadata: { finalizers: null } }, merge);
   await watchFor(it, `${definitions}?resourceVersion=${from}`, ({ type }) => type === 'DELETED');
 });
 
@@ -416,16 +416,16 @@ test('finalizers of its objects may have any name, though not without a word', a
 
 test('owns and is owned, and goes with its namespace', async ({ it }) => {
   await establish(it, definition());
-  await ask(it, 'POST', '/api/v1/namespaces', { metadata: { name: 'room' } });
+  await request(it, 'POST', '/api/v1/namespaces', { metadata: { name: 'room' } });
   const otherNamespacePath = things.replace('/default/', '/room/');
-  const owner = await ask<KubeObject>(it, 'POST', things, thing('owner'));
+  const owner = await request<KubeObject>(it, 'POST', things, thing('owner'));
   const { apiVersion, kind, metadata } = owner;
   const ownerReferences = [{ apiVersion, kind, name: metadata.name, uid: metadata.uid }];
   const maps = '/api/v1/namespaces/default/configmaps';
-  await ask(it, 'POST', maps, { metadata: { name: 'owned', ownerReferences } });
-  await ask(it, 'POST', things, { ...thing('child'), metadata: { name: 'child', ownerReferences } });
+  await request(it, 'POST', maps, { metadata: { name: 'owned', ownerReferences } });
+  await request(it, 'POST', things, { ...thing('child'), metadata: { name: 'child', ownerReferences } });
   const from = await versionOf(it, maps);
-  await ask(it, 'DELETE', `${things}/owner`);
+  await request(it, 'DELETE', `${things}/owner`);
   await watchFor(
     it,
     `${maps}?resourceVersion=${from}`,
@@ -436,8 +436,8 @@ test('owns and is owned, and goes with its namespace', async ({ it }) => {
     `${things}?resourceVersion=${from}`,
     ({ type, object }) => type === 'DELETED' && object.metadata.name === 'child',
   );
-  await ask(it, 'POST', otherNamespacePath, thing('inside'));
-  await ask(it, 'DELETE', '/api/v1/namespaces/room');
+  await request(it, 'POST', otherNamespacePath, thing('inside'));
+  await request(it, 'DELETE', '/api/v1/namespaces/room');
   await watchFor(
     it,
     `/api/v1/namespaces?resourceVersion=${from}`,
@@ -454,11 +454,11 @@ test('a strict apply only warns of a field that is pruned below a schema that pr
   const headers = { 'content-type': 'application/apply-patch+yaml' };
 
   for (const code of [201, 200]) {
-    const answer = await it.request(`${things}/a?fieldManager=one&fieldValidation=Strict`, { method: 'PATCH', headers, body });
-    assert.is(answer.code, code);
-    assert.match(String(answer.headers.warning), 'spec.known.color');
+    const response = await it.request(`${things}/a?fieldManager=one&fieldValidation=Strict`, { method: 'PATCH', headers, body });
+    assert.is(response.code, code);
+    assert.match(String(response.headers.warning), 'spec.known.color');
   }
-  assert.equal((await ask(it, 'GET', `${things}/a`)).spec, { known: { size: 1 } });
+  assert.equal((await request(it, 'GET', `${things}/a`)).spec, { known: { size: 1 } });
 });
 
 test('lists of a schema decide what appliers own', async ({ it }) => {
@@ -473,8 +473,8 @@ test('lists of a schema decide what appliers own', async ({ it }) => {
   await establish(it, definition({ versions: [version('v1', {}, spec)] }));
   const apply = { 'content-type': 'application/apply-patch+yaml' };
   const by = (manager: string) => `${things}/a?fieldManager=${manager}`;
-  await ask(it, 'PATCH', by('one'), thing('a', { spec: { ports: [{ port: 1, name: 'x' }], tags: ['a'], size: 1 } }), apply);
-  const both = await ask<Line['object']>(
+  await request(it, 'PATCH', by('one'), thing('a', { spec: { ports: [{ port: 1, name: 'x' }], tags: ['a'], size: 1 } }), apply);
+  const both = await request<Line['object']>(
     it,
     'PATCH',
     by('two'),
@@ -486,7 +486,7 @@ test('lists of a schema decide what appliers own', async ({ it }) => {
   assert.is(clash, '409 Apply failed with 1 conflict: conflict with "one": .spec.size');
   const odd = await refusal(it, 'PATCH', by('two'), thing('a', { spec: { odd: 2 } }), apply);
   assert.match(odd, /\.spec\.odd: field not declared in schema/);
-  const less = await ask<Line['object']>(it, 'PATCH', by('one'), thing('a', { spec: { size: 1 } }), apply);
+  const less = await request<Line['object']>(it, 'PATCH', by('one'), thing('a', { spec: { size: 1 } }), apply);
   assert.equal(less.spec, { size: 1, ports: [{ port: 2 }], tags: ['b'] });
 });
 
@@ -528,7 +528,7 @@ test('a schema of the size of real ones is taken, and checks objects in no time'
       resources: { cpu: 1, memory: '1Gi' },
     };
   }
-  const made = await ask<Line['object']>(it, 'POST', things, thing('big', { spec }));
+  const made = await request<Line['object']>(it, 'POST', things, thing('big', { spec }));
   assert.equal((made.spec as Record<string, Json>).part7?.env, [
     { name: 'A', value: '' },
     { name: 'B', value: 'x' },
@@ -548,10 +548,10 @@ test('what mutating webhooks add goes when the schema does not know it', async (
     const rules = [{ operations: ['*'], apiGroups: ['example.com'], apiVersions: ['v1'], resources: ['things'] }];
     const hooks = ['first.example.com', 'second.example.com'].map((name) => hook(server, name, { rules }));
     await it.api.client().create(mutatingConfigurations, configuration('adds', ...hooks));
-    const made = await ask<{ spec: Json }>(it, 'POST', things, thing('one', { spec: { a: 'x' } }));
+    const made = await request<{ spec: Json }>(it, 'POST', things, thing('one', { spec: { a: 'x' } }));
     assert.equal(made.spec, { a: 'x', b: 'x', c: 'd' });
-    assert.equal((await ask<{ spec: Json }>(it, 'GET', `${things}/one`)).spec, made.spec);
-    const patched = await ask<{ spec: Json }>(it, 'PATCH', `${things}/one`, { spec: { a: 'y' } }, merge);
+    assert.equal((await request<{ spec: Json }>(it, 'GET', `${things}/one`)).spec, made.spec);
+    const patched = await request<{ spec: Json }>(it, 'PATCH', `${things}/one`, { spec: { a: 'y' } }, merge);
     assert.equal(patched.spec, { a: 'y', b: 'x', c: 'd' });
     const seen = server.asked().map(({ object }) => (object as unknown as { spec: Json }).spec.unknown);
     assert.equal(seen, [undefined, 'x', undefined, 'x'], 'webhooks may tell each other something');
@@ -582,7 +582,7 @@ test('webhooks and policies get objects in the version that they name', async ({
     const validations = [{ expression: 'object.spec.length < 5', message: 'too long' }];
     await it.api.client().create(policy, named({ matchConstraints: { resourceRules: rules }, validations }));
     await it.api.client().create(binding, named({ policyName: 'short', validationActions: ['Deny'] }));
-    const made = await ask<Line['object']>(it, 'POST', things, thing('a', { spec: { size: 1 } }));
+    const made = await request<Line['object']>(it, 'POST', things, thing('a', { spec: { size: 1 } }));
     assert.equal([made.apiVersion, made.spec], ['example.com/v1', { size: 2 }]);
     assert.match(await refusal(it, 'PATCH', `${things}/a`, { spec: { size: 4 } }, merge), /too long/);
     const seen = server.asked().map(({ object, oldObject }) => [object, oldObject] as unknown as [Json, Json | null]);
@@ -606,9 +606,9 @@ test('is returned whole when the nodes’ view of pods is requested, whatever it
   const path = '/apis/example.com/v1/namespaces/default/pods';
   const spec = { containers: 5 };
   const watched = watchFor(it, `${path}?view=network&resourceVersion=${await versionOf(it, path)}`, () => true);
-  await ask(it, 'POST', path, thing('orcas', { kind: 'Pod', spec }));
+  await request(it, 'POST', path, thing('orcas', { kind: 'Pod', spec }));
   assert.equal((await watched)[0]?.object.spec, spec);
-  assert.equal((await ask<{ items: Line['object'][] }>(it, 'GET', `${path}?view=network`)).items[0]?.spec, spec);
+  assert.equal((await request<{ items: Line['object'][] }>(it, 'GET', `${path}?view=network`)).items[0]?.spec, spec);
 });
 
 test.run();

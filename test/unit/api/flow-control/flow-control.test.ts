@@ -20,9 +20,9 @@ const ann = { 'impersonate-user': 'ann', 'impersonate-group': 'team' };
 async function withTeam(options: Parameters<typeof listeningApi>[0] = {}) {
   const it = await listeningApi(options);
   const post = async (path: string, object: object) => {
-    const answer = await it.request(path, { method: 'POST', headers: json, body: JSON.stringify(object) });
-    assert.is(answer.code, 201, answer.text);
-    return answer.json<{ metadata: { uid: string } }>().metadata.uid;
+    const response = await it.request(path, { method: 'POST', headers: json, body: JSON.stringify(object) });
+    assert.is(response.code, 201, response.text);
+    return response.json<{ metadata: { uid: string } }>().metadata.uid;
   };
   await post('/apis/rbac.authorization.k8s.io/v1/clusterrolebindings', {
     metadata: { name: 'all' },

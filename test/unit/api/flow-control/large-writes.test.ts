@@ -46,7 +46,7 @@ test('small patches of a large object take turns too', async () => {
       return store;
     },
   });
-  const send = async ({ path, ...ask }: ReturnType<typeof post>) => (await api.request(path, ask)).code;
+  const send = async ({ path, ...request }: ReturnType<typeof post>) => (await api.request(path, request)).code;
 
   try {
     assert.is(await send(post(at.configMaps, configMap('large', { data: { text: 'x'.repeat(200_000) } }))), 201);

@@ -11,7 +11,7 @@ type Rule = NonNullable<NonNullable<FlowSchema['spec']>['rules']>[number];
 type Caller = readonly [name: string, ...groups: string[]];
 
 /** `what` is a path, or GROUP:RESOURCE[/SUBRESOURCE]. */
-function asked([name, ...groups]: Caller, verb: string, what: string, namespace?: string): FlowRequest {
+function requested([name, ...groups]: Caller, verb: string, what: string, namespace?: string): FlowRequest {
   const user = { name, groups: [...groups, 'system:authenticated'] };
   if (what.startsWith('/')) return { user, verb, path: what, resource: undefined };
   const [group = '', path = ''] = what.split(':');
@@ -26,9 +26,9 @@ const node: Caller = ['system:node:a', 'system:nodes'];
 
 test('the defaults distinguish users, operators, agents, leaders and administrators', () => {
   const schemas = inOrder(defaultFlowSchemas.map(({ name, spec }) => new Schema({ metadata: { name }, spec })));
-  const taken = (...request: Parameters<typeof asked>) => {
-    const schema = schemas.find((each) => each.matches(asked(...request)));
-    return `${schema?.level} ${schema?.flowOf(asked(...request))}`;
+  const taken = (...request: Parameters<typeof requested>) => {
+    const schema = schemas.find((each) => each.matches(requested(...request)));
+    return `${schema?.level} ${schema?.flowOf(requested(...request))}`;
   };
   assert.is(taken(['admin', 'system:masters'], 'list', ':pods'), 'exempt exempt');
   assert.is(taken(ann, 'get', '/healthz'), 'exempt probes');
@@ -42,10 +42,10 @@ test('the defaults distinguish users, operators, agents, leaders and administrat
 });
 
 test('a rule needs a subject, a verb, and the resource with its namespace or the path', () => {
-  const matches = (rule: Partial<Rule>, ...request: Parameters<typeof asked>) => {
+  const matches = (rule: Partial<Rule>, ...request: Parameters<typeof requested>) => {
     const rules = [{ subjects: [{ kind: 'User', user: { name: 'ann' } }], ...rule }];
     return new Schema({ metadata: { name: 'own' }, spec: { priorityLevelConfiguration: { name: 'x' }, rules } }).matches(
-      asked(...request),
+      requested(...request),
     );
   };
   const pods = { resourceRules: [{ verbs: ['list'], apiGroups: [''], resources: ['pods'], namespaces: ['shop'] }] };
@@ -58,7 +58,7 @@ test('a rule needs a subject, a verb, and the resource with its namespace or the
     [ann, 'list', ':pods', 'other'],
     [ann, 'list', ':pods'],
     [ann, 'list', '/pods'],
-  ] as Parameters<typeof asked>[]) {
+  ] as Parameters<typeof requested>[]) {
     assert.not(matches(pods, ...wrong), wrong.join(' '));
   }
   const everywhere = { resourceRules: [{ verbs: ['*'], apiGroups: ['*'], resources: ['*'], clusterScope: true }] };

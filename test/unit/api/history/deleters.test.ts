@@ -18,7 +18,7 @@ const create = (it: RestoringApi, resource: r.Resource, name: string, metadata: 
   it.client.create(resource, { metadata: { name, ...metadata }, ...rest } as Loose, { namespace, ...metadata });
 
 async function deleter(it: RestoringApi, of: string, within = namespace, headers = {}) {
-  const { changes } = await it.ask<ObjectHistory>(`?of=${of}&namespace=${within}`, 'GET', headers);
+  const { changes } = await it.query<ObjectHistory>(`?of=${of}&namespace=${within}`, 'GET', headers);
   const { user, alongWith, completedBy } = changes.find(({ type }) => type === 'deleted')!;
   return [user, alongWith, completedBy].filter(Boolean);
 }
@@ -69,7 +69,7 @@ for (const propagationPolicy of ['Background', 'Foreground'] as const) {
     await as(it, 'bob').delete(r.configMaps, top, { namespace });
 
     assert.equal(await deleter(it, `cm/${leaf}`), ['ann', `configmaps/${top}`]);
-    const { items } = await it.ask<DeletedObjects>('deleted');
+    const { items } = await it.query<DeletedObjects>('deleted');
     assert.is(items.find(({ name }) => name === leaf)?.user, 'ann');
   });
 }
@@ -95,7 +95,7 @@ test('the contents of a namespace name who deleted it, unless they were deleted 
   assert.equal(await deleter(it, 'namespace/shop'), ['ann']);
   assert.equal(await deleter(it, 'cm/late', 'shop'), ['ann', 'namespaces/shop']);
   assert.equal(await deleter(it, 'cm/early', 'shop'), ['system:apiserver']);
-  const history = await it.ask<ObjectHistory>('?of=cm/late&namespace=shop');
+  const history = await it.query<ObjectHistory>('?of=cm/late&namespace=shop');
   assert.match(historyText(history), /deleted by ann.*, along with namespaces\/shop/);
 });
 

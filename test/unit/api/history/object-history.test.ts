@@ -7,8 +7,8 @@ import { historyText } from '../../../../src/cli/history/history-text.ts';
 import type { HistorySource, ObjectVersion } from '../../../../src/history/source.ts';
 import { test } from '../../../support/uvu.ts';
 
-const asked = { resolved: { kind: { group: '', plural: 'configmaps', namespaced: true } }, namespace: 'shop', name: 'a' };
-const named = { ...asked, title: 'configmaps/a' } as unknown as NamedObject;
+const request = { resolved: { kind: { group: '', plural: 'configmaps', namespaced: true } }, namespace: 'shop', name: 'a' };
+const named = { ...request, title: 'configmaps/a' } as unknown as NamedObject;
 const made = (revision: number, data?: object): ObjectVersion => ({
   ...{ revision, atMs: revision * 1_000, user: 'ann', program: 'kubectl' },
   value: data && Buffer.from(JSON.stringify({ metadata: { name: 'a' }, data })),

@@ -41,7 +41,7 @@ class FakeHistory {
   }
 
   async lines(): Promise<string[]> {
-    const { changes } = await this.#recent.answer({ name: 'ann', groups: [] } as never, new URLSearchParams());
+    const { changes } = await this.#recent.respond({ name: 'ann', groups: [] } as never, new URLSearchParams());
     return changes.map(({ user, did, objects, count, how }) => [user, did, objects[0]?.name, count, how].join(' '));
   }
 }

@@ -171,7 +171,7 @@ test('a retry after a rollback has the same point in time, and a later deletion 
   assert.is((await it.restore(of, revision)).state, 'failed');
   await it.gone(r.namespaces, namespace);
   assert.is(await it.defaultRevision(of), revision);
-  assert.is((await it.ask<DeletedObjects>('deleted')).items.find(({ name }) => name === namespace)?.revision, revision);
+  assert.is((await it.query<DeletedObjects>('deleted')).items.find(({ name }) => name === namespace)?.revision, revision);
 
   await create(r.priorityClasses, 'high');
   await restored(of, revision);

@@ -60,9 +60,9 @@ function writes(store: MemoryCluster, count: number): Promise<void> {
 
 /** Returns the finished restore. On a slow host the first response shows it running; repeating the request only polls. */
 function restored(it: ListeningApi, path: string, headers = {}, agent = it.agents.admin): Promise<RestorationRun> {
-  const asked = path.includes('&id=') ? path : `${path}&id=${randomUUID()}`;
+  const requested = path.includes('&id=') ? path : `${path}&id=${randomUUID()}`;
   return until(async () => {
-    const run = (await it.request(asked, { method: 'POST', headers }, agent)).json<RestorationRun>();
+    const run = (await it.request(requested, { method: 'POST', headers }, agent)).json<RestorationRun>();
     return run.state === 'running' ? undefined : run;
   });
 }
@@ -76,7 +76,7 @@ test('a restore continues after the client disconnects, and writes as that user'
   await begun;
   for (const agent of Object.values(it.agents)) agent.destroy();
   await gone.then(
-    (answer) => answer.destroy(),
+    (response) => response.destroy(),
     () => undefined,
   );
   const run = await until(async () => (await latest(it)).find(({ state }) => state !== 'running'));
@@ -98,10 +98,10 @@ test('a restore continues after the client disconnects, and writes as that user'
 test('when its node stops halfway, the others know its progress, and a retry writes the rest', async ({ it, history }) => {
   const then = await lostShop(it, 30);
   const halfway = writes(it.store, 10);
-  const asked = it.request(address('ns/shop', then), { method: 'POST' }).catch(() => undefined);
+  const pending = it.request(address('ns/shop', then), { method: 'POST' }).catch(() => undefined);
   await halfway;
   await it.api.close();
-  await asked;
+  await pending;
   const other = await listeningApi({ store: it.store, kinds, history });
   try {
     const run = await until(async () => (await latest(other)).find(({ state }) => state !== 'running'));

@@ -27,10 +27,10 @@ export async function restoringApi() {
   const it = await definingApi({ store, kinds, history });
   const client = it.api.client();
 
-  async function ask<T>(path: string, method = 'GET', headers = {}): Promise<T> {
-    const answer = await it.request(`/kontiki/history${path.startsWith('?') ? '' : '/'}${path}`, { method, headers });
-    assert.is(answer.code, 200, answer.text);
-    return answer.json<T>();
+  async function query<T>(path: string, method = 'GET', headers = {}): Promise<T> {
+    const response = await it.request(`/kontiki/history${path.startsWith('?') ? '' : '/'}${path}`, { method, headers });
+    assert.is(response.code, 200, response.text);
+    return response.json<T>();
   }
 
   const gone = (resource: Resource, name: string, namespace?: string) =>
@@ -40,16 +40,16 @@ export async function restoringApi() {
     ...it,
     client,
     history,
-    ask,
+    query,
     gone,
     /** `of` may be followed by further query parameters. */
-    plan: (of: string, revision: number) => ask<Restoration>(`restoration?of=${of}&revision=${revision}`),
-    defaultRevision: async (of: string) => (await ask<HistoryMoment>(`before-deletion?of=${of}`)).revision,
+    plan: (of: string, revision: number) => query<Restoration>(`restoration?of=${of}&revision=${revision}`),
+    defaultRevision: async (of: string) => (await query<HistoryMoment>(`before-deletion?of=${of}`)).revision,
 
     restore(of: string, revision: number, headers = {}): Promise<RestorationRun> {
       const path = `restoration?of=${of}&revision=${revision}&id=${randomUUID()}`;
       return until(async () => {
-        const run = await ask<RestorationRun>(path, 'POST', headers);
+        const run = await query<RestorationRun>(path, 'POST', headers);
         return run.state !== 'running' && run;
       });
     },

@@ -90,15 +90,15 @@ const claimOf = (it: ListeningApi) => ifFound(it.api.client().get(r.persistentVo
 /** Restores the PVC while the agent answers the new volume with `patch`. */
 async function restored(it: ListeningApi, patch: object, headers = {}): Promise<RestorationRun> {
   const address = `${await addressOf(it, 'data')}&id=${randomUUID()}`;
-  for (let isAnswered = false; ;) {
-    const answer = await it.request(address, { method: 'POST', headers });
-    assert.is(answer.code, 200, answer.text);
-    const run = answer.json<RestorationRun>();
+  for (let hasResponse = false; ;) {
+    const response = await it.request(address, { method: 'POST', headers });
+    assert.is(response.code, 200, response.text);
+    const run = response.json<RestorationRun>();
     if (run.state !== 'running') return run;
-    if (isAnswered || run.written === 0) continue;
+    if (hasResponse || run.written === 0) continue;
     assert.is(await claimOf(it), undefined, 'the PVC waits for its data');
     await it.api.client().patch(r.persistentVolumes, 'disk', 'merge', patch, { subresource: 'status' });
-    isAnswered = true;
+    hasResponse = true;
   }
 }
 

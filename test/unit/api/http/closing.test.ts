@@ -96,13 +96,13 @@ test('a client that connects during shutdown is told at once to use another node
 });
 
 test('what another member reads over HTTP/2 when the server closes is finished', async () => {
-  const [asked, late] = [deferred<void>(), deferred<void>()];
+  const [requested, late] = [deferred<void>(), deferred<void>()];
   const listeners = new Listeners({
     service: {
       userOf: () => anonymous,
       request: async (_request, response) => {
         response.write('one ');
-        asked.resolve();
+        requested.resolve();
         await late.promise;
         response.end('two');
       },
@@ -116,12 +116,12 @@ test('what another member reads over HTTP/2 when the server closes is finished',
   await once(listener.listen(0, '127.0.0.1'), 'listening');
   const session = http2.connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`);
   session.on('error', () => undefined);
-  const answer = text(session.request({ ':path': path }));
-  await asked.promise;
+  const result = text(session.request({ ':path': path }));
+  await requested.promise;
   const closed = listeners.close();
   // Idle connections are closed by then.
   setTimeout(() => late.resolve(), 300);
-  assert.is(await answer, 'one two');
+  assert.is(await result, 'one two');
   await closed;
   listener.close();
 });

@@ -8,31 +8,31 @@ const mebibytes = (count: number) => Buffer.alloc(count * 1024 * 1024, count);
 test('a requested document is cached, and an unused one is evicted when the cache is full', () => {
   const documents = new DocumentCache();
   const made: number[] = [];
-  const ask = (size: number) =>
+  const request = (size: number) =>
     documents.get(String(size), () => {
       made.push(size);
       return mebibytes(size);
     });
-  for (const size of [2, 3, 2, 4, 2, 3]) assert.equal(ask(size), mebibytes(size));
+  for (const size of [2, 3, 2, 4, 2, 3]) assert.equal(request(size), mebibytes(size));
   assert.equal(made, [2, 3, 4, 3], 'the document of 3 had been asked for least lately');
 });
 
 test('a document of any size is made once for each hash, also for concurrent requests, and again after a failure', async () => {
   const documents = new LatestDocuments();
   const made: string[] = [];
-  const ask = (hash: string) =>
+  const request = (hash: string) =>
     documents.get('v2', hash, async function* () {
       made.push(hash);
       yield mebibytes(9);
       if (made.length === 2) throw new Error('broken');
       yield Buffer.from(hash);
     });
-  const [first, second] = await Promise.all([ask('a'), ask('a')]);
+  const [first, second] = await Promise.all([request('a'), request('a')]);
   assert.is(first, second);
-  assert.is(await ask('a'), first);
+  assert.is(await request('a'), first);
   assert.ok(gunzipSync(first).equals(Buffer.concat([mebibytes(9), Buffer.from('a')])));
-  assert.is(await ask('b').catch((error: Error) => error.message), 'broken');
-  await ask('b');
+  assert.is(await request('b').catch((error: Error) => error.message), 'broken');
+  await request('b');
   assert.equal(made, ['a', 'b', 'b']);
 });
 

@@ -12,7 +12,7 @@ import { testCa } from '../certificates.ts';
 
 /** More than the kernel buffers for a client that does not read. */
 const long = Buffer.alloc(32 * 2 ** 20, '.');
-const askLong = 'GET /long HTTP/1.1\r\nhost: a\r\n\r\n';
+const requestLong = 'GET /long HTTP/1.1\r\nhost: a\r\n\r\n';
 
 async function withConnection(run: (socket: tls.TLSSocket, requests: string[]) => Promise<void>): Promise<void> {
   const { ca, issue } = await testCa();
@@ -45,7 +45,7 @@ async function withConnection(run: (socket: tls.TLSSocket, requests: string[]) =
 test('a long body after a long response is read whole', () =>
   withConnection(async (socket) => {
     socket.write(
-      `${askLong}POST / HTTP/1.1\r\nhost: a\r\nconnection: close\r\ncontent-length: 100000\r\n\r\n${'x'.repeat(100_000)}`,
+      `${requestLong}POST / HTTP/1.1\r\nhost: a\r\nconnection: close\r\ncontent-length: 100000\r\n\r\n${'x'.repeat(100_000)}`,
     );
     assert.is((await text(socket)).slice(-10), 'got 100000');
   }));
@@ -60,21 +60,21 @@ test('a client that waits for "100 Continue" gets it after the long answer', () 
       latest = (latest + chunk.subarray(-300)).slice(-300);
       if (latest.endsWith('.HTTP/1.1 100 Continue\r\n\r\n')) socket.write('x');
     });
-    socket.write(askLong + waitingPost('/'));
+    socket.write(requestLong + waitingPost('/'));
     await once(socket, 'end');
     assert.match(latest, /HTTP\/1.1 200 .*got 1$/s);
   }));
 
 test('"100 Continue" never stands in the middle of a refusal', () =>
   withConnection(async (socket) => {
-    socket.write(askLong + waitingPost('/refused'));
+    socket.write(requestLong + waitingPost('/refused'));
     assert.match((await text(socket)).slice(-300), /HTTP\/1.1 415 [^\r]*(\r\n[^\r]+)+\r\n\r\nno$/);
   }));
 
 test('a client that reads no answers gets no further requests read', () =>
   withConnection(async (socket, requests) => {
     const count = 100_000;
-    socket.pause().write(askLong + 'GET / HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(count));
+    socket.pause().write(requestLong + 'GET / HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(count));
     while (requests.length < 2) await settle();
     for (let round = 0; round < 50; round++) await settle();
     assert.ok(requests.length < count / 10, `${requests.length} were read`);

@@ -71,26 +71,26 @@ async function passing() {
 
 test('forwarded clients are served like any other, under the names of the node that they connected to', async () => {
   const { it, issuer, events, port, close } = await passing();
-  const ask = (options: https.RequestOptions) =>
+  const request = (options: https.RequestOptions) =>
     new Promise<{ message?: string; shown: string }>((resolve, reject) => {
-      const asked = https.get({ host: '127.0.0.1', port, path, ca: issuer.ca, agent: false, ...options }, (answer) => {
-        const shown = String((answer.socket as TLSSocket).getPeerCertificate().subjectaltname);
+      const requested = https.get({ host: '127.0.0.1', port, path, ca: issuer.ca, agent: false, ...options }, (response) => {
+        const shown = String((response.socket as TLSSocket).getPeerCertificate().subjectaltname);
         let text = '';
-        answer.on('data', (chunk) => {
+        response.on('data', (chunk) => {
           text += chunk;
         });
-        answer.on('end', () => resolve({ ...JSON.parse(text), shown }));
+        response.on('end', () => resolve({ ...JSON.parse(text), shown }));
       });
-      asked.on('error', reject);
+      requested.on('error', reject);
     });
   const someone = await issuer.issue('CN=someone, O=staff');
   const forged = { 'kontiki-user': Buffer.from('{"name":"admin","groups":["system:masters"]}').toString('base64url') };
-  const refused = await ask({ ...someone, headers: forged });
+  const refused = await request({ ...someone, headers: forged });
   assert.match(refused.message ?? '', /User "someone" cannot list/);
   assert.match(refused.shown, /DNS:worker-1/);
-  assert.match((await ask({ headers: forged })).message ?? '', /User "system:anonymous" cannot list/);
-  assert.is((await ask({ headers: { authorization: 'Bearer nonsense' } })).message, 'Unauthorized');
-  assert.is((await ask(it.admin)).message, undefined);
+  assert.match((await request({ headers: forged })).message ?? '', /User "system:anonymous" cannot list/);
+  assert.is((await request({ headers: { authorization: 'Bearer nonsense' } })).message, 'Unauthorized');
+  assert.is((await request(it.admin)).message, undefined);
   assert.equal(
     [...new Set(events.flatMap(({ sourceIPs }) => sourceIPs as string[]))],
     ['127.0.0.1'],
@@ -115,7 +115,7 @@ test('a stopping worker accepts no new connections, and waits for pending respon
   const [asking, idle] = [connect(port, '127.0.0.1'), connect(port, '127.0.0.1')];
   asking.write('how are you?');
   while (sockets.size < 2) await once(api, 'connection');
-  const asked = await Promise.race(
+  const requested = await Promise.race(
     [...sockets].map(async (socket) => {
       for await (const chunk of socket.iterator({ destroyOnReturn: false })) if (String(chunk).includes('?')) break;
       return socket;
@@ -126,9 +126,9 @@ test('a stopping worker accepts no new connections, and waits for pending respon
   const [error] = (await once(refused, 'error')) as [NodeJS.ErrnoException];
   assert.is(error.code, 'ECONNREFUSED');
   await once(idle.resume(), 'close');
-  asked.write('well');
-  const [answer] = (await once(asking, 'data')) as [Buffer];
-  assert.is(String(answer), 'well');
+  requested.write('well');
+  const [response] = (await once(asking, 'data')) as [Buffer];
+  assert.is(String(response), 'well');
   await Promise.all([once(asking, 'close'), closed]);
   for (const socket of sockets) socket.destroy();
   api.close();
@@ -143,8 +143,8 @@ test('a watch over HTTP/2 goes on until the API ends', async () => {
   const [head] = (await once(watch, 'response')) as [http2.IncomingHttpHeaders];
   assert.is(head[':status'], 200);
   const idle = new https.Agent({ keepAlive: true });
-  const asked = https.get({ host: '127.0.0.1', port, path: '/livez', ca: issuer.ca, agent: idle });
-  ((await once(asked, 'response')) as [NodeJS.ReadableStream])[0].resume();
+  const request = https.get({ host: '127.0.0.1', port, path: '/livez', ca: issuer.ca, agent: idle });
+  ((await once(request, 'response')) as [NodeJS.ReadableStream])[0].resume();
   const ended = once(session, 'close');
   await close();
   await ended;

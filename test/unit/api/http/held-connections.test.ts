@@ -100,7 +100,7 @@ test('lists, watches, and requests to nodes and webhooks are not held', async ()
   const stop = new AbortController();
   const destination = () => ({ type: 'pod', nodeName: 'two', namespace, pod: 'two', port: 80 }) as const;
   const request = { method: 'GET', path: '/', headers: {}, bytesMax: 100, signal: stop.signal };
-  await new Upstreams({ agents, clock, closing: stop.signal }).ask({ key: 'webhook', destination }, request);
+  await new Upstreams({ agents, clock, closing: stop.signal }).request({ key: 'webhook', destination }, request);
   stop.abort();
   assert.equal([holds, dialed], [[], ['one plain', 'two plain']]);
 });

@@ -131,8 +131,8 @@ test('a WebSocket may bring its token as a protocol', async ({ it }) => {
   const accounts = '/api/v1/namespaces/default/serviceaccounts';
   const headers = { 'content-type': 'application/json' };
   await it.request(accounts, { method: 'POST', headers, body: JSON.stringify({ metadata: { name: 'robot' } }) });
-  const asked = await it.request(`${accounts}/robot/token`, { method: 'POST', headers, body: '{}' });
-  const { token } = asked.json<{ status: { token: string } }>().status;
+  const requested = await it.request(`${accounts}/robot/token`, { method: 'POST', headers, body: '{}' });
+  const { token } = requested.json<{ status: { token: string } }>().status;
   const protocols = (secret: string) =>
     `base64url.bearer.authorization.k8s.io.${Buffer.from(secret).toString('base64url')}, v5.channel.k8s.io`;
   const upgrade = (secret: string) => ({
@@ -153,13 +153,13 @@ test('a client that resumes its TLS session is still known', async ({ it }) => {
 test('what can only be created has no table, and a form that cannot be had changes nothing', async ({ it }) => {
   const table = 'application/json;as=Table;v=v1;g=meta.k8s.io';
   const post = async (to: string, accept: string, body: object) => {
-    const answer = await it.request(to, { method: 'POST', headers: { accept, ...json }, body: JSON.stringify(body) });
-    return [answer.code, answer.json<{ kind: string }>().kind];
+    const response = await it.request(to, { method: 'POST', headers: { accept, ...json }, body: JSON.stringify(body) });
+    return [response.code, response.json<{ kind: string }>().kind];
   };
   const at = '/api/v1/namespaces/default';
   const account = `${at}/serviceaccounts`;
   assert.equal(await post(account, table, { metadata: { name: 'a' } }), [201, 'Table']);
-  const questions: [to: string, body: object, kind: string][] = [
+  const requests: [to: string, body: object, kind: string][] = [
     [
       '/apis/authorization.k8s.io/v1/subjectaccessreviews',
       { spec: { user: 'a', nonResourceAttributes: { path: '/' } } },
@@ -168,7 +168,7 @@ test('what can only be created has no table, and a form that cannot be had chang
     ['/apis/authentication.k8s.io/v1/tokenreviews', { spec: { token: 'x' } }, 'TokenReview'],
     [`${account}/a/token`, { spec: { audiences: [] } }, 'TokenRequest'],
   ];
-  for (const [to, body, kind] of questions) {
+  for (const [to, body, kind] of requests) {
     assert.equal(await post(to, table, body), [406, 'Status'], to);
     assert.equal(await post(to, `${table},application/json`, body), [201, kind], to);
   }
@@ -432,7 +432,7 @@ test('streams that begin together have their turns: each is answered with its bo
   const clock = { ...systemClock, monotonicMs };
   const slow = await listeningApi({ clock });
   const session = http2.connect(`https://127.0.0.1:${slow.port}`, { ca: slow.issuer.ca, ...slow.admin });
-  const ask = (method: string, name: string) => {
+  const request = (method: string, name: string) => {
     const stream = session.request({ ':path': method === 'POST' ? path : `${path}/${name}`, ':method': method, ...json });
     stream.end(method === 'POST' ? configMap(name) : undefined);
     return stream;
@@ -443,14 +443,14 @@ test('streams that begin together have their turns: each is answered with its bo
     return head[':status'];
   };
   const made = Array.from({ length: 20 }, (_, index) => {
-    const answered = statusOf(ask('POST', `s-${index}`));
-    ask('GET', 'given-up')
+    const responded = statusOf(request('POST', `s-${index}`));
+    request('GET', 'given-up')
       .on('error', () => undefined)
       .close(http2.constants.NGHTTP2_INTERNAL_ERROR);
-    return answered;
+    return responded;
   });
   assert.equal(await Promise.all(made), Array(20).fill(201));
-  assert.equal(await Promise.all([0, 19].map((index) => statusOf(ask('GET', `s-${index}`)))), [200, 200]);
+  assert.equal(await Promise.all([0, 19].map((index) => statusOf(request('GET', `s-${index}`)))), [200, 200]);
   session.close();
   await slow.close();
 });

@@ -26,14 +26,14 @@ test("a client's request does not wait behind a flood from another node", async 
     it.api.takeMember(near, { user, namesUsers: false });
     const session = http2.connect('http://far', { createConnection: () => far }).on('error', () => undefined);
     await Promise.all([once(session, 'remoteSettings'), it.request('/version')]);
-    let answered = 0;
+    let responded = 0;
     const flood = Array.from({ length: count }, async () => {
       await once(session.request({ ':path': '/version' }).resume(), 'close');
-      answered++;
+      responded++;
     });
     await Promise.race(flood);
     await it.request('/version');
-    assert.ok(answered < count / 2, `${answered} came first`);
+    assert.ok(responded < count / 2, `${responded} came first`);
     await Promise.all(flood);
   } finally {
     for (const socket of [far, near]) socket.destroy();
@@ -64,10 +64,10 @@ test('a write does not wait for all those of another priority level', async () =
     await new Promise<void>((resolve) => held.push(resolve));
     return result;
   };
-  const answered: string[] = [];
+  const responded: string[] = [];
   const create = async (name: string, headers = {}) => {
     await post('/api/v1/namespaces/default/configmaps', { metadata: { name } }, headers);
-    answered.push(name);
+    responded.push(name);
   };
   const operator = { 'impersonate-user': 'system:serviceaccount:default:wild', 'impersonate-group': 'system:serviceaccounts' };
   const creates = Array.from({ length: count }, (_, n) => create(`map-${n}`, operator));
@@ -77,7 +77,7 @@ test('a write does not wait for all those of another priority level', async () =
   for (const release of held) release();
   await Promise.all(creates);
   await it.close();
-  assert.ok(answered.indexOf('last') < count / 2, answered.join());
+  assert.ok(responded.indexOf('last') < count / 2, responded.join());
 });
 
 test.run();

@@ -16,11 +16,11 @@ test.after.each(({ it }) => it.close());
 const merge = { 'content-type': 'application/merge-patch+json' };
 
 async function watchEvents<T extends KubeObject>({ open }: ListeningApi, path: string, resourceVersion: string) {
-  const answer = await open(`${path}&watch=true&resourceVersion=${resourceVersion}`);
-  const lines = createInterface({ input: answer })[Symbol.asyncIterator]();
+  const response = await open(`${path}&watch=true&resourceVersion=${resourceVersion}`);
+  const lines = createInterface({ input: response })[Symbol.asyncIterator]();
   return {
     next: async () => JSON.parse((await lines.next()).value as string) as { type: string; object: T },
-    end: () => answer.destroy(),
+    end: () => response.destroy(),
   };
 }
 

@@ -72,10 +72,10 @@ test('all who are known may learn for whom backups are encrypted, and administra
     assert.equal(await logged(), { revision: 0 });
     const { recipient } = await newRecoveryKey();
     const headers = { 'content-type': 'application/json' };
-    const asked = { method: 'POST', headers, body: JSON.stringify({ recipient, revision: 0 }) };
-    assert.is((await it.request(backupKeyPath, asked, ann)).code, 403);
-    assert.is((await it.request(backupKeyPath, asked)).code, 200);
-    assert.is((await it.request(backupKeyPath, asked)).code, 409);
+    const request = { method: 'POST', headers, body: JSON.stringify({ recipient, revision: 0 }) };
+    assert.is((await it.request(backupKeyPath, request, ann)).code, 403);
+    assert.is((await it.request(backupKeyPath, request)).code, 200);
+    assert.is((await it.request(backupKeyPath, request)).code, 409);
     assert.is((await logged()).recipient, recipient);
   } finally {
     await it.close();

@@ -44,7 +44,7 @@ const session = (port: number, address = '127.0.0.1') =>
   http2.connect(`https://${address}:${port}`, { ca: ca.ca, checkServerIdentity: () => undefined });
 
 /** The first chunk of a response. A complete response has ended by then. */
-async function ask(client: http2.ClientHttp2Session, path: string) {
+async function send(client: http2.ClientHttp2Session, path: string) {
   const stream = client.request({ ':path': path });
   const ended = once(stream, 'close');
   await once(stream, 'data');
@@ -81,11 +81,11 @@ test('who never sends a request is disconnected after Go clients have left, also
 test('a connection that was used stays for two minutes more; one with a quiet watch stays', async () => {
   const { clock, port, close } = await listening();
   const [watching, idle] = [session(port), session(port)];
-  const watch = await ask(watching, '/watch');
-  await ask(idle, '/');
+  const watch = await send(watching, '/watch');
+  await send(idle, '/');
   while (clock.timers < 1) await settle();
   await clock.advance(120_000);
-  await ask(idle, '/');
+  await send(idle, '/');
   const goaway = once(idle, 'goaway');
   const ended = once(idle, 'close');
   while (clock.timers < 1) await settle();
@@ -105,12 +105,12 @@ test('a temporary address of the node is served until it is released, whether or
     const { port, serveAt, close } = await listening(undefined, host);
     const end = await serveAt('127.0.0.9');
     const [there, usual] = [session(port, '127.0.0.9'), session(port)];
-    await Promise.all([ask(there, '/'), ask(usual, '/')]);
+    await Promise.all([send(there, '/'), send(usual, '/')]);
     // `once` would reject: the connection breaks.
     const over = new Promise((resolve) => there.on('error', () => undefined).once('close', resolve));
     end();
     await over;
-    await ask(usual, '/');
+    await send(usual, '/');
     usual.close();
     await close();
   }

@@ -28,12 +28,12 @@ const crds = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const apiServices = '/apis/apiregistration.k8s.io/v1/apiservices';
 const [merge, apply] = ['application/merge-patch+json', 'application/apply-patch+yaml'];
 
-async function ask(method: string, path: string, object?: Json, type = 'application/json', agent = 'operator/1') {
+async function request(method: string, path: string, object?: Json, type = 'application/json', agent = 'operator/1') {
   const body = object && (type === protobufType ? encodeProtobuf(object) : JSON.stringify(object));
-  const answer = await it.request(path, { method, body, headers: { 'content-type': type, 'user-agent': agent } });
-  return { ...answer, body: answer.json<Json>() };
+  const response = await it.request(path, { method, body, headers: { 'content-type': type, 'user-agent': agent } });
+  return { ...response, body: response.json<Json>() };
 }
-const get = async (path: string, agent?: string) => (await ask('GET', path, undefined, undefined, agent)).body;
+const get = async (path: string, agent?: string) => (await request('GET', path, undefined, undefined, agent)).body;
 const example = (apiVersion: string, kind: string, name = examples[kind]!.name ?? 'example'): Json =>
   structuredClone({ apiVersion, kind, metadata: { name }, ...examples[kind]!.fields });
 
@@ -46,13 +46,13 @@ const stored = (key: string): Json => JSON.parse(Buffer.from(it.store.get(`/regi
 test('Protobuf bodies keep empty messages and zeros, for all groups', async () => {
   const definition = example('apiextensions.k8s.io/v1', 'CustomResourceDefinition');
   definition.spec.versions[0].subresources = { status: {} };
-  assert.is((await ask('POST', crds, definition, protobufType)).code, 201);
+  assert.is((await request('POST', crds, definition, protobufType)).code, 201);
   assert.equal(stored('apiextensions.k8s.io/customresourcedefinitions/wheels.example.com').spec.versions[0].subresources, {
     status: {},
   });
   const pod = example('v1', 'Pod');
   pod.spec.containers[0].lifecycle = { preStop: { sleep: { seconds: 0 } } };
-  const { body } = await ask('POST', `${core}/pods?dryRun=All`, pod, protobufType);
+  const { body } = await request('POST', `${core}/pods?dryRun=All`, pod, protobufType);
   assert.equal(body.spec.containers[0].lifecycle, pod.spec.containers[0].lifecycle);
   for (const [path, object] of [
     [apiServices, example('apiregistration.k8s.io/v1', 'APIService')],
@@ -61,8 +61,8 @@ test('Protobuf bodies keep empty messages and zeros, for all groups', async () =
       example('admissionregistration.k8s.io/v1', 'MutatingAdmissionPolicy'),
     ],
   ]) {
-    const answer = await ask('POST', `${path}?dryRun=All`, object, protobufType);
-    assert.is(answer.code, 201, answer.text);
+    const response = await request('POST', `${path}?dryRun=All`, object, protobufType);
+    assert.is(response.code, 201, response.text);
   }
 });
 
@@ -78,7 +78,7 @@ test('a CRD that Go could not decode is refused; one that is stored is served re
   ]) {
     const definition = example('apiextensions.k8s.io/v1', 'CustomResourceDefinition');
     Object.assign(definition.spec.versions[0], wrong);
-    assert.is((await ask('POST', crds, definition)).code, 400);
+    assert.is((await request('POST', crds, definition)).code, 400);
   }
   const key = 'apiextensions.k8s.io/customresourcedefinitions/wheels.example.com';
   const definition = stored(key);
@@ -90,7 +90,7 @@ test('a CRD that Go could not decode is refused; one that is stored is served re
 test('a client that accepts only Protobuf gets objects, lists, errors, discovery and watches in it', async () => {
   const headers = { accept: protobufType };
   const read = async (path: string): Promise<Json> => decodeProtobuf(await buffer(await it.open(path, { headers })));
-  await ask('POST', `${core}/configmaps`, example('v1', 'ConfigMap'));
+  await request('POST', `${core}/configmaps`, example('v1', 'ConfigMap'));
   const object = await get(`${core}/configmaps/example`);
   assert.equal(await read(`${core}/configmaps/example`), object);
   const list = await read(`${core}/configmaps?fieldSelector=metadata.name%3Dexample`);
@@ -112,7 +112,7 @@ test('a client that accepts only Protobuf gets objects, lists, errors, discovery
 
 test('times that Go cannot read are refused, and others are stored as Go writes them', async () => {
   const lease = (renewTime: string) =>
-    ask('POST', '/apis/coordination.k8s.io/v1/namespaces/default/leases?dryRun=All', {
+    request('POST', '/apis/coordination.k8s.io/v1/namespaces/default/leases?dryRun=All', {
       metadata: { name: 'a' },
       spec: { renewTime },
     });
@@ -124,7 +124,7 @@ test('times that Go cannot read are refused, and others are stored as Go writes 
     '2026-01-01t00:00:00z',
     '0000-01-01T00:00:00+01:00',
   ]) {
-    assert.is((await ask('POST', `${core}/events`, { ...example('v1', 'Event'), lastTimestamp })).code, 400, lastTimestamp);
+    assert.is((await request('POST', `${core}/events`, { ...example('v1', 'Event'), lastTimestamp })).code, 400, lastTimestamp);
   }
 });
 
@@ -146,7 +146,7 @@ test('an Event of an earlier release is served with readable times and all keys,
   assert.equal([newer.eventTime, newer.deprecatedLastTimestamp], ['2026-01-01T00:00:00.123000Z', null]);
   for (const agent of ['operator/1', 'kontiki']) {
     await store('core/events/default/old', event);
-    assert.is((await ask('PATCH', `${core}/events/old`, { count: 2 }, merge, agent)).body.count, 2);
+    assert.is((await request('PATCH', `${core}/events/old`, { count: 2 }, merge, agent)).body.count, 2);
   }
 });
 
@@ -155,7 +155,7 @@ test('writing back what was served changes nothing, and agents get what is store
   const claim = { spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1024Mi' } } } };
   deployment.spec.template.spec.volumes = [{ name: 'a', ephemeral: { volumeClaimTemplate: claim } }];
   deployment.spec.template.spec.containers[0].livenessProbe = { httpGet: { port: 80, httpHeaders: [{ name: 'a' }] } };
-  const { body: own } = await ask('POST', `${apps}/deployments`, deployment, undefined, 'kontiki');
+  const { body: own } = await request('POST', `${apps}/deployments`, deployment, undefined, 'kontiki');
   const path = `${apps}/deployments/example`;
   const served = await get(path);
   assert.equal(served.spec.template.spec.containers[0].livenessProbe.httpGet.httpHeaders, [{ name: 'a', value: '' }]);
@@ -163,10 +163,10 @@ test('writing back what was served changes nothing, and agents get what is store
   // Go's types write the quantity like this.
   served.spec.template.spec.volumes[0].ephemeral.volumeClaimTemplate.spec.resources.requests.storage = '1Gi';
   for (const type of [undefined, protobufType])
-    assert.is((await ask('PUT', path, served, type)).body.metadata.resourceVersion, resourceVersion);
+    assert.is((await request('PUT', path, served, type)).body.metadata.resourceVersion, resourceVersion);
   assert.equal(await get(path, 'kontiki-agent'), own);
   const { spec } = served;
-  await ask('PATCH', `${path}?fieldManager=a&force=true`, { ...deployment, spec }, apply);
+  await request('PATCH', `${path}?fieldManager=a&force=true`, { ...deployment, spec }, apply);
   assert.equal([stored('apps/deployments/default/example').spec, (await get(path)).metadata.generation], [own.spec, 1]);
 });
 
@@ -190,7 +190,7 @@ test('an apply keeps an owner reference whose fields an earlier release tracked 
   const storeOld = () =>
     store('core/configmaps/default/owned', { ...config, metadata: { ...config.metadata, uid: '2', managedFields: [entry] } });
   const applied = async (body: Json) =>
-    (await ask('PATCH', `${core}/configmaps/owned?fieldManager=a`, body, apply)).body.metadata;
+    (await request('PATCH', `${core}/configmaps/owned?fieldManager=a`, body, apply)).body.metadata;
   await storeOld();
   const first = await applied(config);
   assert.equal(first.ownerReferences, [owner]);
@@ -202,9 +202,9 @@ test('an apply keeps an owner reference whose fields an earlier release tracked 
 
 test('a JSON patch may rely on the keys that are served', async () => {
   const path = '/apis/batch/v1/namespaces/default/cronjobs';
-  await ask('POST', path, example('batch/v1', 'CronJob'));
+  await request('POST', path, example('batch/v1', 'CronJob'));
   const patch = [{ op: 'add', path: '/spec/jobTemplate/metadata/labels', value: { a: 'b' } }];
-  assert.is((await ask('PATCH', `${path}/example`, patch, 'application/json-patch+json')).code, 200);
+  assert.is((await request('PATCH', `${path}/example`, patch, 'application/json-patch+json')).code, 200);
 });
 
 test('each kubectl gets the revisions of a DaemonSet in the bytes that it computes itself', async () => {
@@ -217,16 +217,16 @@ test('each kubectl gets the revisions of a DaemonSet in the bytes that it comput
     metadata: { name, ownerReferences: [{ apiVersion, kind: 'DaemonSet', name: 'a', uid: '1', controller: true }] },
     data: { spec: { template } },
   });
-  await ask('POST', `${apps}/controllerrevisions`, revision('ours', 'apps/v1'));
-  await ask('POST', `${apps}/controllerrevisions`, revision('theirs', 'example.com/v1'));
+  await request('POST', `${apps}/controllerrevisions`, revision('ours', 'apps/v1'));
+  await request('POST', `${apps}/controllerrevisions`, revision('theirs', 'example.com/v1'));
   const data = (time: string) =>
     `"data":{"spec":{"template":{"$patch":"replace","metadata":{${time}"labels":{"10":"b","9":"a"}},"spec":{"containers":[{"args":["a\\u0026\\u0026b"],"name":"a","resources":{}}]}}}}`;
-  const list = async (agent: string) => (await ask('GET', `${apps}/controllerrevisions`, undefined, undefined, agent)).text;
+  const list = async (agent: string) => (await request('GET', `${apps}/controllerrevisions`, undefined, undefined, agent)).text;
   assert.match(await list('kubectl/v1.34.1 (linux/amd64)'), data(''));
   assert.match(await list('kubectl.1.33/v1.33.0 (linux/amd64)'), data('"creationTimestamp":null,'));
   assert.equal((await get(`${apps}/controllerrevisions/theirs`)).data, { spec: { template } });
   const path = `${apps}/controllerrevisions/ours`;
-  assert.is((await ask('PUT', path, { ...(await get(path)), revision: 2 })).code, 200);
+  assert.is((await request('PUT', path, { ...(await get(path)), revision: 2 })).code, 200);
 });
 
 test('an apply is refused for an unknown field inside an atomic list', async () => {
@@ -235,7 +235,7 @@ test('an apply is refused for an unknown field inside an atomic list', async () 
     kind: 'HTTPRoute',
     spec: { rules: [{ matches: [{ header: [] }] }] },
   };
-  const { body } = await ask(
+  const { body } = await request(
     'PATCH',
     '/apis/gateway.networking.k8s.io/v1/namespaces/default/httproutes/a?fieldManager=a',
     route,
@@ -243,8 +243,8 @@ test('an apply is refused for an unknown field inside an atomic list', async () 
   );
   assert.match(body.message, '.spec.rules[0].matches[0].header: field not declared in schema');
   const role = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', rules: [{ resourceName: ['a'] }] };
-  const answer = await ask('PATCH', '/apis/rbac.authorization.k8s.io/v1/clusterroles/a?fieldManager=a', role, apply);
-  assert.match(answer.body.message, '.rules[0].resourceName: field not declared in schema');
+  const response = await request('PATCH', '/apis/rbac.authorization.k8s.io/v1/clusterroles/a?fieldManager=a', role, apply);
+  assert.match(response.body.message, '.rules[0].resourceName: field not declared in schema');
 });
 
 test('unknown fields in the metadata of an embedded resource are refused or dropped', async () => {
@@ -253,8 +253,8 @@ test('unknown fields in the metadata of an embedded resource are refused or drop
   const versions = [
     { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object', properties: { embedded } } } },
   ];
-  const { body } = await ask('PATCH', path, { spec: { versions } }, merge);
-  await ask(
+  const { body } = await request('PATCH', path, { spec: { versions } }, merge);
+  await request(
     'PATCH',
     `${path}/status`,
     { status: { acceptedNames: body.spec.names, conditions: [{ type: 'Established', status: 'True' }] } },
@@ -263,10 +263,10 @@ test('unknown fields in the metadata of an embedded resource are refused or drop
   const wheel = { metadata: { name: 'a' }, embedded: { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'a', lables: {} } } };
   const wheels = '/apis/example.com/v1/namespaces/default/wheels';
   assert.match(
-    (await ask('POST', `${wheels}?fieldValidation=Strict`, wheel)).body.message,
+    (await request('POST', `${wheels}?fieldValidation=Strict`, wheel)).body.message,
     'unknown field "embedded.metadata.lables"',
   );
-  assert.equal((await ask('POST', wheels, wheel)).body.embedded.metadata, { name: 'a' });
+  assert.equal((await request('POST', wheels, wheel)).body.embedded.metadata, { name: 'a' });
 });
 
 test('a metrics server replaces the built-in APIService and role, by create, apply or Helm', async () => {
@@ -286,22 +286,22 @@ test('a metrics server replaces the built-in APIService and role, by create, app
   ]) {
     const path = `${collection}/${object.metadata.name}`;
     assert.equal([(await get(path)).kind, (await get(path, 'Helm/3.19.0')).reason], [object.kind, 'NotFound']);
-    assert.is((await ask('PATCH', `${path}?fieldManager=a&dryRun=All`, object, apply)).code, 200);
-    assert.is((await ask('POST', collection, object)).code, 201);
-    assert.is((await ask('POST', collection, object)).code, 409);
+    assert.is((await request('PATCH', `${path}?fieldManager=a&dryRun=All`, object, apply)).code, 200);
+    assert.is((await request('POST', collection, object)).code, 201);
+    assert.is((await request('POST', collection, object)).code, 409);
     const taken = await get(path, 'Helm/3.19.0');
     await it.api.bootstrap(AbortSignal.timeout(240_000));
     assert.equal(await get(path), taken);
-    await ask('DELETE', path);
+    await request('DELETE', path);
   }
   const ofApps = { ...service, metadata: { name: 'v1.apps' }, spec: { ...spec, group: 'apps', version: 'v1' } };
-  assert.is((await ask('POST', apiServices, ofApps)).code, 409);
+  assert.is((await request('POST', apiServices, ofApps)).code, 409);
 });
 
 test('a strategic merge patch may name any kind, as that of Ansible for a scale does', async () => {
-  await ask('POST', `${apps}/deployments`, example('apps/v1', 'Deployment', 'scaled'));
+  await request('POST', `${apps}/deployments`, example('apps/v1', 'Deployment', 'scaled'));
   const patch = (path: string, body: Json) =>
-    ask('PATCH', `${apps}/deployments/${path}`, body, 'application/strategic-merge-patch+json');
+    request('PATCH', `${apps}/deployments/${path}`, body, 'application/strategic-merge-patch+json');
   assert.is((await patch('scaled/scale', { kind: 'Deployment', spec: { replicas: 0 } })).body.kind, 'Scale');
   assert.is((await get(`${apps}/deployments/scaled`)).spec.replicas, 0);
   const whole = { apiVersion: 'apps/v1', kind: 'Deployment', spec: { replicas: 2, template: podTemplate() } };
@@ -330,8 +330,8 @@ test('request headers may have 1 MiB, and longer ones get an answer', async () =
 test('small details that clients check', async () => {
   const pod = example('v1', 'Pod');
   pod.spec.terminationGracePeriodSeconds = -1;
-  assert.is((await ask('POST', `${core}/pods`, pod)).body.spec.terminationGracePeriodSeconds, 1);
-  await ask('POST', `${core}/pods/example/binding`, { metadata: { name: 'example' }, target: { name: 'one' } });
+  assert.is((await request('POST', `${core}/pods`, pod)).body.spec.terminationGracePeriodSeconds, 1);
+  await request('POST', `${core}/pods/example/binding`, { metadata: { name: 'example' }, target: { name: 'one' } });
   const [{ type, observedGeneration, lastProbeTime }] = (await get(`${core}/pods/example`)).status.conditions;
   assert.equal([type, observedGeneration, lastProbeTime], ['PodScheduled', 1, null]);
   assert.is((await it.request('/version?timeout=nonsense')).code, 400);
@@ -339,7 +339,7 @@ test('small details that clients check', async () => {
   const { resources } = await get('/apis/apps/v1');
   // The value is kube-apiserver's.
   assert.is(resources.find(({ name }: Json) => name === 'deployments').storageVersionHash, '8aSe+NMegvE=');
-  const refused = await ask('POST', `${core}/pods`, { metadata: { name: 'a' }, spec: { container: [] } });
+  const refused = await request('POST', `${core}/pods`, { metadata: { name: 'a' }, spec: { container: [] } });
   assert.match(String(refused.headers.warning), 'spec.container');
 });
 

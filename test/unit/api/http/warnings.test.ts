@@ -24,7 +24,7 @@ const secret = (crt: string, key: string) => ({
   stringData: { 'tls.crt': crt, 'tls.key': key },
 });
 
-const table: [name: string, ask: ReturnType<typeof post>, texts: string[]][] = [
+const table: [name: string, request: ReturnType<typeof post>, texts: string[]][] = [
   ['an ordinary pod', post(at.pods, pod(podSpec({}, { ports: [{ containerPort: 80 }], env: [{ name: 'A', value: '1' }] }))), []],
   [
     'a storage driver that wants SELinux contexts',
@@ -195,8 +195,8 @@ const table: [name: string, ask: ReturnType<typeof post>, texts: string[]][] = [
 ];
 
 test(`${table.length} writes are answered with the warnings of Kubernetes`, async ({ it }) => {
-  for (const [name, { path, ...ask }, texts] of table) {
-    const { code, headers, text } = await it.request(`${path}?dryRun=All`, ask);
+  for (const [name, { path, ...request }, texts] of table) {
+    const { code, headers, text } = await it.request(`${path}?dryRun=All`, request);
     assert.is(code, 201, `${name}: ${text}`);
     assert.is(headers.warning ?? '', header(texts), name);
   }
@@ -207,19 +207,19 @@ test('a certificate is compared with its key', async ({ it }) => {
   const { cert, key } = await ca.issue('CN=a');
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const other = privateKey.export({ type: 'pkcs8', format: 'pem' }) as string;
-  const ask = async (...pair: [string, string]) => {
+  const request = async (...pair: [string, string]) => {
     const { path, ...rest } = post(at.secrets, secret(...pair));
     return (await it.request(`${path}?dryRun=All`, rest)).headers.warning;
   };
-  assert.is(await ask(String(cert), String(key)), undefined);
-  assert.is(await ask(String(cert), other), '299 - "tls: private key does not match public key"');
+  assert.is(await request(String(cert), String(key)), undefined);
+  assert.is(await request(String(cert), other), '299 - "tls: private key does not match public key"');
 });
 
 test('a workload is complained about again only with its next generation', async ({ it }) => {
   const path = `${at.deployments}/old`;
   const old = template({ nodeSelector: { 'beta.kubernetes.io/arch': 'amd64' } });
-  const { path: collection, ...ask } = post(at.deployments, deployment({ template: old }, 'old'));
-  assert.ok((await it.request(collection, ask)).headers.warning);
+  const { path: collection, ...request } = post(at.deployments, deployment({ template: old }, 'old'));
+  assert.ok((await it.request(collection, request)).headers.warning);
   const patch = async (body: object) => {
     const headers = { 'content-type': 'application/merge-patch+json' };
     return (await it.request(path, { method: 'PATCH', headers, body: JSON.stringify(body) })).headers.warning;
@@ -232,33 +232,33 @@ test('a DaemonSet repeats its warnings only when its template changes', async ({
   const collection = at.deployments.replace('deployments', 'daemonsets');
   const old = template({ nodeSelector: { 'beta.kubernetes.io/arch': 'amd64' } });
   const spec = { selector: { matchLabels: old.metadata.labels }, template: old };
-  const { path, ...ask } = post(collection, { metadata: { name: 'old' }, spec });
-  assert.ok((await it.request(path, ask)).headers.warning);
+  const { path, ...request } = post(collection, { metadata: { name: 'old' }, spec });
+  assert.ok((await it.request(path, request)).headers.warning);
   const patch = async (change: object) => {
     const headers = { 'content-type': 'application/merge-patch+json' };
-    const answer = await it.request(`${collection}/old`, { method: 'PATCH', headers, body: JSON.stringify({ spec: change }) });
-    return [answer.code, answer.headers.warning !== undefined];
+    const response = await it.request(`${collection}/old`, { method: 'PATCH', headers, body: JSON.stringify({ spec: change }) });
+    return [response.code, response.headers.warning !== undefined];
   };
   assert.equal(await patch({ minReadySeconds: 2 }), [200, false]);
   assert.equal(await patch({ template: { spec: { hostname: 'a' } } }), [200, true]);
 });
 
 test('an owner that was named twice is stored once', async ({ it }) => {
-  const { path, ...ask } = post(at.configMaps, configMap('owned'));
+  const { path, ...request } = post(at.configMaps, configMap('owned'));
   const body = JSON.stringify({ metadata: { name: 'owned', ownerReferences: [owner, { ...owner }, { ...owner, uid: 'u2' }] } });
-  const { metadata } = (await it.request(path, { ...ask, body })).json<{ metadata: { ownerReferences: object[] } }>();
+  const { metadata } = (await it.request(path, { ...request, body })).json<{ metadata: { ownerReferences: object[] } }>();
   assert.equal(metadata.ownerReferences, [owner, { ...owner, uid: 'u2' }]);
 });
 
 test('long warnings are whole as long as they fit together', async ({ it }) => {
   const env = Array.from({ length: 2 }, () => ({ name: 'A'.repeat(300), value: '1' }));
-  const ask = async (count: number) => {
+  const request = async (count: number) => {
     const all = containers(...Array.from({ length: count }, () => ({ env })));
     const { path, ...rest } = post(at.pods, pod(all));
     return String((await it.request(`${path}?dryRun=All`, rest)).headers.warning).split(', 299');
   };
-  assert.match((await ask(1)).join(), /which may be dropped when using apply"$/);
-  const cut = await ask(20);
+  assert.match((await request(1)).join(), /which may be dropped when using apply"$/);
+  const cut = await request(20);
   assert.is(cut.length, 16);
   assert.ok(cut.every((text) => text.length < 280));
 });

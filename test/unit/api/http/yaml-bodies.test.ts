@@ -15,12 +15,12 @@ test.after(async ({ it }) => it.close());
 const head = 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n';
 
 test('other requests are served while a body with 18,000 aliases is read', async ({ it }) => {
-  const { path, ...ask } = yaml(
+  const { path, ...request } = yaml(
     `${at.configMaps}?dryRun=All`,
     `${head}x:\n${repeated(9_000, (i) => `- &a${i} [x]\n- &b${i} [*a${i}]\n- *b${i}\n`)}`,
   );
   let isDone = false;
-  const created = it.request(path, ask).finally(() => {
+  const created = it.request(path, request).finally(() => {
     isDone = true;
   });
 
@@ -34,8 +34,8 @@ test('other requests are served while a body with 18,000 aliases is read', async
 test('a large configuration is applied and served as YAML, with its warnings and errors', async ({ it }) => {
   const data = `data:\n${repeated(1_000, (i) => `  key${i}: "yes"\n`)}`;
   const apply = (text: string) => {
-    const { path, ...ask } = patch(`${at.configMaps}/a?fieldManager=test`, 'apply', text);
-    return it.request(path, { ...ask, headers: { ...ask.headers, accept: 'application/yaml' } });
+    const { path, ...request } = patch(`${at.configMaps}/a?fieldManager=test`, 'apply', text);
+    return it.request(path, { ...request, headers: { ...request.headers, accept: 'application/yaml' } });
   };
 
   const applied = await apply(`${head}${data}  key0: last\n`);

@@ -44,9 +44,9 @@ for (const one of oldVersionCases) {
   test(`${one.old}: what is written is seen through both versions, and is warned of`, async ({ it }) => {
     const send = async (path: string, method: string, body?: object, type = 'application/json') => {
       const headers = { 'content-type': type };
-      const answer = await it.request(path, { method, headers, ...(body ? { body: JSON.stringify(body) } : {}) });
-      assert.ok(answer.code < 300, `${method} ${path}: ${answer.text}`);
-      return answer;
+      const response = await it.request(path, { method, headers, ...(body ? { body: JSON.stringify(body) } : {}) });
+      assert.ok(response.code < 300, `${method} ${path}: ${response.text}`);
+      return response;
     };
     const object = { apiVersion, kind, metadata: { name }, ...fields };
     const { revision } = it.store;

@@ -123,8 +123,8 @@ test('a session by a token ends with the token', async () => {
     await api.request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body: tokenRequest })
   ).json<{ status: { token: string } }>();
   const body = JSON.stringify({ token: ` ${status.token}\n` });
-  const answer = await api.request('/ui/session', { method: 'POST', headers: page, body }, api.agents.nobody);
-  const headers = { ...page, cookie: cookieOf(answer.headers) };
+  const response = await api.request('/ui/session', { method: 'POST', headers: page, body }, api.agents.nobody);
+  const headers = { ...page, cookie: cookieOf(response.headers) };
   const who = await api.request('/ui/session', { headers }, api.agents.nobody);
   assert.is(who.json<{ user: { name: string } }>().user.name, 'system:serviceaccount:default:ann');
   await client.delete(r.serviceAccounts, 'ann', { namespace: 'default' });
@@ -135,16 +135,16 @@ test('a session by a token ends with the token', async () => {
 test('signing out ends this session, or all of the person', async () => {
   const api = await listeningApi();
   const sessions = [await signedIn(api), await signedIn(api), await signedIn(api)];
-  const ask = (number: number, method: string, query = '') =>
+  const request = (number: number, method: string, query = '') =>
     api.request(
       `/ui/session${query}`,
       { method, headers: { ...page, cookie: sessions[number]?.cookie ?? '' } },
       api.agents.nobody,
     );
-  assert.is((await ask(0, 'DELETE')).code, 200);
-  assert.equal(await Promise.all([0, 1, 2].map(async (number) => (await ask(number, 'GET')).code)), [401, 200, 200]);
-  assert.equal((await ask(1, 'DELETE', '?all')).json(), { ended: 2 });
-  assert.is((await ask(2, 'GET')).code, 401);
+  assert.is((await request(0, 'DELETE')).code, 200);
+  assert.equal(await Promise.all([0, 1, 2].map(async (number) => (await request(number, 'GET')).code)), [401, 200, 200]);
+  assert.equal((await request(1, 'DELETE', '?all')).json(), { ended: 2 });
+  assert.is((await request(2, 'GET')).code, 401);
   const { code } = (await api.request('/ui/codes', { method: 'POST' })).json<{ code: string }>();
   const headers = { ...page, cookie: sessions[2]?.cookie ?? '' };
   const again = await api.request('/ui/session', { method: 'POST', headers, body: JSON.stringify({ code }) }, api.agents.nobody);

@@ -99,10 +99,10 @@ interface Seen {
 test('path, query, body and headers reach the pod; who the caller is does not', async () => {
   const path = `${podPath}/web:8080/proxy/a%20b/c?x=1&y=a%2Fb`;
   const headers = { 'content-type': 'text/plain', 'x-remote-user': 'mallory', 'x-mine': 'here' };
-  const answer = await world.request(path, { method: 'POST', body: 'hello', headers });
-  assert.is(answer.code, 200);
-  assert.is(answer.headers['x-own'], 'yes');
-  const seen = answer.json() as unknown as Seen;
+  const response = await world.request(path, { method: 'POST', body: 'hello', headers });
+  assert.is(response.code, 200);
+  assert.is(response.headers['x-own'], 'yes');
+  const seen = response.json() as unknown as Seen;
   assert.equal([seen.method, seen.url, seen.body], ['POST', '/a%20b/c?x=1&y=a%2Fb', 'hello']);
   assert.equal(
     [seen.headers['x-mine'], seen.headers['x-remote-user'], seen.headers.authorization],
@@ -155,8 +155,8 @@ test('links in a page are rewritten to go through the proxy', async () => {
 
 test('a service is found by number or name of its port', async () => {
   for (const name of ['front', 'front:80', 'front:www', 'http:front:80']) {
-    const answer = await world.request(`/api/v1/namespaces/${namespace}/services/${name}/proxy/x`);
-    assert.is((answer.json() as unknown as Seen).url, '/x', name);
+    const response = await world.request(`/api/v1/namespaces/${namespace}/services/${name}/proxy/x`);
+    assert.is((response.json() as unknown as Seen).url, '/x', name);
   }
   const wrong = await world.request(`/api/v1/namespaces/${namespace}/services/front:81/proxy/x`);
   assert.is(wrong.code, 503);
@@ -188,10 +188,10 @@ test('a user who may write services and endpoints reaches only pods of that name
   }
   agents.asked.length = 0;
   for (const name of [`name:${port}`, ...Object.keys(targets)]) {
-    const answer = await world.request(`/api/v1/namespaces/${namespace}/services/${name}/proxy/x`);
-    assert.is(answer.code, 503, `${name}: ${answer.text}`);
+    const response = await world.request(`/api/v1/namespaces/${namespace}/services/${name}/proxy/x`);
+    assert.is(response.code, 503, `${name}: ${response.text}`);
     assert.match(
-      answer.json<{ message: string }>().message,
+      response.json<{ message: string }>().message,
       /^no endpoints available for service .*only to pods in its namespace$/,
     );
   }
@@ -205,9 +205,9 @@ test('requests are not proxied to a loopback address that a node reports as its 
     await client.create(nodes, { metadata: { name } });
     const status = { addresses: [{ type: 'InternalIP', address }] };
     await client.patch(nodes, name, 'merge', { status }, { subresource: 'status' });
-    const answer = await world.request(`/api/v1/nodes/${name}:${port}/proxy/x`);
-    assert.is(answer.code, 503);
-    assert.is(answer.json<{ message: string }>().message, 'error trying to reach service: address not allowed');
+    const response = await world.request(`/api/v1/nodes/${name}:${port}/proxy/x`);
+    assert.is(response.code, 503);
+    assert.is(response.json<{ message: string }>().message, 'error trying to reach service: address not allowed');
   }
 });
 
@@ -219,15 +219,15 @@ test('https: asks with TLS, whatever the certificate', async () => {
 });
 
 test('a server may answer as loosely as Go reads', async () => {
-  const answers = ['HTTP/1.1 200 OK\nConnection: close\nContent-Length: 2\n\nok', chunked];
+  const responses = ['HTTP/1.1 200 OK\nConnection: close\nContent-Length: 2\n\nok', chunked];
   const loose = createServer((socket) => {
     socket.on('error', () => undefined);
-    socket.once('data', () => socket.end(answers.shift()!));
+    socket.once('data', () => socket.end(responses.shift()!));
   });
   await new Promise<void>((resolve) => loose.listen(0, '127.0.0.1', resolve));
   agents.ports.set('node-2 default/web:8081', (loose.address() as AddressInfo).port);
   try {
-    for (const _ of [...answers]) assert.is((await world.request(`${podPath}/web:8081/proxy/`)).text, 'ok');
+    for (const _ of [...responses]) assert.is((await world.request(`${podPath}/web:8081/proxy/`)).text, 'ok');
   } finally {
     loose.close();
   }
@@ -310,10 +310,10 @@ test('the `get` permission reads a node’s state, but none of its volumes and i
   await client.create(clusterRoles, { metadata: { name: 'scraper' }, rules });
   await client.create(clusterRoleBindings, { metadata: { name: 'scraper' }, roleRef, subjects });
   const prometheus = world.as(await world.issuer.issue('CN=prometheus'));
-  const ask = (path: string, agent = prometheus) => world.request(`/api/v1/nodes/node-2/proxy${path}`, {}, agent);
+  const request = (path: string, agent = prometheus) => world.request(`/api/v1/nodes/node-2/proxy${path}`, {}, agent);
   for (const path of ['/metrics/cadvisor', '/stats/summary', '/healthz', '/system-logs/syslog', '/pods', '/configz']) {
     agents.answers.set(path, '"told"');
-    assert.is((await ask(path)).text, '"told"', path);
+    assert.is((await request(path)).text, '"told"', path);
   }
   const others = ['/volumes', '/volumes/pvc-1/backup', '/volumes/pvc-1/blocks', '/images', '/images/export?name=a', '/csi/x'];
   const disguised = [
@@ -326,12 +326,12 @@ test('the `get` permission reads a node’s state, but none of its volumes and i
     '/x\\..\\images',
   ];
   for (const path of [...others, ...disguised]) {
-    const answer = await ask(path);
-    assert.is(answer.code, 403, path);
-    assert.match(answer.json<{ message: string }>().message, /"prometheus" cannot create resource "nodes\/proxy"/);
+    const response = await request(path);
+    assert.is(response.code, 403, path);
+    assert.match(response.json<{ message: string }>().message, /"prometheus" cannot create resource "nodes\/proxy"/);
   }
   agents.answers.set('/volumes', '[]');
-  assert.is((await ask('/volumes', world.agents.admin)).text, '[]');
+  assert.is((await request('/volumes', world.agents.admin)).text, '[]');
 });
 
 test('only a cluster administrator may restore an image on a node', async () => {
@@ -386,9 +386,9 @@ test('an upgrade becomes a connection to the pod; a refused one is an ordinary a
 test('a preflight of a browser reaches what is behind a proxy, and nothing else', async () => {
   for (const what of ['pods/web', 'services/front:www']) {
     const headers = { origin: 'https://a.example.com', 'access-control-request-method': 'PUT' };
-    const asked = await world.request(`/api/v1/namespaces/default/${what}/proxy/x`, { method: 'OPTIONS', headers });
-    assert.is(asked.code, 200, asked.text);
-    const seen = asked.json<{ method: string; url: string; headers: Record<string, string> }>();
+    const requested = await world.request(`/api/v1/namespaces/default/${what}/proxy/x`, { method: 'OPTIONS', headers });
+    assert.is(requested.code, 200, requested.text);
+    const seen = requested.json<{ method: string; url: string; headers: Record<string, string> }>();
     assert.equal([seen.method, seen.url, seen.headers.origin], ['OPTIONS', '/x', headers.origin]);
   }
   assert.is((await world.request('/api/v1/namespaces/default/pods/web', { method: 'OPTIONS' })).code, 405);

@@ -89,14 +89,18 @@ test.before.each(async (context) => {
 });
 test.after.each((context) => context.close());
 
-interface Ask {
+interface RequestOptions {
   method?: string;
   headers?: Record<string, string>;
   body?: string;
 }
 
 /** One request to the relay, by an administrator. */
-function ask({ adminSocket }: Relayed, url: string, options: Ask = {}): Promise<{ code: number; text: string; whole: boolean }> {
+function sendRequest(
+  { adminSocket }: Relayed,
+  url: string,
+  options: RequestOptions = {},
+): Promise<{ code: number; text: string; whole: boolean }> {
   const { method = 'GET', headers = {}, body } = options;
   return new Promise((resolve, reject) => {
     const length = body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) };
@@ -119,13 +123,13 @@ function ask({ adminSocket }: Relayed, url: string, options: Ask = {}): Promise<
 const messageOf = ({ text }: { text: string }) => (JSON.parse(text) as { message: string }).message;
 
 test('reads, writes and errors are those of the other node', async (context) => {
-  const made = await ask(context, path, { method: 'POST', headers: json, body: configMap('one') });
+  const made = await sendRequest(context, path, { method: 'POST', headers: json, body: configMap('one') });
   assert.is(made.code, 201);
   assert.is(context.it.store.revision, Number(JSON.parse(made.text).metadata.resourceVersion));
-  assert.is((await ask(context, `${path}/one`)).code, 200);
-  assert.is((await ask(context, `${path}/two`)).code, 404);
-  assert.is((await ask(context, path, { method: 'POST', headers: json, body: '{' })).code, 400);
-  assert.is((await ask(context, `${path}/one`, { method: 'DELETE' })).code, 200);
+  assert.is((await sendRequest(context, `${path}/one`)).code, 200);
+  assert.is((await sendRequest(context, `${path}/two`)).code, 404);
+  assert.is((await sendRequest(context, path, { method: 'POST', headers: json, body: '{' })).code, 400);
+  assert.is((await sendRequest(context, `${path}/one`, { method: 'DELETE' })).code, 200);
 });
 
 test('a watch goes on event by event, and many at once', async (context) => {
@@ -133,7 +137,7 @@ test('a watch goes on event by event, and many at once', async (context) => {
   const watches = await Promise.all(
     Array.from({ length: 20 }, async () => ((await once(open(), 'response')) as [http.IncomingMessage])[0]),
   );
-  assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('seen') })).code, 201);
+  assert.is((await sendRequest(context, path, { method: 'POST', headers: json, body: configMap('seen') })).code, 201);
   for (const watch of watches) {
     const lines = createInterface({ input: watch })[Symbol.asyncIterator]();
     for (;;) {
@@ -151,9 +155,9 @@ test('reads and watches share a connection, which breaks for all of them, and wr
     return ((await once(asking, 'response')) as [http.IncomingMessage])[0];
   };
   const watches = await Promise.all(Array.from({ length: 20 }, watch));
-  assert.is((await ask(context, path)).code, 200);
+  assert.is((await sendRequest(context, path)).code, 200);
   assert.is(connections(), 1);
-  assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('one') })).code, 201);
+  assert.is((await sendRequest(context, path, { method: 'POST', headers: json, body: configMap('one') })).code, 201);
   const made = connections();
   assert.ok(made > 1);
   const ends = watches.map(
@@ -197,11 +201,11 @@ test('the agent acts as its node, whatever identity is claimed', async (context)
 test('without a serving node the response is 503 at once, and later requests succeed again', async (context) => {
   const { dir, lead } = context;
   lead(undefined);
-  const refused = await ask(context, path, { method: 'POST', headers: json, body: configMap('late') });
+  const refused = await sendRequest(context, path, { method: 'POST', headers: json, body: configMap('late') });
   assert.is(refused.code, 503);
   assert.match(messageOf(refused), /no control-plane node can be reached/);
   lead(`${dir}/entry`);
-  assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('late') })).code, 201);
+  assert.is((await sendRequest(context, path, { method: 'POST', headers: json, body: configMap('late') })).code, 201);
 });
 
 /** A node that accepts connections and calls `onData` for each. */
@@ -218,7 +222,7 @@ async function dying(dir: string, onData: (socket: Socket) => void): Promise<{ s
 test('what was lost is asked for elsewhere', async (context) => {
   const { dir, lead } = context;
   // From here on the relay knows a revision, and sends only the requests that it forwards.
-  assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('known') })).code, 201);
+  assert.is((await sendRequest(context, path, { method: 'POST', headers: json, body: configMap('known') })).code, 201);
   context.cut();
   let lost = 0;
   const { socket, server } = await dying(dir, (connection) => {
@@ -227,11 +231,11 @@ test('what was lost is asked for elsewhere', async (context) => {
     lead(`${dir}/entry`);
   });
   lead(socket);
-  assert.is((await ask(context, path)).code, 200);
+  assert.is((await sendRequest(context, path)).code, 200);
   assert.is(lost, 1);
   lead(socket);
   context.cut();
-  assert.is((await ask(context, path, { method: 'POST', headers: json, body: configMap('unknown') })).code, 201);
+  assert.is((await sendRequest(context, path, { method: 'POST', headers: json, body: configMap('unknown') })).code, 201);
   assert.is(lost, 2);
   server.close();
 });
@@ -270,14 +274,14 @@ test('a write whose answer was lost has one effect, and is answered with what it
     lead(made.meanwhile().then(() => `${dir}/entry`));
   });
   /** A write that takes effect but whose response is lost. */
-  const write = async (url: string, options: Ask, meanwhile = async (): Promise<unknown> => undefined) => {
+  const write = async (url: string, options: RequestOptions, meanwhile = async (): Promise<unknown> => undefined) => {
     made.meanwhile = meanwhile;
     context.cut();
     lead(socket);
     const before = it.store.revision;
-    const answer = await ask(context, url, options);
+    const response = await sendRequest(context, url, options);
     assert.is(made.revision, before + 1, 'it took effect once, before it was lost');
-    return { ...answer, object: JSON.parse(answer.text) };
+    return { ...response, object: JSON.parse(response.text) };
   };
   const patchOf = (body: unknown) => ({
     method: 'PATCH',
@@ -326,7 +330,7 @@ test('a write whose answer was lost has one effect, and is answered with what it
   context.cut();
   lead(socket);
   made.meanwhile = async () => undefined;
-  const all = await ask(context, path, { method: 'DELETE' });
+  const all = await sendRequest(context, path, { method: 'DELETE' });
   assert.is(all.code, 503, 'a collection is deleted by many writes');
   assert.match(messageOf(all), /may still have taken effect/);
   server.close();
@@ -338,9 +342,9 @@ async function relayed(dir: string, write: string, body: string): Promise<number
   const headers = { ...json, 'kontiki-user': user, 'kontiki-write': write };
   const client = http.request({ socketPath: `${dir}/entry`, path, method: 'POST', headers });
   client.end(body);
-  const [answer] = (await once(client, 'response')) as [http.IncomingMessage];
-  answer.resume();
-  return answer.statusCode;
+  const [response] = (await once(client, 'response')) as [http.IncomingMessage];
+  response.resume();
+  return response.statusCode;
 }
 
 test('a write that no node has accepted yet takes effect once, or not at all when it comes late', async ({ it, dir }) => {
@@ -374,9 +378,9 @@ test('a write whose outcome was forgotten before another node took it over is no
   const before = await countOf(it);
   const { socket, server } = await forgetful(dir, () => lead(forgetAll(it).then(() => `${dir}/entry`)));
   lead(socket);
-  const answer = await ask(context, path, { method: 'POST', headers: json, body: generated });
-  assert.is(answer.code, 503);
-  assert.match(messageOf(answer), /may have taken effect/);
+  const response = await sendRequest(context, path, { method: 'POST', headers: json, body: generated });
+  assert.is(response.code, 503);
+  assert.match(messageOf(response), /may have taken effect/);
   assert.is(await countOf(it), before + 1);
   server.close();
 });
@@ -397,13 +401,13 @@ test('a relay that closes ends watches, and finishes a write that has come alrea
   watch.on('error', () => undefined).resume();
   const ended = new Promise((resolve) => watch.once('close', resolve));
   const pendingTarget = deferred<string>();
-  const asked = deferred<void>();
+  const requested = deferred<void>();
   lead(() => {
-    asked.resolve();
+    requested.resolve();
     return pendingTarget.promise;
   });
-  const write = ask(context, path, { method: 'POST', headers: json, body: configMap('late') });
-  await asked.promise;
+  const write = sendRequest(context, path, { method: 'POST', headers: json, body: configMap('late') });
+  await requested.promise;
   const closed = relay.close();
   await ended;
   pendingTarget.resolve(`${dir}/entry`);
@@ -418,7 +422,7 @@ test('an answer that breaks off is not taken for a whole one', async (context) =
   });
   await once(server.listen(`${dir}/dying`), 'listening');
   lead(`${dir}/dying`);
-  const { code, whole } = await ask(context, path);
+  const { code, whole } = await sendRequest(context, path);
   assert.is(code, 200);
   assert.is(whole, false);
   server.close();

@@ -11,15 +11,15 @@ test('an event of a watch does not wait until promise callbacks have answered ot
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const asking = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port, agent: false });
-  const answered = once(asking, 'response');
+  const responded = once(asking, 'response');
   const [request, response] = await once(server, 'request');
   const exchange = new Exchange(request, response);
   exchange.open(200, 'application/json');
-  const [answer] = await answered;
+  const [result] = await responded;
   exchange.writeAtOnce(Buffer.from('event'));
   const heldBack = exchange.pendingBytes;
   exchange.end();
-  assert.is(await text(answer), 'event');
+  assert.is(await text(result), 'event');
   server.close();
   assert.is(heldBack, 0);
 });

@@ -30,8 +30,8 @@ async function overHttp2(it: ListeningApi, to: string, more: http2.OutgoingHttpH
   try {
     const request = session.request({ ':method': 'POST', ':path': to, ...more });
     request.end(content);
-    const [answered] = (await once(request, 'response')) as [http2.IncomingHttpHeaders];
-    return { headers: answered, text: Buffer.concat(await request.toArray()).toString() };
+    const [responded] = (await once(request, 'response')) as [http2.IncomingHttpHeaders];
+    return { headers: responded, text: Buffer.concat(await request.toArray()).toString() };
   } finally {
     session.close();
   }
@@ -46,8 +46,8 @@ test.before.each(async (context) => {
 test.after.each(({ it }) => it.close());
 
 test('an impersonated user has the name that the client sent, also in the audit log', async ({ it, events }) => {
-  const answer = await it.request(path, { method: 'POST', body, headers });
-  const { userInfo } = answer.json<Review>().status;
+  const response = await it.request(path, { method: 'POST', body, headers });
+  const { userInfo } = response.json<Review>().status;
   assert.is(userInfo.username, person);
   assert.equal(userInfo.groups, ['開発者', 'system:authenticated']);
   assert.equal(userInfo.extra?.ort, ['Köln']);
@@ -66,8 +66,8 @@ test('the same over HTTP/2', async ({ it }) => {
 
 test('a certificate names its user in any letters', async ({ it }) => {
   const identity = await it.issuer.issue(`CN=${person}, O=system:masters, O=開発者`);
-  const answer = await it.request(path, { method: 'POST', body }, it.as(identity));
-  const { username, groups } = answer.json<Review>().status.userInfo;
+  const response = await it.request(path, { method: 'POST', body }, it.as(identity));
+  const { username, groups } = response.json<Review>().status.userInfo;
   assert.is(username, person);
   assert.ok(groups.includes('開発者'));
 });
@@ -92,11 +92,11 @@ test('a warning may be in any language', async ({ it }) => {
   await client.create(bindings, { metadata: { name: 'p' }, spec: { policyName: 'p', validationActions: ['Warn'] } } as never);
   const configMaps = '/api/v1/namespaces/default/configmaps';
   const configMap = Buffer.from(JSON.stringify({ metadata: { generateName: 'c' } }));
-  const answers = [
+  const responses = [
     await it.request(configMaps, { method: 'POST', body: configMap }),
     await overHttp2(it, configMaps, {}, configMap),
   ];
-  for (const answer of answers) assert.match(textOfHeader(String(answer.headers.warning)), 'bitte \\"größer\\" wählen');
+  for (const response of responses) assert.match(textOfHeader(String(response.headers.warning)), 'bitte \\"größer\\" wählen');
 });
 
 test('what is no UTF-8 is taken as it stands', () => {

@@ -62,8 +62,8 @@ test('connections over one SPDY connection, each to the port it names', async ({
   const seen: string[] = [];
   echo(world, seen);
   const client = await direct(world);
-  const answers = await Promise.all([exchange(client, 'one', '0'), exchange(client, 'two', '1', '81')]);
-  assert.equal(answers, [
+  const responses = await Promise.all([exchange(client, 'one', '0'), exchange(client, 'two', '1', '81')]);
+  assert.equal(responses, [
     { data: 'echo one', error: '' },
     { data: 'echo two', error: '' },
   ]);

@@ -35,8 +35,8 @@ async function open(user: string, stream: string, method: string): Promise<strin
     'sec-websocket-key': 'AAAAAAAAAAAAAAAAAAAAAA==',
     'impersonate-user': user,
   };
-  const answer = await it.request(`/api/v1/namespaces/default/pods/web/${stream}?command=sh&stdout=1`, { method, headers });
-  return `${answer.code} ${answer.json<{ message: string }>().message}`;
+  const response = await it.request(`/api/v1/namespaces/default/pods/web/${stream}?command=sh&stdout=1`, { method, headers });
+  return `${response.code} ${response.json<{ message: string }>().message}`;
 }
 
 for (const stream of ['exec', 'attach', 'portforward']) {

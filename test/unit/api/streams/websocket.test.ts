@@ -257,17 +257,17 @@ async function refusal(world: World, path: string, protocols: string[]): Promise
 
 for (const [what, path, protocols, code, message] of refusals) {
   test(`refused before the upgrade: ${what}`, async ({ world }) => {
-    const answer = await refusal(world, path, protocols);
-    assert.is(answer.code, code);
-    assert.match(answer.status.message ?? '', message);
+    const response = await refusal(world, path, protocols);
+    assert.is(response.code, code);
+    assert.match(response.status.message ?? '', message);
   });
 }
 
 test('what the agent refuses, the client sees as the same Status', async ({ world }) => {
   world.refuse = failure(404, 'NotFound', 'container app is not running').status;
-  const answer = await refusal(world, '/exec?command=x&stdout=1', [v5]);
-  assert.is(answer.code, 404);
-  assert.equal(answer.status, world.refuse);
+  const response = await refusal(world, '/exec?command=x&stdout=1', [v5]);
+  assert.is(response.code, 404);
+  assert.equal(response.status, world.refuse);
 });
 
 test.run();
@@ -285,9 +285,9 @@ for (const [what, spec, code, message] of [
   unreachable(what, async () => {
     const world = await startWorld({ ...pod, spec: { ...pod.spec, ...spec } } as unknown as Pod);
     try {
-      const answer = await refusal(world, '/exec?command=x&stdout=1', [v5]);
-      assert.is(answer.code, code);
-      assert.is(answer.status.message, message);
+      const response = await refusal(world, '/exec?command=x&stdout=1', [v5]);
+      assert.is(response.code, code);
+      assert.is(response.status.message, message);
     } finally {
       await world.close();
     }

@@ -50,8 +50,8 @@ async function call(leaf: Issued, ...bundle: Issued[]): Promise<[string, number]
   const upstreams = new Upstreams({ agents, clock: systemClock, closing: stop.signal });
   const serverAddress = () => ({ type: 'address' as const, host: '127.0.0.1', port: (server.address() as AddressInfo).port });
   const tls = { serverName: host, ca: bundle.map(({ pem }) => pem).join('\n') };
-  const asked = { method: 'POST', path: '/', headers: {}, body: Buffer.from('secret'), bytesMax: 100, signal: stop.signal };
-  const result = await upstreams.ask({ key: 'hook', destination: serverAddress, tls }, asked).then(
+  const request = { method: 'POST', path: '/', headers: {}, body: Buffer.from('secret'), bytesMax: 100, signal: stop.signal };
+  const result = await upstreams.request({ key: 'hook', destination: serverAddress, tls }, request).then(
     ({ body }) => String(body),
     (error: { code: string }) => error.code,
   );

@@ -29,23 +29,23 @@ test.after(() => {
 
 const portOf = () => (server.address() as AddressInfo).port;
 
-async function answerWith(ca: string): Promise<string> {
+async function respondWith(ca: string): Promise<string> {
   const agents = { connect: () => Promise.reject(new Error('no agents here')) };
   const upstreams = new Upstreams({ agents, clock: systemClock, closing: stop.signal });
   const serverAddress = () => ({ type: 'address' as const, host: '127.0.0.1', port: portOf() });
-  const asked = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: stop.signal };
-  return upstreams.ask({ key: ca, destination: serverAddress, tls: { serverName: '127.0.0.1', ca } }, asked).then(
+  const request = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: stop.signal };
+  return upstreams.request({ key: ca, destination: serverAddress, tls: { serverName: '127.0.0.1', ca } }, request).then(
     ({ body }) => String(body),
     (error: { code: string }) => error.code,
   );
 }
 
 test('a bundle may hold the root, an intermediate or the certificate of the server itself', async () => {
-  assert.is(await answerWith(root.ca), 'welcome');
-  assert.is(await answerWith(middle.ca), 'welcome');
-  assert.is(await answerWith(own.cert), 'welcome');
+  assert.is(await respondWith(root.ca), 'welcome');
+  assert.is(await respondWith(middle.ca), 'welcome');
+  assert.is(await respondWith(own.cert), 'welcome');
   const untrustedCa = await testCa();
-  assert.is(await answerWith(untrustedCa.ca), 'CERT_SIGNATURE_FAILURE');
+  assert.is(await respondWith(untrustedCa.ca), 'CERT_SIGNATURE_FAILURE');
 });
 
 test('hundreds of requests that are given up while their connections begin end nothing else', async () => {
@@ -53,13 +53,13 @@ test('hundreds of requests that are given up while their connections begin end n
   const upstreams = new Upstreams({ agents, clock: systemClock, closing: stop.signal });
   const gone = new AbortController();
   const serverAddress = () => ({ type: 'address' as const, host: '127.0.0.1', port: portOf() });
-  const asked = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: gone.signal };
+  const request = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: gone.signal };
   const of = { key: 'many', destination: serverAddress, tls: { serverName: '127.0.0.1', ca: root.ca } };
-  const all = Array.from({ length: 300 }, () => upstreams.ask(of, asked));
+  const all = Array.from({ length: 300 }, () => upstreams.request(of, request));
   setImmediate(() => gone.abort(new Error('given up')));
   assert.ok((await Promise.allSettled(all)).some(({ status }) => status === 'rejected'));
   // An unhandled error would crash this process meanwhile.
-  for (let n = 0; n < 5; n++) assert.is(await answerWith(root.ca), 'welcome');
+  for (let n = 0; n < 5; n++) assert.is(await respondWith(root.ca), 'welcome');
 });
 
 test('without a bundle the host’s trust store is used', async () => {
@@ -74,15 +74,15 @@ test('without a bundle the host’s trust store is used', async () => {
     const place = () => ({ type: 'address', host: '127.0.0.1', port: ${portOf()} });
     const asked = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0), bytesMax: 100, signal: stop.signal };
     const server = { key: 'a', destination: place, tls: { serverName: '127.0.0.1' } };
-    console.log(await upstreams.ask(server, asked).then(({ body }) => String(body), ({ code }) => code));
+    console.log(await upstreams.request(server, asked).then(({ body }) => String(body), ({ code }) => code));
     stop.abort(new Error('done'));`;
-  const answer = async (environment: object) => {
+  const respond = async (environment: object) => {
     const options = { env: { ...process.env, ...environment } };
     const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], options);
     return stdout.trim();
   };
-  assert.is(await answer({ SSL_CERT_FILE: file }), 'welcome');
-  assert.match(await answer({}), /^(UNABLE_TO|SELF_SIGNED)/);
+  assert.is(await respond({ SSL_CERT_FILE: file }), 'welcome');
+  assert.match(await respond({}), /^(UNABLE_TO|SELF_SIGNED)/);
 });
 
 test.run();

@@ -190,9 +190,9 @@ test('an unresponsive, invalid or untrusted webhook fails the write or is ignore
 });
 
 test('a webhook’s redirect is a failure and is followed nowhere', async () => {
-  const asked: string[] = [];
+  const requested: string[] = [];
   const elsewhere = await httpsServer((request, response) => {
-    asked.push(request.url ?? '');
+    requested.push(request.url ?? '');
     response.end('{}');
   });
   const moving = await httpsServer((_, response) => response.writeHead(307, { location: `${elsewhere.url}/secret` }).end());
@@ -203,7 +203,7 @@ test('a webhook’s redirect is a failure and is followed nowhere', async () => 
   const { code, message } = await failureOf(create('a'));
   assert.is(code, 500);
   assert.match(message, 'failed calling webhook "moving.example.com": failed to call webhook: an error on the server');
-  assert.equal(asked, []);
+  assert.equal(requested, []);
 });
 
 test('a patch that does not apply is an error, and so is one of a webhook that only judges', async () => {
@@ -297,9 +297,9 @@ test('matchPolicy Equivalent shows the object in the version that the rule names
   const made = await client().create(widgets, widget, { namespace });
   assert.equal((made as { spec?: object }).spec, { color: 'red' });
   assert.is(server.reviews.length, 1);
-  const asked = server.asked()[0]!;
-  assert.equal([asked.kind.version, asked.requestKind.version], ['v1beta1', 'v1']);
-  assert.equal((asked.object as { spec?: object }).spec, { paint: 'blue' });
+  const requested = server.asked()[0]!;
+  assert.equal([requested.kind.version, requested.requestKind.version], ['v1beta1', 'v1']);
+  assert.equal((requested.object as { spec?: object }).spec, { paint: 'blue' });
 });
 
 test('v1beta1, warnings, dry runs and effects', async () => {
@@ -309,9 +309,9 @@ test('v1beta1, warnings, dry runs and effects', async () => {
   const body = JSON.stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a' } });
   const path = `/api/v1/namespaces/${namespace}/configmaps`;
   const headers = { 'content-type': 'application/json' };
-  const answer = await world.request(`${path}?dryRun=All`, { method: 'POST', body, headers });
-  assert.is(answer.code, 201);
-  assert.is(answer.headers.warning, '299 - "mind the gap"');
+  const response = await world.request(`${path}?dryRun=All`, { method: 'POST', body, headers });
+  assert.is(response.code, 201);
+  assert.is(response.headers.warning, '299 - "mind the gap"');
   assert.is(server.reviews[0]?.apiVersion, 'admission.k8s.io/v1beta1');
   assert.is(server.asked()[0]!.dryRun, true);
   await client().delete(validatingConfigurations, 'old');

@@ -85,20 +85,20 @@ test('a service that is missing, has no ready endpoint, or has a certificate for
   server.close();
 });
 
-interface ConversionAsked {
+interface ConversionRequest {
   uid: string;
   desiredAPIVersion: string;
   objects: KubeObject[];
 }
 
-/** Runs the conversion client against a webhook that responds with `answer`. */
-async function converting(answer: (request: ConversionAsked) => object) {
+/** Runs the conversion client against a webhook that responds with `respond`. */
+async function converting(respond: (request: ConversionRequest) => object) {
   const server = await httpsServer((request, response) => {
     void (async () => {
       const chunks: Buffer[] = [];
       for await (const chunk of request) chunks.push(chunk as Buffer);
-      const { apiVersion, request: asked } = JSON.parse(Buffer.concat(chunks).toString());
-      const body = { kind: 'ConversionReview', apiVersion, response: { uid: asked.uid, ...answer(asked) } };
+      const { apiVersion, request: requested } = JSON.parse(Buffer.concat(chunks).toString());
+      const body = { kind: 'ConversionReview', apiVersion, response: { uid: requested.uid, ...respond(requested) } };
       response.end(JSON.stringify(body));
     })();
   });

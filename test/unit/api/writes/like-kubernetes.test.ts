@@ -21,12 +21,12 @@ test.after(() => it.close());
 
 const [merge, strategic, apply] = ['merge-patch+json', 'strategic-merge-patch+json', 'apply-patch+yaml'];
 
-async function ask(method: string, path: string, object: Json, type = 'json', agent = 'operator/1') {
+async function request(method: string, path: string, object: Json, type = 'json', agent = 'operator/1') {
   const headers = { 'content-type': `application/${type}`, 'user-agent': agent };
-  const answer = await it.request(path, { method, headers, body: JSON.stringify(object) });
-  const body = answer.json<Json>();
+  const response = await it.request(path, { method, headers, body: JSON.stringify(object) });
+  const body = response.json<Json>();
   const fields: string[] = body.details?.causes?.map(({ field }: Json) => field) ?? [];
-  return { code: answer.code, body, fields, warning: String(answer.headers.warning) };
+  return { code: response.code, body, fields, warning: String(response.headers.warning) };
 }
 
 let count = 0;
@@ -43,7 +43,7 @@ function example(kind: string, changes: Json = {}) {
 
 async function create(kind: string, changes?: Json, agent?: string) {
   const made = example(kind, changes);
-  return { ...made, ...(await ask('POST', made.collection, made.object, 'json', agent)) };
+  return { ...made, ...(await request('POST', made.collection, made.object, 'json', agent)) };
 }
 
 const container = (fields: Json) => ({ spec: { containers: [{ name: 'web', image: 'web:1', ...fields }] } });
@@ -134,7 +134,7 @@ const refusedStatuses: [kind: string, status: Json, field: string][] = [
 for (const [kind, status, field] of refusedStatuses) {
   test(`the status of a ${kind} is refused for ${field}`, async () => {
     const { path } = await create(kind);
-    assert.equal((await ask('PATCH', `${path}/status`, { status }, merge)).fields, [field]);
+    assert.equal((await request('PATCH', `${path}/status`, { status }, merge)).fields, [field]);
   });
 }
 
@@ -147,14 +147,14 @@ test('what Kubernetes accepts is accepted', async () => {
 test('a container that has ended for good stays so', async () => {
   const { path } = await create('Pod', { spec: { ...container({}).spec, restartPolicy: 'Never' } });
   const report = (state: Json) =>
-    ask('PATCH', `${path}/status`, { status: { containerStatuses: [{ name: 'web', state }] } }, merge);
+    request('PATCH', `${path}/status`, { status: { containerStatuses: [{ name: 'web', state }] } }, merge);
   assert.is((await report({ terminated: { exitCode: 0 } })).code, 200);
   assert.equal((await report({ running: {} })).fields, ['status.containerStatuses[0].state']);
 });
 
 test('a workload that an earlier release accepted can change, and gets its pods', async () => {
   const { path, body } = await create('Deployment', { spec: { template: { spec: hostSysctl } } }, 'kontiki');
-  assert.is((await ask('PATCH', path, { spec: { replicas: 5 } }, merge)).code, 200);
+  assert.is((await request('PATCH', path, { spec: { replicas: 5 } }, merge)).code, 200);
   assert.is((await create('Pod', { spec: body.spec.template.spec }, 'kontiki')).code, 201);
 });
 
@@ -164,13 +164,13 @@ test('a stored pod without a newer default can be updated', async () => {
   const old = JSON.parse(Buffer.from(it.store.get(key)!.value).toString());
   delete old.spec.volumes[0].rbd.pool;
   await it.store.write({ conditions: [], operations: [{ type: 'put', key, value: encodeObject(old) }] });
-  assert.is((await ask('PATCH', path, { metadata: { labels: { a: 'b' } } }, merge)).code, 200);
+  assert.is((await request('PATCH', path, { metadata: { labels: { a: 'b' } } }, merge)).code, 200);
 });
 
 test('a Job keeps its generated labels', async () => {
   const { path } = await create('Job', { spec: { suspend: true } });
   const patch = { spec: { template: { metadata: { labels: { 'job-name': 'other' } } } } };
-  assert.equal((await ask('PATCH', path, patch, merge)).fields, ['spec.template.metadata.labels[job-name]']);
+  assert.equal((await request('PATCH', path, patch, merge)).fields, ['spec.template.metadata.labels[job-name]']);
 });
 
 test('defaults', async () => {
@@ -196,7 +196,7 @@ test('warnings', async () => {
 test('the rules of a Role that was created without any have no manager', async () => {
   const { path, object } = await create('Role', { rules: null });
   const rules = [{ apiGroups: [''], resources: ['pods'], verbs: ['get'] }];
-  assert.is((await ask('PATCH', `${path}?fieldManager=other`, { ...object, rules }, apply)).code, 200);
+  assert.is((await request('PATCH', `${path}?fieldManager=other`, { ...object, rules }, apply)).code, 200);
 });
 
 test('a strategic merge patch takes a new list as it is', async () => {
@@ -205,7 +205,7 @@ test('a strategic merge patch takes a new list as it is', async () => {
     { name: 'A', value: '1' },
     { name: 'A', value: '$(A)2' },
   ];
-  const { body } = await ask(
+  const { body } = await request(
     'PATCH',
     path,
     { spec: { template: { spec: { initContainers: [{ name: 'b', image: 'b', env }] } } } },
@@ -217,8 +217,8 @@ test('a strategic merge patch takes a new list as it is', async () => {
 test('a merge patch removes nulls from the items of a list', async () => {
   const { path } = await create('LimitRange');
   const limits = [{ type: 'Container', max: { cpu: '2' }, defaultRequest: { cpu: null } }];
-  assert.equal((await ask('PATCH', path, { spec: { limits } }, merge)).body.spec.limits[0].defaultRequest, { cpu: '2' });
-  await ask('DELETE', path, {});
+  assert.equal((await request('PATCH', path, { spec: { limits } }, merge)).body.spec.limits[0].defaultRequest, { cpu: '2' });
+  await request('DELETE', path, {});
 });
 
 test('an applied item replaces all items with its key', async () => {
@@ -228,7 +228,7 @@ test('an applied item replaces all items with its key', async () => {
   ];
   const { path, object } = await create('PodTemplate', { template: container({ env }) });
   const config = { ...object, template: container({ env: [{ name: 'A' }] }) };
-  const { body } = await ask('PATCH', `${path}?fieldManager=other&force=true`, config, apply);
+  const { body } = await request('PATCH', `${path}?fieldManager=other&force=true`, config, apply);
   assert.equal(body.template.spec.containers[0].env, [{ name: 'A' }]);
 });
 
@@ -241,7 +241,7 @@ test('ReadWriteOncePod may be repeated', async () => {
 
 test('only our own controller moves the start of a Job back', async () => {
   const { path } = await create('Job');
-  const start = (year: number) => ask('PATCH', `${path}/status`, { status: { startTime: `${year}-01-01T00:00:00Z` } }, merge);
+  const start = (year: number) => request('PATCH', `${path}/status`, { status: { startTime: `${year}-01-01T00:00:00Z` } }, merge);
   assert.is((await start(2026)).code, 200);
   assert.equal((await start(2025)).fields, ['status.startTime']);
 });

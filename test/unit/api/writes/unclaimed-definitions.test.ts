@@ -53,8 +53,8 @@ for (const [way, bring] of Object.entries(installMethods)) {
       const read = async () =>
         (await it.request(`${definitions}/${name}`)).json<CustomResourceDefinition & Record<string, unknown>>();
       const before = await read();
-      const answer = await bring(it, 'v9');
-      assert.ok(answer.code === 200 || answer.code === 201, answer.text);
+      const response = await bring(it, 'v9');
+      assert.ok(response.code === 200 || response.code === 201, response.text);
       const after = await read();
       assert.equal(
         [after.metadata.uid, after.spec.versions.map((version) => version.name), after.status?.storedVersions],
@@ -161,8 +161,8 @@ test('a label is no definition: it leaves all to the cluster', async () => {
     const { apiVersion, kind } = theirs();
     const label = { apiVersion, kind, metadata: { name, labels: { team: 'a' } } };
     const path = `${definitions}/${name}?fieldManager=labeller`;
-    const answer = await send(it, 'PATCH', path, 'application/apply-patch+yaml', label);
-    assert.is(answer.code, 200, answer.text);
+    const response = await send(it, 'PATCH', path, 'application/apply-patch+yaml', label);
+    assert.is(response.code, 200, response.text);
     assert.is((await installMethods['server-side apply']!(it)).code, 200);
   } finally {
     await it.close();

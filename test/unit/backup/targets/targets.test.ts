@@ -65,13 +65,13 @@ async function withServer(
 test('a new bucket gets no unencrypted data before an explicit choice, and one with backups keeps working', () =>
   withServer(async (_, backupTarget) => {
     const settings = (to: string) => ({ to, onRootDisk: false, s3: { addressing: 'auto' as const } });
-    const ask = () => refused(requireEncryptionChoice(settings('s3://backups/of us'), backupTarget));
-    assert.match(await ask(), /^Undecided: .*kontiki backup key create/);
+    const request = () => refused(requireEncryptionChoice(settings('s3://backups/of us'), backupTarget));
+    assert.match(await request(), /^Undecided: .*kontiki backup key create/);
     assert.is(await refused(requireEncryptionChoice(settings('/nas'), backupTarget)), 'no error');
     await backupTarget.write('repository/a.id', pieces('x'), sizeOf);
-    assert.match(await ask(), /^Undecided/);
+    assert.match(await request(), /^Undecided/);
     await backupTarget.write('a', pieces('content'), sizeOf);
-    assert.is(await ask(), 'no error');
+    assert.is(await request(), 'no error');
   }));
 
 /** The contract of every backup target. */

@@ -15,11 +15,11 @@ const run = ({ write, cluster }: World, line: string) =>
 
 test("a kubeconfig's space is taken before it is issued, and the file has nothing else", () => {
   let [file, reserved] = ['', 0];
-  const answer = () => {
+  const respond = () => {
     reserved = statSync(file).size;
     return issued;
   };
-  return withMockApi(answer, async (world) => {
+  return withMockApi(respond, async (world) => {
     file = `${world.dir}/carl`;
     await run(world, `access add carl --role view -o ${file}`);
     assert.ok(reserved >= 8_192);
@@ -29,12 +29,12 @@ test("a kubeconfig's space is taken before it is issued, and the file has nothin
 
 test('if an issued kubeconfig cannot be saved, the error names the file and how to go on', () => {
   let file = '';
-  const answer = () => {
+  const respond = () => {
     rmSync(file);
     symlinkSync('/dev/full', file);
     return issued;
   };
-  return withMockApi(answer, async (world) => {
+  return withMockApi(respond, async (world) => {
     file = `${world.dir}/carl`;
     const message = await run(world, `access add carl --role view -o ${file}`);
     for (const part of [file, 'kontiki access renew carl']) assert.match(message, part);

@@ -35,8 +35,8 @@ test('each asks the cluster of the context that is named, as its user', () =>
     ].map((command) => [...command.split(' '), ...access]);
     for (const words of commands) {
       assert.match(await failureOf(...words), /cluster-admin/, words.join(' '));
-      const asked = world.asked.splice(0).map(({ path, headers }) => [path, headers.authorization]);
-      assert.equal(asked, [['/kontiki/control', 'Bearer of-live']], words.join(' '));
+      const requested = world.asked.splice(0).map(({ path, headers }) => [path, headers.authorization]);
+      assert.equal(requested, [['/kontiki/control', 'Bearer of-live']], words.join(' '));
     }
   }));
 
@@ -63,8 +63,8 @@ test('a kubeconfig without a current context, and one of another Kubernetes, are
 
 test('upgrade chunks and the upgrade request share one connection, which a load balancer routes to one node', () => {
   let count = 0;
-  const answer = () => (++count <= 3 ? { has: count * 2 ** 20 } : refusal);
-  return withMockApi(answer, async (world) => {
+  const respond = () => (++count <= 3 ? { has: count * 2 ** 20 } : refusal);
+  return withMockApi(respond, async (world) => {
     const file = world.write('program', 'x'.repeat(3 * 2 ** 20));
     assert.match(await failureOf('upgrade', 'start', file, '--kubeconfig', twoContexts(world)), /cluster-admin/);
     assert.equal([world.asked.length, new Set(world.asked.map(({ from }) => from)).size], [4, 1]);
@@ -73,8 +73,8 @@ test('upgrade chunks and the upgrade request share one connection, which a load 
 
 test('chunks that alternate between two nodes are not resent forever', () => {
   let count = 0;
-  const answer = () => (++count > 100 ? refusal : { has: (count % 2) * 2 ** 20 });
-  return withMockApi(answer, async (world) => {
+  const respond = () => (++count > 100 ? refusal : { has: (count % 2) * 2 ** 20 });
+  return withMockApi(respond, async (world) => {
     const file = world.write('program', 'x'.repeat(3 * 2 ** 20));
     assert.match(await failureOf('upgrade', 'start', file, '--kubeconfig', twoContexts(world)), /makes no progress.*--server/);
   });

@@ -11,7 +11,7 @@ import { RetainedLogs } from '../../../../src/agent/layout/retained-logs.ts';
 import { renameFullLog } from '../../../../src/agent/pod-facts/linux/log-rotation.ts';
 import { type PodRecord, podPaths } from '../../../../src/agent/pod-facts/record.ts';
 import { NodeLogSearch } from '../../../../src/agent/server/log-search/node-search.ts';
-import { answerRetainedLogs } from '../../../../src/agent/server/retained-logs.ts';
+import { serveRetainedLogs } from '../../../../src/agent/server/retained-logs.ts';
 import { restoreRecordPrefix } from '../../../../src/api/history/restore-records.ts';
 import { kontikiProgram } from '../../../../src/cli/program.ts';
 import { errorMessage } from '../../../../src/lib/errors.ts';
@@ -45,7 +45,7 @@ const agent = createServer(async (request, response) => {
   const body =
     pathname === '/log-search'
       ? await logSearch.search((await json(request)) as NodeSearch, signal)
-      : await answerRetainedLogs(retainedLogs, pathname.slice(1).split('/'), searchParams, signal);
+      : await serveRetainedLogs(retainedLogs, pathname.slice(1).split('/'), searchParams, signal);
   response.end(JSON.stringify(body));
 });
 const oldAgent = createServer((_, response) => response.writeHead(404).end(JSON.stringify(failure(404, 'NotFound', '').status)));

@@ -16,13 +16,13 @@ async function warningFor(readMembers: Parameters<typeof warnOfPodNetwork>[1]): 
 }
 
 test('it waits for the report of the new node, and names each node that lacks WireGuard', async () => {
-  const answers = [[], [{ name: 'b' }], ['a', 'b'].map((name) => ({ name, podNetworkProblem: `problem of ${name}` }))];
-  assert.match((await warningFor(async () => answers.shift()!))!, /problem of a\n.*problem of b\n$/);
+  const responses = [[], [{ name: 'b' }], ['a', 'b'].map((name) => ({ name, podNetworkProblem: `problem of ${name}` }))];
+  assert.match((await warningFor(async () => responses.shift()!))!, /problem of a\n.*problem of b\n$/);
 });
 
 test('a working pod network ends the wait, and a silent one ends it later', async () => {
-  const answers = [[{ name: 'b', paths: [{ to: 'a', path: 'direct', pods: 'wireguard' } as const] }]];
-  assert.is(await warningFor(async () => answers.shift()!), '');
+  const responses = [[{ name: 'b', paths: [{ to: 'a', path: 'direct', pods: 'wireguard' } as const] }]];
+  assert.is(await warningFor(async () => responses.shift()!), '');
   assert.is(await warningFor(async () => [{ name: 'b' }]), '');
 });
 

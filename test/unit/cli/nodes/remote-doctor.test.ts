@@ -18,9 +18,9 @@ const failure = (code: number, reason: string) => ({
 const problems = { items: [{ id: 'pod/shop/web', cause: 'it crashes', fix: 'repair it' }], more: 0, unknown: [] };
 const checklist = { items: [{ id: 'backups', state: 'open', message: 'none', command: 'set them up' }] };
 
-async function run<T>(line: string, answer: (asked: string) => object): Promise<{ output: T; exitCode: unknown }> {
+async function run<T>(line: string, respond: (requested: string) => object): Promise<{ output: T; exitCode: unknown }> {
   let output = '';
-  await withMockApi(answer, async ({ write, cluster }) => {
+  await withMockApi(respond, async ({ write, cluster }) => {
     const file = write('config', kubeconfigOf('mine', cluster, { token: 'a' }));
     output = await printed(...line.split(' '), '-o', 'json', '--kubeconfig', file);
   });
@@ -30,7 +30,9 @@ async function run<T>(line: string, answer: (asked: string) => object): Promise<
 }
 
 async function doctor(ofProblems: object, ofChecklist: object): Promise<unknown[]> {
-  const { output, exitCode } = await run<Finding[]>('doctor', (asked) => (asked.startsWith('GET') ? ofProblems : ofChecklist));
+  const { output, exitCode } = await run<Finding[]>('doctor', (requested) =>
+    requested.startsWith('GET') ? ofProblems : ofChecklist,
+  );
   return [exitCode, ...output.map(({ about, state }) => `${about}: ${state}`)];
 }
 

@@ -58,13 +58,13 @@ test('a start uploads nothing if the copies would give a node DiskPressure', asy
   const capacityBytes = 100 * 2 ** 30;
   const cluster = clusterOf('1.3.0');
   const requests: string[] = [];
-  const answer = (request: string) => {
+  const respond = (request: string) => {
     requests.push(request);
     const fs = { capacityBytes, availableBytes: capacityBytes * 0.05 + 100 };
     return request.includes('/stats/summary') ? { node: { fs } } : cluster(request);
   };
 
-  await withMockApi(answer, async (world) => {
+  await withMockApi(respond, async (world) => {
     const { code, stdout } = await upgrade(world, 'start', binaryOf(world), '--yes');
     const others = requests.filter((request) => !request.startsWith('GET'));
     assert.equal([code, stdout.includes(' 8 MiB'), others.length], [1, true, 2], 'only the two calls of the check');

@@ -39,9 +39,9 @@ function cluster() {
     lists.HelmChart = charts.map((name) => ({ metadata: { name }, spec: {} }));
     lists.Event = replicating.map((name) => ({ involvedObject: { name } }));
 
-    const ask = async (_method: string, _path: string, { call }: { call: string }) =>
+    const request = async (_method: string, _path: string, { call }: { call: string }) =>
       call === 'GET /defaults' ? { pending } : [{ name: 'w', version: witness }];
-    return admitNode({ client, ask } as unknown as Api, nowMs, changes);
+    return admitNode({ client, request } as unknown as Api, nowMs, changes);
   }
 
   return {

@@ -210,8 +210,8 @@ test('a slow reply sends keepalives', async () => {
 });
 
 test('of the built-in roles only cluster-admin may call, and neither a node nor a wildcard for resources', async () => {
-  const asked = { verb: 'post', path: controlPath };
-  const allowed = [...defaultRoles, ...laterRoles].filter(({ rules }) => rules?.some((rule) => ruleAllowsPath(rule, asked)));
+  const request = { verb: 'post', path: controlPath };
+  const allowed = [...defaultRoles, ...laterRoles].filter(({ rules }) => rules?.some((rule) => ruleAllowsPath(rule, request)));
   assert.equal(
     allowed.map(({ metadata }) => metadata.name),
     ['cluster-admin'],

@@ -2,7 +2,7 @@
 import * as assert from 'uvu/assert';
 import type { Api } from '../../../../src/cli/client/api-access.ts';
 import type { BackupView } from '../../../../src/cli/recovery/backup-watch.ts';
-import { awaitAnswer, backUpNamed } from '../../../../src/cli/recovery/volume-backup-request.ts';
+import { awaitResponse, backUpNamed } from '../../../../src/cli/recovery/volume-backup-request.ts';
 import { errorMessage } from '../../../../src/lib/errors.ts';
 import type { PersistentVolumeClaim } from '../../../../src/machinery/kinds/kind-types.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../../../src/machinery/resources/resources.ts';
@@ -29,7 +29,7 @@ test('a user who may not list PVs backs up a PVC, and withdraws the request', as
       patch: client.patch.bind(client),
       list: () => Promise.reject(forbidden(persistentVolumes, '', 'no')),
     },
-    ask: async () => {
+    request: async () => {
       const answer = { request: await requestOf('data'), name: 'x.volume', storedBytes: 5 };
       return { items: [{ uid: metadata.uid, backup: { answer } }] };
     },
@@ -45,7 +45,7 @@ test('a user who may not list PVs backs up a PVC, and withdraws the request', as
 test('a backup without progress says what it waits for, and shows a retried error once', async () => {
   const [clock, lines] = [new ManualClock(), [] as string[]];
   const view: BackupView = { node: 'node one', isNodeBusy: true, progress: '0%' };
-  const answer = awaitAnswer(
+  const response = awaitResponse(
     async () => view,
     'r',
     (line) => void lines.push(line),
@@ -63,7 +63,7 @@ test('a backup without progress says what it waits for, and shows a retried erro
 
   view.answer = { request: 'r', error: view.retry };
   await clock.advance(1_000);
-  assert.equal(await answer, view.answer);
+  assert.equal(await response, view.answer);
 });
 
 test.run();

@@ -56,8 +56,8 @@ async function cluster(nodes: Record<string, Partial<S3Settings>>, stored?: Targ
   const stream = async (_method: string, _path: string, { body }: { body: TargetCall }, signal: AbortSignal) =>
     Readable.from(await handlerOf(body.node ?? 'a')(body, signal, undefined as never));
   const members = [...Object.keys(nodes).map((name) => ({ name, role: 'voter' })), { name: 'worker', role: 'client' }];
-  const ask = async (method: string) => (method === 'GET' ? { sinceMs: 1 } : members);
-  return { client, api: { client, ask, stream } as unknown as Api };
+  const request = async (method: string) => (method === 'GET' ? { sinceMs: 1 } : members);
+  return { client, api: { client, request, stream } as unknown as Api };
 }
 
 let server: S3Server;

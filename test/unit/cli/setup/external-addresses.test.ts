@@ -58,8 +58,8 @@ async function cluster({ renews = true } = {}) {
     await client.create(r.nodes, { metadata, status: { addresses: [{ type: 'InternalIP', address: address! }] } });
   }
 
-  const ask = async () => [{ name: 'a', role: 'leader', apiPort: 6443 }];
-  const api = { client, ask, server: { ca: ca.cert } } as unknown as Api;
+  const request = async () => [{ name: 'a', role: 'leader', apiPort: 6443 }];
+  const api = { client, request, server: { ca: ca.cert } } as unknown as Api;
   const stored = async () => JSON.parse((await readSettings(api)).metadata.annotations?.[externalAddressesAnnotation] ?? 'null');
 
   const clock = new ManualClock();
@@ -175,7 +175,7 @@ test('a virtual IP needs no more permissions than in 1.2.0', async () => {
   assert.is(await run({ api: '203.0.113.100' }), 'done');
   assert.is((await readSettings(api)).spec?.api?.sharedAddress, '203.0.113.100');
 
-  api.ask = () => Promise.reject(commandFailed('forbidden', forbidden));
+  api.request = () => Promise.reject(commandFailed('forbidden', forbidden));
   assert.is(await run({ api: '203.0.113.101', dryRun: true }), 'done');
   assert.is(await run({ api: 'all.test', dryRun: true }), 'CommandFailed');
 });

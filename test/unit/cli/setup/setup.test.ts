@@ -46,14 +46,14 @@ async function cluster(spec: object = {}) {
     if (message.url.includes('gone')) throw new Error(`404 for ${message.url}`);
     sent.push(message);
   };
-  const ask = async (_method: string, _path: string, { call, body }: { call?: string; body?: AlertTest } = {}) => {
+  const request = async (_method: string, _path: string, { call, body }: { call?: string; body?: AlertTest } = {}) => {
     if (call === 'GET /members') return [{ role: 'leader', apiPort: 6443, version: '1.2.0' }];
     if (call === 'POST /addresses/check') return { unusable: await unusableAddress((body as { ips: string[] }).ips, lan) };
     if (body) await sendTest(body, { post, readSecret: async () => '' }, clock, new AbortController().signal);
     return {};
   };
 
-  const api = { client, ask, server: { ca: 'CA' } } as unknown as Api;
+  const api = { client, request, server: { ca: 'CA' } } as unknown as Api;
   return { api, client, clock, sent, spec: async () => (await readSettings(api)).spec };
 }
 

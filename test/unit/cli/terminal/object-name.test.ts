@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert';
-import { whyQuestion } from '../../../../src/cli/monitoring/why-command.ts';
+import { whyRequest } from '../../../../src/cli/monitoring/why-command.ts';
 import { objectName } from '../../../../src/cli/terminal/object-name.ts';
 import { errorMessage } from '../../../../src/lib/errors.ts';
 import { test } from '../../../support/uvu.ts';
@@ -43,8 +43,8 @@ test('TYPE NAME sends the same request as TYPE/NAME', async () => {
 });
 
 test('a pod may be named like a type, and the two forms cannot be mixed', () => {
-  assert.equal(whyQuestion('connection', ['pod', 'db:80']), { from: 'pod', to: 'db:80' });
-  assert.throws(() => whyQuestion('connection', ['a', 'b', 'c:80']), /usage: kontiki why connection/);
+  assert.equal(whyRequest('connection', ['pod', 'db:80']), { from: 'pod', to: 'db:80' });
+  assert.throws(() => whyRequest('connection', ['a', 'b', 'c:80']), /usage: kontiki why connection/);
   assert.throws(() => objectName('deploy/web', 'db'), /expected TYPE\/NAME or TYPE NAME/);
 });
 

@@ -19,8 +19,9 @@ test('volume list tells the former file of a PV from the PV', async () => {
   const node = { metadata: { name: 'a' }, status: { conditions: [{ type: 'Ready', status: 'True' }] } };
   const volume = { metadata: { name: 'pvc-1' }, spec: { csi: localSource('restored-1', 'a') } };
   const files = ['pvc-1', 'pvc-2'].map((handle) => ({ handle, bytes: 1 }));
-  const answer = (asked: string) => (asked.includes('/proxy/') ? files : { items: [asked.includes('/nodes') ? node : volume] });
-  assert.equal((await outputAgainst(answer, 'volume', 'list')).match(/pvc-\d \(.*?\)/g), ['pvc-1 (former file)']);
+  const respond = (requested: string) =>
+    requested.includes('/proxy/') ? files : { items: [requested.includes('/nodes') ? node : volume] };
+  assert.equal((await outputAgainst(respond, 'volume', 'list')).match(/pvc-\d \(.*?\)/g), ['pvc-1 (former file)']);
 });
 
 test('volume list tells the user of one namespace what to run instead', async () => {
@@ -28,16 +29,16 @@ test('volume list tells the user of one namespace what to run instead', async ()
 });
 
 test('the user of one namespace learns that a command needs an administrator', async () => {
-  const answer = (asked: string) => {
-    if (asked.includes('selfsubjectaccessreviews')) return { status: { allowed: false } };
-    if (asked.includes('deleted-volumes')) return { items: [], unreachable: [] };
-    return asked.includes('/persistentvolumeclaims/') ? { metadata: {}, spec: { volumeName: 'pvc-1' } } : forbidden;
+  const respond = (requested: string) => {
+    if (requested.includes('selfsubjectaccessreviews')) return { status: { allowed: false } };
+    if (requested.includes('deleted-volumes')) return { items: [], unreachable: [] };
+    return requested.includes('/persistentvolumeclaims/') ? { metadata: {}, spec: { volumeName: 'pvc-1' } } : forbidden;
   };
   for (const line of [
     ...['list', 'purge data --yes', 'move data --to a', 'evacuate a'],
     ...['backup list', 'backup create data -', 'backup restore copy latest'],
   ])
-    assert.match(await outputAgainst(answer, 'volume', ...line.split(' ')).catch(errorMessage), needsAdministrator(''), line);
+    assert.match(await outputAgainst(respond, 'volume', ...line.split(' ')).catch(errorMessage), needsAdministrator(''), line);
 });
 
 test("volume list covers all namespaces, whatever the context's, unless -n names one", async () => {
@@ -45,8 +46,8 @@ test("volume list covers all namespaces, whatever the context's, unless -n names
     metadata: { name: namespace },
     spec: { csi: localSource(namespace, 'a'), claimRef: { namespace, name: 'db' } },
   });
-  const answer = (asked: string) => ({ items: asked.includes('/nodes') ? [] : ['shop', 'shop-2'].map(volumeIn) });
-  const listed = async (...words: string[]) => (await outputAgainst(answer, 'volume', 'list', ...words)).match(/^\S+\/db/gm);
+  const respond = (requested: string) => ({ items: requested.includes('/nodes') ? [] : ['shop', 'shop-2'].map(volumeIn) });
+  const listed = async (...words: string[]) => (await outputAgainst(respond, 'volume', 'list', ...words)).match(/^\S+\/db/gm);
   assert.equal([await listed(), await listed('-n', 'shop')], [['shop-2/db', 'shop/db'], ['shop/db']]);
 });
 

@@ -11,8 +11,8 @@ test('a file is resent until the node knows that the volume is lost', async () =
   const volume = { metadata: { name: 'pv', annotations: { [localSize]: '1' } }, spec: { csi: localSource('pv', 'gone') } };
   const behind = [notFound(persistentVolumes, 'pv').status, conflict(persistentVolumes, 'pv', 'it has content').status];
   const sent: string[] = [];
-  const answer = (asked: string): object => {
-    const [path = ''] = asked.split('?');
+  const respond = (requested: string): object => {
+    const [path = ''] = requested.split('?');
     if (path.endsWith('/selfsubjectaccessreviews')) return { status: { allowed: true } };
     if (path.startsWith('POST')) {
       sent.push(path);
@@ -21,7 +21,7 @@ test('a file is resent until the node knows that the volume is lost', async () =
     if (path.endsWith(`/${persistentVolumeClaims.resource}`)) return { items: [claim] };
     return path.endsWith(`/${nodes.resource}`) ? { items: [{ metadata: { name: 'new' } }] } : volume;
   };
-  await withMockApi(answer, async ({ cluster, write }) => {
+  await withMockApi(respond, async ({ cluster, write }) => {
     const kubeconfig = write('config', kubeconfigOf('shop', cluster, { token: 'abc' }));
     const words = ['volume', 'import', 'db', write('db.raw', 'x'.repeat(4096)), '--block', '--to', 'new'];
     await kontikiProgram().parseAsync([...words, '--kubeconfig', kubeconfig], { from: 'user' });
@@ -31,14 +31,14 @@ test('a file is resent until the node knows that the volume is lost', async () =
 
 test('a volume whose node was removed is not moved, and the error names the fix', async () => {
   const volume = { metadata: { name: 'pv', annotations: { [localSize]: '1' } }, spec: { csi: localSource('pv', 'gone') } };
-  const answer = (asked: string): object => {
-    assert.match(asked, /^GET /);
-    if (asked.includes(persistentVolumeClaims.resource)) return { spec: { volumeName: 'pv' }, status: { phase: 'Bound' } };
-    if (asked.includes('/nodes/'))
-      return asked.includes('/gone') ? notFound(nodes, 'gone').status : { metadata: { name: 'new' } };
+  const respond = (requested: string): object => {
+    assert.match(requested, /^GET /);
+    if (requested.includes(persistentVolumeClaims.resource)) return { spec: { volumeName: 'pv' }, status: { phase: 'Bound' } };
+    if (requested.includes('/nodes/'))
+      return requested.includes('/gone') ? notFound(nodes, 'gone').status : { metadata: { name: 'new' } };
     return volume;
   };
-  await withMockApi(answer, async ({ cluster, write }) => {
+  await withMockApi(respond, async ({ cluster, write }) => {
     const kubeconfig = write('config', kubeconfigOf('shop', cluster, { token: 'abc' }));
     const words = ['volume', 'move', 'db', '--to', 'new', '--kubeconfig', kubeconfig];
     const error = await kontikiProgram()

@@ -206,12 +206,12 @@ test('a webhook gets what Alertmanager sends, with the secret from a file', asyn
   const dir = mkdtempSync(join(tmpdir(), 'alerts-'));
   const tokenFile = join(dir, 'token');
   writeFileSync(tokenFile, '\uFEFFsesame\r\n', { mode: 0o600 });
-  const asked: { authorization: string | undefined; body: string }[] = [];
+  const requests: { authorization: string | undefined; body: string }[] = [];
   const server = createServer(async (request, response) => {
     let body = '';
     for await (const chunk of request) body += chunk;
-    asked.push({ authorization: request.headers.authorization, body });
-    response.writeHead(asked.length > 1 ? 500 : 200).end();
+    requests.push({ authorization: request.headers.authorization, body });
+    response.writeHead(requests.length > 1 ? 500 : 200).end();
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/hook/secret`;
@@ -223,8 +223,8 @@ test('a webhook gets what Alertmanager sends, with the secret from a file', asyn
       ({ message }: Error) => message,
     );
   assert.is(await problemOf(), '');
-  assert.is(asked[0]?.authorization, 'Bearer sesame');
-  const { version, status, commonLabels, alerts } = JSON.parse(asked[0]!.body);
+  assert.is(requests[0]?.authorization, 'Bearer sesame');
+  const { version, status, commonLabels, alerts } = JSON.parse(requests[0]!.body);
   assert.equal([version, status, commonLabels.alertname], ['4', 'firing', 'MachineLost']);
   assert.equal(alerts[0].annotations, { summary: 'b does not answer', description: 'switch it on' });
   assert.equal([alerts[0].startsAt, alerts[0].endsAt], ['2030-01-01T00:00:00.000Z', '0001-01-01T00:00:00Z']);
@@ -264,8 +264,8 @@ test('each alert is a group of its own for a webhook: the end of one ends no oth
 });
 
 test('a receiver gets the credentials in its URL, may redirect, and its rejection reason is reported', async () => {
-  const asked: string[] = [];
-  const answers: Record<string, [number, string, string?]> = {
+  const requested: string[] = [];
+  const responses: Record<string, [number, string, string?]> = {
     '/moved': [308, '', '/topic'],
     '/gone': [301, '', 'https://new.example.com/secret'],
     '/telegram': [400, '{"ok":false,"description":"Bad Request: chat not found"}'],
@@ -275,8 +275,8 @@ test('a receiver gets the credentials in its URL, may redirect, and its rejectio
   };
   const server = createServer(async (request, response) => {
     for await (const _ of request);
-    const [code, text, location] = answers[request.url ?? ''] ?? [200, ''];
-    asked.push(`${request.method} ${request.url} ${request.headers.authorization}`);
+    const [code, text, location] = responses[request.url ?? ''] ?? [200, ''];
+    requested.push(`${request.method} ${request.url} ${request.headers.authorization}`);
     response.writeHead(code, location ? { location } : {}).end(text);
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -290,7 +290,7 @@ test('a receiver gets the credentials in its URL, may redirect, and its rejectio
       );
   assert.is(await problemOf('/moved'), '');
   const basic = `Basic ${Buffer.from('ann:se same').toString('base64')}`;
-  assert.equal(asked, [`POST /moved ${basic}`, `POST /topic ${basic}`]);
+  assert.equal(requested, [`POST /moved ${basic}`, `POST /topic ${basic}`]);
   assert.equal(await Promise.all(['/gone', '/telegram', '/slack', '/page', '/long'].map(problemOf)), [
     '301: the endpoint has moved to https://new.example.com; update the URL',
     '400: Bad Request: chat not found',

@@ -287,8 +287,8 @@ test('unencrypted backups are reported until an explicit choice is made', async 
   assert.equal(reported(), [2, 1, 1]);
   assert.equal(unencryptedBackups({ makers: [] }), []);
   const { recipient } = await newRecoveryKey();
-  const set = (asked: Record<string, unknown>) =>
-    setBackupKey(store, asked, 5, signal).then(
+  const set = (requested: Record<string, unknown>) =>
+    setBackupKey(store, requested, 5, signal).then(
       (key) => key.recipient,
       ({ code }) => code,
     );
@@ -317,10 +317,10 @@ test('a person can have one made at any time, through a worker as well', async (
   const { clock, saved, schedulers, busy, news, stop } = await cluster({ everyMs: hour, takesMs: 5_000 });
   await clock.until(() => saved.length > 0 && busy.size === 0, 'the first is made');
   await clock.advance(minute);
-  const asked = schedulers[1]!.now();
+  const pending = schedulers[1]!.now();
   await clock.advance(minute);
-  assert.is((await asked).nodeName, 'two');
-  assert.is((await news()).last?.savedMs, (await asked).savedMs);
+  assert.is((await pending).nodeName, 'two');
+  assert.is((await news()).last?.savedMs, (await pending).savedMs);
 
   const routes = recordHandlers({ read: news } as never, clock, noInventory);
   const relay = {
@@ -402,9 +402,9 @@ test('a manual backup waits until the same node has finished the scheduled one',
   const { clock, saved, overlaps, schedulers, busy, news, stop } = await cluster({ everyMs: hour, takesMs: 5_000 });
   await clock.until(() => busy.size > 0, 'the first is begun');
   const [name = ''] = busy;
-  const asked = schedulers[names.indexOf(name)]!.now();
+  const pending = schedulers[names.indexOf(name)]!.now();
   await clock.advance(minute);
-  assert.is((await asked).nodeName, name);
+  assert.is((await pending).nodeName, name);
   assert.equal([saved, overlaps], [[name, name], []]);
   assert.ok((await news()).makers.every(({ problem }) => !problem));
   await stop();

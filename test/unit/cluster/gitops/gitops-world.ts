@@ -215,14 +215,14 @@ async function runIn(cluster: WholeCluster, root: string, run: (world: World) =>
       directorySync = startLeader();
     },
     async confirm(id = pruneReport(store).id) {
-      const answer = pruneHandlers(store, clock)['POST /manifests/prune']({ id }, signal);
-      let isAnswered = false;
+      const response = pruneHandlers(store, clock)['POST /manifests/prune']({ id }, signal);
+      let hasResponse = false;
       const end = () => {
-        isAnswered = true;
+        hasResponse = true;
       };
-      answer.then(end, end);
-      await clock.until(() => isAnswered, 'the answer to the confirmation');
-      return answer;
+      response.then(end, end);
+      await clock.until(() => hasResponse, 'the answer to the confirmation');
+      return response;
     },
     pending: () =>
       Object.fromEntries(pruneReport(store).pending.map(({ object, action, reason }) => [object, `${action} ${reason}`])),

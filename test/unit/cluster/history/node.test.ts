@@ -59,16 +59,16 @@ test('a node that joined later gets the earlier history', async () => {
 });
 
 test('a witness is not asked for history', async () => {
-  const asked: string[] = [];
+  const requested: string[] = [];
   const c = await node('c', (peer) => {
-    asked.push(peer);
+    requested.push(peer);
     return noOther();
   });
   write(c.store, [put(memberKey('a'), JSON.stringify({ id: 'a', nodeName: 'a', addresses: [], log: 'witness' }))]);
   c.reconciler.start();
-  while (!asked.includes('b')) await settle();
+  while (!requested.includes('b')) await settle();
   await c.reconciler.close();
-  assert.equal(asked, ['b']);
+  assert.equal(requested, ['b']);
 });
 
 test('locally corrupt history is fetched from another node during a read', async () => {

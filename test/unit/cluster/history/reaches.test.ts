@@ -9,15 +9,15 @@ test('a node that hangs keeps its last report, until it leaves the control plane
   const clock = new ManualClock();
   const reach = { isTruncated: true } as HistoryReach;
   const peers = [{ id: '2', nodeName: 'b' }];
-  let asked = 0;
-  const ask = async () => (asked++ === 0 ? reach : new Promise<never>(() => undefined));
-  const collect = reachCollector({ nodeName: 'a', own: () => reach, peers: () => peers, ask, clock, logger: silentLogger });
+  let requests = 0;
+  const request = async () => (requests++ === 0 ? reach : new Promise<never>(() => undefined));
+  const collect = reachCollector({ nodeName: 'a', own: () => reach, peers: () => peers, request, clock, logger: silentLogger });
   const nodes = async () => (await collect()).map(({ node }) => node).join();
-  assert.equal([await nodes(), await nodes(), asked], ['a,b', 'a,b', 1]);
+  assert.equal([await nodes(), await nodes(), requests], ['a,b', 'a,b', 1]);
 
   await clock.advance(600_000);
   const [late] = await Promise.all([nodes(), clock.advance(1_000)]);
-  assert.equal([late, asked], ['a,b', 2]);
+  assert.equal([late, requests], ['a,b', 2]);
   peers.pop();
   assert.is(await nodes(), 'a');
 });

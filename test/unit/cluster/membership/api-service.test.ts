@@ -69,8 +69,8 @@ test('two nodes that stop at once both leave', async () => {
   assert.equal(await addresses(), ['10.0.0.1']);
 });
 
-/** Fakes of the agent and of the daemon, which answers for the other nodes. `asked` collects their requests. */
-async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<void>): Promise<void> {
+/** Fakes of the agent and of the daemon, which answers for the other nodes. `requested` collects their requests. */
+async function withSockets(use: (paths: NodePaths, requested: string[]) => Promise<void>): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-left-'));
   const inDir = (name: string) => join(dir, name);
   const paths = {
@@ -79,16 +79,16 @@ async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<v
     leaseSocket: inDir('lease'),
     awayFile: inDir('away'),
   };
-  const asked: string[] = [];
+  const requested: string[] = [];
   const servers = ['agent', 'lease'].map((name) =>
     createServer((request, response) => {
-      asked.push(`${name} ${request.url}`);
+      requested.push(`${name} ${request.url}`);
       response.end();
     }).listen(inDir(name)),
   );
   try {
     await Promise.all(servers.map((server) => once(server, 'listening')));
-    await use(paths, asked);
+    await use(paths, requested);
   } finally {
     for (const server of servers) {
       server.closeAllConnections();
@@ -99,17 +99,17 @@ async function withSockets(use: (paths: NodePaths, asked: string[]) => Promise<v
 }
 
 test('clients are drained once this node and all others route them elsewhere', () =>
-  withSockets(async (paths, asked) => {
+  withSockets(async (paths, requested) => {
     await allNodesSynced(paths, linuxHost(), 17);
-    assert.equal(asked.sort(), ['agent /led/17', 'lease /led/17']);
+    assert.equal(requested.sort(), ['agent /led/17', 'lease /led/17']);
     await allNodesSynced({ ...paths, agentSocket: `${paths.agentSocket}-ended` }, linuxHost(), 18);
-    assert.equal(asked.slice(2), ['lease /led/18'], 'the others are waited for when the own agent has ended first');
+    assert.equal(requested.slice(2), ['lease /led/18'], 'the others are waited for when the own agent has ended first');
   }));
 
 test('a demoted node waits for the other nodes, but not for its own agent, which gets no more updates', () =>
-  withSockets(async (paths, asked) => {
+  withSockets(async (paths, requested) => {
     await announceDemotion(paths, hostWith(new ManualClock()), async () => 17);
-    assert.equal(asked, ['lease /led/17']);
+    assert.equal(requested, ['lease /led/17']);
   }));
 
 test.run();

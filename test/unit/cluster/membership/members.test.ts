@@ -102,27 +102,27 @@ test("a node's time as dead counts from the first verdict that the leader saw, a
   assert.equal(recordedMembers(store, health, since, 1).get('c'), { wanted: 'auto', deadForMs: undefined, log: 'held' });
 });
 
-/** A watch of 'd' whose members b and c give these answers; undefined for no answer. */
-function watched(answers: Record<string, { from?: string; member: unknown } | undefined>) {
+/** A watch of 'd' whose members b and c give these answers; undefined for no response. */
+function watched(responses: Record<string, { from?: string; member: unknown } | undefined>) {
   const removedBy: string[] = [];
   let refused = true;
-  let asked = 0;
+  let requests = 0;
   const watch = new RemovalWatch({
     clock: systemClock,
     logger,
-    refusers: async () => (refused ? Object.keys(answers).map((id) => ({ id, nodeName: `node-${id}`, addresses: [id] })) : []),
-    ask: async (address) => {
-      asked++;
-      const answer = answers[address];
-      if (!answer) throw new Error('nobody there');
-      const bytes = Buffer.from(JSON.stringify({ type: 'standing', member: answer.member }));
-      return { from: answer.from ?? address, answer: bytes };
+    refusers: async () => (refused ? Object.keys(responses).map((id) => ({ id, nodeName: `node-${id}`, addresses: [id] })) : []),
+    sendRequest: async (address) => {
+      requests++;
+      const response = responses[address];
+      if (!response) throw new Error('nobody there');
+      const bytes = Buffer.from(JSON.stringify({ type: 'standing', member: response.member }));
+      return { from: response.from ?? address, response: bytes };
     },
     onRemoved: (by) => removedBy.push(by),
   });
   return {
     removedBy,
-    asked: () => asked,
+    asked: () => requests,
     setRefused: (value: boolean) => {
       refused = value;
     },
@@ -148,8 +148,8 @@ test('it queries no member while it is not rejected, nor right at the start', as
 });
 
 test('only the answer of the member itself counts, and only a clear one', async () => {
-  for (const answer of [{ from: 'stranger', member: false }, { member: true }, { member: undefined }, undefined]) {
-    const watch = watched({ b: answer });
+  for (const response of [{ from: 'stranger', member: false }, { member: true }, { member: undefined }, undefined]) {
+    const watch = watched({ b: response });
     await watch.rounds(3);
     assert.equal(watch.removedBy, []);
     assert.is(watch.asked(), 2);

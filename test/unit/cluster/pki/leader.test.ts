@@ -74,7 +74,7 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
     },
   } as unknown as RotationTaskOptions['api'];
   const nodeHealth = { get: (id: string) => ({ verdict: running.has(id) ? 'alive' : 'dead' }) } as never;
-  const questions = (id: string) =>
+  const requests = (id: string) =>
     new MemberResponder({
       id,
       store,
@@ -86,26 +86,26 @@ async function cluster(dir: string, count: number, slowMs = () => 0) {
       clusterKeys: () => readClusterKeys(linuxFiles, files(id)),
     });
   const start = async (id: string) => {
-    const ask = async (address: string, request: Uint8Array) => {
+    const sendRequest = async (address: string, request: Uint8Array) => {
       if (!running.has(address)) throw new Error('it is dead');
-      return { from: address, answer: await questions(address).answer(id, request) };
+      return { from: address, response: await requests(address).respond(id, request) };
     };
     const keys = await openClusterKey({
       file: files(id),
       store,
       ownId: id,
-      ask,
+      sendRequest,
       host: hostWith(clock),
       logger: silentLogger,
       signal,
     });
     const encryption = new Encryption({ store, clusterKeys: keys.find, resources: ['secrets'], logger: silentLogger });
     const common = { keys, store, ownId: id, clock, logger: silentLogger };
-    const askSlowly: typeof ask = async (address, request) => {
+    const requestSlowly: typeof sendRequest = async (address, request) => {
       await delay(clock, slowMs(), signal);
-      return ask(address, request);
+      return sendRequest(address, request);
     };
-    const keySync = clusterKeySync({ ...common, ask: askSlowly });
+    const keySync = clusterKeySync({ ...common, sendRequest: requestSlowly });
     const task = new RotationTask({ ...common, encryption, api, nodeHealth, host: hostWith(clock) });
     running.set(id, { keys, encryption, reconciler: keySync, task });
     keySync.start();

@@ -78,7 +78,7 @@ const withRecord =
   (key: string, value: unknown) =>
   ({ store }: NodeState): Partial<NodeState> => {
     const record = { key, value: Buffer.from(JSON.stringify(value)) };
-    const get = (asked: string) => (asked === key ? record : store.get(asked));
+    const get = (requested: string) => (requested === key ? record : store.get(requested));
     const list = (prefix: string) => (key.startsWith(prefix) ? { records: [record] } : store.list(prefix));
     return { store: { get, list } as NodeState['store'] };
   };
@@ -149,8 +149,8 @@ const gateway = inShop(gateways, {
 const httpRoute = inShop(httpRoutes, { spec: {}, status: { parents: [condition('ResolvedRefs', 'False')] } });
 
 function wrongClock({ api }: NodeState): Partial<NodeState> {
-  const askAgent = async ({ nodeName }: { nodeName: string }) => ({ node: { cpu: { time: ago(nodeName === 'a' ? 60 : 0) } } });
-  return { ...members('alive', 'alive', 'alive'), api: { ...api, askAgent } };
+  const callAgent = async ({ nodeName }: { nodeName: string }) => ({ node: { cpu: { time: ago(nodeName === 'a' ? 60 : 0) } } });
+  return { ...members('alive', 'alive', 'alive'), api: { ...api, callAgent } };
 }
 
 function expiringUser({ api }: NodeState): Partial<NodeState> {

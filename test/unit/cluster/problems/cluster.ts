@@ -23,7 +23,7 @@ import { externalAddressesOf } from '../../../../src/machinery/network/external-
 import { type Evidence, type EvidenceRequest, evidencePath } from '../../../../src/machinery/pods/evidence.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import type { Alert, AlertRecord } from '../../../../src/rpc/messages/alerts.ts';
-import { type ClusterAnswer, explainer } from '../../../../src/why/index.ts';
+import { type ClusterResponse, explainer } from '../../../../src/why/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { listeningApi } from '../../api/listening.ts';
 
@@ -53,7 +53,7 @@ export async function problemCluster(
   const node: NodeState = {
     store,
     local: store,
-    api: { client: api.client, askAgent: api.askAgent, certificates: { live: () => [] } },
+    api: { client: api.client, callAgent: api.callAgent, certificates: { live: () => [] } },
     members: async () => [],
     health: { list: () => [], get: () => undefined },
     manifests: () => [],
@@ -81,7 +81,7 @@ export async function problemCluster(
     isInPool: (ip) => ip.startsWith('10.0.0.24'),
     routedAddresses: () => externalAddressesOf(storedObject(store, 'kontiki.io/clustersettings', 'cluster')).routed,
     diskPressure: () => node.api.diskPressure?.(),
-    askAgent:
+    callAgent:
       counters && (async ({ path, body }) => (path === evidencePath ? evidence(JSON.parse(String(body))) : countersAt(path))),
     probePort: async () => undefined,
     usage: async () => ({ items: [], missing: [] }),
@@ -116,7 +116,7 @@ export async function problemCluster(
     clock,
     [Symbol.asyncDispose]: server.close,
 
-    async why<T = ClusterAnswer>(viewer: Viewer = 'administrator', of = 'cluster', namespace = 'shop'): Promise<T> {
+    async why<T = ClusterResponse>(viewer: Viewer = 'administrator', of = 'cluster', namespace = 'shop'): Promise<T> {
       const client = api.client(viewer === 'administrator' ? undefined : { name: viewer, groups: ['system:authenticated'] });
       return (await explain({ query: new URLSearchParams({ of, namespace }), client, signal })) as T;
     },
@@ -153,10 +153,10 @@ export async function problemCluster(
     },
 
     async alerts(viewer: Viewer = 'administrator') {
-      const answer = await server.request(alertsPath, {
+      const response = await server.request(alertsPath, {
         headers: viewer === 'administrator' ? {} : { 'impersonate-user': viewer },
       });
-      return answer.json<ActiveAlertList>().items;
+      return response.json<ActiveAlertList>().items;
     },
 
     loseQuorum(): void {

@@ -20,7 +20,7 @@ import { conflict, forbidden, serviceUnavailable } from '../../../../src/machine
 import { readDnsFailures, writeDnsFailures } from '../../../../src/network/dns/failure-file.ts';
 import { nodeNameKey } from '../../../../src/records/cluster-records.ts';
 import type { ClusterStore } from '../../../../src/store/types.ts';
-import type { Answer } from '../../../../src/why/index.ts';
+import type { WhyResponse } from '../../../../src/why/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { cases, deployment, failing, ingress, inShop, service, webReplicaSet } from './cases.ts';
@@ -202,16 +202,16 @@ test('why names a failing sync instead of the pods, and shows its error only to 
   const endpoints = { addressType: 'IPv4', ports: [{ name: '', port: 80 }], endpoints: [{ addresses: ['10.42.0.9'] }] };
   const slice = inShop(r.endpointSlices, endpoints, { labels: { 'kubernetes.io/service-name': 'web' } });
   await using cluster = await problemCluster([web, slice, ingress], undefined, counters);
-  const codes = async (of: string) => (await cluster.why<Answer>('owner', of)).causes?.map(({ code }) => code);
+  const codes = async (of: string) => (await cluster.why<WhyResponse>('owner', of)).causes?.map(({ code }) => code);
   assert.equal(await codes('service/web'), ['backend-timeout']);
 
   Object.assign(cluster.node, failing({ loop: 'routes' }, { loop: 'Services' })());
   assert.equal(await codes('service/web'), ['sync-failing']);
   assert.is((await codes('ingress/web'))?.[0], 'sync-failing');
   assert.not.ok((await cluster.problems()).items.some(({ name }) => name === 'RequestsFailing'));
-  for (const asked of ['service/web', 'ingress/web', 'cluster']) {
-    assert.match((await cluster.why<Answer>('administrator', asked)).text, 'private-error');
-    assert.not.match(JSON.stringify(await cluster.why('owner', asked)), 'private-error');
+  for (const requested of ['service/web', 'ingress/web', 'cluster']) {
+    assert.match((await cluster.why<WhyResponse>('administrator', requested)).text, 'private-error');
+    assert.not.match(JSON.stringify(await cluster.why('owner', requested)), 'private-error');
   }
 });
 

@@ -14,7 +14,7 @@ import { attempted } from '../../../../src/doctor/finding.ts';
 import { areaOf } from '../../../../src/machinery/diagnosis/problems.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { clusterSettings } from '../../../../src/machinery/resources/resources.ts';
-import type { AccessPathsAnswer } from '../../../../src/why/index.ts';
+import type { AccessPathsResponse } from '../../../../src/why/index.ts';
 import { test } from '../../../support/uvu.ts';
 import { backups, cases, cronJob, deployment, expiredSecret, failedRun, ingressRoute, rolledBack, service } from './cases.ts';
 import { ago, nowMs, problemCluster } from './cluster.ts';
@@ -49,9 +49,9 @@ for (const { detector: name, problem, objects = [], state, counters, inShop = fa
     const isIn = (list: readonly { id: string }[]) => list.some(({ id }) => id === found.id);
     for (const viewer of ['administrator', 'owner', 'stranger'] as const) {
       const maySee = viewer === 'administrator' || (viewer === 'owner' && inShop);
-      const answer = await cluster.why(viewer);
-      assert.is(isIn(answer.problems), maySee, `why cluster for ${viewer}`);
-      assert.is.not(answer.state, 'all is well');
+      const response = await cluster.why(viewer);
+      assert.is(isIn(response.problems), maySee, `why cluster for ${viewer}`);
+      assert.is.not(response.state, 'all is well');
       assert.is(isIn(await cluster.alerts(viewer)), maySee && !noAlert, `alerts for ${viewer}`);
     }
 
@@ -159,7 +159,7 @@ test("only administrators get an alert's diagnosis, also if an earlier release h
 test('an IngressRoute is an entry point, and its certificate is checked', async () => {
   await using cluster = await problemCluster([ingressRoute, service, expiredSecret]);
   for (const viewer of ['administrator', 'owner'] as const) {
-    const { entrances } = await cluster.why<AccessPathsAnswer>(viewer, 'ways');
+    const { entrances } = await cluster.why<AccessPathsResponse>(viewer, 'ways');
     assert.is(entrances[0]?.ways[0]?.address, 'https://shop.test/cart');
 
     const route = (await cluster.why(viewer)).problems.find(({ kind }) => kind === 'IngressRoute');

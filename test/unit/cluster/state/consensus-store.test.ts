@@ -128,15 +128,15 @@ test('a single node confirms its first read, and later ones only after something
 
 test('a read does not count for a period that began while it was confirmed', async () => {
   let period = 0;
-  const answer = Promise.withResolvers<void>();
+  const response = Promise.withResolvers<void>();
   const { clusterStore, reads } = await replicated(
     () => 'commit',
-    [answer.promise],
+    [response.promise],
     () => period,
   );
   const first = clusterStore.barrier();
   period = 1;
-  answer.resolve();
+  response.resolve();
   await first;
   await clusterStore.barrier();
   assert.is(reads(), 2);
@@ -359,11 +359,11 @@ test('while it is suspended everything is refused with the reason, and entries a
   await clusterStore.write(put('/a', 0));
   clusterStore.suspend('its state is odd');
   const refused = /is not serving requests: its state is odd/;
-  for (const ask of [() => clusterStore.get('/a'), () => clusterStore.list('/')]) assert.throws(ask, refused);
+  for (const request of [() => clusterStore.get('/a'), () => clusterStore.list('/')]) assert.throws(request, refused);
   const listener = { onEvents: () => undefined, onEnd: () => undefined };
   assert.throws(() => clusterStore.watch('/', 0, listener), refused);
-  for (const asked of [clusterStore.write(put('/b', 0)), clusterStore.barrier(), clusterStore.waitForRevision(1)]) {
-    const error = await asked.then(
+  for (const pending of [clusterStore.write(put('/b', 0)), clusterStore.barrier(), clusterStore.waitForRevision(1)]) {
+    const error = await pending.then(
       () => undefined,
       (reason: Error) => reason,
     );

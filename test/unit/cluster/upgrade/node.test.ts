@@ -67,7 +67,7 @@ async function node(
     changed: ['me'],
   };
   const seen: { facts?: ProgramFacts; restarts: number; fetches: number } = { restarts: 0, fetches: 0 };
-  let questions = 0;
+  let requests = 0;
   const part = new NodeUpgrade({
     id: 'me',
     tryPod: there?.tryPod,
@@ -79,7 +79,7 @@ async function node(
     ),
     channel: {
       async order() {
-        if (questions++ === silentAt) throw new Error('no quorum');
+        if (requests++ === silentAt) throw new Error('no quorum');
         return order;
       },
       async download(_holder, { from }) {

@@ -13,8 +13,8 @@ import { storeOfOne } from '../state/single-node-store.ts';
 const test = suite('rollback check');
 const { signal } = new AbortController();
 
-/** One upgraded node. It gives `answer` while the check waits, and each wait takes ten seconds. */
-async function cluster(answer: { version: string; problem?: string } | 'silent' | 'dead') {
+/** One upgraded node. It gives `response` while the check waits, and each wait takes ten seconds. */
+async function cluster(response: { version: string; problem?: string } | 'silent' | 'dead') {
   const { store } = await storeOfOne();
   const report = (facts: Partial<ProgramFacts>) => {
     const program: ProgramFacts = { owner: 'kontiki', architecture: 'amd64', build: 'new', ...facts };
@@ -28,11 +28,11 @@ async function cluster(answer: { version: string; problem?: string } | 'silent' 
   const setTimer: Clock['setTimer'] = (_delayMs, callback) => {
     nowMs += 10_000;
     const check = upgradeRecord.get(store)?.rollbackCheck ?? '';
-    void report(typeof answer === 'string' ? {} : { rollback: { check, ...answer } }).then(callback);
+    void report(typeof response === 'string' ? {} : { rollback: { check, ...response } }).then(callback);
     return { cancel: () => undefined };
   };
   const clock = { ...systemClock, monotonicMs: () => nowMs, setTimer };
-  const isDead = () => answer === 'dead';
+  const isDead = () => response === 'dead';
   const binaries = {
     finish: async (version: string) => ({ version, architecture: 'amd64', build: version }),
     keepOnly: async () => {},
@@ -48,11 +48,11 @@ async function cluster(answer: { version: string; problem?: string } | 'silent' 
 }
 
 test('a node that objects or stays silent stops it, unless it is forced', async () => {
-  for (const answer of [{ version: '1.3.0', problem: 'backup.keepYearly' }, 'silent'] as const) {
-    const { store, rollBack } = await cluster(answer);
+  for (const response of [{ version: '1.3.0', problem: 'backup.keepYearly' }, 'silent'] as const) {
+    const { store, rollBack } = await cluster(response);
     const before = upgradeRecord.get(store);
 
-    assert.match(await rollBack(), answer === 'silent' ? 'node a' : answer.problem);
+    assert.match(await rollBack(), response === 'silent' ? 'node a' : response.problem);
     assert.equal(upgradeRecord.get(store), before);
     assert.is(await rollBack(true), 'old');
     assert.ok(upgradeRecord.get(store)?.force);

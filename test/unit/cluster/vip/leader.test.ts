@@ -41,7 +41,7 @@ class Network {
       assigner: {
         prepare() {},
         linkTo: async () => ({ ifname: 'eth0' }) as Link,
-        answererOf: async () => {
+        responderOf: async () => {
           this.asked++;
           await delay(clock, 250);
           return others().find((other) => other === 'stranger' || reaches[other]);

@@ -22,7 +22,7 @@ function resolverOf(projects: Converted[], hasVirtualIps = true) {
   }
   return (name: string, client?: string) => {
     const { answers } = zone.resolve(`${name}.x.svc.local`, 'A', client)!;
-    return answers.map((answer) => 'data' in answer && answer.data).join();
+    return answers.map((response) => 'data' in response && response.data).join();
   };
 }
 

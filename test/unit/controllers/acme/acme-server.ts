@@ -94,7 +94,7 @@ export async function acmeCa(hostPort: (() => number) | undefined, validMs: numb
     const { port } = server.address() as AddressInfo;
     const url = `http://127.0.0.1:${port}${request.url}`;
     const at = (path: string) => `http://127.0.0.1:${port}${path}`;
-    const answer = (status: number, body: unknown, more: Record<string, string> = {}) => {
+    const respond = (status: number, body: unknown, more: Record<string, string> = {}) => {
       const nonce = createHash('sha256').update(String(Math.random())).digest('base64url');
       nonces.add(nonce);
       const type =
@@ -106,20 +106,20 @@ export async function acmeCa(hostPort: (() => number) | undefined, validMs: numb
       response.writeHead(status, { 'replay-nonce': nonce, 'content-type': type, ...more });
       response.end(typeof body === 'string' ? body : JSON.stringify(body));
     };
-    const problem = (type: string, detail: string) => answer(400, { type: `urn:ietf:params:acme:error:${type}`, detail });
+    const problem = (type: string, detail: string) => respond(400, { type: `urn:ietf:params:acme:error:${type}`, detail });
     const [, what = '', number, host = ''] = request.url!.split('/');
     requests.push(what);
     const overridden = control.override(what);
     if (overridden === 'hang') return;
-    if (overridden) return answer(overridden.status, overridden.body, overridden.headers);
+    if (overridden) return respond(overridden.status, overridden.body, overridden.headers);
 
     if (what === 'renewal') {
       const suggestedWindow = control.windows.get(number!);
-      return suggestedWindow ? answer(200, { suggestedWindow }, { 'retry-after': '3600' }) : answer(404, {});
+      return suggestedWindow ? respond(200, { suggestedWindow }, { 'retry-after': '3600' }) : respond(404, {});
     }
     if (url.endsWith('/directory')) {
       const meta = { externalAccountRequired: customer !== undefined };
-      return answer(200, {
+      return respond(200, {
         newNonce: at('/nonce'),
         newAccount: at('/account'),
         newOrder: at('/new'),
@@ -127,7 +127,7 @@ export async function acmeCa(hostPort: (() => number) | undefined, validMs: numb
         meta,
       });
     }
-    if (request.method === 'HEAD') return answer(200, '');
+    if (request.method === 'HEAD') return respond(200, '');
     const { protected: header, payload, signature } = JSON.parse(await readAll(request));
     const { alg, nonce, url: signed, jwk, kid } = decode(header);
     const account = kid && accounts[Number(kid.split('/').pop())];
@@ -148,7 +148,7 @@ export async function acmeCa(hostPort: (() => number) | undefined, validMs: numb
       if (known >= 0) {
         // A binding is single-use, as at Sectigo and Google.
         if (body.externalAccountBinding) return problem('malformed', 'the account is not awaiting external account binding');
-        return answer(200, { status: 'valid' }, { location: at(`/known/${known}`) });
+        return respond(200, { status: 'valid' }, { location: at(`/known/${known}`) });
       }
       if (body.onlyReturnExisting) return problem('accountDoesNotExist', 'this key has no account');
       if (customer && !isBound(body.externalAccountBinding, customer, url, jwk))
@@ -156,7 +156,7 @@ export async function acmeCa(hostPort: (() => number) | undefined, validMs: numb
       const { crv, kty, x, y } = jwk;
       const thumbprint = createHash('sha256').update(JSON.stringify({ crv, kty, x, y })).digest('base64url');
       accounts.push({ jwk, thumbprint });
-      return answer(201, { status: 'valid' }, { location: at(`/known/${accounts.length - 1}`) });
+      return respond(201, { status: 'valid' }, { location: at(`/known/${accounts.length - 1}`) });
     }
     if (what === 'new') {
       const { identifiers, replaces } = body;
@@ -167,15 +167,15 @@ export async function acmeCa(hostPort: (() => number) | undefined, validMs: numb
     const order = orders[index]!;
     // The first order is not ready at once, as at CAs that delegate validation.
     if (what === 'finalize' && refusedOrders++ === 0)
-      return answer(403, { type: 'urn:ietf:params:acme:error:orderNotReady', detail: 'not ready' });
+      return respond(403, { type: 'urn:ietf:params:acme:error:orderNotReady', detail: 'not ready' });
     if (what === 'finalize') order.chain = await sign(order, body.csr);
-    if (what === 'certificate') return answer(200, order.chain ?? '');
+    if (what === 'certificate') return respond(200, order.chain ?? '');
     if (what === 'challenge') {
       const expected = `token-${index}.${account.thumbprint}`;
       const found = hostPort ? await proofOf(host, `token-${index}`) : expected;
       if (found === expected) order.valid.add(host);
       else order.problem = `${host} answers ${found}`;
-      return answer(200, {});
+      return respond(200, {});
     }
     if (what === 'authorization') {
       const challenge = {
@@ -185,14 +185,14 @@ export async function acmeCa(hostPort: (() => number) | undefined, validMs: numb
         ...(order.problem ? { error: { detail: order.problem } } : {}),
       };
       const status = order.valid.has(host) ? 'valid' : order.problem ? 'invalid' : 'pending';
-      return answer(200, { status, identifier: { value: host }, challenges: [challenge] });
+      return respond(200, { status, identifier: { value: host }, challenges: [challenge] });
     }
     const authorizations = order.hosts.map((one) => at(`/authorization/${index}/${one}`));
     const certificate = order.chain ? { certificate: at(`/certificate/${index}`) } : {};
     const signedStatus = control.signingSeconds ? 'processing' : 'valid';
     const unsignedStatus = order.valid.size === order.hosts.length ? 'ready' : order.problem ? 'invalid' : 'pending';
     const pause = order.chain && control.signingSeconds ? { 'retry-after': String(control.signingSeconds) } : undefined;
-    answer(
+    respond(
       200,
       { status: order.chain ? signedStatus : unsignedStatus, authorizations, finalize: at(`/finalize/${index}`), ...certificate },
       { location: at(`/order/${index}`), ...pause },

@@ -72,13 +72,13 @@ test('an Ingress that requests a certificate gets one, or a reason why not', asy
   await make('Namespace', { metadata: { name: 'kube-system' } }).catch(() => undefined);
   await client.create(r.secrets, { metadata: { name: 'customer' }, stringData } as never, { namespace: 'kube-system' });
   await client.patch(r.ingressClasses, 'kontiki', 'merge', { metadata: { annotations } });
-  const ask = (name: string, ...hosts: string[]) =>
+  const send = (name: string, ...hosts: string[]) =>
     make('Ingress', {
       metadata: { name, annotations: { 'kubernetes.io/tls-acme': 'true' } },
       spec: { tls: [{ hosts, secretName: name }], defaultBackend: { service: { name: 'web', port: { number: 80 } } } },
     });
-  await ask('good', 'a.test', 'b.test');
-  await ask('bad', 'elsewhere.test');
+  await send('good', 'a.test', 'b.test');
+  await send('bad', 'elsewhere.test');
   const secret = () => client.get(r.secrets, 'good', { namespace: 'default' }).catch(() => undefined);
   const eventMessages = async () =>
     (await client.list(r.events)).items.map(({ reason, message }) => `${reason}: ${message}`).sort();
@@ -115,16 +115,16 @@ test('a CA that requires an external account binding gets one, or users learn wh
   const ca = await acmeCa(() => 0, dayMs, { keyId: 'a', hmacKey: 'b2s' });
   const { privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const { signal } = new AbortController();
-  const ask = async (binding: () => ReturnType<typeof bindingIn> | undefined) => {
+  const request = async (binding: () => ReturnType<typeof bindingIn> | undefined) => {
     const client = new AcmeClient({ directory: ca.directory, key, clock: systemClock, binding: async () => binding() });
     return client.register(signal).then(String, (error: Error) => error.message);
   };
   const data = (keyId: string, hmacKey: string) =>
     ({ data: { 'key-id': Buffer.from(keyId).toString('base64'), 'hmac-key': Buffer.from(hmacKey).toString('base64') } }) as never;
-  assert.match(await ask(() => undefined), 'kontiki.io/acme-account-binding');
-  assert.match(await ask(() => bindingIn('x', undefined)), 'Secret kube-system/x does not exist');
-  assert.match(await ask(() => bindingIn('x', data('a', ' '))), 'lacks key-id or hmac-key');
-  assert.match(await ask(() => bindingIn('x', data('a', 'wrong'))), 'the account is tied to no customer');
+  assert.match(await request(() => undefined), 'kontiki.io/acme-account-binding');
+  assert.match(await request(() => bindingIn('x', undefined)), 'Secret kube-system/x does not exist');
+  assert.match(await request(() => bindingIn('x', data('a', ' '))), 'lacks key-id or hmac-key');
+  assert.match(await request(() => bindingIn('x', data('a', 'wrong'))), 'the account is tied to no customer');
   ca.close();
 });
 

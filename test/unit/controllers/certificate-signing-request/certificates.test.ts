@@ -124,7 +124,7 @@ test('what a person approves is signed, and the API knows its bearer; what break
     abort.signal,
   );
   const keys = (await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])) as webcrypto.CryptoKeyPair;
-  const ask = async (
+  const send = async (
     name: string,
     subject: string,
     signerName: string,
@@ -151,14 +151,14 @@ test('what a person approves is signed, and the API knows its bearer; what break
   const has = (type: string) => (status: CertificateSigningRequest['status']) =>
     status?.conditions?.some((condition) => condition.type === type) ?? false;
   try {
-    await ask('denied', 'CN=ann', clientSigner);
+    await send('denied', 'CN=ann', clientSigner);
     await decide('denied', 'Denied');
-    await ask('proxy', 'CN=front-proxy-client', clientSigner);
+    await send('proxy', 'CN=front-proxy-client', clientSigner);
     await decide('proxy', 'Approved');
     const failed = await untilStatus('proxy', has('Failed'));
     assert.match(failed.conditions?.find(({ type }) => type === 'Failed')?.message ?? '', 'reserved');
     assert.is(failed.certificate, undefined);
-    await ask('ann', 'CN=ann, O=devs', clientSigner);
+    await send('ann', 'CN=ann, O=devs', clientSigner);
     await decide('ann', 'Approved');
     const { certificate = '' } = await untilStatus('ann', ({ certificate }) => certificate !== undefined);
     const cert = Buffer.from(certificate, 'base64').toString();
@@ -174,7 +174,7 @@ test('what a person approves is signed, and the API knows its bearer; what break
       roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'system:node-bootstrapper' },
       subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'Group', name: 'system:nodes' }],
     });
-    await ask('unallowed', 'CN=system:node:n1, O=system:nodes', nodeClientSigner, undefined, node);
+    await send('unallowed', 'CN=system:node:n1, O=system:nodes', nodeClientSigner, undefined, node);
     await client.create(r.clusterRoleBindings, {
       metadata: { name: 'renewing' },
       roleRef: {
@@ -184,7 +184,7 @@ test('what a person approves is signed, and the API knows its bearer; what break
       },
       subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'Group', name: 'system:nodes' }],
     });
-    await ask('renewal', 'CN=system:node:n1, O=system:nodes', nodeClientSigner, undefined, node);
+    await send('renewal', 'CN=system:node:n1, O=system:nodes', nodeClientSigner, undefined, node);
     const approved = await untilStatus('renewal', ({ certificate }) => certificate !== undefined);
     assert.is(approved.conditions?.[0]?.reason, 'AutoApproved');
     assert.is((await client.get(r.certificateSigningRequests, 'denied')).status?.certificate, undefined);

@@ -33,8 +33,8 @@ test('a directory that two PVCs came to share stays until both are gone', () =>
     await storage.addDriver('one');
     await storage.storageClass({ parameters });
     const driver = storage.drivers.get('one')!;
-    const answer = driver.answer.bind(driver);
-    driver.answer = (method, request) => answer(method, method.endsWith('CreateVolume') ? { ...request, parameters } : request);
+    const respond = driver.answer.bind(driver);
+    driver.answer = (method, request) => respond(method, method.endsWith('CreateVolume') ? { ...request, parameters } : request);
     for (const claim of ['first', 'second']) {
       await storage.claim(claim);
       await storage.until(isBound(storage, claim), `${claim} is bound`);

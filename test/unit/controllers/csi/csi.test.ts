@@ -164,10 +164,10 @@ test('a volume that is smaller than requested is released, and its PVC shows why
     await storage.addDriver('one');
     await storage.storageClass();
     const driver = storage.drivers.get('one')!;
-    const answer = driver.answer.bind(driver);
+    const respond = driver.answer.bind(driver);
     let bytes = 5;
     driver.answer = async (method, request) => {
-      const response = (await answer(method, request)) as { volume?: object };
+      const response = (await respond(method, request)) as { volume?: object };
       return method.endsWith('CreateVolume') ? { volume: { ...response.volume, capacityBytes: bytes } } : response;
     };
     await storage.claim('db');
@@ -183,9 +183,9 @@ test('volumes that are too small are not made again and again for a claim that i
     await storage.addDriver('one');
     await storage.storageClass();
     const driver = storage.drivers.get('one')!;
-    const answer = driver.answer.bind(driver);
+    const respond = driver.answer.bind(driver);
     driver.answer = async (method, request) => {
-      const response = (await answer(method, request)) as { volume?: object };
+      const response = (await respond(method, request)) as { volume?: object };
       return method.endsWith('CreateVolume') ? { volume: { ...response.volume, capacityBytes: 5 } } : response;
     };
     driver.after = ({ name: method }) => {
@@ -207,9 +207,9 @@ test('a PVC reports that its volume was expanded, even if the first write of tha
     await storage.addDriver('one');
     await storage.storageClass();
     const driver = storage.drivers.get('one')!;
-    const answer = driver.answer.bind(driver);
+    const respond = driver.answer.bind(driver);
     driver.answer = async (method, request) => {
-      const response = await answer(method, request);
+      const response = await respond(method, request);
       return method.endsWith('ExpandVolume') ? { ...response, nodeExpansionRequired: false } : response;
     };
     await storage.claim('db');

@@ -102,10 +102,10 @@ test('a volume that a driver has made without the content of the snapshot is giv
       { namespace },
     );
     const driver = storage.drivers.get('one')!;
-    const answer = driver.answer.bind(driver);
+    const respond = driver.answer.bind(driver);
     let isSilent = true;
     driver.answer = async (method, request) => {
-      const response = (await answer(method, request)) as { volume?: { contentSource?: object } };
+      const response = (await respond(method, request)) as { volume?: { contentSource?: object } };
       if (isSilent) delete response.volume?.contentSource;
       return response;
     };

@@ -309,7 +309,7 @@ test('routes for connections and datagrams', () => {
   const passed = { port: 443, protocol: 'TLS', tls: { mode: 'Passthrough' as const } };
   const listeners = { TCPRoute: { protocol: 'TCP' }, UDPRoute: { protocol: 'UDP' }, TLSRoute: passed };
   for (const [kind, listener] of Object.entries(listeners)) {
-    const ask = (rule: object, parent: object = { name: 'g' }, grants: GatewayView['grants'] = []) => {
+    const request = (rule: object, parent: object = { name: 'g' }, grants: GatewayView['grants'] = []) => {
       const routes = ['r', 'later'].map((name) =>
         route(name, parent, [rule], kind === 'TLSRoute' ? { hostnames: ['a.test'] } : {}),
       );
@@ -328,15 +328,19 @@ test('routes for connections and datagrams', () => {
     const foreign = { backendRefs: [{ name: 'a', port: 80, namespace: 'web' }] };
     const granted = (to: object) => [grant('web', { kind, namespace: 'default' }, { kind: 'Service', ...to })];
     const refused = (reason: string) => [`Accepted, !ResolvedRefs ${reason}`, 2];
-    assert.equal(ask(to('a')), ['Accepted, ResolvedRefs', 2], `${kind}MultipleRoutesAttachment`);
-    assert.equal(ask(to('missing')), refused('BackendNotFound'), `${kind}InvalidBackendRefNonexistent`);
-    assert.equal(ask(to('a', { kind: 'Odd' })), refused('InvalidKind'), `${kind}InvalidBackendRefUnknownKind`);
-    assert.equal(ask(foreign), refused('RefNotPermitted'), `${kind}InvalidCrossNamespaceBackendRef`);
-    assert.equal(ask(foreign, { name: 'g' }, granted({ name: 'b' })), refused('RefNotPermitted'), `${kind}InvalidReferenceGrant`);
-    assert.equal(ask(foreign, { name: 'g' }, granted({})), ['Accepted, ResolvedRefs', 2], `${kind}ReferenceGrant`);
-    const elsewhere = ask(to('a'), { name: 'g', sectionName: 'web' });
+    assert.equal(request(to('a')), ['Accepted, ResolvedRefs', 2], `${kind}MultipleRoutesAttachment`);
+    assert.equal(request(to('missing')), refused('BackendNotFound'), `${kind}InvalidBackendRefNonexistent`);
+    assert.equal(request(to('a', { kind: 'Odd' })), refused('InvalidKind'), `${kind}InvalidBackendRefUnknownKind`);
+    assert.equal(request(foreign), refused('RefNotPermitted'), `${kind}InvalidCrossNamespaceBackendRef`);
+    assert.equal(
+      request(foreign, { name: 'g' }, granted({ name: 'b' })),
+      refused('RefNotPermitted'),
+      `${kind}InvalidReferenceGrant`,
+    );
+    assert.equal(request(foreign, { name: 'g' }, granted({})), ['Accepted, ResolvedRefs', 2], `${kind}ReferenceGrant`);
+    const elsewhere = request(to('a'), { name: 'g', sectionName: 'web' });
     assert.equal(elsewhere, ['!Accepted NotAllowedByListeners, ResolvedRefs', 0], `${kind}NotAllowedByListeners`);
-    const nowhere = ask(to('a'), { name: 'g', sectionName: 'odd' });
+    const nowhere = request(to('a'), { name: 'g', sectionName: 'odd' });
     assert.equal(nowhere, ['!Accepted NoMatchingParent, ResolvedRefs', 0], `${kind}InvalidNoMatchingListener`);
   }
 });

@@ -442,17 +442,17 @@ test('metrics of others: of pods, of an object and from outside; the largest rec
     },
   ];
   return withAutoscaler({ metrics, behavior: { scaleDown: { stabilizationWindowSeconds: 0 } } }, async (cluster, is) => {
-    const asked = new Set<string>();
+    const requested = new Set<string>();
     let jobs: { value: string }[] = [{ value: '100' }, { value: '20500m' }];
     cluster.extensionMetrics = ({ group, path }) => {
-      asked.add(`${group}${path}`);
+      requested.add(`${group}${path}`);
       if (group.startsWith('external')) return { items: jobs };
       if (path.includes('/services/')) return { items: [{ value: '90' }] };
       return { items: cluster.readyPods().map(({ metadata: { name } }) => ({ describedObject: { name }, value: '9500m' })) };
     };
     await cluster.clock.advance(16_000);
     assert.equal(
-      [...asked],
+      [...requested],
       [
         'custom.metrics.k8s.io/namespaces/default/pods/*/hits?labelSelector=app%3Dweb',
         'custom.metrics.k8s.io/namespaces/default/services/web/open',

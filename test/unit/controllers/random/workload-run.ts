@@ -59,7 +59,7 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
     }
   };
   /** Retries the user's request until the API accepts it. */
-  const ask = async (request: () => Promise<unknown>) => {
+  const send = async (request: () => Promise<unknown>) => {
     for (;;) {
       try {
         return await request();
@@ -70,7 +70,7 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
     }
   };
   const change = () =>
-    ask(() => {
+    send(() => {
       const next = structuredClone(now());
       workload.change(next, choices);
       story.push(
@@ -99,7 +99,7 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
     const pod = choices.pick(cluster.pods().filter((each) => !isFinished(each)));
     if (!pod) return;
     story.push(`${pod.metadata.name} is deleted`);
-    await ask(() => client.delete(r.pods, pod.metadata.name, { namespace: 'default' }));
+    await send(() => client.delete(r.pods, pod.metadata.name, { namespace: 'default' }));
   };
 
   try {
@@ -117,7 +117,7 @@ export async function runWorkload({ kind, seed }: { kind: string; seed: number }
     }
     release();
     outageCalls = 0;
-    await ask(() => client.update(workload.resource, repaired(now())));
+    await send(() => client.update(workload.resource, repaired(now())));
     story.push('peace');
     const done = () => isDone(now());
     await clock.until(done, `${kind} as wanted after ${story.join(', ')}`, timeoutMs);

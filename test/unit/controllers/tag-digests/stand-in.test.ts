@@ -1,7 +1,7 @@
 /** Which stored image a pod may get while its registry is down, as the API server reads it from the store. */
 import * as assert from 'uvu/assert';
 import { planStatus } from '../../../../src/controllers/replicaset/plan.ts';
-import { answerStandIn } from '../../../../src/daemon/control/stand-in.ts';
+import { serveStandIn } from '../../../../src/daemon/control/stand-in.ts';
 import { suite } from '../../../support/uvu.ts';
 
 const test = suite('stored images for unchecked tags');
@@ -34,7 +34,7 @@ function standIn(metadata: object): object {
     get: (key: string) => (stored.has(key) ? { value: stored.get(key) } : undefined),
     list: (prefix: string) => ({ records: [...stored].flatMap(([key, value]) => (key.startsWith(prefix) ? { value } : [])) }),
   };
-  return answerStandIn(store as never, new URLSearchParams({ pod: 'shop/asking', container: 'main' }));
+  return serveStandIn(store as never, new URLSearchParams({ pod: 'shop/asking', container: 'main' }));
 }
 
 test('a ReplicaSet gets nothing at first, then the image of its first pod, and after a failure any', () => {
@@ -62,12 +62,12 @@ test('under a leader that marks no ReplicaSet, a complete rollout counts for its
   const revision = (number: string) => ({ annotations: { 'deployment.kubernetes.io/revision': number } });
   for (const number of ['1', '2'])
     put('apps/replicasets', `web-${number}`, { ...revision(number), ...ownedBy('Deployment', 'web') });
-  const answers = () => ['web-1', 'web-2'].map((name) => standIn(ownedBy('ReplicaSet', name)));
+  const responses = () => ['web-1', 'web-2'].map((name) => standIn(ownedBy('ReplicaSet', name)));
 
   put('apps/deployments', 'web', revision('1'), { status: is('Progressing', { reason: 'NewReplicaSetAvailable' }) });
-  assert.equal(answers(), [{}, refused]);
+  assert.equal(responses(), [{}, refused]);
   put('apps/deployments', 'web', revision('2'), { status: is('Progressing', { reason: 'ReplicaSetUpdated' }) });
-  assert.equal(answers()[1], refused);
+  assert.equal(responses()[1], refused);
 });
 
 for (const [kind, prefix] of Object.entries({ StatefulSet: 'web-', DaemonSet: '' })) {

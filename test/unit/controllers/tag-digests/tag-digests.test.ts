@@ -26,16 +26,16 @@ const running = (name: string, images: Record<string, string>): Pod => ({
 });
 
 test('each image that runs by tag is resolved once, with the pull secrets, and retried while its registry is unreachable', async () => {
-  const asked: TaggedImage[] = [];
+  const requests: TaggedImage[] = [];
   let isUnreachable = false;
   const keepTag = async (image: TaggedImage) => {
-    asked.push(image);
+    requests.push(image);
     return !isUnreachable;
   };
   const cluster = await new Cluster({ scheduler: false, drivers: { keepTag } }).start();
   const { client, clock } = cluster;
   const takeRequests = () =>
-    asked.splice(0).map((one) => [one.image, one.digest, one.secrets.map(({ metadata }) => metadata.name)]);
+    requests.splice(0).map((one) => [one.image, one.digest, one.secrets.map(({ metadata }) => metadata.name)]);
   try {
     await client.create(r.secrets, { metadata: { name: 'there' } }, { namespace });
     const pinned = `web@sha256:${'2'.repeat(64)}`;

@@ -1,4 +1,4 @@
-/** Takes the steps that the upstream snapshot controller expects a driver to answer. It polls, and knows nothing of Kontiki. */
+/** Takes the steps that the upstream snapshot controller expects a driver to respond. It polls, and knows nothing of Kontiki. */
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { ifFound, unless } from '../../../../src/machinery/values/status.ts';
 import * as s from '../../../../src/machinery/volumes/snapshots.ts';

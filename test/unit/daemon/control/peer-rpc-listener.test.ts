@@ -49,10 +49,10 @@ async function callsOf(record: Partial<MemberRecord>): Promise<(name: CallName) 
 
 test('the member feed identifies its caller, so a demoted node receives only its own peers', async () => {
   const { signal } = new AbortController();
-  const asker = async (record: Partial<MemberRecord>) =>
+  const client = async (record: Partial<MemberRecord>) =>
     (await callsOf(record))('GET /cluster/members')?.handle(undefined, signal);
-  assert.equal(await asker({ log: 'none' }), { worker: 'b' });
-  assert.equal(await asker({ log: 'dismissed' }), { worker: 'b' });
+  assert.equal(await client({ log: 'none' }), { worker: 'b' });
+  assert.equal(await client({ log: 'dismissed' }), { worker: 'b' });
 });
 
 test('only a control-plane node may create tokens', async () => {

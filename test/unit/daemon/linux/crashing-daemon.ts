@@ -56,7 +56,7 @@ async function watch(): Promise<void> {
   const clock = new ManualClock();
   const rpc = new ThreadRpc(parentPort!, {});
   watchMainThread({
-    ask: () => rpc.call('alive', null),
+    request: () => rpc.call('alive', null),
     activity: () => activityOf(process.pid),
     readStack: () => mainThreadStack(new ManualClock()),
     state: () => 'never asked for',

@@ -15,8 +15,8 @@ else await runDaemon(dir);
 function runAgent(stateDir: string): void {
   const [hung, well] = [`${stateDir}/hung`, `${stateDir}/well`];
   process.on('message', () => {
-    const answer: AgentResponse = { executorSilentMs: 0, debugged: false };
-    process.send?.(answer);
+    const response: AgentResponse = { executorSilentMs: 0, debugged: false };
+    process.send?.(response);
     if (existsSync(hung)) return writeFileSync(well, '');
     writeFileSync(hung, '');
     spinForEver();

@@ -70,7 +70,7 @@ async function started(network: Partial<Transport>) {
 test('a removed witness exits even if it cannot record the removal', async () => {
   const { node, clock, exits } = await started({
     refusedBy: () => ['a'],
-    ask: async () => ({ from: 'a', answer: encode({ type: 'standing', member: false }) }),
+    request: async () => ({ from: 'a', response: encode({ type: 'standing', member: false }) }),
   });
   await clock.advance(10_000);
   assert.equal(exits, ['removed']);
@@ -81,7 +81,7 @@ test('a witness accepts a new member at once, and saves the list when the disk h
   const members = [member('a'), member('b')];
   const { node, clock, disk, storedMembers } = await started({
     connected: () => ['a'],
-    askMember: async () => encode({ type: 'log-members', members }),
+    requestFromMember: async () => encode({ type: 'log-members', members }),
   });
   await clock.advance(15_000);
   assert.equal(node.peer.members(), members);

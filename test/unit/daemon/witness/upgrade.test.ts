@@ -52,12 +52,12 @@ async function other() {
   const unused = () => {
     throw new Error('not for a witness');
   };
-  const asks = { respondFor: unused };
+  const responder = { respondFor: unused };
   const cluster = clusterRoutes({
     host: linuxHost(),
     store,
     applied: () => 1,
-    asks,
+    responder,
     ca: {} as never,
     settings: unused,
     client: unused,

@@ -149,7 +149,7 @@ test('the next endpoint continues where a mirror stopped', async () => {
 });
 
 test('any answer to a Range request leads to the right bytes', async () => {
-  const answers: Record<string, (response: ServerResponse) => unknown> = {
+  const responses: Record<string, (response: ServerResponse) => unknown> = {
     ignored: (response) => response.end(content),
     refused: (response) => response.writeHead(416).end(),
     earlier: (response) => response.writeHead(206, rangeFrom(4_000)).end(content.subarray(4_000)),
@@ -160,8 +160,8 @@ test('any answer to a Range request leads to the right bytes', async () => {
     'the whole as the rest': (response) => response.writeHead(206, rangeFrom(5_000)).end(content),
     'other bytes': (response) => response.writeHead(206, rangeFrom(5_000)).end(content.subarray(0, 5_000)),
   };
-  for (const [name, answer] of Object.entries(answers)) {
-    const registry = await serve(({ headers }, response) => (headers.range ? answer(response) : response.end(content)));
+  for (const [name, respond] of Object.entries(responses)) {
+    const registry = await serve(({ headers }, response) => (headers.range ? respond(response) : response.end(content)));
     assert.instance(await download(endpointsAt(registry.host), half()).catch(errorMessage), MemorySink, name);
   }
 });

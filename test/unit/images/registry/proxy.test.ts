@@ -72,15 +72,15 @@ test('NO_PROXY: hosts with what is below them, ports, addresses and ranges; loop
 
 test("registry requests use the proxy and the host's CAs; a redirect is routed by its own URL", async () => {
   const ca = await testCa();
-  const asked: string[] = [];
+  const requested: string[] = [];
   const plain = http.createServer((_request, response) => response.end('from the own network'));
   const secure = https.createServer(await ca.issue('CN=r', ['registry.test']), (_request, response) => response.end('secure'));
   const proxy = http.createServer(({ method, url }, response) => {
-    asked.push(`${method} ${url}`);
+    requested.push(`${method} ${url}`);
     response.writeHead(307, { location: `http://127.0.0.1:${portOf(plain)}/blob` }).end();
   });
   proxy.on('connect', ({ url, headers }, socket) => {
-    asked.push(`CONNECT ${url} ${headers['proxy-authorization']}`);
+    requested.push(`CONNECT ${url} ${headers['proxy-authorization']}`);
     const onward = connect(portOf(secure), '127.0.0.1', () => {
       socket.write('HTTP/1.1 200 OK\r\n\r\n');
       onward.pipe(socket).pipe(onward);
@@ -101,24 +101,24 @@ test("registry requests use the proxy and the host's CAs; a redirect is routed b
     const ask = (url) => askRegistry(new URL(url), request).then((response) => response.bytes(100)).then(String, ({ message }) => message);
     console.log(JSON.stringify(await Promise.all(${JSON.stringify(urls)}.map(ask))));
     process.exit();`;
-  const answers = async (environment: Record<string, string>) => {
+  const responses = async (environment: Record<string, string>) => {
     const url = `http://user:secret@127.0.0.1:${portOf(proxy)}`;
     const { NODE_EXTRA_CA_CERTS, ...around } = process.env;
     const env = { ...around, HTTP_PROXY: url, HTTPS_PROXY: url, NO_PROXY: '', SSL_CERT_DIR: dir, ...environment };
     const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { env });
     return JSON.parse(stdout) as string[];
   };
-  const [redirected, tunnelled, without = ''] = await answers({ SSL_CERT_FILE: join(dir, 'company.crt') });
+  const [redirected, tunnelled, without = ''] = await responses({ SSL_CERT_FILE: join(dir, 'company.crt') });
   assert.equal([redirected, tunnelled], ['from the own network', 'secure']);
   assert.match(
     without,
     /^https:\/\/127\.0\.0\.1:\d+: the registry does not use TLS \(to allow plain HTTP, add it to insecureRegistries in the configuration\)$/,
   );
   const authorization = `Basic ${Buffer.from('user:secret').toString('base64')}`;
-  assert.equal(asked.toSorted(), [`CONNECT registry.test:443 ${authorization}`, 'GET http://registry.test/v2/']);
+  assert.equal(requested.toSorted(), [`CONNECT registry.test:443 ${authorization}`, 'GET http://registry.test/v2/']);
 
   rmSync(join(dir, 'company.crt'));
-  assert.match((await answers({ SSL_CERT_FILE: 'none' }))[1] ?? '', /: this node does not trust the certificate's CA/);
+  assert.match((await responses({ SSL_CERT_FILE: 'none' }))[1] ?? '', /: this node does not trust the certificate's CA/);
   for (const each of [dir, shipped]) rmSync(each, { recursive: true });
   for (const server of servers) {
     server.closeAllConnections();

@@ -5,7 +5,7 @@ import { layerToken } from '../../../../src/images/sharing/messages.ts';
 import { test } from '../../../support/uvu.ts';
 
 const wanted = { repository: 'example.test/app', blob: { digest: 'sha256:1', sizeBytes: 1 }, diffId: 'sha256:2' } as never;
-const asker = (from: string, to: string) => ({ from, to, speaksForCluster: false });
+const client = (from: string, to: string) => ({ from, to, speaksForCluster: false });
 
 test('in whatever order nodes register, ask and decide, exactly one uses the registry and all others lead to it', async () => {
   const ids = ['a', 'b', 'c', 'd'];
@@ -19,7 +19,7 @@ test('in whatever order nodes register, ask and decide, exactly one uses the reg
       const offers: string[] = [];
       for (const other of ids.filter((each) => each !== id)) {
         yield;
-        if (tables.get(other)!.offer(download.id, asker(id, other), () => false)) offers.push(other);
+        if (tables.get(other)!.offer(download.id, client(id, other), () => false)) offers.push(other);
       }
       yield;
       const [leader] = [...offers, ...download.leaders];
@@ -44,10 +44,10 @@ test('the id of a download, which every asked node sees, does not open it', () =
   const [downloads, download] = [new Downloads(), new Download(wanted, '')];
   downloads.add(download);
 
-  const route = asker('a', 'b');
+  const route = client('a', 'b');
   assert.is(downloads.find(download.id, layerToken(download.secret, route), route), download);
   assert.is(downloads.find(download.id, layerToken(download.id, route), route), undefined);
-  assert.is(downloads.find(download.id, layerToken(download.secret, route), asker('c', 'b')), undefined);
+  assert.is(downloads.find(download.id, layerToken(download.secret, route), client('c', 'b')), undefined);
 });
 
 test.run();

@@ -31,12 +31,12 @@ test('a node that becomes slow is dropped, and the next one is asked only for th
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-layer-'));
   try {
     const clock = new ManualClock();
-    const asked: [string, number][] = [];
+    const requests: [string, number][] = [];
     const sources = new LayerSources({
       own: 'own',
-      async ask({ id }, question: ImageQuery, signal) {
-        const from = 'from' in question ? question.from : 0;
-        asked.push([id, from]);
+      async request({ id }, request: ImageQuery, signal) {
+        const from = 'from' in request ? request.from : 0;
+        requests.push([id, from]);
         const packed = zstdCompressSync(layer.subarray(from));
         const content = id === 'slow' ? pieces(packed.subarray(0, sentBytes), signal) : pieces(packed);
         return { head: { sizeBytes: layer.length }, rest: new ByteSource(content, () => new Error('cut off')) };
@@ -56,12 +56,12 @@ test('a node that becomes slow is dropped, and the next one is asked only for th
     // Bytes that arrived later would extend the node's deadline.
     while (received < sentBytes || !existsSync(file) || statSync(file).size < 1_000_000) await setImmediate();
     await clock.advance(9_000);
-    assert.is(asked.length, 1);
+    assert.is(requests.length, 1);
     await clock.advance(2_000);
     assert.equal(await download, { sizeBytes: layer.length, nodes: ['slow', 'busy'] });
     assert.ok(readFileSync(file).equals(layer));
-    assert.equal([asked[0], asked[1]?.[0]], [['slow', 0], 'busy']);
-    assert.ok((asked[1]?.[1] ?? 0) >= 1_000_000, 'the rest only');
+    assert.equal([requests[0], requests[1]?.[0]], [['slow', 0], 'busy']);
+    assert.ok((requests[1]?.[1] ?? 0) >= 1_000_000, 'the rest only');
   } finally {
     rmSync(dir, { recursive: true });
   }
@@ -76,8 +76,8 @@ test('a slow node is kept when nothing else can supply the layer', async () => {
       await clock.advance(20_000);
     }
   }
-  const ask = async () => ({ head: { sizeBytes: layer.length }, rest: new ByteSource(slowly(), () => new Error('cut off')) });
-  const sources = new LayerSources({ own: 'own', ask, clock, logger: silentLogger });
+  const request = async () => ({ head: { sizeBytes: layer.length }, rest: new ByteSource(slowly(), () => new Error('cut off')) });
+  const sources = new LayerSources({ own: 'own', request, clock, logger: silentLogger });
   sources.add(node('slow'), [diffId], 0);
 
   try {

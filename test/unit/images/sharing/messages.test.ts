@@ -10,17 +10,18 @@ const bob = [{ username: 'bob', password: 'b', secret: 'uid-b' }];
 const member: Requester = { from: 'asking', to: 'asked', speaksForCluster: true };
 const worker: Requester = { ...member, speaksForCluster: false };
 const image = 'example.com/a:1';
-const proofOf = (credentials: typeof ann, asker = worker, name = image) => accessProof(secretsMarkOf(credentials)!, asker, name);
+const proofOf = (credentials: typeof ann, requester = worker, name = image) =>
+  accessProof(secretsMarkOf(credentials)!, requester, name);
 
 test('a private image needs the proof of a secret that its registry has accepted', () => {
   const marks = holdersOf(ann);
   assert.is(accessOf(marks, worker, { image, proof: proofOf(ann) }), 'proven');
   const renewed = [{ ...ann[0]!, password: 'new' }];
   assert.is(accessOf(marks, worker, { image, proof: proofOf(renewed) }), 'proven', 'the same secret with a new password');
-  for (const asker of [worker, member]) {
-    assert.is(accessOf(marks, asker, { image }), undefined);
-    assert.is(accessOf(marks, asker, { image, proof: proofOf(bob, asker) }), undefined);
-    assert.is(accessOf(marks, asker, { image, proof: '' }), undefined);
+  for (const requester of [worker, member]) {
+    assert.is(accessOf(marks, requester, { image }), undefined);
+    assert.is(accessOf(marks, requester, { image, proof: proofOf(bob, requester) }), undefined);
+    assert.is(accessOf(marks, requester, { image, proof: '' }), undefined);
   }
 });
 
@@ -48,7 +49,7 @@ test('credentials that are from no secret prove nothing', () => {
 test('only questions in the right form are understood', () => {
   const token = 'a'.repeat(64);
   const good = [{ image }, { image, proof: 'x' }, { has: image }, { layers: [] }, { layers: [token] }, { layer: token, from: 5 }];
-  for (const question of good) assert.equal(parseImageQuery(JSON.stringify(question)), question);
+  for (const request of good) assert.equal(parseImageQuery(JSON.stringify(request)), request);
   const bad = [
     null,
     1,
@@ -60,8 +61,8 @@ test('only questions in the right form are understood', () => {
     { layers: ['../a'] },
     { layers: Array(200).fill(token) },
   ];
-  for (const question of [...bad, { layer: token }, { layer: token, from: -1 }, { layer: token, from: 0.5 }]) {
-    assert.is(parseImageQuery(JSON.stringify(question)), undefined, JSON.stringify(question));
+  for (const request of [...bad, { layer: token }, { layer: token, from: -1 }, { layer: token, from: 0.5 }]) {
+    assert.is(parseImageQuery(JSON.stringify(request)), undefined, JSON.stringify(request));
   }
   assert.is(parseImageQuery('{'), undefined);
 });

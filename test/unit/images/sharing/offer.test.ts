@@ -61,9 +61,9 @@ test('while no registry can be asked, the control plane is believed, or two othe
 
 test('among many nodes, those that list the image are queried, plus a few others', () => {
   const all = Array.from({ length: 100 }, (_, at) => node(`m${at}`));
-  const asked = selectPeers(all, new Set(['m3', 'm98']), seededRandom(1)).map(({ nodeName }) => nodeName);
-  assert.equal(asked.slice(0, 2).sort(), ['m3', 'm98']);
-  assert.is(new Set(asked).size, 16);
+  const requested = selectPeers(all, new Set(['m3', 'm98']), seededRandom(1)).map(({ nodeName }) => nodeName);
+  assert.equal(requested.slice(0, 2).sort(), ['m3', 'm98']);
+  assert.is(new Set(requested).size, 16);
 });
 
 test.run();

@@ -92,8 +92,8 @@ test('a slice ends with the round of the event loop', async () => {
 test('lanes take turns, so that one caller does not wait for all of another lane', async () => {
   const slicer = slicerWith(10);
   const log: string[] = [];
-  const ask = (name: string) => slicer.next(name[0]).then(() => log.push(name));
-  await Promise.all(['a0', 'a1', 'a2', 'a3', 'a4', 'b1', 'c1', 'b2'].map(ask));
+  const request = (name: string) => slicer.next(name[0]).then(() => log.push(name));
+  await Promise.all(['a0', 'a1', 'a2', 'a3', 'a4', 'b1', 'c1', 'b2'].map(request));
   assert.equal(log, ['a0', 'a1', 'b1', 'c1', 'a2', 'b2', 'a3', 'a4']);
 });
 

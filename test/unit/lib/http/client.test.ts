@@ -72,7 +72,7 @@ async function byApi(url: URL): Promise<string> {
   const upstreams = new Upstreams({ agents, clock: systemClock, closing: signal });
   const destination = () => ({ type: 'address' as const, host: url.hostname, port: 443, url });
   const server = { key: url.host, destination, tls: { serverName: url.hostname, ca } };
-  return String((await upstreams.ask(server, { method: 'GET', path: '/', headers: {}, bytesMax: 100, signal })).body);
+  return String((await upstreams.request(server, { method: 'GET', path: '/', headers: {}, bytesMax: 100, signal })).body);
 }
 
 async function byGit(url: URL): Promise<unknown> {

@@ -42,8 +42,8 @@ asRoot(test)('a join address resolves beside others that get no answer', () => {
 });
 
 asRoot(test)('/etc/hosts, search domains and errors are the same beside an unanswered lookup', () => {
-  const answers = ['127.0.0.7', '127.0.0.1', 'ENOTFOUND'];
-  assert.equal(play('sources'), { idle: answers, busy: answers });
+  const responses = ['127.0.0.7', '127.0.0.1', 'ENOTFOUND'];
+  assert.equal(play('sources'), { idle: responses, busy: responses });
 });
 
 asRoot(test)('a name resolves although no process can start', () => {

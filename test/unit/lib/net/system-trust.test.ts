@@ -28,7 +28,7 @@ test.after(() => {
 });
 
 /** What a process with this environment gets from the server by fetch and by node:https, and how many CAs it trusts. */
-async function asked(environment: Record<string, string>): Promise<{ texts: string[]; trusted: number }> {
+async function requested(environment: Record<string, string>): Promise<{ texts: string[]; trusted: number }> {
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const program = `
     import https from 'node:https';
@@ -48,17 +48,17 @@ async function asked(environment: Record<string, string>): Promise<{ texts: stri
 
 test('a certificate is valid only if its CA is in the host’s trust store', async () => {
   const welcome = ['welcome', 'welcome'];
-  assert.equal(await asked({ SSL_CERT_FILE: file, SSL_CERT_DIR: empty }), { texts: welcome, trusted: 1 });
-  assert.equal((await asked({ SSL_CERT_FILE: join(dir, 'none'), SSL_CERT_DIR: dir })).texts, welcome);
+  assert.equal(await requested({ SSL_CERT_FILE: file, SSL_CERT_DIR: empty }), { texts: welcome, trusted: 1 });
+  assert.equal((await requested({ SSL_CERT_FILE: join(dir, 'none'), SSL_CERT_DIR: dir })).texts, welcome);
   const refused = 'UNABLE_TO_VERIFY_LEAF_SIGNATURE';
-  assert.equal((await asked({})).texts, [refused, refused]);
+  assert.equal((await requested({})).texts, [refused, refused]);
 });
 
 test("what NODE_EXTRA_CA_CERTS names is trusted besides; without a store Node's own list counts", async () => {
-  const extra = await asked({ NODE_EXTRA_CA_CERTS: file });
+  const extra = await requested({ NODE_EXTRA_CA_CERTS: file });
   assert.equal(extra.texts, ['welcome', 'welcome']);
   assert.ok(extra.trusted > 100);
-  const none = await asked({ SSL_CERT_FILE: join(dir, 'none'), SSL_CERT_DIR: empty });
+  const none = await requested({ SSL_CERT_FILE: join(dir, 'none'), SSL_CERT_DIR: empty });
   assert.ok(none.trusted > 100);
 });
 

@@ -17,10 +17,10 @@ test.after.each(() => rmSync(dir, { recursive: true }));
 
 const entry = () => pathToFileURL(join(dir, 'a b.js')).href;
 const compiled = () => join(dir, 'compiled/a b');
-const write = (answer: string) =>
+const write = (response: string) =>
   writeFileSync(
     join(dir, 'a b.program.js'),
-    `(async (require, url) => { const answer = () => '${answer}'; return { said: answer(), url, sep: require('node:path').sep }; })`,
+    `(async (require, url) => { const answer = () => '${response}'; return { said: answer(), url, sep: require('node:path').sep }; })`,
   );
 const kept = async () => {
   while (!existsSync(compiled())) await new Promise((resolve) => setTimeout(resolve, 5));

@@ -15,14 +15,14 @@ test('there is no answer while all I/O threads are blocked', async () => {
   execFileSync('mkfifo', [pipe]);
   const blocked = Array.from({ length: Number(process.env.UV_THREADPOOL_SIZE ?? 4) }, () => open(pipe));
 
-  const answer = threadPoolResponds().then(() => 'answered');
-  const early = await waitAtMost(systemClock, 50, answer);
+  const response = threadPoolResponds().then(() => 'answered');
+  const early = await waitAtMost(systemClock, 50, response);
 
   const writer = openSync(pipe, 'r+');
   for (const reader of await Promise.all(blocked)) await reader.close();
   closeSync(writer);
   rmSync(dir, { recursive: true });
-  assert.equal([early, await answer], [undefined, 'answered']);
+  assert.equal([early, await response], [undefined, 'answered']);
 });
 
 test.run();

@@ -23,15 +23,15 @@ function connected(handlers: Record<string, (argument: never) => unknown>, unhur
     arrivals++;
   });
   const asker = new ThreadRpc(port1, {});
-  const answerer = new ThreadRpc(port2, handlers, unhurried);
+  const responder = new ThreadRpc(port2, handlers, unhurried);
   ports.push(port1);
-  return { asker, answerer, arrivals: () => arrivals };
+  return { asker, responder, arrivals: () => arrivals };
 }
 
 test('the success of a deferred call is sent with the next message', async () => {
   stopTime();
   const handled = Promise.withResolvers<void>();
-  const { asker, answerer, arrivals } = connected({ take: () => handled.resolve(), ask: () => 'now' }, ['take']);
+  const { asker, responder, arrivals } = connected({ take: () => handled.resolve(), request: () => 'now' }, ['take']);
   let taken = false;
   const take = asker.call('take', null).then(() => {
     taken = true;
@@ -40,7 +40,7 @@ test('the success of a deferred call is sent with the next message', async () =>
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
   assert.is(taken, false);
   assert.is(arrivals(), 0);
-  answerer.notify('news', null);
+  responder.notify('news', null);
   await take;
   assert.is(arrivals(), 1);
 });
@@ -49,16 +49,16 @@ test('what was sent before the end of the round takes no unhurried answer along 
   stopTime();
   const handled = Promise.withResolvers<void>();
   const take = () => {
-    answerer.notify('news', null);
-    answerer.flush();
+    responder.notify('news', null);
+    responder.flush();
     handled.resolve();
   };
-  const { asker, answerer, arrivals } = connected({ take }, ['take']);
+  const { asker, responder, arrivals } = connected({ take }, ['take']);
   const taken = asker.call('take', null);
   await handled.promise;
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
   assert.is(arrivals(), 1);
-  answerer.notify('news', null);
+  responder.notify('news', null);
   await taken;
   assert.is(arrivals(), 2);
 });

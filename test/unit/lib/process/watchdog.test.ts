@@ -7,11 +7,11 @@ function watched(answers = true) {
   const clock = new ManualClock();
   const other = { answers, refuses: false, pending: [] as (() => void)[] };
   const silences: number[] = [];
-  const ask = () => {
+  const request = () => {
     if (other.refuses) return Promise.reject(new Error('gone'));
     return other.answers ? Promise.resolve() : new Promise<void>((resolve) => other.pending.push(resolve));
   };
-  const watch = new Watchdog({ clock, ask, onSilent: () => silences.push(clock.monotonicMs()) });
+  const watch = new Watchdog({ clock, request, onSilent: () => silences.push(clock.monotonicMs()) });
   watch.start();
   return { clock, other, watch, silences };
 }
@@ -29,7 +29,7 @@ test('a responsive target is never reported, and a silent one once per silence',
   assert.is(silences.length, 1);
   assert.ok(silences[0]! - fromMs >= silenceMsMax);
   other.answers = true;
-  for (const answer of other.pending.splice(0)) answer();
+  for (const respond of other.pending.splice(0)) respond();
   await clock.advance(2_000);
   assert.is(watch.silentMs, 0);
   other.answers = false;
@@ -73,12 +73,12 @@ test('a pause of the one who watches is no silence of the other', async () => {
     fire = callback;
     return { cancel() {} };
   };
-  let answer: Promise<void> | undefined = Promise.resolve();
-  const ask = () => answer ?? new Promise<void>(() => {});
-  const watch = new Watchdog({ clock: { ...paused, setTimer }, ask, onSilent: () => silent++ });
+  let response: Promise<void> | undefined = Promise.resolve();
+  const request = () => response ?? new Promise<void>(() => {});
+  const watch = new Watchdog({ clock: { ...paused, setTimer }, request, onSilent: () => silent++ });
   watch.start();
-  await answer;
-  answer = undefined;
+  await response;
+  response = undefined;
   fire();
   await clock.advance(3_600_000);
   fire();
@@ -93,7 +93,7 @@ async function givenUpMs(share: number, isRunnable = true): Promise<number> {
   let isGivenUp = false;
   const watch = new Watchdog({
     clock,
-    ask: () => (clock.monotonicMs() === 0 ? Promise.resolve() : new Promise(() => {})),
+    request: () => (clock.monotonicMs() === 0 ? Promise.resolve() : new Promise(() => {})),
     activity: () => ({ isRunnable, ranMs: clock.monotonicMs() * share }),
     onSilent: () => {
       isGivenUp = true;

@@ -18,11 +18,11 @@ interface Seen {
   body: unknown;
 }
 
-type Answer = (seen: Seen, response: http.ServerResponse) => void;
+type Respond = (seen: Seen, response: http.ServerResponse) => void;
 
-/** A server on a Unix socket that responds with `answer` and records its requests. */
+/** A server on a Unix socket that responds with `result` and records its requests. */
 async function withServer(
-  answer: Answer,
+  result: Respond,
   run: (client: HttpClient, seen: Seen[]) => Promise<void>,
   options: { signal?: AbortSignal } = {},
 ) {
@@ -41,7 +41,7 @@ async function withServer(
       body: text ? JSON.parse(text) : undefined,
     };
     seen.push(one);
-    answer(one, response);
+    result(one, response);
   });
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));
   const client = createHttpClient({ socketPath, ...options });
@@ -55,7 +55,7 @@ async function withServer(
   }
 }
 
-const json = (value: unknown, code = 200): Answer => {
+const json = (value: unknown, code = 200): Respond => {
   return (_, response) => {
     response.writeHead(code, { 'content-type': 'application/json' });
     response.end(JSON.stringify(value));
@@ -146,7 +146,7 @@ test('a watch hands on each event as soon as its line is whole, also when a char
   const event = (name: string) =>
     Buffer.from(`${JSON.stringify({ type: 'ADDED', object: { metadata: { name, resourceVersion: '1' } } })}\n`);
   let later: (() => void) | undefined;
-  const answer: Answer = (_, response) => {
+  const result: Respond = (_, response) => {
     response.writeHead(200);
     const cut = event('zwei-ü');
     const middle = cut.indexOf(0xc3) + 1;
@@ -156,7 +156,7 @@ test('a watch hands on each event as soon as its line is whole, also when a char
       response.end();
     };
   };
-  await withServer(answer, async (client, seen) => {
+  await withServer(result, async (client, seen) => {
     const names: (string | undefined)[] = [];
     const signal = new AbortController().signal;
     for await (const each of client.watch(pods, { signal, resourceVersion: '5', allowWatchBookmarks: true })) {
@@ -175,8 +175,8 @@ test('an ERROR event ends the watch with its Status', async () => {
     // The line has no trailing newline: an incomplete event is dropped.
     assert.is((await watch.next()).done, true);
   });
-  const answer: Answer = (_, response) => response.end(`${JSON.stringify(line)}\n`);
-  await withServer(answer, async (client) => {
+  const result: Respond = (_, response) => response.end(`${JSON.stringify(line)}\n`);
+  await withServer(result, async (client) => {
     const watch = client.watch(pods, { signal: new AbortController().signal })[Symbol.asyncIterator]();
     const error = await rejection(watch.next());
     assert.is((error as StatusError).code, 410);
@@ -184,12 +184,12 @@ test('an ERROR event ends the watch with its Status', async () => {
 });
 
 test('an aborted request and an aborted watch reject with the reason of their signal', async () => {
-  const silent: Answer = (seen, response) => {
+  const silent: Respond = (seen, response) => {
     if (seen.url.includes('watch')) response.writeHead(200).flushHeaders();
-    asked();
+    requested();
   };
-  let asked = () => {};
-  const nextRequest = () => new Promise<void>((resolve) => (asked = resolve));
+  let requested = () => {};
+  const nextRequest = () => new Promise<void>((resolve) => (requested = resolve));
   await withServer(silent, async (client) => {
     const reason = new Error('enough');
     for (const start of [
@@ -207,11 +207,11 @@ test('an aborted request and an aborted watch reject with the reason of their si
 });
 
 test('a watch whose server dies is a 503', async () => {
-  const answer: Answer = (_, response) => {
+  const result: Respond = (_, response) => {
     response.writeHead(200).flushHeaders();
     response.destroy();
   };
-  await withServer(answer, async (client) => {
+  await withServer(result, async (client) => {
     const error = await rejection(client.watch(pods, { signal: new AbortController().signal })[Symbol.asyncIterator]().next());
     assert.is((error as StatusError).code, 503);
   });

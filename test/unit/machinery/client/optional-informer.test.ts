@@ -14,15 +14,15 @@ test('a kind that stays undefined is reported once, and again when it appears', 
   const [clock, random, stop] = [new ManualClock(), seededRandom(1), new AbortController()];
   const client = await bareTestClient({ namespaces: ['n'] });
   await client.create(configMaps, { metadata: { name: 'a' } }, { namespace: 'n' });
-  let asked = 0;
+  let requests = 0;
   client.intercept = () => {
-    if (++asked <= 5) throw notFound(configMaps, '');
+    if (++requests <= 5) throw notFound(configMaps, '');
   };
   const reported: number[] = [];
-  const onChange = () => reported.push(asked);
+  const onChange = () => reported.push(requests);
   const informer = new OptionalInformer({ client, resource: configMaps, clock, random, logger: silentLogger, onChange });
   const ended = informer.start(stop.signal);
-  await clock.until(() => asked === 5, 'five attempts');
+  await clock.until(() => requests === 5, 'five attempts');
   assert.equal([informer.isKnown, reported], [true, [1]]);
   await clock.until(() => informer.list().length === 1, 'the list');
   assert.ok(reported.length > 1);

@@ -82,9 +82,9 @@ test('a removal is repeated until it succeeds, by the next agent too', async () 
   strict.faults.clear();
   await second.retry();
   assert.equal([strict.made.size, second.all().size], [0, 0]);
-  const asked = strict.calls.length;
+  const requested = strict.calls.length;
   await second.retry();
-  assert.is(strict.calls.length, asked, 'that was all');
+  assert.is(strict.calls.length, requested, 'that was all');
 });
 
 test('an agent that dies while plugins work leaves its successor what it needs', async () => {

@@ -54,8 +54,8 @@ export class StrictPlugins {
   async #run(program: string, { env = {}, stdin = '', timeoutMs = 0, signal }: CommandOptions = {}): Promise<CommandResult> {
     const type = basename(program);
     const config = JSON.parse(String(stdin)) as Config;
-    const ended = (exitCode: number, answer: unknown, stopped?: string): CommandResult => {
-      const stdout = typeof answer === 'string' ? answer : JSON.stringify(answer);
+    const ended = (exitCode: number, response: unknown, stopped?: string): CommandResult => {
+      const stdout = typeof response === 'string' ? response : JSON.stringify(response);
       return { exitCode, signal: stopped, stdout, stderr: '' };
     };
     const { CNI_COMMAND: command = '', CNI_IFNAME: device = '' } = env;
@@ -74,14 +74,14 @@ export class StrictPlugins {
     }
     if (fault) return ended(1, { code: 11, msg: fault });
     try {
-      return ended(0, this.#answer(type, command, config, env) ?? '');
+      return ended(0, this.#respond(type, command, config, env) ?? '');
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       return ended(1, { code: 7, msg: `${type} ${command}: ${error.message}` });
     }
   }
 
-  #answer(type: string, command: string, config: Config, env: Record<string, string>): Json | undefined {
+  #respond(type: string, command: string, config: Config, env: Record<string, string>): Json | undefined {
     const { CNI_CONTAINERID: id, CNI_NETNS: sandbox, CNI_IFNAME: name, CNI_PATH: path } = env;
     const { cniVersion, prevResult, runtimeConfig } = config;
     const since = (first: string) => versions.indexOf(cniVersion) >= versions.indexOf(first);

@@ -39,7 +39,7 @@ class Network {
   }
 
   /** The replies to a query from that port. */
-  async ask(type: 'A' | 'AAAA', port = mdnsPort, answers: Answer[] = []): Promise<typeof this.said> {
+  async request(type: 'A' | 'AAAA', port = mdnsPort, answers: Answer[] = []): Promise<typeof this.said> {
     const before = this.said.length;
     const packet = decode(encode({ type: 'query', id: 7, questions: [{ name: 'Photos.local', type }], answers }));
     for (const one of this.#responders) one.receive(packet, { address: '192.0.2.99', port });
@@ -61,17 +61,21 @@ test('a free name is announced within a second, answered for, and taken back in 
   await network.clock.advance(1_010);
   assert.equal(reported, [{ type: 'announced' }]);
   await network.clock.advance(5_000);
-  const [toAll] = await network.ask('A');
+  const [toAll] = await network.request('A');
   assert.equal([data(toAll?.packet), toAll?.to], [['192.0.2.1'], undefined]);
   assert.equal(
     toAll?.packet.answers?.[0]?.type === 'A' && toAll.packet.answers[0].flush,
     true,
     'it replaces what others remember',
   );
-  assert.equal(await network.ask('A'), [], 'not twice in a second');
+  assert.equal(await network.request('A'), [], 'not twice in a second');
   await network.clock.advance(1_000);
-  assert.equal(await network.ask('A', mdnsPort, [{ name, type: 'A', ttl: 100, data: '192.0.2.1' }]), [], 'the asker knows it');
-  const [plain] = await network.ask('AAAA', 40_000);
+  assert.equal(
+    await network.request('A', mdnsPort, [{ name, type: 'A', ttl: 100, data: '192.0.2.1' }]),
+    [],
+    'the asker knows it',
+  );
+  const [plain] = await network.request('AAAA', 40_000);
   assert.equal([plain?.packet.id, data(plain?.packet), plain?.to?.port], [7, ['2001:db8::1'], 40_000]);
   network.said.length = 0;
   end();
@@ -87,7 +91,7 @@ test('who asks for a family that the name lacks hears that at once', async () =>
   const network = new Network();
   network.join(1).publish({ name, addresses: ['192.0.2.1'] }, () => {});
   await network.clock.advance(5_000);
-  const [answer] = await network.ask('AAAA');
+  const [answer] = await network.request('AAAA');
   assert.equal(data(answer?.packet), [{ nextDomain: name, rrtypes: ['A'] }]);
   assert.is(answer?.packet.additionals?.[0]?.type, 'A');
 });
@@ -128,7 +132,7 @@ test('two who got the name while the network was cut do not both keep it', async
   const last = () => both.map(({ reported }) => reported.at(-1)?.type).sort();
   assert.equal(last(), ['announced', 'announced']);
   network.isCut = false;
-  await network.ask('A');
+  await network.request('A');
   await network.clock.advance(10_000);
   assert.equal(last(), ['announced', 'taken']);
 });

@@ -46,7 +46,7 @@ test("a Compose project's policy drops what it denies, so that a new pod's first
 test('the node-local DNS server counts as the kube-dns pods', () => {
   const service = { metadata: dnsService, spec: { clusterIP: '10.43.0.10', clusterIPs: ['10.43.0.10', 'fd43::a'] } } as Service;
   const dns = dnsPods(service, { spec: { podCIDRs: ['10.98.0.0/24', 'fd98::/64'] } });
-  const [asker] = pods;
+  const [requester] = pods;
   const system: Namespace = {
     ...{ apiVersion: 'v1', kind: 'Namespace' },
     metadata: { name: 'kube-system', labels: { 'kubernetes.io/metadata.name': 'kube-system' } },
@@ -67,11 +67,11 @@ test('the node-local DNS server counts as the kube-dns pods', () => {
     [[{ to: [{ podSelector: {} }], ports }], false],
     [[{ to: [{ namespaceSelector, podSelector }], ports: [{ protocol: 'TCP', port: 53 }] }], false],
   ];
-  for (const [egress, answered] of table) {
+  for (const [egress, responded] of table) {
     const policy = { metadata: { name: 'p', namespace: 'x' }, spec: { podSelector: {}, policyTypes: ['Egress'], egress } };
     const view = { policies: [policy as unknown as NetworkPolicy], namespaces: [...namespaces, system], pods: [...pods, ...dns] };
-    const isolations = isolationsOf([asker!], view);
-    assert.is(passes(isolations, asker!.ip, '10.43.0.10', { protocol: 'udp', port: 53 }), answered, JSON.stringify(egress));
+    const isolations = isolationsOf([requester!], view);
+    assert.is(passes(isolations, requester!.ip, '10.43.0.10', { protocol: 'udp', port: 53 }), responded, JSON.stringify(egress));
   }
   assert.equal(dnsPods({ ...service, spec: { ...service.spec, selector: { app: 'coredns' } } }, {}), [], 'pods of users');
 });

@@ -67,15 +67,15 @@ test('load balancers get the number of ready pods on this node', async () => {
   const check = (endpoints: Record<string, Partial<Endpoint>>) => healthCheckOf(service(spec), [slice(endpoints)], topology);
   assert.is(healthCheckOf(service({}), [slice({ a: ready })], topology), undefined);
   const servers = new HealthChecks(silentLogger);
-  const asked = async (endpoints: Record<string, Partial<Endpoint>>) => {
+  const requested = async (endpoints: Record<string, Partial<Endpoint>>) => {
     await servers.set([check(endpoints) as HealthCheck]);
-    const answer = await fetch(`http://127.0.0.1:${port}/`);
-    return { status: answer.status, ...((await answer.json()) as object) };
+    const response = await fetch(`http://127.0.0.1:${port}/`);
+    return { status: response.status, ...((await response.json()) as object) };
   };
   const common = { service: { namespace: 'default', name: 'web' }, serviceProxyHealthy: true };
   try {
-    assert.equal(await asked({ a: ready, b: ready }), { status: 200, ...common, localEndpoints: 1 });
-    assert.equal(await asked({ a: stopping, b: ready }), { status: 503, ...common, localEndpoints: 0 });
+    assert.equal(await requested({ a: ready, b: ready }), { status: 200, ...common, localEndpoints: 1 });
+    assert.equal(await requested({ a: stopping, b: ready }), { status: 503, ...common, localEndpoints: 0 });
   } finally {
     servers.close();
   }

@@ -100,11 +100,11 @@ test("an endpoint does not take the affinity id of another Service's pod", () =>
   assert.is(elementsOf([own, sticky('10.43.0.2', '1.1.0.5')], 'sticky_targets')[0], elementsOf([own], 'sticky_targets')[0]);
 });
 
-function ask(zone: Zone, name: string, type: RecordType) {
+function request(zone: Zone, name: string, type: RecordType) {
   const options = { zone, hosts: new Map(), cache: new AnswerCache(clock), forwarder: {} as never, random: seededRandom(1) };
-  const answer = new Resolver(options).answer(encode({ type: 'query', questions: [{ name, type }] }), { tcp: true }) as Buffer;
-  assert.ok(answer.length <= 65_535);
-  return decode(answer);
+  const response = new Resolver(options).answer(encode({ type: 'query', questions: [{ name, type }] }), { tcp: true }) as Buffer;
+  assert.ok(response.length <= 65_535);
+  return decode(response);
 }
 
 test('a DNS answer is cut to what a message holds', () => {
@@ -113,7 +113,7 @@ test('a DNS answer is cut to what a message holds', () => {
   zone.set(service, [sliceOf(service, ips(5_000), 20_000)]);
 
   for (const type of ['A', 'SRV'] as const) {
-    const { answers = [], flag_tc } = ask(zone, 'wide.team.svc.cluster.local', type);
+    const { answers = [], flag_tc } = request(zone, 'wide.team.svc.cluster.local', type);
     assert.ok(flag_tc && answers.length > 500, type);
   }
 });
@@ -124,9 +124,9 @@ test("an endpoint adds no name to another Service's cluster IP", () => {
   zone.set(headless, [sliceOf(headless, ['10.43.0.7'])]);
   zone.set(serviceOf('web', { clusterIP: '10.43.0.7' }, 'other'), []);
 
-  const { answers = [] } = ask(zone, '7.0.43.10.in-addr.arpa', 'PTR');
+  const { answers = [] } = request(zone, '7.0.43.10.in-addr.arpa', 'PTR');
   assert.equal(
-    answers.map((answer) => 'data' in answer && answer.data),
+    answers.map((response) => 'data' in response && response.data),
     ['web.other.svc.cluster.local'],
   );
 });

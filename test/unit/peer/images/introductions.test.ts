@@ -50,7 +50,7 @@ function cluster(workers: number) {
       },
       members: () => known,
       holdsState: (peer) => peer === 'holder',
-      hasImage: async (image, asker) => asker === 'holder' && world.have.includes(`${id} ${image}`),
+      hasImage: async (image, requester) => requester === 'holder' && world.have.includes(`${id} ${image}`),
       clock,
       random: seededRandom(1),
     });
@@ -60,14 +60,14 @@ function cluster(workers: number) {
 }
 
 /** A query's result and duration. */
-async function timed<T>(clock: ManualClock, question: Promise<T>): Promise<[T, number]> {
+async function timed<T>(clock: ManualClock, request: Promise<T>): Promise<[T, number]> {
   const startMs = clock.monotonicMs();
-  let answer: { value: T } | undefined;
-  void question.then((value) => {
-    answer = { value };
+  let response: { value: T } | undefined;
+  void request.then((value) => {
+    response = { value };
   });
-  await clock.until(() => answer !== undefined, 'an answer');
-  return [answer!.value, clock.monotonicMs() - startMs];
+  await clock.until(() => response !== undefined, 'an answer');
+  return [response!.value, clock.monotonicMs() - startMs];
 }
 
 const ids = (found: { id: string }[]) => found.map(({ id }) => id).sort();

@@ -58,7 +58,7 @@ async function loneNode(random: Random, dir = newDir(), applied: Entry[] = []) {
     const result = await toPeer(work);
     return toMain(() => result);
   };
-  const ask = <T>(work: () => Promise<T>) => {
+  const request = <T>(work: () => Promise<T>) => {
     borrower.giveBack();
     return call(work);
   };
@@ -69,7 +69,7 @@ async function loneNode(random: Random, dir = newDir(), applied: Entry[] = []) {
     return clock.monotonicMs() + fakeNowMs;
   };
   const borrower: LogBorrower = new LogBorrower({
-    propose: (data) => ask(() => node.propose(data)),
+    propose: (data) => request(() => node.propose(data)),
     proposeAndBorrow: (data) => call(() => lender.lend(node.propose(data))),
     open: (loan) => new BorrowedLog(loan),
     giveBack: (returned) => void toPeer(() => lender.takeBack(structuredClone(returned))),
@@ -93,7 +93,7 @@ async function loneNode(random: Random, dir = newDir(), applied: Entry[] = []) {
     await toMain(() => undefined);
     assert.equal(world.failures, []);
   };
-  return { dir, applied, clock, world, node, borrower, ask, isBorrowed, stop };
+  return { dir, applied, clock, world, node, borrower, request, isBorrowed, stop };
 }
 
 test('writes by both threads, other requests and crashes in any order lose nothing and repeat nothing', async () => {
@@ -104,13 +104,13 @@ test('writes by both threads, other requests and crashes in any order lose nothi
     const confirmed: string[] = [];
     let count = 0;
     const write = async (isOnly: boolean) => {
-      const { borrower, ask, node } = host;
+      const { borrower, request, node } = host;
       const text = `${++count} ${'x'.repeat(random.int(random.int(20) === 0 ? 20_000 : 1_000))}`;
-      await (isOnly ? borrower.propose(Buffer.from(text)) : ask(() => node.propose(Buffer.from(text))));
+      await (isOnly ? borrower.propose(Buffer.from(text)) : request(() => node.propose(Buffer.from(text))));
       confirmed.push(text);
     };
     for (let step = 0; step < 150; step++) {
-      const { ask, node, clock, dir, applied } = host;
+      const { request, node, clock, dir, applied } = host;
       const choice = random.int(30);
       if (choice === 0) {
         await host.stop();
@@ -118,7 +118,7 @@ test('writes by both threads, other requests and crashes in any order lose nothi
         // The store has lost all that the log still has.
         host = await loneNode(random, dir, applied.slice(0, node.status().firstIndex - 1));
       } else if (choice === 1) await clock.advance(3_000);
-      else if (choice === 2) assert.is((await ask(async () => node.status())).lastIndex >= applied.length, true);
+      else if (choice === 2) assert.is((await request(async () => node.status())).lastIndex >= applied.length, true);
       else if (choice < 7) await Promise.all([write(true), round().then(() => write(random.int(2) === 0))]);
       else await write(true);
     }
@@ -133,11 +133,11 @@ test('writes by both threads, other requests and crashes in any order lose nothi
 });
 
 test('the log is not lent while there is another member, and again when that has gone', async () => {
-  const { node, ask, isBorrowed, stop } = await loneNode(seededRandom(1));
+  const { node, request, isBorrowed, stop } = await loneNode(seededRandom(1));
   assert.equal([await isBorrowed('1'), await isBorrowed('2')], [false, true]);
-  await ask(() => node.changeMembership({ type: 'addLearner', peer: 'b' }));
+  await request(() => node.changeMembership({ type: 'addLearner', peer: 'b' }));
   assert.equal([await isBorrowed('3'), await isBorrowed('4')], [false, false]);
-  await ask(() => node.changeMembership({ type: 'remove', peer: 'b' }));
+  await request(() => node.changeMembership({ type: 'remove', peer: 'b' }));
   assert.equal([await isBorrowed('5'), await isBorrowed('6')], [false, true]);
   await stop();
 });

@@ -19,8 +19,8 @@ function seen(store: Store, streams = new StateStreams()) {
     restoreChunk: ({ stream, chunk }: { stream: number; chunk: Uint8Array }) => streams.restoreChunk(stream, chunk),
     restoreEnd: ({ stream, complete }: { stream: number; complete: boolean }) => streams.endRestore(stream, complete),
   };
-  const ask = async (method: string, argument: unknown) => calls[method]?.(argument as never);
-  return new RemoteStateMachine(ask as never, { index: 0, term: 0 }, () => undefined);
+  const request = async (method: string, argument: unknown) => calls[method]?.(argument as never);
+  return new RemoteStateMachine(request as never, { index: 0, term: 0 }, () => undefined);
 }
 
 async function* brokenOff(chunks: AsyncIterable<Uint8Array>) {

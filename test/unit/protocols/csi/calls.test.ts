@@ -70,9 +70,9 @@ for (const [name, part, value, bytes] of table) {
 }
 
 test('unknown fields are skipped, and abilities are known by their numbers', () => {
-  const [, answered] = calls['csi.v1.Node/NodeGetCapabilities'];
+  const [, responded] = calls['csi.v1.Node/NodeGetCapabilities'];
   const bytes = Buffer.from('0a040a0208010a040a0208097a0161', 'hex');
-  assert.equal([...rpcCapabilitiesOf(decode(answered, bytes))], [1, 9]);
+  assert.equal([...rpcCapabilitiesOf(decode(responded, bytes))], [1, 9]);
 });
 
 test.run();

@@ -67,7 +67,7 @@ test('a stream is delivered message by message, until the server ends it or the 
     'test.Test/Count',
     method,
     { text: 'x' },
-    { signal, onAnswer: ({ number }) => numbers.push(number) },
+    { signal, onResponse: ({ number }) => numbers.push(number) },
   );
   assert.equal(numbers, [1, 2, 3]);
   const gone = new AbortController();
@@ -76,7 +76,7 @@ test('a stream is delivered message by message, until the server ends it or the 
     'test.Test/Watch',
     method,
     {},
-    { signal: gone.signal, onAnswer: () => gone.abort(new Error('enough')) },
+    { signal: gone.signal, onResponse: () => gone.abort(new Error('enough')) },
   );
   assert.is(await watched.catch(String), 'Error: enough');
   while (followers > 0) await new Promise((resolve) => setImmediate(resolve));

@@ -61,7 +61,7 @@ test('a password of a middleware, also of another namespace, is asked for', () =
   assert.equal([responseHeaders, userLists[0]?.users.size, secrets], [[], 1, ['other-ns/users']]);
 });
 
-const asks = object('asks', { forwardAuth: { address: 'http://sign-in' } });
+const requests = object('asks', { forwardAuth: { address: 'http://sign-in' } });
 const closed: [string, object | undefined][] = [
   ['Middleware default-m@kubernetescrd does not exist, or the name is ambiguous', undefined],
   ['is empty', {}],
@@ -87,7 +87,7 @@ for (const [why, spec] of closed) {
   test(`nobody gets in by a middleware: ${JSON.stringify(spec)}`, () => {
     const { backendOptions, responseHeaders } = found(
       { middlewares: 'default-m@kubernetescrd' },
-      spec ? [object('m', spec), asks] : [],
+      spec ? [object('m', spec), requests] : [],
     );
     assert.equal(backendOptions.sources, []);
     assert.match(responseHeaders.join(), /^AccessClosed: All requests are refused: /);

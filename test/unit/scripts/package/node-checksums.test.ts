@@ -14,7 +14,7 @@ import { test } from '../../../support/uvu.ts';
 interface Faults {
   /** The npm package that has another binary. */
   altered?: string;
-  /** Replaces the server's answer for files with this ending: by content, by a status, or by a reset. */
+  /** Replaces the server's response for files with this ending: by content, by a status, or by a reset. */
   answer?: [ending: string, answer: string | number | undefined];
 }
 

@@ -1,4 +1,4 @@
-/** The kernel's counters become an annotation, an Event, an answer of `kontiki why` and an alert. */
+/** The kernel's counters become an annotation, an Event, a response of `kontiki why` and an alert. */
 
 import * as assert from 'uvu/assert';
 import { ioFaults } from '../../../../src/cluster/problems/detectors/io-faults.ts';

@@ -143,11 +143,11 @@ test("the disk's forecast uses its unwritten space, and a volume's uses its own 
 
 test('a failed report is retried at the next check', async () => {
   const clock = { monotonicMs: () => 0, wallMs: () => 0, setTimer: () => ({ cancel: () => undefined }) };
-  const answers = [Promise.reject(new Error('the API is away')), Promise.resolve()];
-  const filling = new DiskFullForecast({ clock, reportDisk: () => answers.shift()!, reportVolume: async () => {} });
+  const responses = [Promise.reject(new Error('the API is away')), Promise.resolve()];
+  const filling = new DiskFullForecast({ clock, reportDisk: () => responses.shift()!, reportVolume: async () => {} });
   await filling.check(gibibyte, []).catch(() => undefined);
   await filling.check(gibibyte, []);
-  assert.is(answers.length, 0);
+  assert.is(responses.length, 0);
 });
 
 test.run();

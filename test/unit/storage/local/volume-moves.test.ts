@@ -43,7 +43,7 @@ async function started({ files = {}, annotations = {}, answers = {} }: Setup) {
   const annotate = async (annotations: Record<string, string | null>) =>
     void (await client.patch(persistentVolumes, 'db', 'merge', { metadata: { annotations } }));
 
-  const asked: string[] = [];
+  const requested: string[] = [];
   const unanswered: AbortSignal[] = [];
   const volumes = new Informer<PersistentVolume>({ ...parts, client, resource: persistentVolumes });
   const copies = new DiskCopies({
@@ -64,9 +64,9 @@ async function started({ files = {}, annotations = {}, answers = {} }: Setup) {
     annotate: (_volume, annotations) => annotate(annotations),
     async read(_node, path, signal) {
       const word = path.split(/[/?]/)[3]!;
-      asked.push(word);
-      const answer = answers[word];
-      if (answer !== undefined) return Readable.from([Buffer.from(answer)]);
+      requested.push(word);
+      const response = answers[word];
+      if (response !== undefined) return Readable.from([Buffer.from(response)]);
       unanswered.push(signal);
       return abortable(new Promise<never>(() => {}), signal);
     },
@@ -80,7 +80,7 @@ async function started({ files = {}, annotations = {}, answers = {} }: Setup) {
       while (!condition()) await clock.advance(100);
     },
     has: (suffix: string) => existsSync(file + suffix),
-    hasRetried: (word: string) => asked.indexOf(word) !== asked.lastIndexOf(word),
+    hasRetried: (word: string) => requested.indexOf(word) !== requested.lastIndexOf(word),
     clock,
     copies,
     annotate,

@@ -51,7 +51,7 @@ function upgradedNode(served: object[], earlier: object = { version: '1.0.0', ha
         },
       },
     });
-    agent.answer({} as AgentCalls);
+    agent.respond({} as AgentCalls);
     return agent;
   };
   return { node, newAgent };

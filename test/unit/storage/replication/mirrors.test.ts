@@ -20,13 +20,13 @@ const struck = changedReplicaRecord(saved, { type: 'strike', term: 1, nodes: ['b
 async function stops(inInformer: ReplicaRecord, inCluster: ReplicaRecord): Promise<boolean> {
   const [clock, stop] = [new ManualClock(), new AbortController()];
   const served = [{ file: 'pv-data.ext4', copies: { ...struck, equal: undefined }, progress: {}, isStopped: false }];
-  const answers: Record<string, unknown> = { served, keep: true, look: { term: 1, line: 1, common: 1 } };
+  const responses: Record<string, unknown> = { served, keep: true, look: { term: 1, line: 1, common: 1 } };
   const called: string[] = [];
-  const call = async (name: string) => called.push(name) && answers[name];
+  const call = async (name: string) => called.push(name) && responses[name];
   const mirrors = new Mirrors({
     files: linuxReplicaFiles,
     nodeName: 'a',
-    process: { hasReplicas: true, mountsDir: '/nonexistent', answer() {}, call, served: async () => served },
+    process: { hasReplicas: true, mountsDir: '/nonexistent', respond() {}, call, served: async () => served },
     client: { get: async () => replicatedVolume('data', inCluster) },
     ...{ clock, logger: silentLogger, signal: stop.signal },
   } as never);
@@ -63,7 +63,7 @@ test('a term for a resync that fails to start is retried at the next full reconc
   const mirrors = new Mirrors({
     files: linuxReplicaFiles,
     nodeName: 'a',
-    process: { hasReplicas: true, mountsDir: '/nonexistent', answer() {}, call, served: async () => [] },
+    process: { hasReplicas: true, mountsDir: '/nonexistent', respond() {}, call, served: async () => [] },
     client: { get: async () => ready },
     ...{ clock, logger: silentLogger, signal: stop.signal },
   } as never);
@@ -88,7 +88,7 @@ test('other nodes learn that a replica is lost while only the writer has its del
       process: {
         hasReplicas: true,
         dir: '/replicas',
-        answer() {},
+        respond() {},
         call: async (name: string) => (name === 'unsaved' ? [] : { term: 1, line: 1, common: 1 }),
       },
       client: { get: async () => replicatedVolume('data', saved) },
@@ -111,7 +111,7 @@ test("a pod needs no lease for an earlier PVC's retained volume, unless it may b
   };
   const knowing = (...volumes: PersistentVolume[]) => {
     const unreachable = () => Promise.reject(new Error('unreachable'));
-    const process = { hasReplicas: true, answer() {}, call: unreachable };
+    const process = { hasReplicas: true, respond() {}, call: unreachable };
     const mirrors = new Mirrors({ nodeName: 'a', process, client: { get: unreachable } } as never);
     mirrors.use({ isSynced: true, list: () => volumes, addIndex() {}, byIndex: () => volumes } as never);
     return mirrors;

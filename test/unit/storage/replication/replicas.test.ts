@@ -29,10 +29,10 @@ async function fate(
   { latest = volumeOn('other'), hasState = true, line = 1, isInUse = false },
 ): Promise<string> {
   const actions: string[] = [];
-  const answers = { look: hasState ? { ...state, line } : undefined, rest: !isInUse, unsaved: [] };
+  const responses = { look: hasState ? { ...state, line } : undefined, rest: !isInUse, unsaved: [] };
   const options = {
     nodeName: 'own',
-    process: { hasReplicas: true, dir: 'replicas', mountsDir: 'volumes', call: async (name: 'look' | 'rest') => answers[name] },
+    process: { hasReplicas: true, dir: 'replicas', mountsDir: 'volumes', call: async (name: 'look' | 'rest') => responses[name] },
     files: {
       sizeOf: async (path: string) => (path === 'replicas/db.ext4' ? 1 : undefined),
       move: async () => actions.push('orphaned'),

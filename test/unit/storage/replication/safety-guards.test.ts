@@ -18,7 +18,7 @@ class Volume {
   readonly writer = new MemoryReplica({ term: 2 });
   readonly follower: MemoryReplica;
   record: ReplicaRecord = { wanted: 2, step: 1, term: 2, line: 1, writer: 'writer', current: ['writer', 'follower'], behind: {} };
-  /** False: a join gets no answer. */
+  /** False: a join gets no response. */
   decidesJoins = true;
 
   constructor(record: Partial<ReplicaRecord> = {}, followerState: Partial<ReplicaState> = {}) {

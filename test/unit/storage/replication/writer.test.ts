@@ -34,7 +34,7 @@ class Pair {
   record = changedReplicaRecord(initialReplicaRecord('a', 2), { type: 'place', node: 'b', at: 'then' })!;
   isConnected = true;
   connections = 0;
-  /** False: changes of the record get no answer. */
+  /** False: changes of the record get no response. */
   hasQuorum = true;
   /** Runs while a change is on its way to the record. */
   beforeChange: ((change: ReplicaRecordChange) => void) | undefined;

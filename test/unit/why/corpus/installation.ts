@@ -1,4 +1,4 @@
-/** The objects that an `App` consists of once it runs, and the answers of its node. */
+/** The objects that an `App` consists of once it runs, and the responses of its node. */
 import { type BackendCounters, backendCountersPath } from '../../../../src/machinery/diagnosis/counters.ts';
 import { findingAnnotation } from '../../../../src/machinery/diagnosis/findings.ts';
 import type { Ingress } from '../../../../src/machinery/kinds/kind-types.ts';

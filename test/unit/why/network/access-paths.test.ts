@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { gateways, httpRoutes } from '../../../../src/routing/gateway/resources.ts';
 import { ingressController } from '../../../../src/routing/ingress/classes.ts';
-import { type AccessPathsAnswer, explainer } from '../../../../src/why/index.ts';
+import { type AccessPathsResponse, explainer } from '../../../../src/why/index.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { testClient } from '../../api/test-client.ts';
@@ -12,7 +12,7 @@ import { serviceNamed } from '../../controllers/cluster.ts';
 
 const home = (name: string, more: object = {}) => ({ name, namespace: 'default', ...more });
 
-async function accessPathsAmong(...objects: [r.Resource, object][]): Promise<AccessPathsAnswer & { text: string }> {
+async function accessPathsAmong(...objects: [r.Resource, object][]): Promise<AccessPathsResponse & { text: string }> {
   const clock = new ManualClock();
   const client = await testClient();
   for (const [resource, object] of objects) await client.put(resource, object);
@@ -23,8 +23,8 @@ async function accessPathsAmong(...objects: [r.Resource, object][]): Promise<Acc
     namespacedResources: () => [],
     clock,
   });
-  const answer = await explain({ query: new URLSearchParams({ of: 'ways' }), client, signal: new AbortController().signal });
-  return answer as unknown as AccessPathsAnswer & { text: string };
+  const response = await explain({ query: new URLSearchParams({ of: 'ways' }), client, signal: new AbortController().signal });
+  return response as unknown as AccessPathsResponse & { text: string };
 }
 
 const web: [r.Resource, object][] = [

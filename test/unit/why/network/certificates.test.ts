@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { orderName } from '../../../../src/routing/ingress/acme-orders.ts';
-import type { Answer } from '../../../../src/why/index.ts';
+import type { WhyResponse } from '../../../../src/why/index.ts';
 import { test } from '../../../support/uvu.ts';
 import { testCa } from '../../api/certificates.ts';
 import { failedOrder, inShop } from '../../cluster/problems/cases.ts';
@@ -28,12 +28,12 @@ const ownClass = (annotations = {}): Stored => [
   { metadata: { name: 'own', annotations }, spec: { controller: 'kontiki.io/ingress' } },
 ];
 const acmeClass = ownClass({ 'kontiki.io/acme-directory': 'https://ca.test/dir' });
-const codesOf = ({ causes = [] }: Answer) => causes.map(({ code }) => code);
+const codesOf = ({ causes = [] }: WhyResponse) => causes.map(({ code }) => code);
 
 test('a wildcard without DNS-01 is never ordered', async () => {
   const spec = { ingressClassName: 'own', tls: [{ hosts: ['*.shop.test'], secretName: 'web' }] };
   await using cluster = await problemCluster([acmeClass, [ordering[0], { ...ordering[1], spec }]]);
-  assert.equal(codesOf(await cluster.why<Answer>('administrator', 'ingress/web')), ['certificate-unusable']);
+  assert.equal(codesOf(await cluster.why<WhyResponse>('administrator', 'ingress/web')), ['certificate-unusable']);
 });
 
 test('a host that asks for TLS without a Secret gets a note, unless a wildcard of another namespace covers it', async () => {
@@ -51,7 +51,7 @@ test('a host that asks for TLS without a Secret gets a note, unless a wildcard o
     ['pr-1.previews.test', 1],
   ] as const) {
     await cluster.put(...withTls({ hosts: [host] }));
-    const { notes = [] } = await cluster.why<Answer>('administrator', 'ingress/web');
+    const { notes = [] } = await cluster.why<WhyResponse>('administrator', 'ingress/web');
     assert.is(notes.filter((note) => note.includes(host)).length, count, host);
   }
 });
@@ -75,10 +75,10 @@ test('an order that waits, runs or has failed is the cause, and no fix is to cre
   ] as const) {
     await cluster.put(...object);
     for (const viewer of ['administrator', 'owner'] as const) {
-      const answer = await cluster.why<Answer>(viewer, 'ingress/web');
-      assert.equal(codesOf(answer), [code]);
-      assert.match(answer.text, shown);
-      assert.not.match(answer.text, /create secret|customer-7/);
+      const response = await cluster.why<WhyResponse>(viewer, 'ingress/web');
+      assert.equal(codesOf(response), [code]);
+      assert.match(response.text, shown);
+      assert.not.match(response.text, /create secret|customer-7/);
     }
   }
 });
@@ -89,15 +89,15 @@ test('an order is hidden from those who may not read its Secret', async () => {
   const binding = inShop(r.roleBindings, { roleRef, subjects: [{ kind: 'User', name: 'stranger' }] });
 
   await using cluster = await problemCluster([ordering, acmeClass, failedOrder, inShop(r.roles, { rules }), binding]);
-  assert.not.match((await cluster.why<Answer>('stranger', 'ingress/web')).text, /REFUSED|ca\.test/);
+  assert.not.match((await cluster.why<WhyResponse>('stranger', 'ingress/web')).text, /REFUSED|ca\.test/);
 });
 
 test('without an order, the fix is a CA for the class, or a Secret', async () => {
   await using cluster = await problemCluster([ordering, ownClass()]);
-  assert.match((await cluster.why<Answer>('administrator', 'ingress/web')).fixes.join(), 'kontiki.io/acme-directory');
+  assert.match((await cluster.why<WhyResponse>('administrator', 'ingress/web')).fixes.join(), 'kontiki.io/acme-directory');
 
   await cluster.put(...ingress());
-  assert.match((await cluster.why<Answer>('administrator', 'ingress/web')).fixes.join(), 'into the Secret web');
+  assert.match((await cluster.why<WhyResponse>('administrator', 'ingress/web')).fixes.join(), 'into the Secret web');
 });
 
 test("the answer has each certificate's hosts and expiry, for those who may read its Secret", async () => {
@@ -105,7 +105,7 @@ test("the answer has each certificate's hosts and expiry, for those who may read
   const rules = [{ apiGroups: ['networking.k8s.io'], resources: ['ingresses'], verbs: ['get'] }];
   const binding = inShop(r.roleBindings, { roleRef, subjects: [{ kind: 'User', name: 'stranger' }] });
   await using cluster = await problemCluster([ingress(), ownClass(), inShop(r.roles, { rules }), binding]);
-  const seenBy = async (viewer: 'owner' | 'stranger') => (await cluster.why<Answer>(viewer, 'ingress/web')).certificates;
+  const seenBy = async (viewer: 'owner' | 'stranger') => (await cluster.why<WhyResponse>(viewer, 'ingress/web')).certificates;
   assert.is((await seenBy('owner'))?.[0]?.state, 'unusable');
 
   const { cert, key } = await (await testCa()).issue('CN=shop.test', ['shop.test']);
@@ -142,9 +142,9 @@ test('a missing intermediate is a cause if the issuer is known to be one, and ot
   async function verdict({ cert, key } = leaf!, chain = '', ca = '') {
     const data = { 'tls.crt': btoa(`${cert}\n${chain}`), 'tls.key': btoa(key), 'ca.crt': btoa(ca) };
     await cluster.put(...inShop(r.secrets, { data }));
-    const answer = await cluster.why<Answer>('administrator', 'ingress/web');
-    if (codesOf(answer).includes('certificate-chain')) return 'cause';
-    return answer.notes?.length ? 'note' : 'complete';
+    const response = await cluster.why<WhyResponse>('administrator', 'ingress/web');
+    if (codesOf(response).includes('certificate-chain')) return 'cause';
+    return response.notes?.length ? 'note' : 'complete';
   }
 
   assert.is(await verdict(leaf, intermediate.ca), 'complete');

@@ -5,7 +5,7 @@ import { routeDetector } from '../../../../src/cluster/problems/detectors/routes
 import { backendCountersPath } from '../../../../src/machinery/diagnosis/counters.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { routingOf } from '../../../../src/routing/ingress/routing.ts';
-import type { Answer } from '../../../../src/why/index.ts';
+import type { WhyResponse } from '../../../../src/why/index.ts';
 import { test } from '../../../support/uvu.ts';
 import { ago, problemCluster, type Stored } from '../../cluster/problems/cluster.ts';
 import * as c from '../../network/ingress/call-cases.ts';
@@ -35,7 +35,7 @@ const outside = ingress('app', { 'auth-url': 'http://sso.test/' });
 
 test('requests that fail at the auth server are a cause and a problem', async () => {
   await using cluster = await withTraffic(outside, { serverErrors: 3 }, { authFailures: { server: 'sso.test', count: 3 } });
-  const { state, causes = [] } = await cluster.why<Answer>('administrator', 'ingress/app');
+  const { state, causes = [] } = await cluster.why<WhyResponse>('administrator', 'ingress/app');
   assert.equal([state, causes.map(({ code }) => code)], ['failing', ['auth-unavailable']]);
   assert.match(causes[0]!.why, 'sso.test');
   assert.equal(
@@ -46,17 +46,17 @@ test('requests that fail at the auth server are a cause and a problem', async ()
 
 test('an outside auth server counts as working only after a response that is no 5xx', async () => {
   await using failed = await withTraffic(outside, { serverErrors: 3 });
-  const { health, unchecked = [] } = await failed.why<Answer>('administrator', 'ingress/app');
+  const { health, unchecked = [] } = await failed.why<WhyResponse>('administrator', 'ingress/app');
   assert.equal([health, unchecked.some((text) => text.includes('sso.test'))], ['unknown', true]);
 
   await using passed = await withTraffic(outside, {});
-  assert.is((await passed.why<Answer>('administrator', 'ingress/app')).label, 'served');
+  assert.is((await passed.why<WhyResponse>('administrator', 'ingress/app')).label, 'served');
 });
 
 test('an auth server that the user may not read leaves the route in doubt', async () => {
   await using cluster = await problemCluster([...base, ingress('app', { 'auth-url': 'http://typo.bank.svc/' })]);
 
-  const { label, text } = await cluster.why<Answer>('owner', 'ingress/app');
+  const { label, text } = await cluster.why<WhyResponse>('owner', 'ingress/app');
   assert.is(label, 'possibly not served');
   assert.match(text, 'bank/typo');
 });
@@ -64,7 +64,7 @@ test('an auth server that the user may not read leaves the route in doubt', asyn
 test("the proxy's refusals are not reported as answers of the Service", async () => {
   for (const options of [{ 'whitelist-source-range': 'typo' }, { 'whitelist-source-range': '10.0.0.0/8' }] as const) {
     await using cluster = await withTraffic(ingress('app', options), { clientErrors: 3 });
-    assert.equal((await cluster.why<Answer>('administrator', 'ingress/app')).notes ?? [], []);
+    assert.equal((await cluster.why<WhyResponse>('administrator', 'ingress/app')).notes ?? [], []);
   }
 });
 

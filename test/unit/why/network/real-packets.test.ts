@@ -28,15 +28,15 @@ async function explain(to: string, result: ConnectionResult | Error, mayExec = t
   }
   Object.assign(client, { create: async () => ({ status: { allowed: mayExec } }) });
   const asked: [string, ConnectionTest][] = [];
-  const answer = await explainer({
+  const response = await explainer({
     ...{ clock, decisions: async () => () => [], probePort: async () => 'open', usage: async () => ({ items: [], missing: [] }) },
-    async askAgent({ nodeName, body }) {
+    async callAgent({ nodeName, body }) {
       asked.push([nodeName, JSON.parse(Buffer.from(body).toString())]);
       if (result instanceof Error) throw result;
       return result;
     },
   })({ query: new URLSearchParams({ from: 'pa', to }), client, signal: new AbortController().signal });
-  return { ...answer, asked };
+  return { ...response, asked };
 }
 
 test("the client's node connects from the pod, and probes the server's node", async () => {

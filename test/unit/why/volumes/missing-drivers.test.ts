@@ -3,7 +3,7 @@ import * as assert from 'uvu/assert';
 import { findingAnnotation } from '../../../../src/machinery/diagnosis/findings.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { selectedNode } from '../../../../src/machinery/volumes/binding.ts';
-import type { Answer } from '../../../../src/why/index.ts';
+import type { WhyResponse } from '../../../../src/why/index.ts';
 import { test } from '../../../support/uvu.ts';
 import { inShop } from '../../cluster/problems/cases.ts';
 import { ago, problemCluster, type Stored } from '../../cluster/problems/cluster.ts';
@@ -39,7 +39,7 @@ for (const [what, objects, provisioner, code] of [
 ] as const) {
   test(`the fix for a new PVC names its provisioner: ${what}`, async () => {
     await using cluster = await problemCluster(objects);
-    const { fixes, causes } = await cluster.why<Answer>('administrator', 'pvc/web');
+    const { fixes, causes } = await cluster.why<WhyResponse>('administrator', 'pvc/web');
     assert.match(fixes.join(), provisioner);
     assert.is(causes?.[0]?.code, code);
   });
@@ -58,7 +58,7 @@ test('the owner of a pod that cannot end learns which driver is missing', async 
     inShop(r.events, { ...event, message: 'its words' }, { annotations }),
   ]);
 
-  const { why, fixes } = await cluster.why<Answer>('owner', 'pod/web');
+  const { why, fixes } = await cluster.why<WhyResponse>('owner', 'pod/web');
   assert.match(why[0] ?? '', 'its words');
   assert.match(fixes[0] ?? '', driver);
 });

@@ -39,8 +39,8 @@ async function why(viewer: Viewer, objects: readonly Stored[], provisioner = loc
 
 for (const viewer of ['administrator', 'owner'] as const) {
   test(`the ${viewer} sees the error of the snapshot`, async () => {
-    const answer = await why(viewer, [snapshotWith({ readyToUse: false, error })]);
-    assert.match(answer.why.join(), error.message);
+    const response = await why(viewer, [snapshotWith({ readyToUse: false, error })]);
+    assert.match(response.why.join(), error.message);
   });
 
   test(`the ${viewer} can tell a missing snapshot from an unready one`, async () => {
@@ -50,21 +50,21 @@ for (const viewer of ['administrator', 'owner'] as const) {
 }
 
 test('a PVC of a CSI driver shows the error too', async () => {
-  const answer = await why('administrator', [snapshotWith({ error })], 'san.example.com');
-  assert.match(answer.why.join(), error.message);
+  const response = await why('administrator', [snapshotWith({ error })], 'san.example.com');
+  assert.match(response.why.join(), error.message);
 });
 
 test('a snapshot that the user may not read is neither shown nor called missing', async () => {
   const rights = readable(r.persistentVolumeClaims, r.storageClasses, r.persistentVolumes);
-  const answer = await why('stranger', [snapshotWith({ error }), ...rights]);
-  assert.is(answer.causes?.[0]?.code, 'volume-not-provisioned');
-  assert.not.match(JSON.stringify(answer), 'snapshot-typo');
+  const response = await why('stranger', [snapshotWith({ error }), ...rights]);
+  assert.is(response.causes?.[0]?.code, 'volume-not-provisioned');
+  assert.not.match(JSON.stringify(response), 'snapshot-typo');
 });
 
 test('a PVC that has its volume no longer needs the snapshot', async () => {
   const claimRef = { kind: 'PersistentVolumeClaim', namespace: 'shop', name: 'web', uid: 'PersistentVolumeClaim' };
-  const answer = await why('administrator', [[r.persistentVolumes, { metadata: { name: 'clone' }, spec: { claimRef } }]]);
-  assert.equal(answer.causes ?? [], []);
+  const response = await why('administrator', [[r.persistentVolumes, { metadata: { name: 'clone' }, spec: { claimRef } }]]);
+  assert.equal(response.causes ?? [], []);
 });
 
 for (const [driver, isMissing] of [

@@ -44,9 +44,9 @@ export async function httpProbe(
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<ProbeResult> {
-  const answer = await httpAnswer('probe', get, container, address, timeoutMs, signal);
-  if ('failure' in answer) return { ok: false, message: answer.failure };
-  const { code, body, broken } = answer;
+  const response = await httpResponse('probe', get, container, address, timeoutMs, signal);
+  if ('failure' in response) return { ok: false, message: response.failure };
+  const { code, body, broken } = response;
   // A response with a broken body shows that the server is alive, but not whether it is healthy.
   if (broken !== undefined) return { ok: false, unknown: true, message: broken };
   if (code < 200 || code >= 400) return { ok: false, message: `HTTP probe failed with statuscode: ${code}` };
@@ -62,12 +62,12 @@ export async function httpHook(
   address: string | undefined,
   signal: AbortSignal,
 ): Promise<HttpFailure | undefined> {
-  const answer = await httpAnswer('lifecycle', get, container, address, hookTimeoutMs, signal);
-  return 'failure' in answer ? answer : undefined;
+  const response = await httpResponse('lifecycle', get, container, address, hookTimeoutMs, signal);
+  return 'failure' in response ? response : undefined;
 }
 
 /** Follows redirects within the host; a redirect to another host is the final response. Rejects only with the signal's reason. */
-export async function httpAnswer(
+export async function httpResponse(
   purpose: Purpose,
   get: HttpGet,
   container: Container,

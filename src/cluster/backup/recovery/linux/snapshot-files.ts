@@ -67,10 +67,10 @@ export interface EncryptedSnapshot extends Measure {
  */
 export async function saveSnapshotFile(
   target: string,
-  ask: () => Promise<AsyncIterable<Uint8Array>>,
+  request: () => Promise<AsyncIterable<Uint8Array>>,
 ): Promise<VerifiedSnapshot | EncryptedSnapshot> {
   const output = await outputAt(target);
-  const { head, whole: bytes } = await peek(await ask());
+  const { head, whole: bytes } = await peek(await request());
   if (isEncrypted(head)) {
     const encrypted = true;
     if ('stream' in output) return { ...(await measured(writtenTo(output.stream, bytes))), file: target, encrypted };

@@ -84,9 +84,9 @@ test('a driver reports device health in the newest version it supports', async (
   const dir = mkdtempSync(join(tmpdir(), 'health-'));
   const socket = join(dir, 'dra.sock');
   const devices = [{ device: { poolName: 'p', deviceName: 'a' }, health: 2, message: `too hot${'!'.repeat(1_024)}` }];
-  const asked = deferred<string>();
+  const requested = deferred<string>();
   const server = await serveGrpc(socket, (name) => {
-    asked.resolve(name);
+    requested.resolve(name);
     return served(healthCall, async (_, { send, signal }) => {
       send({ devices });
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
@@ -96,7 +96,7 @@ test('a driver reports device health in the newest version it supports', async (
   const reported = deferred<void>();
   const { drivers } = setUp([], reported.resolve);
   drivers.register('d', socket, [...services, 'v1alpha1.DRAResourceHealth', 'v1.DRAResourceHealth']);
-  assert.is(await asked.promise, 'v1.DRAResourceHealth/NodeWatchResources');
+  assert.is(await requested.promise, 'v1.DRAResourceHealth/NodeWatchResources');
   await reported.promise;
   const { health, message = '' } = drivers.healthOf('d', 'p', 'a');
   assert.equal([health, message.length, message.slice(0, 8), message.slice(-4)], ['Unhealthy', 1_024, 'too hot!', '!...']);

@@ -106,7 +106,7 @@ test('a pod reports the missing driver or its error, and can still be deleted', 
   );
   driver.spoil = () => ({ claims: { [uidOf('c')]: { error: 'too hot' } } });
   assert.match(await why(devices.prepare(pod, signal)), /ResourceClaim c: too hot/);
-  driver.spoil = (answer) => answer;
+  driver.spoil = (response) => response;
   assert.is(await why(devices.prepare(pod, signal)), 'done');
   await driver.stop();
 });
@@ -134,7 +134,7 @@ test('wherever the agent dies, the next one asks again, and no device belongs to
       drivers.stop();
       await end;
       driver.before = () => {};
-      driver.spoil = (answer) => answer;
+      driver.spoil = (response) => response;
       return (await agent()).devices;
     };
     const second = await dying((devices) => devices.prepare(podOf('p', 'old'), signal));

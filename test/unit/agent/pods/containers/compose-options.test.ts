@@ -104,7 +104,7 @@ test('an alias resolves only in its namespace, and never in place of a Service',
       [],
     );
   const ips = (name: string) =>
-    zone.resolve(`${name}.svc.cluster.local`, 'A')?.answers.map((answer) => 'data' in answer && answer.data);
+    zone.resolve(`${name}.svc.cluster.local`, 'A')?.answers.map((response) => 'data' in response && response.data);
   set('db', '10.0.0.1', 'shop_db,db.internal,web,all,x.web,api.bank');
   set('web', '10.0.0.2', 'all');
   for (const name of ['shop_db', 'db.internal', 'x.web']) assert.equal(ips(`${name}.shop`), ['10.0.0.1']);

@@ -180,10 +180,10 @@ test('only those who could pull an image may run it', async () => {
 
 test("a registry's request to back off is honored, and its reason reported", async () => {
   const clock = new ManualClock();
-  let asked = 0;
+  let requests = 0;
   const pull = async () => {
-    asked++;
-    throw new ImageError('ImagePull', 'too many requests', { retryAfterMs: asked === 1 ? 60_000 : 3_600_000 });
+    requests++;
+    throw new ImageError('ImagePull', 'too many requests', { retryAfterMs: requests === 1 ? 60_000 : 3_600_000 });
   };
   const events = { record: () => undefined };
   const puller = new ImagePuller({
@@ -207,7 +207,7 @@ test("a registry's request to back off is honored, and its reason reported", asy
   await clock.advance(40_000);
   assert.is((await outcome())[0], 'ErrImagePull');
   assert.equal((await outcome())[2], 300_000, 'not for ever');
-  assert.is(asked, 2);
+  assert.is(requests, 2);
 });
 
 test('a pod that was made because its tag has moved needs the image to which it has', async () => {

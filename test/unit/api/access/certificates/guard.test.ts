@@ -56,8 +56,8 @@ test('a revoked certificate gets 401, and its watches, connections and page sess
     const spec = { user: 'ann', groups: ['system:masters'], resourceAttributes: { verb: 'get', resource: 'nodes' } };
     const review = async (extra: object) => {
       const body = JSON.stringify({ spec: { ...spec, extra } });
-      const asked = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
-      return (await it.request('/apis/authorization.k8s.io/v1/subjectaccessreviews', asked)).json<{ status: object }>().status;
+      const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
+      return (await it.request('/apis/authorization.k8s.io/v1/subjectaccessreviews', request)).json<{ status: object }>().status;
     };
     const credential = { 'authentication.kubernetes.io/credential-id': [`X509SHA256=${idOf(ann)}`] };
     const reason = 'the certificate of this user was revoked';

@@ -40,8 +40,8 @@ const rule = (verbs: string[], resources: string[], more: Partial<PolicyRule> = 
   ...more,
 });
 
-type Asked = { verb: string; group?: string; resource: string; subresource?: string; name?: string };
-const resourceTable: [rule: PolicyRule, asked: Asked, allowed: boolean][] = [
+type SentRequest = { verb: string; group?: string; resource: string; subresource?: string; name?: string };
+const resourceTable: [rule: PolicyRule, asked: SentRequest, allowed: boolean][] = [
   [rule(['get'], ['pods']), { verb: 'get', resource: 'pods' }, true],
   [rule(['get'], ['pods']), { verb: 'list', resource: 'pods' }, false],
   [rule(['get'], ['pods']), { verb: 'get', resource: 'pods', subresource: 'log' }, false],
@@ -60,9 +60,9 @@ const resourceTable: [rule: PolicyRule, asked: Asked, allowed: boolean][] = [
   [{ nonResourceURLs: ['*'], verbs: ['*'] }, { verb: 'get', resource: 'pods' }, false],
 ];
 
-for (const [given, asked, allowed] of resourceTable) {
-  test(`${JSON.stringify(given)} ${allowed ? 'allows' : 'refuses'} ${JSON.stringify(asked)}`, () => {
-    assert.is(ruleAllowsResource(given, { group: '', ...asked }), allowed);
+for (const [given, requested, allowed] of resourceTable) {
+  test(`${JSON.stringify(given)} ${allowed ? 'allows' : 'refuses'} ${JSON.stringify(requested)}`, () => {
+    assert.is(ruleAllowsResource(given, { group: '', ...requested }), allowed);
   });
 }
 
@@ -212,8 +212,8 @@ test('components that users run beside the cluster find their roles', async () =
   ];
   for (const [who, verb, what, of = '', name] of table) {
     const [resource = '', subresource] = what.split('/');
-    const asked = { user: { name: who, groups: [] }, verb, group: of, resource, subresource, namespace: 'kube-system', name };
-    assert.ok(authorizer.decide(asked).allowed, `${who} ${verb} ${what}.${of}`);
+    const request = { user: { name: who, groups: [] }, verb, group: of, resource, subresource, namespace: 'kube-system', name };
+    assert.ok(authorizer.decide(request).allowed, `${who} ${verb} ${what}.${of}`);
   }
 });
 
@@ -412,7 +412,7 @@ test('an agent reads volumes of another node only while they move to its own', a
   const metadata = { name: 'a', annotations: { 'kontiki.io/move-to': 'n2' } };
   const spec = { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], csi: localSource('a', 'n1') };
   await client.create(persistentVolumes, { metadata, spec });
-  const ask = async (from: string, to: string, path: string) => {
+  const request = async (from: string, to: string, path: string) => {
     const resolved = registry.context.table.find('', 'v1', 'nodes');
     const user = { name: `system:node:${from}`, groups: ['system:nodes'] };
     const options = { apiVersion: 'v1', kind: 'NodeProxyOptions', metadata: { name: to }, path };
@@ -421,14 +421,14 @@ test('an agent reads volumes of another node only while they move to its own', a
       (error) => error.code,
     );
   };
-  assert.is(await ask('n2', 'n1', '/volumes/a/digests'), 'allowed');
-  assert.is(await ask('n2', 'n1', '/volumes/a/backup'), 403);
-  assert.is(await ask('n2', 'n1', '/volumes/b/digests'), 403);
-  assert.is(await ask('n2', 'n1', '/pods'), 403);
-  assert.is(await ask('n3', 'n1', '/volumes/a/digests'), 403);
-  assert.is(await ask('n2', 'n3', '/volumes/a/digests'), 403);
+  assert.is(await request('n2', 'n1', '/volumes/a/digests'), 'allowed');
+  assert.is(await request('n2', 'n1', '/volumes/a/backup'), 403);
+  assert.is(await request('n2', 'n1', '/volumes/b/digests'), 403);
+  assert.is(await request('n2', 'n1', '/pods'), 403);
+  assert.is(await request('n3', 'n1', '/volumes/a/digests'), 403);
+  assert.is(await request('n2', 'n3', '/volumes/a/digests'), 403);
   for (const path of ['/volumes/a/stored', '/volumes/a/lineage'])
-    assert.equal([await ask('n3', 'n1', path), await ask('n3', 'n2', path)], ['allowed', 403]);
+    assert.equal([await request('n3', 'n1', path), await request('n3', 'n2', path)], ['allowed', 403]);
 });
 
 test('a kubelet keeps the lease of its own node, and no other', async () => {
@@ -527,9 +527,9 @@ test('an agent sees the pods of its node: by a selector, or one by one', async (
   ]) {
     assert.is((await failureOf(refused)).code, 403);
   }
-  const asked = { user, verb: 'watch', group: '', resource: 'pods', namespace: 'default' };
-  assert.not(authorizer.decide({ ...asked, name: 'other' }).allowed);
-  assert.ok(authorizer.decide({ ...asked, name: 'mine' }).allowed);
+  const request = { user, verb: 'watch', group: '', resource: 'pods', namespace: 'default' };
+  assert.not(authorizer.decide({ ...request, name: 'other' }).allowed);
+  assert.ok(authorizer.decide({ ...request, name: 'mine' }).allowed);
   const subjectAccessReviews = {
     group: 'authorization.k8s.io',
     version: 'v1',

@@ -54,27 +54,27 @@ test('over the wire: good until its secret goes, for requests and for token revi
   try {
     const path = '/api/v1/namespaces/kube-system/secrets';
     const token = `${parts.id}.${parts.secret}`;
-    const ask = async (bearer = token) => {
+    const request = async (bearer = token) => {
       const review = JSON.stringify({ apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' });
       const headers = { authorization: `Bearer ${bearer}`, 'content-type': 'application/json' };
       const to = '/apis/authentication.k8s.io/v1/selfsubjectreviews';
       return it.request(to, { method: 'POST', headers, body: review }, it.agents.nobody);
     };
-    assert.is((await ask()).code, 401);
+    assert.is((await request()).code, 401);
     const { apiVersion, kind, metadata, type, data } = secretOf();
     const made = await it.request(path, {
       method: 'POST',
       body: JSON.stringify({ apiVersion, kind, metadata: { name: metadata.name }, type, data }),
     });
     assert.is(made.code, 201);
-    const answer = (await ask()).json<{ status: { userInfo: { username: string } } }>();
-    assert.is(answer.status.userInfo.username, 'system:bootstrap:abcdef');
-    assert.is((await ask(`${parts.id}.0123456789abcdeg`)).code, 401);
+    const response = (await request()).json<{ status: { userInfo: { username: string } } }>();
+    assert.is(response.status.userInfo.username, 'system:bootstrap:abcdef');
+    assert.is((await request(`${parts.id}.0123456789abcdeg`)).code, 401);
     const body = JSON.stringify({ spec: { token } });
     const review = await it.request('/apis/authentication.k8s.io/v1/tokenreviews', { method: 'POST', body });
     assert.is(review.json<{ status: { authenticated: boolean } }>().status.authenticated, true);
     await it.request(`${path}/${metadata.name}`, { method: 'DELETE' });
-    assert.is((await ask()).code, 401);
+    assert.is((await request()).code, 401);
   } finally {
     await it.close();
   }

@@ -35,8 +35,8 @@ test('a malformed token is a 401, whatever its header names', async () => {
         undefined,
         token,
       );
-    const answer = await world.request('/api', { headers: { authorization: `Bearer ${token}` } }, world.agents.nobody);
-    assert.is(answer.code, 401, Buffer.from(token.split('.')[0]!, 'base64url').toString());
+    const response = await world.request('/api', { headers: { authorization: `Bearer ${token}` } }, world.agents.nobody);
+    assert.is(response.code, 401, Buffer.from(token.split('.')[0]!, 'base64url').toString());
   }
 });
 

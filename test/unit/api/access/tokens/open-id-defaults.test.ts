@@ -50,8 +50,8 @@ const google: Mock = {
 function world(mock: Mock, overrides: Partial<OpenIdSettings> = {}) {
   const clock = new ManualClock(1_800_000_000_000);
   const logged: Record<string, unknown>[] = [];
-  let asked = new URLSearchParams();
-  const scopesAsked = () => asked.get('scope')?.split(' ') ?? [];
+  let requested = new URLSearchParams();
+  const requestedScopes = () => requested.get('scope')?.split(' ') ?? [];
   const accepts = (scopes: string[]) => mock.ignoresOtherScopes || scopes.every((scope) => scope in mock.scopes);
 
   function token(scopes: string[], more: object = {}): string {
@@ -65,30 +65,30 @@ function world(mock: Mock, overrides: Partial<OpenIdSettings> = {}) {
   function usual(path: string): object {
     if (path === '/keys') return { keys: [{ ...keys.publicKey.export({ format: 'jwk' }), kid: 'a' }] };
     if (path === '/token') {
-      const refresh = mock.refreshes(asked) && { refresh_token: 'refresh-secret' };
-      return { id_token: token(scopesAsked(), { nonce: asked.get('nonce') }), ...refresh };
+      const refresh = mock.refreshes(requested) && { refresh_token: 'refresh-secret' };
+      return { id_token: token(requestedScopes(), { nonce: requested.get('nonce') }), ...refresh };
     }
     const at = (name: string) => new URL(name, mock.issuer).href;
     const endpoints = { jwks_uri: at('/keys'), authorization_endpoint: at('/login'), token_endpoint: at('/token') };
     return { issuer: mock.issuer, scopes_supported: Object.keys(mock.scopes), ...endpoints };
   }
 
-  const ask: Upstreams['ask'] = async (_, { path }) => {
-    const [code, body] = mock.answer?.(path, scopesAsked()) ?? [200, usual(path)];
+  const request: Upstreams['request'] = async (_, { path }) => {
+    const [code, body] = mock.answer?.(path, requestedScopes()) ?? [200, usual(path)];
     return { code, body: Buffer.from(typeof body === 'string' ? body : JSON.stringify(body)) };
   };
   const defaults = { clientId: '', usernameClaim: 'sub', groupsPrefix: '', requiredClaims: {} };
   const settings = { ...defaults, ...guideSettings, issuerUrl: mock.issuer, clientSecret: () => 'client-secret', ...overrides };
   const logger = { ...silentLogger, warn: (fields: Record<string, unknown>) => void logged.push(fields) };
-  const provider = new OpenIdProvider(settings, { upstreams: { ask }, clock, logger });
+  const provider = new OpenIdProvider(settings, { upstreams: { request }, clock, logger });
   const flow = provider.flow!;
 
   async function signIn() {
     const callback = 'https://api.example.com:6443/ui/openid/callback';
     let next: Awaited<ReturnType<typeof flow.finish>> = await flow.begin(callback);
     while ('address' in next) {
-      asked = new URL(next.address).searchParams;
-      const back = new URLSearchParams(accepts(scopesAsked()) ? 'code=code-secret' : 'error=invalid_scope');
+      requested = new URL(next.address).searchParams;
+      const back = new URLSearchParams(accepts(requestedScopes()) ? 'code=code-secret' : 'error=invalid_scope');
       next = await flow.finish(back, callback, next.begun);
     }
     return { user: await provider.userOf(next.token), isRefreshed: next.refreshToken !== undefined };

@@ -59,16 +59,16 @@ async function world(client: object, settings: Partial<OpenIdSettings> = {}) {
         headers,
         method: body ? 'POST' : 'GET',
       });
-      const answer = await new Promise<import('node:http').IncomingMessage>((resolve, reject) => {
+      const response = await new Promise<import('node:http').IncomingMessage>((resolve, reject) => {
         request.on('response', resolve).on('error', reject).end(body);
       });
-      for (const cookie of answer.headers['set-cookie'] ?? []) {
+      for (const cookie of response.headers['set-cookie'] ?? []) {
         const [, name = '', value = ''] = /^([^=]+)=([^;]*)/.exec(cookie) ?? [];
         cookies.set(name, value);
       }
       let text = '';
-      for await (const part of answer) text += part;
-      return { location: answer.headers.location, text };
+      for await (const part of response) text += part;
+      return { location: response.headers.location, text };
     };
     const page = `https://127.0.0.1:${api.port}`;
     let at = new URL(`${page}/ui/openid`);

@@ -24,13 +24,14 @@ async function world(settings: Partial<OpenIdSettings> = {}) {
   const it = await listeningApi({ clock, openId: { issuerUrl, ca: () => ca, ...common, ...settings } });
   /** Name and groups, or the code of a refusal. */
   const whoIs = async (token: string) => {
-    const answer = await it.request(
+    const response = await it.request(
       '/apis/authentication.k8s.io/v1/selfsubjectreviews',
       { method: 'POST', headers: { 'content-type': 'application/json', authorization: `Bearer ${token}` }, body: '{}' },
       it.agents.nobody,
     );
-    if (answer.code !== 201) return answer.code;
-    const { username, groups } = answer.json<{ status: { userInfo: { username: string; groups: string[] } } }>().status.userInfo;
+    if (response.code !== 201) return response.code;
+    const { username, groups } = response.json<{ status: { userInfo: { username: string; groups: string[] } } }>().status
+      .userInfo;
     return [username, ...groups];
   };
   const close = async () => {
@@ -192,10 +193,10 @@ for (const bits of [256, 384, 512]) {
 test('the web page signs in at the provider, which hands the tokens to the daemon only, and renews them there', async () => {
   const { it, provider, clock, close } = await world({ clientSecret: () => 'sesame' });
   const { nobody } = it.agents;
-  const ask = (path: string, cookies = '') => it.request(path, { headers: { cookie: cookies, 'kontiki-page': '1' } }, nobody);
+  const request = (path: string, cookies = '') => it.request(path, { headers: { cookie: cookies, 'kontiki-page': '1' } }, nobody);
   const cookiesOf = (headers: Record<string, unknown>) =>
     (headers['set-cookie'] as string[]).map((cookie) => cookie.split(';')[0]).join('; ');
-  const begun = await ask('/ui/openid');
+  const begun = await request('/ui/openid');
   const redirectUrl = new URL(String(begun.headers.location));
   const sent = Object.fromEntries(redirectUrl.searchParams);
   assert.equal(
@@ -204,24 +205,24 @@ test('the web page signs in at the provider, which hands the tokens to the daemo
   );
   const seconds = clock.wallMs() / 1_000;
   provider.give({ id_token: provider.token({ nonce: sent.nonce, exp: seconds + 60 }), refresh_token: 'again' });
-  const foreign = await ask(`/ui/openid/callback?code=x&state=${sent.state}`);
+  const foreign = await request(`/ui/openid/callback?code=x&state=${sent.state}`);
   assert.match(String(foreign.headers.location), /^\/ui\/#refused=/);
-  const back = await ask(`/ui/openid/callback?code=x&state=${sent.state}`, cookiesOf(begun.headers));
+  const back = await request(`/ui/openid/callback?code=x&state=${sent.state}`, cookiesOf(begun.headers));
   assert.is(back.headers.location, '/ui/');
   const form = Object.fromEntries(provider.exchanges.at(-1) ?? []);
   assert.equal([form.code, form.client_secret, form.code_verifier?.length], ['x', undefined, 43]);
   const session = cookiesOf(back.headers);
-  const nameOf = async () => (await ask('/ui/session', session)).json<{ user?: { name: string } }>().user?.name;
+  const nameOf = async () => (await request('/ui/session', session)).json<{ user?: { name: string } }>().user?.name;
   assert.is(await nameOf(), `${provider.issuerUrl}#ann`);
   await clock.advance(600_000);
   provider.give({ id_token: provider.token({ exp: seconds + 1_200 }) });
-  const asked = provider.exchanges.length;
+  const requested = provider.exchanges.length;
   assert.equal(await Promise.all([nameOf(), nameOf()]), [`${provider.issuerUrl}#ann`, `${provider.issuerUrl}#ann`]);
-  assert.is(provider.exchanges.length, asked + 1);
+  assert.is(provider.exchanges.length, requested + 1);
   assert.is(provider.exchanges.at(-1)?.get('refresh_token'), 'again');
   await clock.advance(1_200_000);
   provider.give({ error: 'invalid_grant', error_description: 'ann has left' });
-  const ended = await ask('/ui/session', session);
+  const ended = await request('/ui/session', session);
   assert.is(ended.code, 401);
   assert.match(ended.text, 'ann has left');
   await close();

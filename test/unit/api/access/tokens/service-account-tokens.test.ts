@@ -21,7 +21,7 @@ type Spec = NonNullable<TokenRequest['spec']>;
 async function cluster() {
   const it = await testRegistry();
   await it.client.create(serviceAccounts, { metadata: { name: 'robot' } }, here);
-  const ask = (spec: Partial<Spec> = {}, as = it.client) =>
+  const request = (spec: Partial<Spec> = {}, as = it.client) =>
     requestAccountToken(as, { namespace, account: 'robot', spec: { audiences: [], ...spec }, signal });
   const whose = async (token: string, audiences: string[] = apiAudiences) => (await it.tokens.verify(token, audiences))?.user;
   const makePod = (name: string, spec = {}) =>
@@ -30,7 +30,7 @@ async function cluster() {
       { metadata: { name }, spec: { containers: [{ name: 'c', image: 'i' }], serviceAccountName: 'robot', ...spec } },
       here,
     );
-  return { ...it, ask, whose, makePod };
+  return { ...it, request, whose, makePod };
 }
 
 const bound = (kind: string, metadata: { name: string; uid?: string }) => ({
@@ -44,8 +44,8 @@ const decoded = (part: string) => JSON.parse(Buffer.from(part, 'base64url').toSt
 const encoded = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url');
 
 test('a token is its account, with its groups, until its time is over', async () => {
-  const { ask, whose, clock } = await cluster();
-  const { token, expiresMs } = await ask({ expirationSeconds: 600 });
+  const { request, whose, clock } = await cluster();
+  const { token, expiresMs } = await request({ expirationSeconds: 600 });
   assert.is(expiresMs, clock.wallMs() + 600_000);
   const user = (await whose(token)) as User;
   assert.is(user.name, 'system:serviceaccount:default:robot');
@@ -58,8 +58,8 @@ test('a token is its account, with its groups, until its time is over', async ()
 });
 
 test('every changed claim, header and signature makes a token worthless', async () => {
-  const { ask, whose, tokens } = await cluster();
-  const { token } = await ask();
+  const { request, whose, tokens } = await cluster();
+  const { token } = await request();
   const [head, body, signature] = parts(token);
   const claims = decoded(body);
   const changed: Record<string, unknown> = {
@@ -100,8 +100,8 @@ test('every changed claim, header and signature makes a token worthless', async 
 });
 
 test('even signed by us, a token that is not for us or not yet good is refused', async () => {
-  const { ask, whose, tokens, clock } = await cluster();
-  const claims = decoded(parts((await ask()).token)[1]);
+  const { request, whose, tokens, clock } = await cluster();
+  const claims = decoded(parts((await request()).token)[1]);
   const sign = (more: object) => signToken({ ...claims, ...more }, tokens.keys.newest);
   assert.ok(await whose(sign({})));
   const seconds = clock.wallMs() / 1000;
@@ -122,15 +122,15 @@ test('even signed by us, a token that is not for us or not yet good is refused',
 });
 
 test('audiences: only those asked for', async () => {
-  const { ask, whose, tokens } = await cluster();
-  const { token } = await ask({ audiences: ['vault', 'db'] });
+  const { request, whose, tokens } = await cluster();
+  const { token } = await request({ audiences: ['vault', 'db'] });
   assert.is(await whose(token), undefined);
   assert.equal((await tokens.verify(token, ['db', 'other']))?.audiences, ['db']);
 });
 
 test('a token dies with its account, also when another takes its name', async () => {
-  const { ask, whose, client } = await cluster();
-  const { token } = await ask();
+  const { request, whose, client } = await cluster();
+  const { token } = await request();
   await client.delete(serviceAccounts, 'robot', here);
   assert.is(await whose(token), undefined);
   await client.create(serviceAccounts, { metadata: { name: 'robot' } }, here);
@@ -138,13 +138,13 @@ test('a token dies with its account, also when another takes its name', async ()
 });
 
 test('a token dies with the pod, secret or node that it is bound to', async () => {
-  const { ask, whose, client, makePod } = await cluster();
+  const { request, whose, client, makePod } = await cluster();
   const pod = await makePod('p', { nodeName: 'n1' });
   const node = await client.create(nodes, { metadata: { name: 'n1' } });
   const secret = await client.create(secrets, { metadata: { name: 's' } }, here);
-  const ofPod = (await ask(bound('Pod', pod.metadata))).token;
-  const ofSecret = (await ask(bound('Secret', secret.metadata))).token;
-  const ofNode = (await ask(bound('Node', node.metadata))).token;
+  const ofPod = (await request(bound('Pod', pod.metadata))).token;
+  const ofSecret = (await request(bound('Secret', secret.metadata))).token;
+  const ofNode = (await request(bound('Node', node.metadata))).token;
   const { extra = {} } = (await whose(ofPod)) as User;
   assert.equal(extra['authentication.kubernetes.io/pod-name'], ['p']);
   assert.equal(extra['authentication.kubernetes.io/pod-uid'], [pod.metadata.uid]);
@@ -160,7 +160,7 @@ test('a token dies with the pod, secret or node that it is bound to', async () =
 });
 
 test('pod tokens are invalidated when their node is removed, not when its Node registers again', async () => {
-  const { client, store, clock, tokens, ask, makePod } = await cluster();
+  const { client, store, clock, tokens, request, makePod } = await cluster();
   const members = new Set(['one']);
   const isMember = (name: string) => members.has(name);
   const own = new ServiceAccountTokens({ keys: tokens.keys, store, clock, random: systemRandom, isMember });
@@ -169,7 +169,7 @@ test('pod tokens are invalidated when their node is removed, not when its Node r
     ['one', 'foreign'].map(async (nodeName) => {
       await client.create(nodes, { metadata: { name: nodeName } });
       const { metadata } = await makePod(`on-${nodeName}`, { nodeName });
-      return (await ask(bound('Pod', metadata))).token;
+      return (await request(bound('Pod', metadata))).token;
     }),
   );
   const good = () => Promise.all(made.map(isGood));
@@ -181,7 +181,7 @@ test('pod tokens are invalidated when their node is removed, not when its Node r
 });
 
 test('requests that cannot be granted', async () => {
-  const { ask, client, makePod } = await cluster();
+  const { request, client, makePod } = await cluster();
   const pod = await makePod('p');
   await client.create(serviceAccounts, { metadata: { name: 'other' } }, here);
   const others = await makePod('q', { serviceAccountName: 'other' });
@@ -198,34 +198,34 @@ test('requests that cannot be granted', async () => {
     [bound('Pod', others.metadata), 400, /to pod running with different serviceaccount name/],
   ];
   for (const [spec, code, message] of table) {
-    const refused = await failureOf(ask(spec));
+    const refused = await failureOf(request(spec));
     assert.is(refused.code, code, refused.message);
     assert.match(refused.message, message);
   }
-  assert.ok((await ask(bound('Pod', pod.metadata))).token);
+  assert.ok((await request(bound('Pod', pod.metadata))).token);
   const missing = requestAccountToken(client, { namespace, account: 'nobody', spec: { audiences: [] }, signal });
   assert.is((await failureOf(missing)).message, 'serviceaccounts "nobody" not found');
 });
 
 test('an agent gets tokens only for pods that run on its node', async () => {
-  const { ask, clientOf, makePod } = await cluster();
+  const { request, clientOf, makePod } = await cluster();
   const agent = clientOf({ name: 'system:node:n1', groups: ['system:nodes', 'system:authenticated'] });
   const own = await makePod('own', { nodeName: 'n1' });
   const foreign = await makePod('foreign', { nodeName: 'n2' });
-  assert.ok((await ask(bound('Pod', own.metadata), agent)).token);
+  assert.ok((await request(bound('Pod', own.metadata), agent)).token);
   const table: [spec: Partial<Spec>, why: RegExp][] = [
     [{}, /node requested token not bound to a pod/],
     [bound('Pod', foreign.metadata), /node requested token bound to a pod scheduled on a different node/],
     [bound('Pod', { name: 'own' }), /node requested token with a pod binding without a uid/],
   ];
-  for (const [spec, why] of table) assert.match((await failureOf(ask(spec, agent))).message, why);
+  for (const [spec, why] of table) assert.match((await failureOf(request(spec, agent))).message, why);
 });
 
 test('the default pod token is accepted past its stated expiry, by this API only', async () => {
-  const { ask, makePod } = await cluster();
+  const { request, makePod } = await cluster();
   const pod = await makePod('a');
   const claimsOf = async (spec: Partial<Spec>) => {
-    const { token, expiresMs } = await ask({ ...bound('Pod', pod.metadata), expirationSeconds: 3_607, ...spec });
+    const { token, expiresMs } = await request({ ...bound('Pod', pod.metadata), expirationSeconds: 3_607, ...spec });
     const claims = JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString('utf8'));
     assert.is(Math.round(expiresMs / 1000) - claims.iat, spec.expirationSeconds ?? 3_607);
     return [claims.exp - claims.iat, (claims['kubernetes.io'].warnafter ?? claims.iat) - claims.iat];
@@ -236,14 +236,14 @@ test('the default pod token is accepted past its stated expiry, by this API only
 });
 
 test('a new key signs from now on, and old tokens stay good for three more', async () => {
-  const { ask, whose, tokens } = await cluster();
-  const { token } = await ask();
+  const { request, whose, tokens } = await cluster();
+  const { token } = await request();
   const first = tokens.keys.newest.id;
   for (let count = 0; count < 3; count++) await tokens.keys.rotate(signal);
   assert.is.not(tokens.keys.newest.id, first);
   assert.is(tokens.keys.keySet().keys.length, 4);
   assert.ok(await whose(token));
-  assert.ok(await whose((await ask()).token));
+  assert.ok(await whose((await request()).token));
   await tokens.keys.rotate(signal);
   assert.is(await whose(token), undefined);
 });

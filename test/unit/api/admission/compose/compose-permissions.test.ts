@@ -59,8 +59,8 @@ test('an editor is refused what exceeds the spec, in pods and in templates; an a
   }
 
   for (const pod of [...Object.values(withinSpec), sysctl('net/ipv4/tcp_syncookies')]) {
-    const answer = await teams.guest('POST', pods, pod);
-    assert.is(answer.code, 201, answer.text);
+    const response = await teams.guest('POST', pods, pod);
+    assert.is(response.code, 201, response.text);
   }
 });
 

@@ -34,7 +34,7 @@ async function world() {
   );
   const keys = await newKeys();
   const request = await x509.Pkcs10CertificateRequestGenerator.create({ keys: keys as never, signingAlgorithm: algorithm });
-  const ask = (user: User, fields: Partial<PodCertificateRequest['spec']> = {}) => {
+  const send = (user: User, fields: Partial<PodCertificateRequest['spec']> = {}) => {
     const spec = {
       signerName,
       podName: 'web',
@@ -72,12 +72,12 @@ async function world() {
   };
   const answer = (status: object) =>
     made.client.patch(r.podCertificateRequests, 'web', 'merge', { status }, { ...within, subresource: 'status' });
-  return { ...made, keys, ask, issue, answer };
+  return { ...made, keys, request: send, issue, answer };
 }
 
 test('a node requests certificates only for its own pods, and only those they mount', async () => {
-  const { ask } = await world();
-  const refused = async (user: User, fields?: object) => (await failureOf(ask(user, fields))).message;
+  const { request } = await world();
+  const refused = async (user: User, fields?: object) => (await failureOf(request(user, fields))).message;
   assert.match(await refused(agent('two')), /node "two" can only request certificates for pods on itself/);
   assert.match(await refused(agent('one'), { podUID: 'other' }), /node "one" does not run pod "web" with this uid/);
   assert.match(
@@ -85,12 +85,12 @@ test('a node requests certificates only for its own pods, and only those they mo
     /mounts no certificate of signer "example.com\/other"/,
   );
   assert.match(await refused(agent('one'), { stubPKCS10Request: 'eA==' }), /must be a valid PKCS#10 CSR/);
-  assert.is((await ask(agent('one'))).spec.maxExpirationSeconds, 86_400);
+  assert.is((await request(agent('one'))).spec.maxExpirationSeconds, 86_400);
 });
 
 test('the certificate is for the key of the request, and stays', async () => {
-  const { ask, issue, answer, keys } = await world();
-  await ask(agent('one'));
+  const { request, issue, answer, keys } = await world();
+  await request(agent('one'));
   const other = await issue((await newKeys()).publicKey);
   assert.match((await failureOf(answer(other))).message, /leaf certificate was not issued to the requested public key/);
   const own = await issue(keys.publicKey);

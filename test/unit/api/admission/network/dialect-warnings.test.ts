@@ -19,9 +19,9 @@ async function warningsFor(...objects: { kind: string }[]): Promise<string[]> {
     const warnings = [];
     for (const object of objects) {
       const headers = { 'content-type': 'application/json' };
-      const answer = await it.request(paths[object.kind]!, { method: 'POST', headers, body: JSON.stringify(object) });
-      assert.ok(answer.code < 300, answer.text);
-      warnings.push(String(answer.headers.warning ?? ''));
+      const response = await it.request(paths[object.kind]!, { method: 'POST', headers, body: JSON.stringify(object) });
+      assert.ok(response.code < 300, response.text);
+      warnings.push(String(response.headers.warning ?? ''));
     }
     return warnings;
   } finally {

@@ -110,8 +110,10 @@ test('of two namespaces that add one host at once, one gets it', async () => {
   await using teams = await twoTeams();
   await teams.configure({ sharedHosts: 'refuse' });
 
-  const answers = await Promise.all(['owner', 'guest'].map((name) => teams.admin('POST', ingresses(name), ingress('web', host))));
-  assert.equal(answers.map(({ code }) => code).sort(), [201, 403]);
+  const responses = await Promise.all(
+    ['owner', 'guest'].map((name) => teams.admin('POST', ingresses(name), ingress('web', host))),
+  );
+  assert.equal(responses.map(({ code }) => code).sort(), [201, 403]);
 });
 
 test('namespaces that already share a host can still update their Ingresses', async () => {
@@ -120,9 +122,9 @@ test('namespaces that already share a host can still update their Ingresses', as
   await teams.configure({ sharedHosts: 'refuse' });
 
   for (const namespace of ['owner', 'guest']) {
-    const answer = await teams.admin('PATCH', `${ingresses(namespace)}/web`, ingress('web', host, `/${namespace}`));
-    assert.is(answer.code, 200, answer.text);
-    assert.match(answer.warning, host);
+    const response = await teams.admin('PATCH', `${ingresses(namespace)}/web`, ingress('web', host, `/${namespace}`));
+    assert.is(response.code, 200, response.text);
+    assert.match(response.warning, host);
   }
 });
 

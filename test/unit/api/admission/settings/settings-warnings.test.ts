@@ -13,13 +13,13 @@ async function warningsFor(...specs: object[]): Promise<string[]> {
     const reported = [];
     for (const spec of specs) {
       const body = JSON.stringify({ apiVersion: 'kontiki.io/v1', kind: 'ClusterSettings', metadata: { name: 'cluster' }, spec });
-      const answer = await it.request('/apis/kontiki.io/v1/clustersettings/cluster?fieldManager=test', {
+      const response = await it.request('/apis/kontiki.io/v1/clustersettings/cluster?fieldManager=test', {
         method: 'PATCH',
         headers: { 'content-type': 'application/apply-patch+yaml' },
         body,
       });
-      assert.ok(answer.code < 300, answer.text);
-      reported.push(String(answer.headers.warning ?? ''));
+      assert.ok(response.code < 300, response.text);
+      reported.push(String(response.headers.warning ?? ''));
     }
     return reported;
   } finally {

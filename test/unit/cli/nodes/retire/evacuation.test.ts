@@ -40,8 +40,8 @@ async function planOf(cluster: Mirrored, node: string, { spareMib = {}, trash = 
       JSON.stringify(path.endsWith('/volumes') ? left : { node: { fs: { capacityBytes, availableBytes } } }),
     ]);
   };
-  const ask = async <T>() => ({ items: trash, unreachable: [] }) as T;
-  return finished(cluster, planRetirement({ client, stream, ask }, await client.get(r.nodes, node), clock));
+  const request = async <T>() => ({ items: trash, unreachable: [] }) as T;
+  return finished(cluster, planRetirement({ client, stream, request }, await client.get(r.nodes, node), clock));
 }
 
 /** The agents of this cluster get no images. */

@@ -23,32 +23,32 @@ const soon = () => AbortSignal.timeout(240_000);
 async function gitServer(root: string): Promise<{ server: Server; port: number; caFile: string }> {
   const ca = await createCa(linuxHost(), 'ca');
   const request = { commonName: 'localhost', organizations: [], usage: 'server' as const, days: 1, names: ['localhost'] };
-  const server = createServer(await issueCertificate(ca, request, linuxHost()), (asked, answer) => {
+  const server = createServer(await issueCertificate(ca, request, linuxHost()), (requested, response) => {
     const expected = `Basic ${Buffer.from(`ann:${password}`).toString('base64')}`;
-    if (asked.headers.authorization === expected && asked.url?.startsWith('/blocked')) {
+    if (requested.headers.authorization === expected && requested.url?.startsWith('/blocked')) {
       const reason = `the token ${password} has expired\u001b[2J\n${'see the manual\n'.repeat(5_000)}`;
-      answer.writeHead(403, { 'content-type': 'text/plain' }).end(reason);
+      response.writeHead(403, { 'content-type': 'text/plain' }).end(reason);
       return;
     }
-    if (asked.headers.authorization !== expected) {
-      answer.writeHead(401, { 'www-authenticate': 'Basic realm="git"' }).end();
+    if (requested.headers.authorization !== expected) {
+      response.writeHead(401, { 'www-authenticate': 'Basic realm="git"' }).end();
       return;
     }
-    const { pathname, search } = new URL(asked.url ?? '', 'https://localhost');
+    const { pathname, search } = new URL(requested.url ?? '', 'https://localhost');
     const env = {
       PATH: process.env.PATH,
       GIT_PROJECT_ROOT: root,
       GIT_HTTP_EXPORT_ALL: '1',
       PATH_INFO: pathname,
       QUERY_STRING: search.slice(1),
-      REQUEST_METHOD: asked.method,
-      CONTENT_TYPE: asked.headers['content-type'] ?? '',
-      HTTP_CONTENT_ENCODING: asked.headers['content-encoding'] ?? '',
-      HTTP_GIT_PROTOCOL: asked.headers['git-protocol'] ?? '',
+      REQUEST_METHOD: requested.method,
+      CONTENT_TYPE: requested.headers['content-type'] ?? '',
+      HTTP_CONTENT_ENCODING: requested.headers['content-encoding'] ?? '',
+      HTTP_GIT_PROTOCOL: requested.headers['git-protocol'] ?? '',
       REMOTE_USER: 'ann',
     };
     const backend = spawn('git', ['http-backend'], { env: env as unknown as NodeJS.ProcessEnv });
-    asked.pipe(backend.stdin);
+    requested.pipe(backend.stdin);
     const pieces: Buffer[] = [];
     backend.stdout.on('data', (piece: Buffer) => pieces.push(piece));
     backend.once('close', () => {
@@ -59,7 +59,7 @@ async function gitServer(root: string): Promise<{ server: Server; port: number; 
         .split('\r\n')
         .map((line) => line.split(': ') as [string, string]);
       const status = headers.find(([name]) => name === 'Status')?.[1];
-      answer.writeHead(Number(status?.slice(0, 3) ?? 200), Object.fromEntries(headers)).end(all.subarray(end + 4));
+      response.writeHead(Number(status?.slice(0, 3) ?? 200), Object.fromEntries(headers)).end(all.subarray(end + 4));
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -55,9 +55,9 @@ async function cluster() {
   const open = (ownId: 'one' | 'two', claims: string = ownId) =>
     openClusterKey({
       ...{ file: files[ownId], store, ownId, host: linuxHost(), logger: silentLogger, signal },
-      ask: async (address, request) => {
+      sendRequest: async (address, request) => {
         asked.push(address);
-        return { from: address.slice('/at/'.length), answer: await asks.answer(claims, request) };
+        return { from: address.slice('/at/'.length), response: await asks.respond(claims, request) };
       },
     });
   return { store, put, asks, asked, files, open };
@@ -105,9 +105,9 @@ test('non-members and nodes that are being removed do not get it', async () => {
   const { put, asks, open } = await cluster();
   await open('one');
   await put(memberKey('leaving'), encodeRecord(record('leaving', { wanted: 'gone' })));
-  for (const asker of ['stranger', 'leaving']) {
-    const answer = await asks.answer(asker, encodePeerRequest({ type: 'cluster-key' }));
-    assert.equal(JSON.parse(Buffer.from(answer).toString()), { type: 'cluster-key' });
+  for (const requester of ['stranger', 'leaving']) {
+    const response = await asks.respond(requester, encodePeerRequest({ type: 'cluster-key' }));
+    assert.equal(JSON.parse(Buffer.from(response).toString()), { type: 'cluster-key' });
   }
 });
 
@@ -127,7 +127,10 @@ test('a founder that reads the log from its beginning again, when it was alone, 
   });
   const opened = await openClusterKey({
     ...{ file: files.two, store: behind, ownId: 'two', host: linuxHost(), logger: silentLogger, signal },
-    ask: async (address, request) => ({ from: address.slice('/at/'.length), answer: await asks.answer('two', request) }),
+    sendRequest: async (address, request) => ({
+      from: address.slice('/at/'.length),
+      response: await asks.respond('two', request),
+    }),
   });
   assert.ok(opened.inUse!.equals(key));
 });

@@ -77,7 +77,10 @@ const join = (
     token,
     self: newcomer,
     isTooOldAt: async () => assert.unreachable('the member has named its version') as never,
-    ask: async (_address, request) => ({ from: answeredBy, answer: await service.answer('founder', newcomer.id, request) }),
+    sendRequest: async (_address, request) => ({
+      from: answeredBy,
+      response: await service.respond('founder', newcomer.id, request),
+    }),
   });
 
 async function refusal(attempt: Promise<unknown>): Promise<string> {
@@ -145,7 +148,7 @@ test('a node that shows a release before 1.3.0 is refused, and 1.3.0 gets the re
     const newcomer = { ...member(id, id), ...shown };
     const proof = joinProof('newcomer', hashOf(token.secret), id, 'founder', 'n', JSON.stringify(newcomer));
     const request = Buffer.from(JSON.stringify({ type: 'join', tokenId: token.id, nonce: 'n', member: newcomer, proof }));
-    const { type } = decodeJson<{ type: string }>(await service.answer('founder', id, request));
+    const { type } = decodeJson<{ type: string }>(await service.respond('founder', id, request));
     const record = store.get(memberKey(id));
     return [type, record && decodeJson<typeof memberFlags>(record.value).ownKeysOnly];
   }
@@ -161,14 +164,14 @@ test('a node that shows a release before 1.3.0 is refused, and 1.3.0 gets the re
 test('a join through a member that names no version fails if that member is too old', async () => {
   const { service } = await cluster();
   const self = member('new', 'new');
-  async function ask(_address: string, request: Uint8Array) {
+  async function sendRequest(_address: string, request: Uint8Array) {
     const isHello = decodeJson<{ type: string }>(request).type === 'hello';
     return {
       from: 'founder',
-      answer: isHello ? Buffer.from('{"type":"hello"}') : await service.answer('founder', 'new', request),
+      response: isHello ? Buffer.from('{"type":"hello"}') : await service.respond('founder', 'new', request),
     };
   }
-  const options = { random: systemRandom, address: '10.0.0.1:7420', token: await service.issueToken(60_000), self, ask };
+  const options = { random: systemRandom, address: '10.0.0.1:7420', token: await service.issueToken(60_000), self, sendRequest };
 
   const refused = joinCluster({ ...options, isTooOldAt: async () => true });
   assert.match(await refusal(refused), /^machine-1 runs a release before 1\.3\.0/);
@@ -279,19 +282,19 @@ test('a node inside the pod or Service CIDRs is rejected, unless the cluster alr
 
 test('a request to the API port gets the peer port in reply', async () => {
   const { service } = await cluster();
-  const ask = () => Promise.reject(new Error('read ECONNRESET'));
-  const asked = {
+  const sendRequest = () => Promise.reject(new Error('read ECONNRESET'));
+  const request = {
     token: await service.issueToken(60_000),
     self: member('newcomer', 'machine-2'),
-    ask,
+    sendRequest,
     isTooOldAt: async () => false,
   };
   assert.match(
-    await refusal(joinCluster({ random: systemRandom, ...asked, address: '10.0.0.1:6443' })),
+    await refusal(joinCluster({ random: systemRandom, ...request, address: '10.0.0.1:6443' })),
     /6443 is the API server port; use the peer port: 7420/,
   );
   assert.match(
-    await refusal(joinCluster({ random: systemRandom, ...asked, address: '10.0.0.1:7420' })),
+    await refusal(joinCluster({ random: systemRandom, ...request, address: '10.0.0.1:7420' })),
     /10\.0\.0\.1:7420: read ECONNRESET/,
   );
 });
@@ -318,8 +321,8 @@ test('a member of another cluster is found out by the newcomer', async () => {
 test('requests that are no requests are refused', async () => {
   const { service } = await cluster();
   for (const text of ['', '{', '{"type":"join"}', '{"type":"join","member":{"nodeName":"A B"}}']) {
-    const answer = JSON.parse(Buffer.from(await service.answer('founder', 'x', Buffer.from(text))).toString());
-    assert.is(answer.type, 'refused');
+    const response = JSON.parse(Buffer.from(await service.respond('founder', 'x', Buffer.from(text))).toString());
+    assert.is(response.type, 'refused');
   }
 });
 

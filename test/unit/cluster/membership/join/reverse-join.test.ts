@@ -47,12 +47,12 @@ async function world() {
   const inviter = new Inviter({
     network: linuxHost().network,
     ...{ ownId: 'home', store: Promise.resolve(store), clock, logger: silentLogger, signal: new AbortController().signal },
-    async ask(address, request) {
+    async sendRequest(address, request) {
       dialed.push(address);
       onDial();
-      const answer = await joiner.answer('home', request);
-      if (!answer) throw new Error('the invitation was not taken');
-      return { from: 'server', answer };
+      const response = await joiner.respond('home', request);
+      if (!response) throw new Error('the invitation was not taken');
+      return { from: 'server', response };
     },
   });
   /** Resolves with the members, or with the message of the failure. `failedDials`: after these, the member is reachable. */
@@ -61,9 +61,9 @@ async function world() {
       .join({
         ...{ address: '10.0.0.1:7420', token, self: recordOf('server', ip), random: linuxHost().random },
         isTooOldAt: async () => false,
-        async ask(_address, request, peer) {
+        async sendRequest(_address, request, peer) {
           if (peer !== 'home' && failedDials-- > 0) throw new Error('timed out');
-          return { from: 'home', answer: await service.answer('home', 'server', request) };
+          return { from: 'home', response: await service.respond('home', 'server', request) };
         },
       })
       .then(

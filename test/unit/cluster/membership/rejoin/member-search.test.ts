@@ -1,13 +1,13 @@
 /** Which member lists a node accepts from a peer that it does not know. */
 
 import * as assert from 'uvu/assert';
-import { askStrangers } from '../../../../../src/cluster/membership/rejoin/member-search.ts';
+import { queryStrangers } from '../../../../../src/cluster/membership/rejoin/member-search.ts';
 import { caPublicKeyOf, type MembersRequest, signMembers } from '../../../../../src/cluster/membership/rejoin/signed-members.ts';
 import type { Identity } from '../../../../../src/data-dir/identity.ts';
 import { linuxHost } from '../../../../../src/host/linux/index.ts';
 import { silentLogger as logger } from '../../../../../src/lib/logging/logger.ts';
 import { createCa, issueCertificate, renewCa, replaceCa } from '../../../../../src/records/pki.ts';
-import { type AskPeer, readPeerMessage } from '../../../../../src/rpc/peer-requests.ts';
+import { readPeerMessage, type SendPeerRequest } from '../../../../../src/rpc/peer-requests.ts';
 import { test } from '../../../../support/uvu.ts';
 
 const host = linuxHost();
@@ -16,11 +16,11 @@ const members = [{ id: 'new', nodeName: 'two', addresses: [] }];
 
 function found(respond: (request: MembersRequest) => unknown, trusted = ca) {
   const identity = { id: 'own', caPublicKey: caPublicKeyOf(trusted) } as Identity;
-  const ask: AskPeer = async (_address, request) => {
+  const sendRequest: SendPeerRequest = async (_address, request) => {
     const signed = respond({ from: 'own', nonce: String(readPeerMessage(request)?.nonce) });
-    return { from: 'new', answer: Buffer.from(JSON.stringify({ type: 'members', signed })) };
+    return { from: 'new', response: Buffer.from(JSON.stringify({ type: 'members', signed })) };
   };
-  return askStrangers({ identity, ask, host, logger }, [{ id: 'new', address: 'there' }]);
+  return queryStrangers({ identity, sendRequest, host, logger }, [{ id: 'new', address: 'there' }]);
 }
 
 test('the known CA is accepted, also after a renewal and after rotations', async () => {

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import type { JoinService } from '../../../../../src/cluster/membership/join/join.ts';
 import { MemberResponder } from '../../../../../src/cluster/membership/member-requests.ts';
 import { logDamage, noteDamage } from '../../../../../src/cluster/membership/replace/log-damage.ts';
-import { askForReplacement, finishReplacement, openState } from '../../../../../src/cluster/membership/replace/replacement.ts';
+import { finishReplacement, openState, requestReplacement } from '../../../../../src/cluster/membership/replace/replacement.ts';
 import type { ConsensusStore } from '../../../../../src/cluster/state/consensus-store.ts';
 import { pathsOf } from '../../../../../src/config/config.ts';
 import { type Identity, openIdentity, readIdentity, saveIdentity } from '../../../../../src/data-dir/identity.ts';
@@ -51,7 +51,7 @@ async function node(more: Partial<Identity> = {}) {
   await put(memberKey('old'), encodeRecord(record('old', 'one', { wanted: 'voter' })));
   await put(memberKey('other'), encodeRecord(record('other', 'two')));
   await put(nodeNameKey('one'), Buffer.from('"old"'));
-  const asks = new MemberResponder({
+  const requests = new MemberResponder({
     id: 'other',
     clusterKeys: () => [],
     store,
@@ -61,15 +61,15 @@ async function node(more: Partial<Identity> = {}) {
     loggedBy: async () => undefined,
     ca: async () => assert.unreachable() as never,
   });
-  const replace = (timeoutMs?: number, answered = (bytes: Uint8Array) => asks.answer('old', bytes)) =>
-    askForReplacement({
+  const replace = (timeoutMs?: number, responded = (bytes: Uint8Array) => requests.respond('old', bytes)) =>
+    requestReplacement({
       paths,
       identity,
       self: record('old', 'one', { incarnation: 4 }),
       members: [record('old', 'one'), record('other', 'two')],
       reason: 'rot',
       strangers: async () => [],
-      ask: async (_address, request) => ({ from: 'other', answer: await answered(request) }),
+      sendRequest: async (_address, request) => ({ from: 'other', response: await responded(request) }),
       host: linuxHost(),
       logger,
       ...(timeoutMs !== undefined && { timeoutMs }),
@@ -149,8 +149,10 @@ test('members that cannot be reached are no reason to suggest a quorum recovery'
 test('a single node reports that only a snapshot helps', async () => {
   const { paths, identity } = await node();
   const alone = { paths, identity, self: record('old', 'one'), members: [record('old', 'one')], reason: 'rot' };
-  const ask = async () => assert.unreachable() as never;
-  const { code, message } = await refusal(askForReplacement({ ...alone, ask, strangers: ask, host: linuxHost(), logger }));
+  const sendRequest = async () => assert.unreachable() as never;
+  const { code, message } = await refusal(
+    requestReplacement({ ...alone, sendRequest, strangers: sendRequest, host: linuxHost(), logger }),
+  );
   assert.is(code, 'LogDamaged');
   assert.match(message, 'kontiki backup restore');
   assert.is(readIdentity(linuxFiles, paths)?.replacement, undefined);
@@ -165,7 +167,7 @@ test('an identity that was removed is not replaced', async () => {
 
 test('no peer can replace another, nor use an invalid record', async () => {
   const { store } = await node();
-  const asks = new MemberResponder({
+  const requests = new MemberResponder({
     id: 'other',
     clusterKeys: () => [],
     store,
@@ -176,8 +178,8 @@ test('no peer can replace another, nor use an invalid record', async () => {
     ca: async () => assert.unreachable() as never,
   });
   const outcome = async (from: string, member: unknown) => {
-    const answer = await asks.answer(from, Buffer.from(JSON.stringify({ type: 'replace', member })));
-    return (JSON.parse(Buffer.from(answer).toString()) as { outcome: string }).outcome;
+    const response = await requests.respond(from, Buffer.from(JSON.stringify({ type: 'replace', member })));
+    return (JSON.parse(Buffer.from(response).toString()) as { outcome: string }).outcome;
   };
   assert.is(await outcome('stranger', record('new', 'one')), 'unknown');
   for (const bad of [undefined, {}, record('old', 'one'), { ...record('n/w', 'one') }]) {

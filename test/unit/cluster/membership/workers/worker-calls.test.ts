@@ -8,7 +8,7 @@ import { persistentVolumeClaims, persistentVolumes } from '../../../../../src/ma
 import { backupWanted } from '../../../../../src/machinery/volumes/backups.ts';
 import { localSource } from '../../../../../src/machinery/volumes/local.ts';
 import { encodeRecord, type MemberRecord, memberKey } from '../../../../../src/records/cluster-records.ts';
-import { askedCertificate } from '../../../../../src/records/node-certificate.ts';
+import { createCertificateRequest } from '../../../../../src/records/node-certificate.ts';
 import { createCa } from '../../../../../src/records/pki.ts';
 import { authorize } from '../../../../../src/rpc/authorize.ts';
 import type { SignedCertificate } from '../../../../../src/rpc/messages/pki.ts';
@@ -52,8 +52,8 @@ async function calls() {
   return { call, made, asked, ca };
 }
 
-const fails = (answer: Promise<unknown>, why: RegExp) =>
-  answer.then(
+const fails = (response: Promise<unknown>, why: RegExp) =>
+  response.then(
     () => assert.unreachable(),
     (error: Error) => assert.match(error.message, why),
   );
@@ -130,7 +130,7 @@ test('it gets backup keys only for PVCs on its own disk that request backups, wh
 
 test('its certificate is for its own name and addresses, whatever it asks for', async () => {
   const { call, ca: issuer } = await calls();
-  const { question } = await askedCertificate('kubernetes', ['10.0.0.9'], linuxHost());
+  const { question } = await createCertificateRequest('kubernetes', ['10.0.0.9'], linuxHost());
   const { cert, ca } = (await call('POST /cluster/certificate', question)) as SignedCertificate;
   assert.is(ca, issuer.cert);
   const made = new X509Certificate(cert);
@@ -141,7 +141,7 @@ test('its certificate is for its own name and addresses, whatever it asks for', 
   );
   for (const address of ['10.0.0.1', 'kubernetes.default']) {
     await fails(
-      call('POST /cluster/certificate', (await askedCertificate('w-name', [address], linuxHost())).question),
+      call('POST /cluster/certificate', (await createCertificateRequest('w-name', [address], linuxHost())).question),
       /the address does not belong to that node/,
     );
   }

@@ -76,13 +76,13 @@ test('a worker reports its status while the nodes that it queries fail one after
     members: () => [],
     settings: () => undefined,
   } as never);
-  const answer = routes['GET /status']!(undefined as never, new AbortController().signal);
+  const response = routes['GET /status']!(undefined as never, new AbortController().signal);
   while (pending.length < 3) await new Promise((resolve) => setImmediate(resolve));
   for (const { reject } of pending.toReversed()) {
     reject(new Error('socket hang up'));
     await new Promise((resolve) => setImmediate(resolve));
   }
-  assert.is(((await answer) as { nodeName: string }).nodeName, 'w');
+  assert.is(((await response) as { nodeName: string }).nodeName, 'w');
   process.off('unhandledRejection', note);
   assert.equal(unhandled, []);
 });
@@ -248,7 +248,7 @@ test('members are watched line by line, starting from a consistent read, and aga
     host: linuxHost(),
     store,
     applied: () => index,
-    asks: {} as MemberResponder,
+    responder: {} as MemberResponder,
     ca: {} as never,
     settings,
     client,
@@ -258,13 +258,13 @@ test('members are watched line by line, starting from a consistent read, and aga
   const seen: MemberUpdate[] = [];
   const waiting: { count: number; resolve: () => void }[] = [];
   const reached = (count: number) => new Promise<void>((resolve) => waiting.push({ count, resolve }));
-  let answer: Readable | undefined;
+  let response: Readable | undefined;
   const feed = memberFeed({
     relay: {
       stream: async (_name, _body, signal) => {
         const bytes = await routes['GET /cluster/members']({ worker: 'w' }, signal);
-        answer = Readable.from(bytes as AsyncIterable<Uint8Array>, { objectMode: false });
-        return answer as never;
+        response = Readable.from(bytes as AsyncIterable<Uint8Array>, { objectMode: false });
+        return response as never;
       },
     },
     onUpdate: async (update) => {
@@ -293,7 +293,7 @@ test('members can be watched while a diverged state is replaced, and again after
   await put(memberKey('b'), encodeRecord(record('b', { log: 'none' })));
   const routes = clusterRoutes({
     host: linuxHost(),
-    ...{ store, applied: () => 1, asks: {} as MemberResponder, ca: {} as never, clock: systemClock },
+    ...{ store, applied: () => 1, responder: {} as MemberResponder, ca: {} as never, clock: systemClock },
     settings: () => noSettings,
     client: (await testRegistry()).clientOf,
   });

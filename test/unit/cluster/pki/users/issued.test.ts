@@ -71,9 +71,9 @@ async function cluster() {
     });
   async function post<T>(credential: Credential, path: string, body: object): Promise<T> {
     const response = await open(credential, path, body);
-    const answer = await json(response);
-    assert.ok(response.statusCode! < 300, JSON.stringify(answer));
-    return answer as T;
+    const result = await json(response);
+    assert.ok(response.statusCode! < 300, JSON.stringify(result));
+    return result as T;
   }
 
   const client = first.api.client();

@@ -44,12 +44,12 @@ async function setUp() {
     const text = (data = '') => Buffer.from(data, 'base64').toString();
     const ca = text(clusters[0]?.cluster['certificate-authority-data']);
     const [cert, key] = [text(users[0]?.user['client-certificate-data']), text(users[0]?.user['client-key-data'])];
-    const ask = (path: string) =>
+    const sendRequest = (path: string) =>
       new Promise<number | undefined>((resolve, reject) => {
         const options = { host: '127.0.0.1', port, path, ca, cert, key, agent: false };
         https.get(options, (response) => resolve(response.resume().statusCode)).once('error', reject);
       });
-    return Promise.all(paths.map(ask));
+    return Promise.all(paths.map(sendRequest));
   };
   return { ...it, people: userAdmin, codes };
 }

@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert';
-import { answerMsMax, FileCalls } from '../../../../../src/host/linux/file-systems/file-calls.ts';
+import { FileCalls, responseMsMax } from '../../../../../src/host/linux/file-systems/file-calls.ts';
 import { errorCode } from '../../../../../src/lib/errors.ts';
 import { ManualClock } from '../../../../support/manual-clock.ts';
 import { test } from '../../../../support/uvu.ts';
@@ -16,7 +16,7 @@ function world() {
   async function start() {
     const process = {
       hasEnded: false,
-      async ask([path]: readonly unknown[]) {
+      async request([path]: readonly unknown[]) {
         if (path !== '/opt') await server.promise;
         return [Buffer.from('done')];
       },
@@ -41,7 +41,7 @@ test('a hung file system blocks one process, fails its own calls, and recovers',
   await clock.advance(1_000);
   assert.equal([await other, alive(), calls.unresponsive()], ['done', 2, []]);
 
-  await clock.advance(answerMsMax);
+  await clock.advance(responseMsMax);
   assert.equal(await Promise.all([...hung, run('/nas/later')]), Array(5).fill('MountUnresponsive'));
   assert.equal([alive(), calls.unresponsive()], [2, ['/nas (nfs4 nas:/media)']]);
 
@@ -55,7 +55,7 @@ test('a hung file system blocks one process, fails its own calls, and recovers',
 test('a slow file system fails nothing', async () => {
   const { clock, server, run } = world();
   const slow = [run('/nas/a'), run('/nas/b')];
-  await clock.advance(answerMsMax - 1);
+  await clock.advance(responseMsMax - 1);
   server.resolve();
   assert.equal(await Promise.all(slow), ['done', 'done']);
 });
@@ -63,23 +63,23 @@ test('a slow file system fails nothing', async () => {
 test('a detached mount is forgotten', async () => {
   const { clock, mounts, calls, run, alive } = world();
   void run('/nas');
-  await clock.advance(2 * answerMsMax);
+  await clock.advance(2 * responseMsMax);
   mounts.splice(1);
-  await clock.advance(answerMsMax);
+  await clock.advance(responseMsMax);
   assert.equal([calls.unresponsive(), calls.isOverdue('/nas'), alive()], [[], false, 0]);
 });
 
 test('a call that seems to hang on the root file system blocks no other path', async () => {
   const { clock, run } = world();
   const hung = run('/detached');
-  await clock.advance(2 * answerMsMax);
+  await clock.advance(2 * responseMsMax);
   assert.equal([await hung, await run('/opt')], ['MountUnresponsive', 'done']);
 });
 
 test('a call that must not take effect late is killed at its deadline', async () => {
   const { clock, run, alive } = world();
   const aliveAtFailure = run('/nas', true).then(alive);
-  await clock.advance(2 * answerMsMax);
+  await clock.advance(2 * responseMsMax);
   assert.is(await aliveAtFailure, 0);
 });
 

@@ -12,11 +12,11 @@ import { serverOf } from '../../../../../src/machinery/commands/kubeconfig/login
 import { test } from '../../../../support/uvu.ts';
 import { kubeconfigOf, type World, withMockApi } from './mock-api.ts';
 
-const ask = (options: AccessOptions) => withApi(options, (api) => api.ask<object>('GET', `/of/${api.namespace}`));
+const request = (options: AccessOptions) => withApi(options, (api) => api.request<object>('GET', `/of/${api.namespace}`));
 
 /** Sends one request with this kubeconfig, and returns what the API saw. */
 async function askedBy(world: World, cluster: Cluster, user: User) {
-  await ask({ kubeconfig: world.write('config', kubeconfigOf('a', cluster, user)) });
+  await request({ kubeconfig: world.write('config', kubeconfigOf('a', cluster, user)) });
   return world.asked.at(-1)!;
 }
 
@@ -65,8 +65,8 @@ printf '{"status": {"token": "t%s", "expirationTimestamp": "%s"}}' "$(wc -l <${w
     const tokensOf = async (until: string) => {
       const kubeconfig = world.write('config', kubeconfigOf('a', world.cluster, user(until)));
       await withApi({ kubeconfig }, async (api) => {
-        await Promise.all([api.ask('GET', '/'), api.ask('GET', '/')]);
-        await api.ask('GET', '/');
+        await Promise.all([api.request('GET', '/'), api.request('GET', '/')]);
+        await api.request('GET', '/');
       });
       return world.asked.splice(0).map(({ headers }) => headers.authorization);
     };
@@ -138,8 +138,8 @@ test('an IP address as tls-server-name is checked against the certificate', () =
   withMockApi({}, async (world) => {
     const named = (name: string) => ({ ...world.cluster, server: `https://localhost:${world.port}`, 'tls-server-name': name });
     await withApi({ kubeconfig: world.write('config', kubeconfigOf('a', named('127.0.0.1'), {})) }, async (api) => {
-      await api.ask('GET', '/');
-      await api.ask('GET', '/');
+      await api.request('GET', '/');
+      await api.request('GET', '/');
     });
     assert.is(new Set(world.asked.map(({ from }) => from)).size, 1, 'the connection is reused');
     for (const other of ['127.0.0.2', '::1', '[::1]'])
@@ -165,7 +165,7 @@ test('of several files the first decides, and options name other parts', () =>
     b.clusters.push({ name: 'a', cluster: nowhere });
     process.env.KUBECONFIG = [`${world.dir}/none`, world.write('a', a), world.write('b', b)].join(':');
     const seen = async (options: AccessOptions) => {
-      await ask(options);
+      await request(options);
       return `${asked.at(-1)?.path} ${asked.at(-1)?.headers.authorization}`;
     };
     assert.is(await seen({}), '/of/a-space Bearer a');

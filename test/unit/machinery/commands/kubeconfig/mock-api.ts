@@ -11,7 +11,7 @@ import type { Cluster, User } from '../../../../../src/machinery/commands/kubeco
 import { withoutKontiki } from '../../../../support/isolation.ts';
 import { testCa } from '../../../api/certificates.ts';
 
-export interface Asked {
+export interface SentRequest {
   path: string;
   /** The name in the client's certificate. */
   name: string | undefined;
@@ -30,21 +30,21 @@ export interface World {
   /** A user's certificate in PEM. */
   identity(name: string): Promise<{ cert: string; key: string }>;
   /** The requests received, oldest first. */
-  asked: Asked[];
+  asked: SentRequest[];
   /** Writes a file below the directory and returns its path. */
   write(name: string, content: string | object): string;
 }
 
 const own = ['HOME', 'KUBECONFIG', 'HTTPS_PROXY', 'https_proxy', 'NO_PROXY', 'no_proxy'];
 
-/** `answer`: the reply to all requests, or a function of each; a Status with a `code` is an error. */
+/** `result`: the reply to all requests, or a function of each; a Status with a `code` is an error. */
 export async function withMockApi(
-  answer: object | ((asked: string) => object),
+  result: object | ((requested: string) => object),
   run: (world: World) => Promise<void>,
 ): Promise<void> {
   const ca = await testCa();
   const dir = mkdtempSync(join(tmpdir(), 'kontiki-kubeconfig-'));
-  const asked: Asked[] = [];
+  const asked: SentRequest[] = [];
   const tls = { ca: ca.ca, ...(await ca.issue('CN=server', ['api.example'])), requestCert: true };
   const server = createServer({ ...tls, rejectUnauthorized: false }, (request, response) => {
     const name = (request.socket as TLSSocket).getPeerCertificate().subject?.CN;
@@ -55,7 +55,7 @@ export async function withMockApi(
       from: request.socket.remotePort,
     });
     request.resume();
-    const replyBody = typeof answer === 'function' ? answer(`${request.method} ${request.url}`) : answer;
+    const replyBody = typeof result === 'function' ? result(`${request.method} ${request.url}`) : result;
     response.statusCode = 'code' in replyBody ? Number(replyBody.code) : 200;
     response
       .setHeader('content-type', 'application/json')

@@ -130,7 +130,7 @@ test('a changed Service does not read the backends of other Services', () => {
 
 test('a service in a range that came later gets this range a way, one with an address of its own does not', async () => {
   let given = ['10.43.0.0/16'];
-  let asked = 0;
+  let requests = 0;
   const serviceAt = (name: string, clusterIP: string, more = {}) =>
     ({ metadata: { namespace: 'x', name }, spec: { clusterIP, ports: [{ port: 80 }], ...more } }) as unknown as Service;
   const known = new Map([['a', serviceAt('a', '10.43.0.5', { externalIPs: ['192.0.2.1'] })]]);
@@ -150,7 +150,7 @@ test('a service in a range that came later gets this range a way, one with an ad
     node: () => ({ metadata: { name: 'm' } }) as never,
     network: { setServices: async (_, ranges) => void written.push(ranges.join()) },
     ranges: async () => {
-      asked++;
+      requests++;
       return given;
     },
   });
@@ -161,7 +161,7 @@ test('a service in a range that came later gets this range a way, one with an ad
   given = [...given, '10.44.0.0/24'];
   emit({ object: later });
   await new Promise((resolve) => setImmediate(resolve));
-  assert.equal([written, asked], [['10.43.0.0/16', '10.43.0.0/16,10.44.0.0/24'], 2]);
+  assert.equal([written, requests], [['10.43.0.0/16', '10.43.0.0/16,10.44.0.0/24'], 2]);
 });
 
 test("a node that gets a zone prefers that zone's pods at once", async () => {

@@ -52,8 +52,8 @@ async function recoverIn(dir: string, from: string[] = [], nodeName = 'one') {
     onInspected: (seen) => {
       inspected = seen;
     },
-    confirm: async (asked) => {
-      plan = asked;
+    confirm: async (requested) => {
+      plan = requested;
       return true;
     },
   });

@@ -94,18 +94,19 @@ const explained: readonly Explained[] = [
   kind(helmCharts, 'helmchart', explainHelmChart),
 ];
 
-/** Like `objectAsked`. Of Traefik's two groups, a type without a group means the one that has the object. */
+/** Like `requestedObject`. Of Traefik's two groups, a type without a group means the one that has the object. */
 export async function objectIn(namespace: string, of: string, sources: Sources): Promise<Explained & { name: string }> {
-  const asked = objectAsked(of);
+  const requested = requestedObject(of);
   const [current, old] = ingressRoutes;
-  if (asked.resource !== current || of.slice(0, of.indexOf('/')).includes('.')) return asked;
+  if (requested.resource !== current || of.slice(0, of.indexOf('/')).includes('.')) return requested;
 
-  const isOld = (await sources.lacks(current!, namespace, asked.name)) && !(await sources.lacks(old!, namespace, asked.name));
-  return isOld ? objectAsked(`${old!.resource}.${old!.group}/${asked.name}`) : asked;
+  const isOld =
+    (await sources.lacks(current!, namespace, requested.name)) && !(await sources.lacks(old!, namespace, requested.name));
+  return isOld ? requestedObject(`${old!.resource}.${old!.group}/${requested.name}`) : requested;
 }
 
 /** Parses `pod/web` or `deployments.apps/web`. Throws StatusError 400 for an unknown kind. */
-export function objectAsked(of: string): Explained & { name: string } {
+export function requestedObject(of: string): Explained & { name: string } {
   const at = of.indexOf('/');
   const [kind, name] = [of.slice(0, at).toLowerCase(), of.slice(at + 1)];
   if (at < 1 || !name || name.includes('/')) throw badRequest(`invalid object "${of}": use TYPE/NAME, such as pod/web`);

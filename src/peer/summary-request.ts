@@ -6,9 +6,9 @@ import { jsonPoller } from '../host/json-poller.ts';
 /** By then the leader has declared the node lost. The agent is asked again on a new connection. */
 const timeoutMs = 15_000;
 
-type Ask = (signal: AbortSignal) => Promise<Summary | undefined>;
+type RequestSummary = (signal: AbortSignal) => Promise<Summary | undefined>;
 
 /** Resolves with undefined when the agent does not respond. That needs no log line: `agentReady: false` in the heartbeat reports it. */
-export function summaryReader({ sockets, alignedClock: clock }: Host, socketPath: string): Ask {
-  return jsonPoller({ sockets, socketPath, url: '/summary', clock, timeoutMs }) as Ask;
+export function summaryReader({ sockets, alignedClock: clock }: Host, socketPath: string): RequestSummary {
+  return jsonPoller({ sockets, socketPath, url: '/summary', clock, timeoutMs }) as RequestSummary;
 }

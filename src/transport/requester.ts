@@ -8,13 +8,13 @@ import type { Logger } from '../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../lib/time/clock.ts';
 import { abortConnection, type Connections } from './connections.ts';
 import { TransportError } from './errors.ts';
-import { askOver, askTimeoutMs } from './requests.ts';
-import type { Answer, PeerId } from './types.ts';
+import { requestOver, requestTimeoutMs } from './requests.ts';
+import type { PeerId, TransportResponse } from './types.ts';
 
 /** A member redials a lost one within this time (link.ts). A peer that has not connected by then is unreachable. */
 const inboundWaitMs = 3_000;
 
-export interface AskerOptions {
+export interface RequesterOptions {
   connections: Connections;
   dial: (address: string, signal: AbortSignal) => Promise<Connection>;
   /** The connection of a member's link, while that is up. */
@@ -27,21 +27,21 @@ export interface AskerOptions {
  * `peer`: the peer expected at the address. Another may respond there. Rejects with TransportError 'AskFailed', or the signal's
  * reason.
  */
-export async function ask(
-  options: AskerOptions,
+export async function sendRequest(
+  options: RequesterOptions,
   { address, peer }: { address: string; peer: PeerId | undefined },
   request: Uint8Array,
   signal: AbortSignal,
-): Promise<Answer> {
+): Promise<TransportResponse> {
   const { connections, linkTo, logger } = options;
-  const bounded = AbortSignal.any([signal, AbortSignal.timeout(askTimeoutMs)]);
+  const bounded = AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]);
   const existing = peer === undefined ? undefined : (linkTo(peer) ?? connections.asking(peer));
   const connection = existing ?? (await connect(options, address, peer, bounded));
-  if (existing) connections.askStarted(existing);
+  if (existing) connections.requestStarted(existing);
   try {
-    return { from: connection.remotePeer.toString(), answer: await askOver(connection, request, bounded, logger) };
+    return { from: connection.remotePeer.toString(), response: await requestOver(connection, request, bounded, logger) };
   } finally {
-    connections.askEnded(connection);
+    connections.requestEnded(connection);
     if (!existing && connection.direction === 'outbound') close(connection);
   }
 }
@@ -49,9 +49,9 @@ export async function ask(
 const close = (connection: Connection) =>
   abortConnection(connection, new TransportError('AskFailed', 'the request has completed'));
 
-/** The caller must call `askEnded` for the result. */
+/** The caller must call `requestEnded` for the result. */
 async function connect(
-  options: AskerOptions,
+  options: RequesterOptions,
   address: string,
   peer: PeerId | undefined,
   signal: AbortSignal,
@@ -62,12 +62,12 @@ async function connect(
   const { promise, resolve, reject } = Promise.withResolvers<Connection>();
   const take = (connection: Connection) => {
     over.abort();
-    connections.askStarted(connection);
+    connections.requestStarted(connection);
     resolve(connection);
   };
   if (peer !== undefined) connections.onInbound(peer, take, over.signal);
   connections
-    .dialToAsk(address, () => dial(address, signal))
+    .dialForRequest(address, () => dial(address, signal))
     .then(
       (connection) => (over.signal.aborted ? close(connection) : take(connection)),
       async (error: unknown) => {

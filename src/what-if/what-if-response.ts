@@ -1,4 +1,4 @@
-/** The answer of `kontiki what-if`: each pod's outcome, as data and as text. */
+/** The response of `kontiki what-if`: each pod's outcome, as data and as text. */
 
 import { linesText } from '../lib/text/printable.ts';
 import { adviceLines } from '../machinery/diagnosis/advice.ts';
@@ -29,13 +29,13 @@ export interface PodOutcome {
   why?: string;
 }
 
-export interface WhatIfAnswer extends Pick<NodeFailure, 'effects' | 'harm'> {
+export interface WhatIfResponse extends Pick<NodeFailure, 'effects' | 'harm'> {
   about: string;
   pods: PodOutcome[];
   fixes: string[];
   /** Only for a volume's move: the nodes on which its pods could run. */
   targets?: string[];
-  /** The whole answer as text. */
+  /** The whole response as text. */
   text: string;
 }
 
@@ -107,13 +107,13 @@ export function podOutcomesOf(
   ];
 }
 
-/** An answer in which no pod is placed. */
-export function plainAnswer(found: Omit<WhatIfAnswer, 'pods' | 'text'>): WhatIfAnswer {
+/** A response in which no pod is placed. */
+export function plainResponse(found: Omit<WhatIfResponse, 'pods' | 'text'>): WhatIfResponse {
   return { ...found, pods: [], text: textOf(found, { moved: [] }, () => 0) };
 }
 
 export function textOf(
-  { about, effects, fixes }: Pick<WhatIfAnswer, 'about' | 'effects' | 'fixes'>,
+  { about, effects, fixes }: Pick<WhatIfResponse, 'about' | 'effects' | 'fixes'>,
   { moved }: Pick<Outcome, 'moved'>,
   delayOf: (pod: Pod) => number,
 ): string {

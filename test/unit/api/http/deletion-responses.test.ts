@@ -3,7 +3,7 @@
 import * as assert from 'uvu/assert';
 import { suite } from '../../../support/uvu.ts';
 import { at, configMap, patch, pod, podSpec, post, remove } from '../bad-input/case.ts';
-import { type Answer, type ListeningApi, listeningApi } from '../listening.ts';
+import { type HttpResponse, type ListeningApi, listeningApi } from '../listening.ts';
 
 const test = suite<{ it: ListeningApi }>('answers of deletions');
 test.before(async (context) => {
@@ -19,14 +19,14 @@ interface Shown {
 }
 
 async function made(it: ListeningApi, path: string, body: object): Promise<void> {
-  const { path: to, ...ask } = post(path, body);
-  const { code, text } = await it.request(to, ask);
+  const { path: to, ...request } = post(path, body);
+  const { code, text } = await it.request(to, request);
   assert.is(code, 201, text);
 }
 
-const deleted = (it: ListeningApi, path: string): Promise<Answer> => {
-  const { path: to, ...ask } = remove(path);
-  return it.request(to, ask);
+const deleted = (it: ListeningApi, path: string): Promise<HttpResponse> => {
+  const { path: to, ...request } = remove(path);
+  return it.request(to, request);
 };
 
 test('most kinds answer with a status, without a code', async ({ it }) => {
@@ -55,8 +55,8 @@ test('a pod that goes at once shows that it had no grace', async ({ it }) => {
 test('removing the last finalizer returns the object without it', async ({ it }) => {
   await made(it, at.configMaps, { metadata: { name: 'held', finalizers: ['example.com/wait'] } });
   await deleted(it, `${at.configMaps}/held`);
-  const { path, ...ask } = patch(`${at.configMaps}/held`, 'merge', { metadata: { finalizers: null } });
-  const { metadata } = (await it.request(path, ask)).json() as unknown as Shown;
+  const { path, ...request } = patch(`${at.configMaps}/held`, 'merge', { metadata: { finalizers: null } });
+  const { metadata } = (await it.request(path, request)).json() as unknown as Shown;
   assert.is(metadata.finalizers, undefined);
   assert.is((await it.request(path)).code, 404);
 });
@@ -66,8 +66,8 @@ test('deleting a job without a propagation policy warns about its pods', async (
   for (const query of ['', '?propagationPolicy=Orphan', '?propagationPolicy=Background']) {
     await made(it, at.jobs, { metadata: { name: 'a' }, spec: { template: { spec: podSpec({ restartPolicy: 'Never' }) } } });
     warnings.push((await deleted(it, `${at.jobs}/a${query}`)).headers.warning);
-    const { path, ...ask } = patch(`${at.jobs}/a`, 'merge', { metadata: { finalizers: null } });
-    await it.request(path, ask);
+    const { path, ...request } = patch(`${at.jobs}/a`, 'merge', { metadata: { finalizers: null } });
+    await it.request(path, request);
   }
   const text =
     'child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this warning';

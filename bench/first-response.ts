@@ -1,5 +1,5 @@
 /**
- * Polls pods over HTTP from a node's network namespace. `ask(ip)` resolves with the wall time of the first response. One process
+ * Polls pods over HTTP from a node's network namespace. `request(ip)` resolves with the wall time of the first response. One process
  * makes all requests, so that no sample includes its startup.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -14,7 +14,7 @@ const againFactor = 1.25;
 const silenceMsMax = 1_000;
 const here = fileURLToPath(import.meta.url);
 
-export class FirstAnswer {
+export class FirstResponse {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<string, (wallMs: number) => void>();
 
@@ -28,7 +28,7 @@ export class FirstAnswer {
     });
   }
 
-  ask(ip: string): Promise<number> {
+  request(ip: string): Promise<number> {
     return new Promise((resolve) => {
       this.#waiting.set(ip, resolve);
       this.#child.stdin!.write(`${ip}\n`);
@@ -41,11 +41,11 @@ export class FirstAnswer {
 }
 
 /** Backs off, because client and server share the CPUs. */
-function ask(ip: string, waitMs = againMs): void {
-  let answered = false;
+function request(ip: string, waitMs = againMs): void {
+  let responded = false;
   const socket = connect({ host: ip, port, timeout: silenceMsMax }, () => socket.write('GET / HTTP/1.0\r\n\r\n'));
   socket.once('data', () => {
-    answered = true;
+    responded = true;
     console.log(`${ip} ${performance.timeOrigin + performance.now()}`);
     socket.destroy();
   });
@@ -53,12 +53,12 @@ function ask(ip: string, waitMs = againMs): void {
   // 'close' follows, as it does when the server disconnects without a response.
   socket.on('error', () => {});
   socket.on('close', () => {
-    if (!answered) setTimeout(() => ask(ip, waitMs * againFactor), waitMs);
+    if (!responded) setTimeout(() => request(ip, waitMs * againFactor), waitMs);
   });
 }
 
 if (process.argv[1] === here) {
   const input = createInterface({ input: process.stdin });
-  input.on('line', (ip) => ask(ip));
+  input.on('line', (ip) => request(ip));
   input.on('close', () => process.exit(0));
 }
