@@ -1,5 +1,6 @@
 /** Finds the Ingresses and IngressRoutes that the built-in proxy now serves more strictly, as ingress-nginx and Traefik do. */
 import type { Ingress } from '../../machinery/kinds/kind-types.ts';
+import type { KubeObject } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { accessRulesOf } from '../../routing/access.ts';
 import { attempt, RoutingError } from '../../routing/errors.ts';
@@ -14,7 +15,7 @@ import type { BackendOptions } from '../../routing/model.ts';
 import { readable } from '../../routing/readable.ts';
 import type { RouteOptions } from '../../routing/route-options.ts';
 import { traefikRouting } from '../../routing/traefik/routing.ts';
-import { ingressRoutes, middlewares } from '../../routing/traefik/types.ts';
+import { ingressRoutes, middlewares, tlsOptions } from '../../routing/traefik/types.ts';
 import { noTraefik, type TraefikView } from '../../routing/traefik/view.ts';
 import { accessListIn, fieldsIn, isMapping, textsIn } from '../../routing/values.ts';
 import { anyOf, type Finder, objects, type Survey } from './survey.ts';
@@ -123,3 +124,12 @@ export const withMisshapenGuards: Finder = anyOf(
     }),
   ),
 );
+
+/** 1.3.0 only warned of these, if it could serve them. */
+export const withMistypedFields: Finder = async (survey) => {
+  // It loads the API's validation and CEL, which the other upgrade commands do not need.
+  const { refusalCheckOf } = await import('../../cluster/upgrade/traefik/cli.ts');
+  return anyOf(
+    ...[...ingressRoutes, ...middlewares, ...tlsOptions].map((kind) => objects<KubeObject>(kind, refusalCheckOf(kind))),
+  )(survey);
+};

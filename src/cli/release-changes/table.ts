@@ -14,6 +14,7 @@ import {
   withAffinity,
   withHostsTls,
   withMisshapenGuards,
+  withMistypedFields,
   withMistypedGuards,
   withNginxDefaults,
   withRateLimits,
@@ -124,6 +125,12 @@ export const releaseChanges: readonly ReleaseChange[] = [
     affected: withTraefikGuards,
   },
   {
+    name: 'traefik-field-types',
+    change: 'a Traefik object with a mistyped field, such as permanent: "true", is still served, but cannot be created again',
+    fix: 'correct the fields that kubectl apply warns of',
+    affected: withMistypedFields,
+  },
+  {
     name: 'ingress-mistyped-rules',
     change: 'an access rule whose annotation has a mistyped name or prefix, or no prefix, closes its paths',
     fix: 'correct the annotation, which then applies, or remove it',
@@ -150,7 +157,7 @@ export const releaseChanges: readonly ReleaseChange[] = [
   {
     name: 'compose-convert',
     change: 'compose convert keeps the values of variables in Secrets, so its new manifests can replace pods',
-    fix: 'before you apply them, save files outside volumes, and delete the Jobs',
+    fix: 'before you apply them, save files outside volumes, and delete the Jobs; compose up takes such a project over only with --isolate',
     affected: convertedWorkloads,
   },
   {
@@ -162,7 +169,7 @@ export const releaseChanges: readonly ReleaseChange[] = [
   {
     name: 'compose-old-projects',
     change:
-      "a Compose project that 1.0.0 or earlier has created gets virtual IPs, its own network, and builds from Docker's files",
+      "a Compose project that began with convert, or with 1.0.0 or earlier, gets virtual IPs, its own network, and builds from Docker's files",
     fix: "set deploy.endpoint_mode: dnsrr where a program compares a client's address with a name; compose up asks for any other step",
     affected: oldComposeProjects,
   },

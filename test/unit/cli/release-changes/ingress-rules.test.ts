@@ -40,6 +40,7 @@ const objects: Record<string, object[]> = {
     traefikObject('chain', { chain: 'auth' }),
     traefikObject('auth', { forwardAuth: { address: 'http://auth.shop.svc/' } }),
     traefikObject('strip', { stripPrefix: { prefixes: ['/a'] } }),
+    traefikObject('quoted', { redirectScheme: { scheme: 'https', permanent: 'true' } }),
     traefikObject('rate', { rateLimit: { average: 5 } }),
     traefikObject('cors', { headers: { accessControlAllowOriginList: ['https://*.c.test'] } }),
   ],
@@ -66,6 +67,7 @@ for (const [name, expected] of Object.entries({
   'ingress-cors-origins': ['Ingress shop/api', 'Middleware shop/cors'],
   'ingress-mistyped-rules': ['Ingress shop/typo'],
   'access-lists': ['Middleware shop/listed', 'Middleware shop/host', 'Middleware shop/chain', 'KongPlugin shop/staff'],
+  'traefik-field-types': ['Middleware shop/listed', 'Middleware shop/host', 'Middleware shop/chain', 'Middleware shop/quoted'],
   'traefik-guards': ['IngressRoute shop/early', 'Ingress shop/admin'],
 }))
   test(`${name} names only the affected objects of the built-in controller`, async () => {
