@@ -28,10 +28,9 @@ const isCommon = (option: Option) =>
 function commandsPage(program: Command): string {
   const recurring = recurringRows(leavesOf(program));
   const sections = commandsByTopic(program).map(([topic, commands]) => {
-    const links = commands
-      .flatMap(leavesOf)
-      .map(pathOf)
-      .map((path) => `[${path}](#kontiki-${path.replaceAll(' ', '-')})`);
+    const links = commands.map(
+      (command) => `[${command.name()}](#kontiki-${pathOf(leavesOf(command)[0]!).replaceAll(' ', '-')})`,
+    );
     return [`## ${topic}`, links.join(', '), ...commands.flatMap((command) => sectionsOf(command, recurring))].join('\n\n');
   });
   return `# Commands
@@ -129,7 +128,9 @@ function commandSection(command: Command, sharedRows: string[], recurring: strin
 
   // The heading and the usage already show the bare command, and its JSON form.
   const examples = examplesOf(command).filter((example) => ![name, `${name} -o json`].includes(example));
-  if (examples.length > 0) blocks.push(['```sh', ...examples, '```'].join('\n'));
+  // Examples with only one more word repeat the usage or an option.
+  const isWorthShowing = examples.some((example) => example.slice(name.length).trim().includes(' '));
+  if (isWorthShowing) blocks.push(['```sh', ...examples, '```'].join('\n'));
 
   return blocks.join('\n\n');
 }

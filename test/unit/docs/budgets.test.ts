@@ -4,9 +4,9 @@ import * as assert from 'uvu/assert';
 import { pageCommands, pageText } from '../../long/ordinary/page.ts';
 import { test } from '../../support/uvu.ts';
 
-const wordsMax = 28_000;
+const wordsMax = 23_900;
 const pageWordsMax = 1_000;
-const referenceWordsMax = 85_000;
+const referenceWordsMax = 83_500;
 const knownIssuesMax = 30;
 
 /** Lists for look-up, which nobody reads through. */
