@@ -14,9 +14,9 @@ PATH=$PWD/programs:$PATH
 [ "$1" != network ] || bash scripts/install.sh iperf3 dnsperf unbound
 [ "$1" != ingress ] || bash scripts/install.sh nginx-light wrk
 
-[ "$1" != one-node ] || { bash scripts/install.sh containerd containernetworking-plugins iptables && npm run --silent build; }
+[[ $1 != one-node && $1 != wide ]] || { bash scripts/install.sh containerd containernetworking-plugins iptables && npm run --silent build; }
 [ "$1" != pulls ] || bash scripts/install.sh containerd docker-registry ca-certificates openssl zstd
-[ "$1" != ui ] || bash scripts/install.sh chromium-headless-shell
+[[ $1 != ui && $1 != wide ]] || bash scripts/install.sh chromium-headless-shell
 
 [ "$1" != volumes ] || bash scripts/install.sh fio postgresql-15
 [ "$1" != mirrored-resync ] || bash scripts/install.sh postgresql-15
@@ -33,7 +33,7 @@ fi
 [ "$1" != mirrored-resync ] || exec unshare --mount --net node_modules/.bin/node "bench/$1.ts" "${@:2}"
 
 # These do not need Debian's etcd.
-if [ "$1" = audit ] || [ "$1" = lived-in ] || [ "$1" = pulls ] || [ "$1" = volume-backups ] || [ "$1" = ui ] || [ "$1" = history-reach ] || [[ $1 = ingress* ]] || [ "$1" = dns-cost ] || [ "$1" = overload ] || [ "$1" = readers ] || [ "$1" = log-search ] || [ "$1" = volumes ] || [ "$1" = failover ]; then
+if [ "$1" = audit ] || [ "$1" = lived-in ] || [ "$1" = pulls ] || [ "$1" = volume-backups ] || [ "$1" = ui ] || [ "$1" = history-reach ] || [[ $1 = ingress* ]] || [ "$1" = dns-cost ] || [ "$1" = overload ] || [ "$1" = readers ] || [ "$1" = log-search ] || [ "$1" = volumes ] || [ "$1" = failover ] || [ "$1" = wide ]; then
   exec node_modules/.bin/node --disable-warning=ExperimentalWarning "bench/$1.ts" "${@:2}"
 fi
 

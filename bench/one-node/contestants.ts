@@ -38,9 +38,9 @@ async function readyServer(credentials: Omit<RemoteServer, 'url'>): Promise<Remo
   return server;
 }
 
-export function prepareKontiki(launcher: string): Contestant {
+export function prepareKontiki(launcher: string, config: object = {}): Contestant {
   const agent = { cgroupRoot: basename(process.cwd()) };
-  writeFileSync('kontiki.yaml', JSON.stringify({ nodeName: 'solo', dataDir: resolve('data'), agent }));
+  writeFileSync('kontiki.yaml', JSON.stringify({ nodeName: 'solo', dataDir: resolve('data'), agent, ...config }));
   // An installed program does not look for changed sources either.
   process.env.KONTIKI_BUILT = '1';
 
@@ -98,7 +98,8 @@ export async function prepareKubernetes(scope: 'node' | 'control-plane'): Promis
         join(server, 'kube-apiserver'),
         `--etcd-servers=http://127.0.0.1:2379 ${tls} --client-ca-file=ca --token-auth-file=tokens --authorization-mode=Node,RBAC
         --service-cluster-ip-range=10.43.0.0/16 --service-account-issuer=https://kubernetes.default.svc
-        --service-account-key-file=signing --service-account-signing-key-file=signing`,
+        --service-account-key-file=signing --service-account-signing-key-file=signing
+        --kubelet-preferred-address-types=InternalIP`,
       );
       if (scope === 'node') {
         await until(() => existsSync('/run/containerd/containerd.sock'));

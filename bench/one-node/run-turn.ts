@@ -9,7 +9,12 @@ import type { Figure } from './types.ts';
  * Runs `script` in the namespaces of turn.sh. `contestant` is `kubernetes`, or Kontiki's launcher. After a failure, the directory
  * with its log stays. It is not in /tmp, which may be in memory, where an fsync costs nothing.
  */
-export async function runTurn(script: string, contestant: string, words: string[], { ownDisk = false } = {}): Promise<Figure[]> {
+export async function runTurn<T = Figure>(
+  script: string,
+  contestant: string,
+  words: string[],
+  { ownDisk = false } = {},
+): Promise<T[]> {
   const dir = mkdtempSync('/var/tmp/ktk-bench-');
   const cgroups = createCgroups(basename(dir));
 
@@ -25,5 +30,5 @@ export async function runTurn(script: string, contestant: string, words: string[
   for (const cgroup of [...cgroups, ...cgroups.map(ingressCgroupOf)].filter(existsSync)) await removeCgroup(cgroup);
   if (status !== 0) throw new Error(`the turn of ${contestant} failed; its log is ${dir}/output`);
   rmSync(dir, { recursive: true });
-  return JSON.parse(stdout) as Figure[];
+  return JSON.parse(stdout) as T[];
 }
