@@ -85,7 +85,9 @@ export const backups: Group = {
     change('kontiki backup resume', '\\S'),
     change('kontiki backup create state.backup', '^state.backup$', { after: 'ls' }),
     read('kontiki backup verify state.backup', '\\S'),
-    change('kontiki backup restore state.backup --yes --config spare.yaml', '^spare$', { after: 'ls' }),
+    change('kontiki backup restore state.backup --yes --config spare.yaml --cluster-key data/cluster.key', '^spare$', {
+      after: 'ls',
+    }),
 
     read('kontiki volume list', '$pvc'),
     read('kontiki top volumes', '\\S'),

@@ -48,7 +48,7 @@ export const compose: Group = {
     change('kontiki compose restart', '^RELEASE=first', release),
     change('kontiki compose stop', '^0$', { after: 'kontiki compose ps | grep -ci running || true' }),
     change('kontiki compose start', '^RELEASE=first', release),
-    change('RELEASE=second kontiki compose up -d', '^RELEASE=second', release),
+    change('RELEASE=second kontiki compose up', '^RELEASE=second', release),
     read('kontiki compose releases', '^2 '),
     change('kontiki compose rollback', '^RELEASE=first', release),
     change('kontiki compose down', '^No resources', { after: 'kubectl get deployments -A' }),
