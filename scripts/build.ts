@@ -3,7 +3,7 @@ import { copyFileSync, globSync, writeFileSync } from 'node:fs';
 import { utimes } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { programText } from '../src/host/linux/perl/programs.ts';
-import { bundle, bundlePrograms } from './bundle.ts';
+import { bundle, bundlePrograms, bundleWhole } from './bundle.ts';
 import { bundlePage } from './bundle-page.ts';
 import { generateSchemas } from './generate-schemas.ts';
 import { noticesFile, noticesText } from './package/notices.ts';
@@ -31,6 +31,7 @@ export async function buildProgram(out: string): Promise<string[]> {
       agent: 'src/agent/main.ts',
       dns: 'src/network/dns/main.ts',
       mirror: 'src/storage/replication/linux/main.ts',
+      puller: 'src/images/puller/main.ts',
       frequent: 'src/cli/frequent.ts',
     },
     out,
@@ -52,7 +53,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     lines,
   );
   // Whole, so that a command and its lazy imports share their modules' classes and state.
-  const commands = await bundlePrograms({ commands: 'src/cli/commands.ts' }, out, 'all', lines);
+  const commands = await bundlePrograms({ light: 'src/cli/light.ts', commands: 'src/cli/commands.ts' }, out, 'all', lines);
   const others = await bundle(
     {
       ...late,
@@ -60,21 +61,21 @@ export async function buildProgram(out: string): Promise<string[]> {
       witness: 'src/daemon/witness/linux/start.ts',
       backup: 'src/cluster/backup/linux/backup-process.ts',
       'volume-backup': 'src/storage/capture/capture-process.ts',
-      puller: 'src/images/puller/main.ts',
       'log-search': 'src/agent/server/log-search/thread.ts',
       parsers: 'src/daemon/linux/parsers.ts',
-      main: 'src/cli/main.ts',
+      'upgrade-check': 'src/cli/nodes/upgrade-check.ts',
     },
     out,
     lines,
   );
+  const starters = await bundleWhole({ 'run-program': 'src/lib/process/run-program.ts', main: 'src/cli/main.ts' }, out, lines);
   lines.write(out);
   writePerlPrograms(out);
   for (const program of globSync(['src/network/ingress/*.lua', 'scripts/package/client.cjs'])) {
     copyFileSync(program, `${out}/${basename(program)}`);
   }
 
-  const packages = packagesOf([...files, ...commands.files, ...others, ...page, ...descriptions]);
+  const packages = packagesOf([...files, ...commands.files, ...others, ...starters, ...page, ...descriptions]);
   writeFileSync(`${out}/${noticesFile}`, noticesText(librariesIn(packages)));
 
   // The launcher and the tests build again if a source is newer than this file. It is bundled last, so a failed build stays outdated.

@@ -73,12 +73,13 @@ const common = {
 } satisfies BuildOptions;
 const plugins = [builtInModules, unusedParts, addOns, ownVersion];
 
-/** The daemon and the commands are bundled separately: see bundlePrograms. */
+/** These lazy imports are entry points of other builds: see bundlePrograms. */
 const programsApart: Plugin = {
   name: 'programs apart',
   setup({ onResolve }) {
-    onResolve({ filter: /\/(daemon\/linux\/daemon|frequent|commands)\.ts$/ }, ({ path, kind }) =>
-      kind === 'dynamic-import' ? { path: `./${basename(path, '.ts')}.js`, external: true } : undefined,
+    onResolve(
+      { filter: /\/(daemon\/linux\/daemon|become-member|frequent|light|commands|upgrade-check)\.ts$/ },
+      ({ path, kind }) => (kind === 'dynamic-import' ? { path: `./${basename(path, '.ts')}.js`, external: true } : undefined),
     );
   },
 };
@@ -102,12 +103,34 @@ export function filesIn({ outputs }: Metafile): string[] {
  * Returns the bundled source files. With `lines`, which the caller writes to `outdir`, stack traces show source lines.
  */
 export async function bundle(entryPoints: Record<string, string>, outdir: string, lines?: SourceLineTable): Promise<string[]> {
+  const metafile = await writeModules(entryPoints, outdir, lines, { splitting: true });
+  for (const file of readdirSync(outdir)) {
+    if (file.startsWith('chunk-') && !(`${outdir}/${file}` in metafile.outputs)) rmSync(`${outdir}/${file}`);
+  }
+  return filesIn(metafile);
+}
+
+/** Like `bundle`, but without chunks, each of which would add a millisecond to a start. */
+export async function bundleWhole(
+  entryPoints: Record<string, string>,
+  outdir: string,
+  lines: SourceLineTable,
+): Promise<string[]> {
+  return filesIn(await writeModules(entryPoints, outdir, lines, { splitting: false }));
+}
+
+async function writeModules(
+  entryPoints: Record<string, string>,
+  outdir: string,
+  lines: SourceLineTable | undefined,
+  { splitting }: Pick<BuildOptions, 'splitting'>,
+): Promise<Metafile> {
   const { outputFiles, metafile } = await build({
     ...common,
     // Their order affects the output, and esbuild finds lazy imports in a different order each time.
     entryPoints: Object.fromEntries(Object.entries(entryPoints).sort(([a], [b]) => (a < b ? -1 : 1))),
     outdir,
-    splitting: true,
+    splitting,
     // The programs of bundlePrograms get it through run-program.js.
     inject: lines ? ['src/lib/process/source-lines-setup.ts'] : [],
     // Chunks are next to the entry points, because modules find other files by import.meta.url.
@@ -122,15 +145,12 @@ export async function bundle(entryPoints: Record<string, string>, outdir: string
     writeFileSync(script.path, script.contents);
     lines?.add(script.path, sourceMap);
   }
-  for (const file of readdirSync(outdir)) {
-    if (file.startsWith('chunk-') && !(`${outdir}/${file}` in metafile.outputs)) rmSync(`${outdir}/${file}`);
-  }
-  return filesIn(metafile);
+  return metafile;
 }
 
 /**
  * Bundles long-running and frequently started code. Each becomes one script, NAME.program.js, which can use V8's code cache, and
- * NAME.js, which runs it through src/lib/process/run-program.ts. Returns the bundled source files, and the entry points that `bundle`
+ * NAME.js, which runs it through run-program.js. Returns the bundled source files, and the entry points that `bundle`
  * must build for lazy imports, except for `parts`, which are inlined. A lazy import that is not inlined has its own copies of modules.
  */
 export async function bundlePrograms(
@@ -139,7 +159,7 @@ export async function bundlePrograms(
   parts: readonly string[] | 'all',
   lines: SourceLineTable,
 ): Promise<{ late: Record<string, string>; files: string[] }> {
-  const late: Record<string, string> = { 'run-program': 'src/lib/process/run-program.ts' };
+  const late: Record<string, string> = {};
   const unusedParts = new Set(parts === 'all' ? [] : parts);
   const lateImports: Plugin = {
     name: 'late imports',

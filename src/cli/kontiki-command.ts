@@ -7,6 +7,12 @@ import { KontikiCommand } from './tree/command.ts';
 import { helpLayout } from './tree/help.ts';
 
 export type AddCommands = (program: Command) => void;
+export type LoadGroup = () => Promise<AddCommands>;
+
+/** `groups` is by top-level word. Several words may have the same group. */
+export function loadGroups(groups: Record<string, LoadGroup>): Promise<AddCommands[]> {
+  return Promise.all([...new Set(Object.values(groups))].map((load) => load()));
+}
 
 export function programWith(groups: readonly AddCommands[]): Command {
   const program = new KontikiCommand('kontiki')

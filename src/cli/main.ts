@@ -1,10 +1,16 @@
 /** The `kontiki` command: runs the program and reports its failure. */
 import { inspect } from 'node:util';
 import { version } from '../lib/version.ts';
-import { frequentGroups } from './frequent-words.ts';
+import { isFrequent, isLight } from './program-words.ts';
 import { closedPipeExitCode, drained, isCausedByClosedPipe, tolerateClosedPipes } from './terminal/closed-pipe.ts';
 import { failureText } from './terminal/failure-text.ts';
 import { stderr, stdout } from './terminal/streams.ts';
+
+async function programFor(word: string) {
+  if (isFrequent(word)) return (await import('./frequent.ts')).programFor(word);
+  if (isLight(word)) return (await import('./light.ts')).programFor(word);
+  return (await import('./commands.ts')).programFor(word);
+}
 
 tolerateClosedPipes();
 try {
@@ -14,11 +20,7 @@ try {
     if (isBeingInstalled) await (await import('./nodes/upgrade-check.ts')).guardInstallation();
     stdout.write(`${version}\n`);
   } else {
-    const word = process.argv[2] ?? '';
-    const group = frequentGroups.get(word);
-    const program = group
-      ? await (await import('./frequent.ts')).programFor(group)
-      : await (await import('./commands.ts')).programForWord(word);
+    const program = await programFor(process.argv[2] ?? '');
     await program.parseAsync();
   }
 } catch (error) {

@@ -80,6 +80,8 @@ function mapFrame(frame: NodeJS.CallSite): string {
   return source ? String(frame).replace(`${file}:${line}:${column}`, () => source) : String(frame);
 }
 
+export const areStackTracesMapped = (): boolean => shared[lookupKey] !== undefined;
+
 /** Makes the stack traces of this thread name source lines. V8 calls the hook when `stack` is first read, not when an error is created. */
 export function mapStackTraces(lookup: SourceLookup): void {
   shared[lookupKey] = lookup;

@@ -2,9 +2,9 @@
 
 import type { Command } from 'commander';
 import * as assert from 'uvu/assert';
-import { programFor } from '../../../src/cli/frequent.ts';
-import { frequentGroups } from '../../../src/cli/frequent-words.ts';
+import { frequentGroups, programFor } from '../../../src/cli/frequent.ts';
 import { kontikiProgram } from '../../../src/cli/program.ts';
+import { isFrequent } from '../../../src/cli/program-words.ts';
 import { isGroup } from '../../../src/cli/reference.ts';
 import { commandAt, pathOf } from '../../../src/cli/tree/command.ts';
 import { commandsByTopic } from '../../../src/cli/tree/help.ts';
@@ -75,10 +75,10 @@ test('every visible command has a topic, a place and an example, and every examp
 });
 
 test('a frequent command parses as in the whole program', async () => {
-  for (const [word, group] of frequentGroups) {
+  for (const word of Object.keys(frequentGroups).filter(isFrequent)) {
     for (const example of runnable(commandAt(kontikiProgram(), [word])!).flatMap(({ declared }) => declared.examples)) {
       const line = example.replace(/^kontiki /, '');
-      assert.equal(parse(line, await programFor(group)).call, parse(line).call, line);
+      assert.equal(parse(line, await programFor(word)).call, parse(line).call, line);
     }
   }
 });
