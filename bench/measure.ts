@@ -1,4 +1,5 @@
 /** Samples and percentiles, and closed-loop load with a fixed number of clients. */
+import { forEachConcurrently } from '../src/lib/async/promises.ts';
 
 export interface Summary {
   count: number;
@@ -47,14 +48,5 @@ export async function closedLoop(
 }
 
 /** Calls `operation` `count` times, from `clients` concurrent loops. */
-export async function runConcurrently(
-  clients: number,
-  count: number,
-  operation: (number: number) => Promise<void>,
-): Promise<void> {
-  let next = 0;
-  const work = async () => {
-    while (next < count) await operation(next++);
-  };
-  await Promise.all(Array.from({ length: clients }, work));
-}
+export const runConcurrently = (clients: number, count: number, operation: (number: number) => Promise<void>): Promise<void> =>
+  forEachConcurrently(Array(count).keys(), clients, operation);

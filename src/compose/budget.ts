@@ -1,4 +1,6 @@
 /** Bounds what a project expands to. Aliases, variables, `extends` and `include` can each double a small file many times. */
+
+import { sizeText } from '../lib/text/size-text.ts';
 import { ComposeError } from './errors.ts';
 import { isList, isText, type Value } from './value.ts';
 
@@ -16,7 +18,10 @@ export class Budget {
     if (this.#leftBytes >= 0) return;
 
     const parts = 'aliases, variables, extends, includes, port ranges and the files of each service';
-    throw new ComposeError(location, `with its ${parts}, the project is larger than ${projectBytesMax >> 20} MiB; split it`);
+    throw new ComposeError(
+      location,
+      `with its ${parts}, the project is larger than ${sizeText(projectBytesMax, 'amount')}; split it`,
+    );
   }
 }
 

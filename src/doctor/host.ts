@@ -7,6 +7,7 @@ import type { NodeConfig } from '../config/config.ts';
 import { diskPolicyOf } from '../config/eviction-settings.ts';
 import { kernelSecurity } from '../host/kernel-security.ts';
 import { errorCode, errorMessage } from '../lib/errors.ts';
+import { sizeText } from '../lib/text/size-text.ts';
 import { shareDisk, shareInodes } from '../machinery/nodes/disk-shares.ts';
 import { haproxyFix, haproxyMissing, haproxyProbe, type KernelFeatures, kernelFix } from '../network/index.ts';
 import { type Finding, good, problem, warning } from './finding.ts';
@@ -110,17 +111,17 @@ export function examineDisk({ dataDir, agent }: Pick<NodeConfig, 'dataDir' | 'ag
   let dir = dataDir;
   while (!existsSync(dir)) dir = dirname(dir);
   const { blocks, bavail, bsize, files, ffree } = statfsSync(dir);
-  const freeGiB = ((bavail * bsize) / 2 ** 30).toFixed(1);
+  const free = sizeText(bavail * bsize, 'amount');
   if (ffree < shareInodes(files, diskPolicyOf(agent)).pulls) {
     const fix = `delete files on the disk of ${dir} (du --inodes finds them), or set dataDir to a directory on a larger disk`;
     return warning('disk', `only ${ffree} inodes free for images, volumes and logs`, fix);
   }
   if (bavail * bsize < shareDisk(blocks * bsize, diskPolicyOf(agent)).volumes) {
     const fix = `free up space on the disk of ${dir}, or set dataDir to a directory on a larger disk`;
-    return warning('disk', `only ${freeGiB} GiB free for images, volumes and logs`, fix);
+    return warning('disk', `only ${free} free for images, volumes and logs`, fix);
   }
   const ms = syncMs(dir);
-  const summary = `${freeGiB} GiB free, fsync latency ${ms.toFixed(1)} ms`;
+  const summary = `${free} free, fsync latency ${ms.toFixed(1)} ms`;
   if (ms < slowMs) return good('disk', summary);
   const fix = 'use an SSD for dataDir, or move the control-plane role to another node';
   return warning('disk', `${summary}, which delays every write to the cluster`, fix);

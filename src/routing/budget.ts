@@ -1,4 +1,6 @@
 /** Bounds the work for one object. Rules, hosts, chains and settings multiply, so a small object can expand without limit. Pure. */
+
+import { sizeText } from '../lib/text/size-text.ts';
 import { RoutingError } from './errors.ts';
 
 /** The largest object that the API stores needs about half of it, unless it repeats its parts. */
@@ -23,5 +25,5 @@ export class Budget {
 /** Made once: an object may go on to ask thousands of times, and each stack trace takes time. */
 const tooLarge = new RoutingError(
   'TooLarge',
-  `its rules and their settings expand to more than ${objectBytesMax >> 20} MiB; split it into several objects`,
+  `its rules and their settings expand to more than ${sizeText(objectBytesMax, 'amount')}; split it into several objects`,
 );

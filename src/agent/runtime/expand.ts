@@ -1,3 +1,4 @@
+import { sizeText } from '../../lib/text/size-text.ts';
 import { AgentError } from '../errors.ts';
 
 /** Linux starts no program with more than 6 MiB of variables and arguments. With more than this, the container waits. */
@@ -12,7 +13,7 @@ export class ExpansionBudget {
     this.#leftBytes -= text.length;
     if (this.#leftBytes >= 0) return text;
 
-    const size = `more than ${expandedBytesMax >> 20} MiB`;
+    const size = `more than ${sizeText(expandedBytesMax, 'amount')}`;
     throw new AgentError('ContainerConfig', `the variables or arguments expand to ${size}; mount large values as files`);
   }
 }

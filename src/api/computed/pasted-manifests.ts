@@ -3,6 +3,7 @@ import { isObject } from '../../lib/collections/json.ts';
 import { errorCode } from '../../lib/errors.ts';
 import { lookalikeSpaces } from '../../lib/text/lookalike-spaces.ts';
 import { nearest } from '../../lib/text/nearest.ts';
+import { sizeText } from '../../lib/text/size-text.ts';
 import { ManifestError, ManifestLimitError } from '../../machinery/errors.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
 import { ManifestReader } from '../../machinery/manifests/manifest-reader.ts';
@@ -25,7 +26,8 @@ const objectsMax = 200;
 /** No field has a longer name, and comparing one takes long. */
 const fieldNameMax = 200;
 
-const tooLarge = () => badRequest(`at most ${objectsMax} objects and ${bytesMax >> 20} MiB can be pasted: use kubectl apply`);
+const tooLarge = () =>
+  badRequest(`at most ${objectsMax} objects and ${sizeText(bytesMax, 'amount')} can be pasted: use kubectl apply`);
 
 /** StatusError 400 names the first mistake and its line. */
 export async function pastedObjects(text: Uint8Array, table: KindTable, pacer: Pacer): Promise<PastedObjects> {

@@ -5,6 +5,7 @@
 import { isObject, type JsonObject } from '../../lib/collections/json.ts';
 import { setOwnProperty } from '../../lib/collections/own-property.ts';
 import { countSteps } from '../../lib/step-limit.ts';
+import { sizeText } from '../../lib/text/size-text.ts';
 import { itemSchema, type JsonSchema, memberSchema, propertyOf } from '../../machinery/custom/json-schema.ts';
 import { copyJson } from '../../machinery/values/copy.ts';
 import { failure } from '../../machinery/values/status.ts';
@@ -78,7 +79,7 @@ class Defaulter {
     countSteps(10 * bytes);
     this.#addedBytes += bytes;
     if (this.#addedBytes > addedBytesMax) {
-      const message = `the defaults of the CRD add more than ${addedBytesMax >> 20} MiB to the object; use fewer items or smaller defaults`;
+      const message = `the defaults of the CRD add more than ${sizeText(addedBytesMax, 'amount')} to the object; use fewer items or smaller defaults`;
       throw failure(413, 'RequestEntityTooLarge', message);
     }
     this.hasChanged = true;

@@ -4,6 +4,7 @@
  */
 import { abortable } from '../../lib/async/deferred.ts';
 import { Semaphore } from '../../lib/async/semaphore.ts';
+import { sizeText } from '../../lib/text/size-text.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { accountableUser } from '../../machinery/access/user-slots.ts';
 import { failure } from '../../machinery/values/status.ts';
@@ -53,6 +54,6 @@ export class LargeWrites {
 }
 
 function tooMany() {
-  const message = `Too many requests: a user may write ${slotsPerUser} objects of more than ${largeWriteBytes >> 10} KiB at once. Please try again later.`;
+  const message = `Too many requests: a user may write ${slotsPerUser} objects of more than ${sizeText(largeWriteBytes, 'amount')} at once. Please try again later.`;
   return failure(429, 'TooManyRequests', message, { retryAfterSeconds: 1 });
 }

@@ -1,4 +1,6 @@
 /** A namespace's imported images, and the changes to them. Pure. */
+
+import { sizeText } from '../../lib/text/size-text.ts';
 import { type BlobDescriptor, type BuiltFor, imageQuotaAnnotation } from '../../machinery/pods/imported-images.ts';
 import { failure } from '../../machinery/values/status.ts';
 
@@ -76,8 +78,7 @@ export function withBlobs(catalog: Catalog, reserved: readonly StoredBlob[], quo
 
   const neededBytes = totalBytes(blobs);
   if (neededBytes > quotaBytes && neededBytes > totalBytes(catalog.blobs)) {
-    const mebibytes = (bytes: number) => `${Math.ceil(bytes / 2 ** 20)} MiB`;
-    const why = `the namespace's images would take ${mebibytes(neededBytes)}, but its quota is ${mebibytes(quotaBytes)}`;
+    const why = `the namespace's images would take ${sizeText(neededBytes, 'amount')}, but its quota is ${sizeText(quotaBytes, 'amount')}`;
     const fix = `run kontiki image prune, or ask an administrator to set the namespace's annotation ${imageQuotaAnnotation}`;
     throw failure(403, 'Forbidden', `${why}: ${fix}`);
   }

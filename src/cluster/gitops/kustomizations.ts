@@ -2,6 +2,7 @@
 import { basename, join } from 'node:path';
 import { tryParse } from '../../lib/collections/json.ts';
 import { KontikiError } from '../../lib/errors.ts';
+import { sizeText } from '../../lib/text/size-text.ts';
 import type { Pacer } from '../../machinery/manifests/pacer.ts';
 import type { DirectoryFs, DirectoryScan, FoundFile } from './directory.ts';
 import { InputSearch, type Inputs, kustomizationNames } from './manifests/kustomization.ts';
@@ -34,7 +35,8 @@ export async function findKustomizations(
     if (!found?.stamp || found.bytes > bytesMax) return false;
     if (!used.has(path)) bytes += found.bytes;
     used.add(path);
-    if (bytes > inputBytesMax) throw new KontikiError('EFBIG', `its kustomizations use more than ${inputBytesMax >> 20} MiB`);
+    if (bytes > inputBytesMax)
+      throw new KontikiError('EFBIG', `its kustomizations use more than ${sizeText(inputBytesMax, 'amount')}`);
     return true;
   };
   const search = new InputSearch(

@@ -7,6 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import { constants, createGunzip, createZstdDecompress, gunzipSync } from 'node:zlib';
 import { errorCode, errorMessage, ignoring } from '../../lib/errors.ts';
 import { removeScratch } from '../../lib/removal.ts';
+import { sizeText } from '../../lib/text/size-text.ts';
 import { compressionOf } from '../compression.ts';
 import { noteDeadChunk } from '../dead-chunks.ts';
 import { ImageError } from '../errors.ts';
@@ -131,7 +132,7 @@ async function decompress(
   await pipeline([Readable.from(whole(), { highWaterMark: 1 }), ...decompressorFor(start, windowLog), sink]).catch(
     (error: unknown) => {
       if (errorCode(error) !== 'ZSTD_error_frameParameter_windowTooLarge') throw error;
-      const why = `its zstd window is larger than ${2 ** (windowLog - 20)} MiB: compress it with a smaller one`;
+      const why = `its zstd window is larger than ${sizeText(2 ** windowLog, 'amount')}: compress it with a smaller one`;
       throw new ImageError('ImagePull', why, { needsLargerWindow: true, refusal: 'image-invalid' });
     },
   );

@@ -15,6 +15,7 @@ import {
   type Pair,
   type Scalar,
 } from 'yaml';
+import { sizeText } from '../../lib/text/size-text.ts';
 import { jsonDepthMax, tooDeepText } from './depth.ts';
 import { jsonInteger } from './exact-json.ts';
 import { duplicatesMax } from './json-text.ts';
@@ -116,7 +117,9 @@ export class NodePreparation {
     this.#bytes += extent.bytes;
     this.aliasBytes += extent.bytes;
     if (this.aliasBytes > aliasBytesMax)
-      throw new YamlProblem(`yaml: document contains excessive aliasing: aliases may add at most ${aliasBytesMax >> 20} MiB`);
+      throw new YamlProblem(
+        `yaml: document contains excessive aliasing: aliases may add at most ${sizeText(aliasBytesMax, 'amount')}`,
+      );
 
     // It keeps the alias' line, and may change without changing the anchor's node.
     return Object.create(node, { range: { value: alias.range } });

@@ -2,6 +2,7 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { isObject } from '../../lib/collections/json.ts';
 import { errorCode } from '../../lib/errors.ts';
+import { sizeText } from '../../lib/text/size-text.ts';
 import { readJson } from '../bodies/exact-json.ts';
 import { isQuickYaml } from '../bodies/yaml-aside.ts';
 import { ManifestLimitError } from '../errors.ts';
@@ -85,7 +86,10 @@ export function manifestObjects(manifest: string): KubeObject[] {
     const values = parsedDocuments(text, file, tally);
     // Such a document may be valid for Helm, and only past the limits of our parser.
     if (!values && text.length > objectBytesMax)
-      throw new ManifestLimitError({ file }, `cannot parse a document of more than ${objectBytesMax >> 20} MiB; split it`);
+      throw new ManifestLimitError(
+        { file },
+        `cannot parse a document of more than ${sizeText(objectBytesMax, 'amount')}; split it`,
+      );
     values?.forEach(add);
   }
   return objects;

@@ -1,5 +1,6 @@
 /** Splits a manifest file into documents, and parses one into plain data, which can cross threads and be cached. Pure. */
 import { isObject, tryParse } from '../../lib/collections/json.ts';
+import { sizeText } from '../../lib/text/size-text.ts';
 import { isQuickYaml } from '../bodies/yaml-aside.ts';
 import { readYaml, type YamlLocation, YamlProblem, type YamlText } from '../bodies/yaml-text.ts';
 import type { KubeObject } from '../kinds/types.ts';
@@ -125,7 +126,8 @@ function objectsIn(root: unknown, start: YamlLocation, objectsMax: number): Pick
     if (!name && !generateName) return refused(`this ${kind} has no metadata.name`);
     const object = withoutState(value as unknown as KubeObject);
     const json = JSON.stringify(object);
-    if (json.length > objectBytesMax) return refused(`this ${kind} is larger than ${objectBytesMax >> 20} MiB: split it`);
+    if (json.length > objectBytesMax)
+      return refused(`this ${kind} is larger than ${sizeText(objectBytesMax, 'amount')}: split it`);
     objects.push({ json, line, fieldLines: fieldLines(object, location) });
   }
   return { objects };

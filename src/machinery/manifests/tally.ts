@@ -1,4 +1,6 @@
 /** Limits what all documents of a source amount to, while they are read. Pure. */
+
+import { sizeText } from '../../lib/text/size-text.ts';
 import { ManifestLimitError } from '../errors.ts';
 
 /** Empty documents count too. */
@@ -24,7 +26,8 @@ export class Tally {
 
   addAliases(file: string, bytes: number): void {
     this.#aliasBytes += bytes;
-    if (this.#aliasBytes > aliasBytesMax) throw exceeded(file, `YAML aliases add more than ${aliasBytesMax >> 20} MiB in all`);
+    if (this.#aliasBytes > aliasBytesMax)
+      throw exceeded(file, `YAML aliases add more than ${sizeText(aliasBytesMax, 'amount')} in all`);
   }
 
   addObjects(file: string, count: number): void {

@@ -1,4 +1,6 @@
 /** The API that searches container logs, and how its results are merged and explained. Pure; runs in a browser too. */
+
+import { sizeText } from '../../lib/text/size-text.ts';
 import { counted, listed } from '../values/words.ts';
 import type { NamespaceScope } from './retained-logs.ts';
 
@@ -146,7 +148,7 @@ const gapTexts: Record<SearchGap, string> = {
   Unsupported: 'cannot search before an upgrade',
   Failed: 'failed',
   TimeLimit: `stopped after ${searchLimits.ms / 1_000} s; narrow the search, or simplify the pattern`,
-  ByteLimit: `stopped after ${searchLimits.readBytes / 1024 ** 3} GiB; narrow the search`,
+  ByteLimit: `stopped after ${sizeText(searchLimits.readBytes, 'amount')}; narrow the search`,
   DamagedFile: 'skipped a damaged file',
 };
 

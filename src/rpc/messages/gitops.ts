@@ -1,4 +1,5 @@
 /** Messages about manifests and pruning. */
+import { sizeText } from '../../lib/text/size-text.ts';
 
 /** Why an object is not pruned. src/cluster/gitops explains each. */
 export type PendingReason =
@@ -16,7 +17,7 @@ export type Pause = 'skip' | 'unreadable' | 'large' | 'open' | 'missing';
 export const fileBytesMax = 16 << 20;
 /** The same for its compressed size. It is the limit of one transaction. */
 export const contentBytesMax = 3 << 20;
-export const tooLargeText = `is too large (over ${fileBytesMax >> 20} MiB, or ${contentBytesMax >> 20} MiB compressed): split it`;
+export const tooLargeText = `is too large (over ${sizeText(fileBytesMax, 'amount')}, or ${sizeText(contentBytesMax, 'amount')} compressed): split it`;
 
 /** An object that a source has dropped and that still exists. */
 export interface PendingObject {

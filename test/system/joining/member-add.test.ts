@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as assert from 'uvu/assert';
+import { singleQuoted } from '../../../src/lib/text/command-line.ts';
 import type { MemberView } from '../../../src/rpc/messages/membership.ts';
 import { suite } from '../../support/uvu.ts';
 import { until } from '../agent/support/agent-lab.ts';
@@ -28,7 +29,7 @@ test.before(async () => {
 });
 test.after(() => hosts.close());
 
-const piped = (text = password) => `echo '${text.replaceAll("'", "'\\''")}' |`;
+const piped = (text = password) => `echo ${singleQuoted(text)} |`;
 const members = async () => JSON.parse(await a.run('kontiki member list -o json')) as MemberView[];
 
 async function refused(command: string, reason: RegExp): Promise<void> {

@@ -23,6 +23,7 @@ import { requiredDigests } from '../../../machinery/pods/image-digests.ts';
 import { namespaceOfImage } from '../../../machinery/pods/imported-images.ts';
 import type { PodEvents } from '../../../machinery/pods/pod-events.ts';
 import { revisionOwnerOf } from '../../../machinery/pods/stored-images.ts';
+import { goDuration } from '../../../machinery/values/duration.ts';
 import { listed, withoutPeriod } from '../../../machinery/values/words.ts';
 import { type BackOff, backOffMaxMs, backOffRemainingMs, raiseBackOff } from '../../pod-facts/back-off.ts';
 import { ContainerWaiting } from './container-waiting.ts';
@@ -130,7 +131,7 @@ export class ImagePuller {
         return required && !pulled.digests.includes(required) ? pull(required) : pulled;
       });
 
-      const took = goDuration(clock.monotonicMs() - startMs);
+      const took = goDuration(BigInt(Math.round(clock.monotonicMs() - startMs)) * 1_000_000n);
       const pulled = `Successfully pulled image "${reference}" in ${took} (${took} including waiting). Image size: ${image.sizeBytes} bytes.`;
       const why = whyUnchecked(reference, image);
       const unchecked = why === undefined ? undefined : ({ type: 'tag-unchecked', image: reference, why } as const);
@@ -323,11 +324,4 @@ function keyringOf(secrets: (Secret | undefined)[], reference: string): Keyring 
 /** The given policy, or the tag's default. */
 export function pullPolicyOf(reference: string, given: string | undefined): string {
   return given || (/:[^/]+$/.test(reference) && !reference.endsWith(':latest') ? 'IfNotPresent' : 'Always');
-}
-
-/** `1.234s`, `56ms`: Go's format for short durations. */
-export function goDuration(ms: number): string {
-  if (ms < 1_000) return `${Math.round(ms)}ms`;
-  const seconds = Math.round(ms) / 1_000;
-  return seconds < 60 ? `${seconds}s` : `${Math.floor(seconds / 60)}m${Math.round((seconds % 60) * 1000) / 1000}s`;
 }

@@ -3,6 +3,7 @@
  * design document "Pod Preset".
  */
 
+import { sizeText } from '../../../lib/text/size-text.ts';
 import type { Pod, PodSpec } from '../../../machinery/kinds/types.ts';
 import { labelSelectorMatches } from '../../../machinery/objects/selectors.ts';
 import { mirrorAnnotation } from '../../../machinery/pods/mirror-pods.ts';
@@ -31,7 +32,7 @@ export const podPreset: AdmissionPlugin = {
     );
     if (presets.length === 0) return;
     if (addedBytes(pod.spec, presets) > addedBytesMax) {
-      throw refusal(request, `its PodPresets add more than ${addedBytesMax >> 20} MiB; use fewer or smaller ones`);
+      throw refusal(request, `its PodPresets add more than ${sizeText(addedBytesMax, 'amount')}; use fewer or smaller ones`);
     }
 
     const changed = copyJson(pod);

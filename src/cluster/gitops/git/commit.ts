@@ -1,6 +1,7 @@
 /** Finds and reads the latest commit of a branch or tag. Nothing is checked out, so no file in it can affect git or this host. */
 
 import { NodeError } from '../../../lib/node-error.ts';
+import { sizeText } from '../../../lib/text/size-text.ts';
 import { isManifestFile } from '../../../machinery/manifests/reading.ts';
 import type { GitSession } from '../linux/git.ts';
 import { type Files, filesOf, type Gap } from '../manifests/files.ts';
@@ -83,7 +84,7 @@ function chosen(tree: string): { entries: Entry[]; gaps: Map<string, Gap> } {
     if (mode === '120000') gaps.set(path, { why: 'is a symlink', mayBeDirectory: true });
     else if (mode === '160000') gaps.set(path, { why: 'is a submodule', mayBeDirectory: true });
     else if (!Number.isInteger(bytes)) throw failed(`git failed to list a file in the commit: ${line}`);
-    else if (bytes > fileBytesMax) gaps.set(path, fileGap(`is larger than ${fileBytesMax >> 20} MiB`));
+    else if (bytes > fileBytesMax) gaps.set(path, fileGap(`is larger than ${sizeText(fileBytesMax, 'amount')}`));
     else files.push({ path, blob, bytes });
   }
   const rank = ({ path, bytes }: Entry) => 2 * Number(bytes > smallBytesMax) + Number(!isManifestFile(path));
@@ -93,7 +94,7 @@ function chosen(tree: string): { entries: Entry[]; gaps: Map<string, Gap> } {
     if (file.bytes <= free) {
       free -= file.bytes;
       entries.push(file);
-    } else gaps.set(file.path, fileGap(`exceeds the limit of ${allBytesMax >> 20} MiB per commit`));
+    } else gaps.set(file.path, fileGap(`exceeds the limit of ${sizeText(allBytesMax, 'amount')} per commit`));
   }
   return { entries, gaps };
 }

@@ -2,6 +2,7 @@
 
 import { tryParse } from '../../../lib/collections/json.ts';
 import { NodeError } from '../../../lib/node-error.ts';
+import { sizeText } from '../../../lib/text/size-text.ts';
 import { readYamlAside } from '../../../machinery/bodies/yaml-aside.ts';
 import { YamlProblem } from '../../../machinery/bodies/yaml-text.ts';
 import type { Client } from '../../../machinery/client/client.ts';
@@ -66,7 +67,10 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
         if (text === undefined && !ignoreUpdates) throw new NodeError('InvalidConfig', `the Secret ${name} has no key ${key}`);
         secretBytes += text?.length ?? 0;
         if (secretBytes > secretBytesMax)
-          throw new NodeError('InvalidConfig', `its valuesSecrets have more than ${secretBytesMax >> 20} MiB: name fewer keys`);
+          throw new NodeError(
+            'InvalidConfig',
+            `its valuesSecrets have more than ${sizeText(secretBytesMax, 'amount')}: name fewer keys`,
+          );
         values.push(text ?? '');
         secretValues.push(text ?? '');
         if (!ignoreUpdates) watched.push(text ?? '');

@@ -9,6 +9,7 @@ import { NodeError } from '../../../lib/node-error.ts';
 import { oomScores, withOomScore } from '../../../lib/process/oom-score.ts';
 import { removeScratchSync } from '../../../lib/removal.ts';
 import { bothEnds } from '../../../lib/text/reason-text.ts';
+import { sizeText } from '../../../lib/text/size-text.ts';
 import { gitFailureText } from './git-failure.ts';
 
 /** The credentials for a Git server. */
@@ -135,7 +136,7 @@ export class Git {
       child.stdout.on('data', (piece: Buffer) => {
         bytes += piece.length;
         if (bytes > outputBytesMax)
-          fail(new NodeError('GitFailed', `the repository content exceeds ${outputBytesMax >> 20} MiB`));
+          fail(new NodeError('GitFailed', `the repository content exceeds ${sizeText(outputBytesMax, 'amount')}`));
         else pieces.push(piece);
       });
       child.stderr.setEncoding('utf8').on('data', (text: string) => {

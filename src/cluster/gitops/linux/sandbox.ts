@@ -12,6 +12,7 @@ import { proxyVariables } from '../../../lib/net/proxy.ts';
 import { trustSystemCas } from '../../../lib/net/system-trust.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { bothEnds } from '../../../lib/text/reason-text.ts';
+import { sizeText } from '../../../lib/text/size-text.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import { notInstalled } from './find-program.ts';
 
@@ -106,12 +107,13 @@ export const sandboxWith =
       signal.addEventListener('abort', onAbort, { once: true });
       child.stdout.on('data', (chunk: Buffer) => {
         bytes += chunk.length;
-        if (bytes > outputBytesMax) exceed(`${outputBytesMax >> 20} MiB of output`);
+        if (bytes > outputBytesMax) exceed(`${sizeText(outputBytesMax, 'amount')} of output`);
         else output.push(chunk);
       });
       child.stderr.setEncoding('utf8').on('data', (text: string) => {
         // Go prints all its stacks after this line.
-        if (/^(?:fatal error|runtime): .*(?:out of|allocate) memory/m.test(text)) exceed(`${memoryBytesMax >> 20} MiB of memory`);
+        if (/^(?:fatal error|runtime): .*(?:out of|allocate) memory/m.test(text))
+          exceed(`${sizeText(memoryBytesMax, 'amount')} of memory`);
         errors = bothEnds(errors + text, errorLengthMax);
       });
       child.once('error', (error) => kill(new NodeError('ProgramFailed', `cannot start perl: ${error.message}`)));

@@ -2,6 +2,7 @@
 
 import { createDecipheriv, createHash } from 'node:crypto';
 import { secretsIn } from '../../../../backup/encryption.ts';
+import { sizeText } from '../../../../lib/text/size-text.ts';
 import { isQuickYaml } from '../../../../machinery/bodies/yaml-aside.ts';
 import { YamlProblem } from '../../../../machinery/bodies/yaml-text.ts';
 import { ManifestError } from '../../../../machinery/errors.ts';
@@ -60,7 +61,8 @@ export const sopsParser: Parser<SopsRequest, Promise<SopsResult>> = {
     const decryption = new Decryption(keyFiles);
     try {
       const plain = await (use === 'data' ? decryption.closestPlaintext(text, file) : decryption.plaintext(text, file, 'values'));
-      if (plain && plain.length > plainBytesMax) throw new UnsupportedForm(`more than ${plainBytesMax >> 20} MiB of plaintext`);
+      if (plain && plain.length > plainBytesMax)
+        throw new UnsupportedForm(`more than ${sizeText(plainBytesMax, 'amount')} of plaintext`);
       return { plain, secrets: decryption.secrets };
     } catch (error) {
       if (error instanceof YamlProblem) return { problem: error.message };
