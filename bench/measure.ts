@@ -49,4 +49,4 @@ export async function closedLoop(
 
 /** Calls `operation` `count` times, from `clients` concurrent loops. */
 export const runConcurrently = (clients: number, count: number, operation: (number: number) => Promise<void>): Promise<void> =>
-  forEachConcurrently(Array(count).keys(), clients, operation);
+  forEachConcurrently(Array.from({ length: count }).keys(), clients, operation);

@@ -246,9 +246,7 @@ class Checker {
     const renamed = new Map<string, CelType>();
     const rename = (type: CelType): CelType => {
       if (type.kind !== 'parameter') return mapParts(type, rename);
-      const known = renamed.get(type.name) ?? this.#parameter();
-      renamed.set(type.name, known);
-      return known;
+      return renamed.getOrInsertComputed(type.name, () => this.#parameter());
     };
     return types.map(rename);
   }

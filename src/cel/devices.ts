@@ -58,9 +58,7 @@ function grouped<T>(facts: Readonly<Record<string, T>> | undefined, driver: stri
   for (const [name, fact] of Object.entries(facts ?? {})) {
     const slash = name.indexOf('/');
     const domain = slash < 0 ? driver : name.slice(0, slash);
-    const pairs = domains.get(domain) ?? [];
-    pairs.push([name.slice(slash + 1), convert(fact)]);
-    domains.set(domain, pairs);
+    domains.getOrInsert(domain, []).push([name.slice(slash + 1), convert(fact)]);
   }
   return new DomainMap(new Map([...domains].map(([domain, pairs]) => [keyForm(domain) as string, [domain, ValueMap.of(pairs)]])));
 }

@@ -3,7 +3,6 @@
  * core; other peers forward them as numbered requests. A request that had no effect or is idempotent is retried until the
  * deadline. A proposal that may be in the log is not.
  */
-import { type Deferred, deferred } from '../lib/async/deferred.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { RaftCore } from './core.ts';
 import { ConsensusError, type ConsensusErrorCode } from './errors.ts';
@@ -42,10 +41,10 @@ export class LeaderRequests {
   readonly #proposals = new ProposalWaiters();
   readonly #reads = new NumberedWaiters();
   readonly #forwarded = new NumberedWaiters();
-  #transfers: { to: PeerId; deadlineMs: number; result: Deferred<number> }[] = [];
+  #transfers: { to: PeerId; deadlineMs: number; result: PromiseWithResolvers<number> }[] = [];
   /** Reads in one driver iteration share one read id in the core, or one request to the leader. */
   #openRead: { leader: PeerId; result: Promise<number> } | undefined;
-  #retries: Deferred<void> = deferred();
+  #retries: PromiseWithResolvers<void> = Promise.withResolvers();
   #waiting = 0;
   readonly #served = new Map<PeerId, number>();
   #stopped: ConsensusError | undefined;
@@ -134,7 +133,7 @@ export class LeaderRequests {
       case 'transfer': {
         core.transferLeadership(request.to);
         if (request.to === core.id) return Promise.resolve(core.log.commit);
-        const result = deferred<number>();
+        const result = Promise.withResolvers<number>();
         this.#transfers.push({ to: request.to, deadlineMs, result });
         return result.promise;
       }
@@ -250,6 +249,6 @@ export class LeaderRequests {
 
   #retryNow(): void {
     this.#retries.resolve();
-    this.#retries = deferred();
+    this.#retries = Promise.withResolvers();
   }
 }

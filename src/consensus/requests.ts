@@ -2,14 +2,13 @@
  * Pending callers: proposals wait for their commit, reads for their round, and forwarded requests for a response. Deadlines are
  * checked once per tick. The error code indicates whether the outcome is unknown.
  */
-import { type Deferred, deferred } from '../lib/async/deferred.ts';
 import { ConsensusError } from './errors.ts';
 import type { LogView } from './log-view.ts';
 import type { PeerId, Position } from './types.ts';
 
 interface Waiter {
   deadlineMs: number;
-  result: Deferred<number>;
+  result: PromiseWithResolvers<number>;
 }
 
 const unknown = (why: string) => new ConsensusError('ProposalUnknown', `${why}: the proposal may or may not be committed`);
@@ -20,7 +19,7 @@ export class ProposalWaiters {
 
   /** Resolves with the index when the entry is committed. Rejects with 'ProposalDropped' or 'ProposalUnknown'. */
   add(position: Position, deadlineMs: number): Promise<number> {
-    const result = deferred<number>();
+    const result = Promise.withResolvers<number>();
     this.#waiters.push({ ...position, deadlineMs, result });
     return result.promise;
   }
@@ -73,7 +72,7 @@ export class NumberedWaiters {
   /** `lost` creates the error for a response that can no longer arrive. `peer` is the expected responder. */
   add(deadlineMs: number, lost: () => ConsensusError, peer?: PeerId): { id: number; promise: Promise<number> } {
     const id = ++this.#next;
-    const result = deferred<number>();
+    const result = Promise.withResolvers<number>();
     this.#waiters.set(id, { deadlineMs, result, peer, lost });
     return { id, promise: result.promise };
   }

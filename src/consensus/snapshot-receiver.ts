@@ -3,7 +3,6 @@
  * end. If items stop arriving, it waits, and any sender of the same snapshot, including a new leader, can resume the transfer.
  */
 import { createHash } from 'node:crypto';
-import { type Deferred, deferred } from '../lib/async/deferred.ts';
 import { ConsensusError } from './errors.ts';
 import type { SnapshotItem } from './frames.ts';
 import { silenceMsMax, windowItems } from './snapshot-sender.ts';
@@ -33,7 +32,7 @@ export class SnapshotReceiver {
   #expected = 1;
   #taken = 0;
   #ended = false;
-  #arrived: Deferred<void> = deferred();
+  #arrived: PromiseWithResolvers<void> = Promise.withResolvers();
   #failure: ConsensusError | undefined;
   #lastContactMs: number;
   readonly #hash = createHash('sha256');
@@ -139,7 +138,7 @@ export class SnapshotReceiver {
       if (this.#failure) throw this.#failure;
       const item = this.#queue.shift();
       if (item) return item;
-      this.#arrived = deferred();
+      this.#arrived = Promise.withResolvers();
       await this.#arrived.promise;
     }
   }

@@ -5,7 +5,6 @@
  * from another leader or an earlier attempt, reports that in its first response and gets only the rest.
  */
 import { createHash } from 'node:crypto';
-import { type Deferred, deferred } from '../lib/async/deferred.ts';
 import { ConsensusError } from './errors.ts';
 import type { SnapshotItem } from './frames.ts';
 import type { SnapshotMeta } from './types.ts';
@@ -27,11 +26,11 @@ export interface SnapshotSenderOptions {
 
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
-  readonly #failed = deferred<never>();
+  readonly #failed = Promise.withResolvers<never>();
   #unacked: SnapshotItem[] = [];
   /** The number of the first item in #unacked. */
   #base = 0;
-  #progress: Deferred<void> = deferred();
+  #progress: PromiseWithResolvers<void> = Promise.withResolvers();
   #lastContactMs: number;
   #sentMs: number;
   #contradicted = false;
@@ -73,7 +72,7 @@ export class SnapshotSender {
     this.#unacked.splice(0, count);
     this.#base = next;
     this.#progress.resolve();
-    this.#progress = deferred();
+    this.#progress = Promise.withResolvers();
   }
 
   /** The follower's first response: it has the first `bytes` of the snapshot, if `digest` matches. */

@@ -40,8 +40,7 @@ export function watchCustomKinds(
 ): () => void {
   const { client, clock, random, logger, definitions } = context;
   const watched = new Map<string, WatchedKind>();
-  const shared = cachesOf.get(context) ?? new Map<string, SharedInformerCaches>();
-  cachesOf.set(context, shared);
+  const shared = cachesOf.getOrInsertComputed(context, () => new Map<string, SharedInformerCaches>());
   let over = false;
 
   function drop(name: string, gone = false): void {
@@ -60,8 +59,7 @@ export function watchCustomKinds(
     if (watched.get(name)?.identity === identity) return;
     drop(name);
     if (!isEstablished(definition)) return;
-    const caches = shared.get(identity) ?? new SharedInformerCaches();
-    shared.set(identity, caches);
+    const caches = shared.getOrInsertComputed(identity, () => new SharedInformerCaches());
     const informer = new Informer<KubeObject>({ client, resource, ownershipOnly: true, clock, random, logger, caches });
     const stop = new AbortController();
     const source = { resource, informer };

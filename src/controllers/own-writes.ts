@@ -27,8 +27,7 @@ export class OwnWrites<T extends KubeObject> {
 
   /** `object` is the server's response. */
   note(owner: string, object: T): void {
-    const writes = this.#writes.get(owner) ?? new Map<string, Write>();
-    this.#writes.set(owner, writes);
+    const writes = this.#writes.getOrInsertComputed(owner, () => new Map<string, Write>());
     writes.set(keyOf(object), { version: versionOf(object), atMs: this.#clock.monotonicMs() });
   }
 

@@ -46,8 +46,7 @@ export class StoppedNodes {
     const { clock, nodes } = this.#context;
     if (nodes.get(undefined, name)) return undefined;
     const nowMs = clock.monotonicMs();
-    const sinceMs = this.#missingSinceMs.get(name) ?? nowMs;
-    this.#missingSinceMs.set(name, sinceMs);
+    const sinceMs = this.#missingSinceMs.getOrInsert(name, nowMs);
     return Math.max(0, sinceMs + graceMs - nowMs);
   }
 

@@ -223,12 +223,14 @@ export class FailureDetector {
   }
 
   #judgement(peer: string, nowMs: number): Judgement {
-    let judgement = this.#judgements.get(peer);
-    if (!judgement) {
-      judgement = { verdict: 'alive', accusers: [], expectedMs: nowMs, decidedMs: nowMs, isMissed: true, stalledMs: 0 };
-      this.#judgements.set(peer, judgement);
-    }
-    return judgement;
+    return this.#judgements.getOrInsertComputed(peer, () => ({
+      verdict: 'alive',
+      accusers: [],
+      expectedMs: nowMs,
+      decidedMs: nowMs,
+      isMissed: true,
+      stalledMs: 0,
+    }));
   }
 
   #evidence(peer: string, nowMs: number): Evidence {

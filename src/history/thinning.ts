@@ -1,6 +1,6 @@
 /** Removes intermediate status updates from old changes. Everything else keeps its revision, time and author. */
 import { hash } from 'node:crypto';
-import { isObject } from '../lib/collections/json.ts';
+import { isObject, tryParse } from '../lib/collections/json.ts';
 import { asBuffer } from '../lib/text/bytes.ts';
 import { encryptedBy } from '../store/encryption/envelope.ts';
 import { originCondition } from '../store/origin.ts';
@@ -22,14 +22,8 @@ function fingerprint(key: string, value: Uint8Array | undefined): string | undef
   return hash('sha256', JSON.stringify(key.startsWith('/registry/core/events/') ? object.metadata : object), 'base64');
 }
 
-function parsed(value: Uint8Array): unknown {
-  try {
-    return JSON.parse(asBuffer(value).toString());
-  } catch {
-    // What cannot be compared is kept.
-    return undefined;
-  }
-}
+/** Undefined for what cannot be compared, which is kept. */
+const parsed = (value: Uint8Array): unknown => tryParse(asBuffer(value).toString());
 
 /**
  * The revisions to drop, by key: status updates that another status update follows. So an object is still exact just before each

@@ -3,6 +3,7 @@
  * client of node:http costs more than the work on both sides.
  */
 import type { Duplex } from 'node:stream';
+import { tryParse } from '../lib/collections/json.ts';
 import type { Clock } from '../lib/time/clock.ts';
 import type { Sockets } from './host.ts';
 
@@ -67,10 +68,6 @@ export function jsonPoller({ sockets, socketPath, url, clock, timeoutMs }: JsonP
 /** Undefined while the response is incomplete, and if it is no success. */
 function bodyOf(response: string): unknown {
   const match = wholeResponse.exec(response);
-  try {
-    return match ? JSON.parse(match[1]!) : undefined;
-  } catch {
-    // A part of the body may end with a brace too.
-    return undefined;
-  }
+  // A part of the body may end with a brace too.
+  return match ? tryParse(match[1]!) : undefined;
 }

@@ -1,6 +1,5 @@
 /** The peer thread's view of the replicated state machine: the store itself is in the main thread. */
 import type { Entry, StateMachine } from '../consensus/types.ts';
-import { type Deferred, deferred } from '../lib/async/deferred.ts';
 import { ownBytes } from '../lib/process/thread-rpc.ts';
 import { packEntries } from './log/entry-batch.ts';
 import type { MainCaller } from './peer-protocol.ts';
@@ -13,7 +12,7 @@ export class RemoteStateMachine implements StateMachine {
   readonly #onFailure: (error: unknown) => void;
   #durable: { index: number; term: number };
   #unconfirmed = 0;
-  #drained: Deferred<void> | undefined;
+  #drained: PromiseWithResolvers<void> | undefined;
   #failure: { error: unknown } | undefined;
 
   /** `onFailure` is called at once when entries could not be applied; every later `apply` rejects with the same error. */
@@ -46,7 +45,7 @@ export class RemoteStateMachine implements StateMachine {
       },
     );
     if (this.#unconfirmed < unconfirmedMax) return;
-    this.#drained = deferred();
+    this.#drained = Promise.withResolvers();
     await this.#drained.promise;
     this.#drained = undefined;
   }

@@ -132,12 +132,7 @@ const decodedMembers = new WeakMap<StoreRecord, MemberRecord>();
 
 /** All callers share the result, so it is frozen. */
 export function memberIn(record: StoreRecord): MemberRecord {
-  let member = decodedMembers.get(record);
-  if (!member) {
-    member = Object.freeze(decodeJson<MemberRecord>(record.value));
-    decodedMembers.set(record, member);
-  }
-  return member;
+  return decodedMembers.getOrInsertComputed(record, () => Object.freeze(decodeJson<MemberRecord>(record.value)));
 }
 
 export const memberRecords = new RecordSet<MemberRecord>(memberPrefix, { ...json(), decode: memberIn });

@@ -3,6 +3,7 @@
  * its removal; the transport authenticates the sender. The join handshake (src/cluster/membership/join) uses the same channel.
  */
 import type { ConsensusStatus } from '../consensus/types.ts';
+import { tryParse } from '../lib/collections/json.ts';
 import { version } from '../lib/version.ts';
 import type { MemberRecord } from '../records/cluster-records.ts';
 import type { MemberUpdate } from './messages/membership.ts';
@@ -70,9 +71,5 @@ export function decodePeerResponse<Type extends RequestType>(type: Type, bytes: 
 export function readPeerMessage(
   bytes: Uint8Array,
 ): { type?: string; member?: unknown; peer?: unknown; nonce?: unknown } | undefined {
-  try {
-    return JSON.parse(Buffer.from(bytes).toString()) ?? undefined;
-  } catch {
-    return undefined;
-  }
+  return tryParse(Buffer.from(bytes).toString()) ?? undefined;
 }

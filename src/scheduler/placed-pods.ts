@@ -43,8 +43,7 @@ export class PlacedPods {
   change({ pod, labelsKey, rules, owner }: PodNeeds, nodeName: string, by: 1 | -1): void {
     const { namespace = '', labels, deletionTimestamp } = pod.metadata;
     const leaving = deletionTimestamp !== undefined;
-    const groups = this.#byNamespace.get(namespace) ?? new Map<string, PodGroup>();
-    this.#byNamespace.set(namespace, groups);
+    const groups = this.#byNamespace.getOrInsertComputed(namespace, () => new Map<string, PodGroup>());
     const create = () => ({ namespace, labels, leaving, byNode: new Map() });
     if (count(groups, labelsKey, create, nodeName, by)) this.#selected.clear();
     if (groups.size === 0) this.#byNamespace.delete(namespace);

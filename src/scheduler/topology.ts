@@ -12,11 +12,7 @@ export class TopologySums {
   add(topologyKey: string, { node }: NodeState, amount: number): void {
     const value = ownProperty(node.metadata.labels, topologyKey);
     if (value === undefined) return;
-    let sums = this.#sums.get(topologyKey);
-    if (!sums) {
-      sums = new Map();
-      this.#sums.set(topologyKey, sums);
-    }
+    const sums = this.#sums.getOrInsertComputed(topologyKey, () => new Map());
     const sum = (sums.get(value) ?? 0) + amount;
     if (sum === 0) sums.delete(value);
     else sums.set(value, sum);

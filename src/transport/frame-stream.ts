@@ -4,7 +4,6 @@
  * together, which makes many small frames cheap.
  */
 import type { Stream, StreamMessageEvent } from '@libp2p/interface';
-import { type Deferred, deferred } from '../lib/async/deferred.ts';
 import { FrameReader, frameHeaderBytes } from '../lib/streams/frames.ts';
 import { TransportError } from './errors.ts';
 import { updateWindowByHalves } from './stream-window.ts';
@@ -30,8 +29,8 @@ const reply = { refused: 0, accepted: 1, alive: 2 } as const;
 
 export class FrameWriter {
   readonly #stream: Stream;
-  readonly #accepted: Deferred<void> = deferred();
-  readonly #ended: Deferred<Error> = deferred();
+  readonly #accepted: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly #ended: PromiseWithResolvers<Error> = Promise.withResolvers();
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
   #flushing = false;

@@ -5,7 +5,7 @@
  */
 
 import type { Connection } from '@libp2p/interface';
-import { abortable, deferred } from '../lib/async/deferred.ts';
+import { abortable } from '../lib/async/deferred.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import type { Random } from '../lib/random.ts';
@@ -168,7 +168,7 @@ export class Link {
     const ended = firstEnded(relayed).then(() => undefined);
     let tried: Connection | undefined;
     for (;;) {
-      const opened = deferred<Connection>();
+      const opened = Promise.withResolvers<Connection>();
       this.#wake = () => {
         const connection = existing();
         if (connection?.direct && connection !== tried) opened.resolve(connection);
@@ -221,7 +221,7 @@ export class Link {
    */
   async #dialed(signal: AbortSignal): Promise<Connection> {
     const { existing, dial } = this.#options;
-    const opened = deferred<Connection>();
+    const opened = Promise.withResolvers<Connection>();
     this.#wake = () => {
       const connection = existing();
       if (connection) opened.resolve(connection);

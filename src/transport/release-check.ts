@@ -51,8 +51,7 @@ export class ReleaseCheck {
   async admits(connection: Connection, member: TransportMember): Promise<boolean> {
     if (member.isWitness) return true;
 
-    const check = this.#checks.get(connection) ?? this.#check(connection, member);
-    this.#checks.set(connection, check);
+    const check = this.#checks.getOrInsertComputed(connection, () => this.#check(connection, member));
     if (this.#old.has(member.id)) await check;
     return !this.#old.has(member.id);
   }

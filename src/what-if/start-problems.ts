@@ -149,7 +149,6 @@ class Checks {
   }
 
   #once<T>(key: string, request: () => Promise<T>): Promise<T> {
-    if (!this.#responses.has(key)) this.#responses.set(key, request());
-    return this.#responses.get(key) as Promise<T>;
+    return this.#responses.getOrInsertComputed(key, () => request()) as Promise<T>;
   }
 }

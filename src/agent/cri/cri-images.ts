@@ -137,11 +137,9 @@ export class CriImages implements ImageStore {
   async tagDigest(reference: string, credentials: Keyring | undefined, signal: AbortSignal): Promise<string> {
     const parsed = parseReference(reference);
     const key = JSON.stringify([formatReference(parsed), credentials?.get(parsed.domain)]);
-    let pending = this.#digestPulls.get(key);
-    if (!pending) {
-      pending = this.pull(reference, credentials, new AbortController().signal).finally(() => this.#digestPulls.delete(key));
-      this.#digestPulls.set(key, pending);
-    }
+    const pending = this.#digestPulls.getOrInsertComputed(key, () =>
+      this.pull(reference, credentials, new AbortController().signal).finally(() => this.#digestPulls.delete(key)),
+    );
     const { digests, id } = await abortable(pending, signal);
     return digests.find((digest) => digest.startsWith(`${repositoryName(parsed)}@`)) ?? id;
   }

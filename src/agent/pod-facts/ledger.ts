@@ -2,7 +2,6 @@
  * The node's resource reservations: one per pod, from admission until the pod is fully removed. It decides admission (the
  * scheduler only proposes), and heartbeats report its total.
  */
-import { deferred } from '../../lib/async/deferred.ts';
 import type { Measures } from '../../machinery/pods/pod-resources.ts';
 import type { PodNeeds } from './needs.ts';
 
@@ -106,7 +105,7 @@ export class Ledger {
   /** Resolves when resources may have become free; undefined when the scheduler does not count on any that are still held. */
   nextRelease(): Promise<void> | undefined {
     if (this.#forgotten.size === 0) return undefined;
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const stop = this.onFreed(resolve);
     return promise.finally(stop);
   }

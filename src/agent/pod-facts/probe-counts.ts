@@ -17,8 +17,7 @@ export interface ProbeResult {
 const counts = new WeakMap<PodPaths, Map<string, number>>();
 
 export function countProbe(paths: PodPaths, container: string, probe_type: string, { ok, unknown }: ProbeResult): void {
-  const all = counts.get(paths) ?? new Map<string, number>();
-  counts.set(paths, all);
+  const all = counts.getOrInsertComputed(paths, () => new Map<string, number>());
   const labels = labelsText({ container, probe_type, result: unknown ? 'unknown' : ok ? 'successful' : 'failed' });
   all.set(labels, (all.get(labels) ?? 0) + 1);
 }

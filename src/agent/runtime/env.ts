@@ -106,8 +106,7 @@ function valueFrom(input: EnvInput, from: ValueFrom, files: Map<string, EnvFile>
   if (from.fileKeyRef) {
     const { volumeName, path, key, optional } = from.fileKeyRef;
     const id = join(volumeName, path);
-    const file = files.get(id) ?? parseEnvFile(input.file(volumeName, path) ?? '');
-    files.set(id, file);
+    const file = files.getOrInsertComputed(id, () => parseEnvFile(input.file(volumeName, path) ?? ''));
     const value = file.values.get(key);
     if (value === undefined && file.problem) throw new AgentError('ContainerConfig', `file ${path}: ${file.problem}`);
     if (value === undefined && !optional) {

@@ -102,12 +102,7 @@ export function certifiedUser(request: IncomingMessage, socket: Socket): User {
 }
 
 function userOfConnection(socket: Socket): User {
-  let user = users.get(socket);
-  if (!user) {
-    user = identify(socket);
-    users.set(socket, user);
-  }
-  return user;
+  return users.getOrInsertComputed(socket, () => identify(socket));
 }
 
 function identify(socket: Socket): User {

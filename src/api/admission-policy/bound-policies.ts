@@ -37,12 +37,7 @@ export class BoundPolicies {
 
   /** Each binding with its policy, in the order of the bindings' names. Bindings without a policy have no effect. */
   of<P extends KubeObject, B extends Binding>(type: 'mutating' | 'validating'): Bound<P, B> {
-    let bound = this.#known.get(type);
-    if (!bound) {
-      bound = this.#read(type);
-      this.#known.set(type, bound);
-    }
-    return bound as Bound<P, B>;
+    return this.#known.getOrInsertComputed(type, () => this.#read(type)) as Bound<P, B>;
   }
 
   /** Runs `task`, which compiles or evaluates the policy. A skipped policy throws StatusError, whatever its failurePolicy is. */

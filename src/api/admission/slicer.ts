@@ -6,7 +6,5 @@ const slicers = new WeakMap<AdmissionContext['clock'], TimeSlicer>();
 
 /** All writes of a server share one. */
 export function slicerOf({ clock }: AdmissionContext): TimeSlicer {
-  const slicer = slicers.get(clock) ?? new TimeSlicer(clock, { keepsUp: true });
-  slicers.set(clock, slicer);
-  return slicer;
+  return slicers.getOrInsertComputed(clock, () => new TimeSlicer(clock, { keepsUp: true }));
 }

@@ -1,6 +1,6 @@
 /** The Client of a thread without a registry: sends its requests to the registry's thread and parses the results itself. */
 
-import { abortable, deferred } from '../../lib/async/deferred.ts';
+import { abortable } from '../../lib/async/deferred.ts';
 import type { ThreadRpc } from '../../lib/process/thread-rpc.ts';
 import type {
   Client,
@@ -86,7 +86,7 @@ export class ThreadClient implements Client {
   async list<T extends KubeObject>(resource: Resource<T>, { signal, ...options }: ListOptions = {}): Promise<List<T>> {
     signal?.throwIfAborted();
     const items: T[] = [];
-    const ended = deferred<string>();
+    const ended = Promise.withResolvers<string>();
     const close = this.#open(
       { verb: 'list', resource, options },
       {

@@ -48,12 +48,10 @@ const embedding = new WeakMap<JsonSchema, boolean>();
 
 /** Whether the schema or a part of it describes a resource. Most do not, and their values need no walk. */
 function embeds(schema: JsonSchema): boolean {
-  let found = embedding.get(schema);
-  if (found === undefined) {
-    found = schema['x-kubernetes-embedded-resource'] === true || parts(schema).some(([, part]) => embeds(part));
-    embedding.set(schema, found);
-  }
-  return found;
+  return embedding.getOrInsertComputed(
+    schema,
+    () => schema['x-kubernetes-embedded-resource'] === true || parts(schema).some(([, part]) => embeds(part)),
+  );
 }
 
 function resourceErrors({ apiVersion, kind, metadata }: JsonObject, path: string): FieldError[] {

@@ -97,8 +97,7 @@ function canonicalText(value: unknown): string {
 const enums = new WeakMap<readonly unknown[], { texts: ReadonlySet<string>; detail?: string }>();
 
 function checkEnum(value: unknown, allowed: readonly unknown[], path: string): FieldError[] {
-  const known = enums.get(allowed) ?? { texts: new Set(allowed.map(canonicalText)) };
-  enums.set(allowed, known);
+  const known = enums.getOrInsertComputed(allowed, () => ({ texts: new Set(allowed.map(canonicalText)) }));
   if (known.texts.has(canonicalText(value))) return [];
   known.detail ??= `supported values: ${allowed.map((one) => JSON.stringify(typeof one === 'string' ? one : JSON.stringify(one))).join(', ')}`;
   return [{ type: 'NotSupported', field: path || nowhere, value, detail: known.detail }];

@@ -40,8 +40,7 @@ function structShape(schema: JsonSchema, isResource: boolean, above: boolean): S
     field(name) {
       // Users choose the other names, so a cache of them would have no limit.
       if (!propertyOf(schema, name)) return fieldOf(name);
-      if (!fields.has(name)) fields.set(name, fieldOf(name));
-      return fields.get(name);
+      return fields.getOrInsertComputed(name, () => fieldOf(name));
     },
   };
 }

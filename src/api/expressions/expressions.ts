@@ -46,11 +46,6 @@ const compiled = new WeakMap<StoreRecord, PolicyExpressions>();
 
 /** The compiled expressions of a stored policy, cached by record. */
 export function expressionsOf(record: StoreRecord, { spec = {} }: ValidatingAdmissionPolicy): PolicyExpressions {
-  let expressions = compiled.get(record);
-  if (!expressions) {
-    // A stored policy may be older than the limit.
-    expressions = compileAll(spec);
-    compiled.set(record, expressions);
-  }
-  return expressions;
+  // A stored policy may be older than the limit.
+  return compiled.getOrInsertComputed(record, () => compileAll(spec));
 }

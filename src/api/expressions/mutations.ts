@@ -55,11 +55,6 @@ const compiled = new WeakMap<StoreRecord, MutationExpressions>();
 
 /** The compiled expressions of a stored policy, cached by record. */
 export function mutationsOf(record: StoreRecord, { spec }: MutatingAdmissionPolicy): MutationExpressions {
-  let expressions = compiled.get(record);
-  if (!expressions) {
-    // A stored policy may be older than the limit.
-    expressions = compileAll(spec ?? ({} as MutationSpec));
-    compiled.set(record, expressions);
-  }
-  return expressions;
+  // A stored policy may be older than the limit.
+  return compiled.getOrInsertComputed(record, () => compileAll(spec ?? ({} as MutationSpec)));
 }

@@ -33,8 +33,7 @@ export class LargeWrites {
   }
 
   async #inSlot(name: string, signal: AbortSignal, write: () => Promise<void>): Promise<void> {
-    const user = this.#users.get(name) ?? { slots: new Semaphore(slotsPerUser), writes: 0 };
-    this.#users.set(name, user);
+    const user = this.#users.getOrInsertComputed(name, () => ({ slots: new Semaphore(slotsPerUser), writes: 0 }));
     user.writes++;
 
     const late = new AbortController();

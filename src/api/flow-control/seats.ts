@@ -58,12 +58,7 @@ export class Level {
   }
 
   flowOf(name: string): Flow {
-    let flow = this.flows.get(name);
-    if (!flow) {
-      flow = { name, seats: 0, lastDispatch: 0, waiting: [] };
-      this.flows.set(name, flow);
-    }
-    return flow;
+    return this.flows.getOrInsertComputed(name, () => ({ name, seats: 0, lastDispatch: 0, waiting: [] }));
   }
 
   /** The next request to dispatch, if any. */

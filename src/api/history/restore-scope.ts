@@ -186,9 +186,7 @@ export class RestoreScope {
       for (const record of this.#context.earlier.list(prefixOf(kind, namespace)).records) {
         if (!asBuffer(record.value).includes('"ownerReferences"')) continue;
         for (const { uid } of parseOwnership(record.value, record.modRevision).ownerReferences ?? []) {
-          const dependents = byOwner.get(uid) ?? [];
-          dependents.push(() => ({ kind, object: objectOf(record) }));
-          byOwner.set(uid, dependents);
+          byOwner.getOrInsert(uid, []).push(() => ({ kind, object: objectOf(record) }));
         }
       }
     }

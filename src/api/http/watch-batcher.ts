@@ -47,9 +47,7 @@ export class WatchBatcher {
   }
 
   batchOf(connection: object): ConnectionBatch {
-    const batch = this.#batches.get(connection) ?? new ConnectionBatch();
-    this.#batches.set(connection, batch);
-    return batch;
+    return this.#batches.getOrInsertComputed(connection, () => new ConnectionBatch());
   }
 
   #size(collection: string): number {

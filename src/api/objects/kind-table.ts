@@ -47,8 +47,7 @@ class KindIndex {
         fresh = false;
         continue;
       }
-      const versions = this.groups.get(group) ?? [];
-      this.groups.set(group, versions);
+      const versions = this.groups.getOrInsert(group, []);
       if (!version.deprecation) this.current.add(group);
       this.byResource.set(key, { kind, version });
       if (!versions.includes(version.name)) versions.push(version.name);

@@ -17,12 +17,7 @@ const served = new WeakMap<KindDefinition, Served>();
 const batchMax = 500;
 
 function servedBy(kind: KindDefinition): Served {
-  let records = served.get(kind);
-  if (!records) {
-    records = new WeakMap();
-    served.set(kind, records);
-  }
-  return records;
+  return served.getOrInsertComputed(kind, () => new WeakMap());
 }
 
 /** The record in its served form. Records that a webhook must convert need `prepareRecords` first. */

@@ -206,12 +206,10 @@ function addMember(into: JsonObject, name: string, field: ProtoField, wire: Wire
 const byNumber = new WeakMap<ProtoMessage, Map<number, [string, ProtoField]>>();
 
 function numbersOf(message: ProtoMessage): Map<number, [string, ProtoField]> {
-  let numbers = byNumber.get(message);
-  if (!numbers) {
-    numbers = new Map(Object.entries(message).map(([name, field]) => [field.number, [name, field]]));
-    byNumber.set(message, numbers);
-  }
-  return numbers;
+  return byNumber.getOrInsertComputed(
+    message,
+    () => new Map(Object.entries(message).map(([name, field]) => [field.number, [name, field]])),
+  );
 }
 
 function messageOf(bytes: Buffer, name: string, budget: Budget): JsonObject {

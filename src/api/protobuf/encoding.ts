@@ -85,8 +85,7 @@ const ordered = new WeakMap<ProtoMessage, [string, ProtoField][]>();
 function fieldsOf(name: string, value: unknown): Buffer[] {
   const message = messages.get(name);
   if (!message) throw new RangeError(`there is no Protobuf message ${name}`);
-  const fields = ordered.get(message) ?? Object.entries(message).sort(([, a], [, b]) => a.number - b.number);
-  ordered.set(message, fields);
+  const fields = ordered.getOrInsertComputed(message, () => Object.entries(message).sort(([, a], [, b]) => a.number - b.number));
   const object = isObject(value) ? value : {};
   return fields.map(([member, field]) => memberField(field.inline ? object : (object[member] ?? undefined), field));
 }

@@ -1,6 +1,5 @@
 /** The pending events of an internal watch. Limited: a slow reader is disconnected and lists again. */
 import { BoundedQueue } from '../../lib/async/bounded-queue.ts';
-import { deferred } from '../../lib/async/deferred.ts';
 import { expired } from '../../machinery/values/status.ts';
 
 /** The most pending events, and their stored bytes. With more, the watch ends with 410 and the client lists again. */
@@ -10,7 +9,7 @@ export const backlogBytesMax = 64 * 1024 * 1024;
 export class WatchBacklog<T> {
   readonly #queue = new BoundedQueue<T>(backlogMax, backlogBytesMax);
   #ended: { error: unknown } | undefined;
-  #wake = deferred<void>();
+  #wake = Promise.withResolvers<void>();
 
   push(event: T, bytes: number): void {
     if (!this.#ended && !this.#queue.push(event, bytes)) this.#ended = { error: expired('the watcher is too slow: list again') };
@@ -38,7 +37,7 @@ export class WatchBacklog<T> {
         if (this.#ended?.error) throw this.#ended.error;
         if (this.#ended) return;
         await this.#wake.promise;
-        this.#wake = deferred<void>();
+        this.#wake = Promise.withResolvers<void>();
       }
     } finally {
       signal.removeEventListener('abort', onAbort);

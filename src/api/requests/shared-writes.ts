@@ -3,7 +3,7 @@
  * one could succeed at a time. Therefore the concurrent writes of one peer are applied to the record one after another and sent in one
  * transaction.
  */
-import { abortable, deferred } from '../../lib/async/deferred.ts';
+import { abortable } from '../../lib/async/deferred.ts';
 import { StatusError } from '../../machinery/values/status.ts';
 import type { ClusterStore, Condition, Operation, StoreRecord, TransactionResult, Write } from '../../store/types.ts';
 import type { WriteIds } from './relayed-write.ts';
@@ -64,7 +64,7 @@ export class SharedWrites {
   async write(write: SharedWrite, signal?: AbortSignal, ids?: WriteIds): Promise<SharedResult> {
     signal?.throwIfAborted();
     if (ids) return await this.#writeAlone(write, ids, signal);
-    const { promise, resolve, reject } = deferred<SharedResult>();
+    const { promise, resolve, reject } = Promise.withResolvers<SharedResult>();
     const { key = '', isPerUser } = write.charges[0] ?? {};
     const group = `${key.slice(0, key.lastIndexOf('/'))} ${isPerUser ? write.by?.user : ''}`;
     const waiting = this.#groups.get(group);

@@ -3,7 +3,6 @@
  * and later versions when a WebSocket is refused.
  */
 import type { Duplex } from 'node:stream';
-import { deferred } from '../../lib/async/deferred.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import type { Status } from '../../machinery/values/status.ts';
 import { SpdyConnection } from '../../protocols/spdy/connection.ts';
@@ -29,7 +28,7 @@ export class SpdySession implements ClientSession {
   readonly #statusAtEnd: boolean;
   readonly #expected: ReadonlySet<string>;
   readonly #streams = new Map<string, SpdyStream>();
-  readonly #complete = deferred<void>();
+  readonly #complete = Promise.withResolvers<void>();
 
   /** The 101 response must already have been sent. */
   constructor(socket: Duplex, options: { protocol: string; session: SessionOptions; clock: Clock }) {

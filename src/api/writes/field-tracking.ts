@@ -69,12 +69,7 @@ function formOf(version: KindVersion): KindForm {
 const forms = new WeakMap<KindDefinition, KindForms>();
 
 export function formsOf(kind: KindDefinition): KindForms {
-  let known = forms.get(kind);
-  if (!known) {
-    known = new KindForms(kind);
-    forms.set(kind, known);
-  }
-  return known;
+  return forms.getOrInsertComputed(kind, () => new KindForms(kind));
 }
 
 /** Which fields a write to this target can own, and under which manager. Objects are in the storage version. */

@@ -8,7 +8,6 @@ import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
-import { deferred } from '../../lib/async/deferred.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { systemClock } from '../../lib/time/clock.ts';
 import { lastLines, quoted, sshDestination } from '../../machinery/commands/ssh.ts';
@@ -36,7 +35,7 @@ export class SshSession {
   readonly #child: ChildProcessWithoutNullStreams;
   /** The output that no message has consumed yet. */
   readonly #unread = { stdout: '', stderr: '' };
-  readonly #closed = deferred<void>();
+  readonly #closed = Promise.withResolvers<void>();
   #end: string | undefined;
   #wake = () => {};
 

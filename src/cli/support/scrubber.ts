@@ -1,4 +1,5 @@
 /** Removes credentials from free text: the second line of defence of a support bundle, after its allow-lists. Pure. */
+import { tryParse } from '../../lib/collections/json.ts';
 
 export const redacted = '[redacted]';
 
@@ -45,9 +46,7 @@ export class Scrubber {
       const forms = [value, base64, encodeURIComponent(value.toWellFormed()), JSON.stringify(value).slice(1, -1)];
       for (const form of new Set(forms)) {
         const key = form.slice(0, knownLengthMin);
-        const bucket = this.#known.get(key) ?? [];
-        bucket.push(form);
-        this.#known.set(key, bucket);
+        this.#known.getOrInsert(key, []).push(form);
       }
     }
   }
@@ -91,12 +90,5 @@ export class Scrubber {
   }
 }
 
-function jsonOf(line: string): unknown {
-  if (!line.startsWith('{')) return undefined;
-  try {
-    return JSON.parse(line);
-  } catch {
-    // A damaged line is scrubbed as text.
-    return undefined;
-  }
-}
+/** Undefined for a damaged line, which is scrubbed as text. */
+const jsonOf = (line: string): unknown => (line.startsWith('{') ? tryParse(line) : undefined);

@@ -42,9 +42,7 @@ const decoded = new WeakMap<StoreRecord, SavedFile>();
 const codec = json<SavedFile>();
 
 function decode(record: StoreRecord): SavedFile {
-  const file = decoded.get(record) ?? codec.decode(record);
-  decoded.set(record, file);
-  return file;
+  return decoded.getOrInsertComputed(record, () => codec.decode(record));
 }
 
 const filesOn = (nodeName?: string) => new RecordSet(nodeName ? `${filesPrefix}${nodeName}/` : filesPrefix, { ...codec, decode });

@@ -6,7 +6,6 @@
 import { readClusterKeys } from '../../data-dir/cluster-key-file.ts';
 import { saveIdentity } from '../../data-dir/identity.ts';
 import { readSavedMembers } from '../../data-dir/members.ts';
-import { deferred } from '../../lib/async/deferred.ts';
 import { retryUntilAborted } from '../../lib/async/retry.ts';
 import { NodeError } from '../../lib/node-error.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
@@ -58,7 +57,7 @@ export class OwnMembership {
   readonly sendRequest: SendPeerRequest;
   readonly #options: OwnMembershipOptions;
   readonly #joiner: Joiner;
-  readonly #encryption = deferred<Encryption>();
+  readonly #encryption = Promise.withResolvers<Encryption>();
   /** The members at this node's start, used until its replica has caught up. */
   #earlier: readonly Member[] = [];
   /** The members that a search has found. They take precedence over the replica's until that has caught up. */

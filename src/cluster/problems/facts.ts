@@ -94,8 +94,7 @@ export class Facts {
 
   /** Shares a result between the detectors of this evaluation. */
   once<T>(read: (facts: Facts) => T): T {
-    if (!this.#results.has(read)) this.#results.set(read, read(this));
-    return this.#results.get(read) as T;
+    return this.#results.getOrInsertComputed(read, () => read(this)) as T;
   }
 
   members(): Promise<MemberView[]> {

@@ -1,7 +1,7 @@
 /** Watches the cluster settings, so that a change takes effect without a restart. */
 import { isDeepStrictEqual } from 'node:util';
 import { objectOf } from '../../api/objects/stored-objects.ts';
-import { abortable, deferred } from '../../lib/async/deferred.ts';
+import { abortable } from '../../lib/async/deferred.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import type { ClusterSettings } from '../../machinery/kinds/types.ts';
 import { type ExternalAddresses, externalAddressesOf } from '../../machinery/network/external-addresses.ts';
@@ -36,7 +36,7 @@ export class SettingsWatcher {
   #external: ExternalAddresses = {};
   #ownBackup = false;
   #isThere = false;
-  #nextRead = deferred<void>();
+  #nextRead = Promise.withResolvers<void>();
 
   constructor(options: SettingsWatcherOptions) {
     this.#options = options;
@@ -107,7 +107,7 @@ export class SettingsWatcher {
       object = record && (objectOf(record) as ClusterSettings);
       this.#isThere = record !== undefined;
       this.#nextRead.resolve();
-      this.#nextRead = deferred();
+      this.#nextRead = Promise.withResolvers();
     } catch (error) {
       // Its key arrives with the next key change, which rewrites the object.
       logger.warn({ error }, 'failed to read the cluster settings: keeping the previous ones');

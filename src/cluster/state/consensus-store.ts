@@ -4,7 +4,7 @@
  */
 
 import type { Entry } from '../../consensus/types.ts';
-import { abortable, type Deferred, deferred } from '../../lib/async/deferred.ts';
+import { abortable } from '../../lib/async/deferred.ts';
 import { retry } from '../../lib/async/retry.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Random } from '../../lib/random.ts';
@@ -65,14 +65,14 @@ export interface ConsensusStoreOptions {
   immediate: (callback: () => void) => void;
 }
 
-interface PendingWrite extends Deferred<TransactionResult> {
+interface PendingWrite extends PromiseWithResolvers<TransactionResult> {
   /** The revision of this peer's store when the write began. */
   since: number;
 }
 
 interface Waiter {
   reached: number;
-  settled: Deferred<void>;
+  settled: PromiseWithResolvers<void>;
 }
 
 export class ConsensusStore implements ClusterStore {
@@ -256,7 +256,7 @@ export class ConsensusStore implements ClusterStore {
   async waitForRevision(revision: number, signal?: AbortSignal): Promise<void> {
     this.#check();
     if (this.revision >= revision) return;
-    const waiter: Waiter = { reached: revision, settled: deferred() };
+    const waiter: Waiter = { reached: revision, settled: Promise.withResolvers() };
     this.#revisionWaiters.push(waiter);
     return abortable(waiter.settled.promise, signal).finally(() => {
       this.#revisionWaiters = this.#revisionWaiters.filter((other) => other !== waiter);
@@ -293,7 +293,7 @@ export class ConsensusStore implements ClusterStore {
 
   #waitForApplied(index: number, signal: AbortSignal): Promise<void> {
     if (this.#options.store.applied.index >= index) return Promise.resolve();
-    const waiter: Waiter = { reached: index, settled: deferred() };
+    const waiter: Waiter = { reached: index, settled: Promise.withResolvers() };
     this.#appliedWaiters.push(waiter);
     return abortable(waiter.settled.promise, signal).finally(() => {
       this.#appliedWaiters = this.#appliedWaiters.filter((other) => other !== waiter);

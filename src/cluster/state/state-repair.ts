@@ -5,7 +5,7 @@
  */
 
 import type { Entry } from '../../consensus/types.ts';
-import { abortable, type Deferred, deferred } from '../../lib/async/deferred.ts';
+import { abortable } from '../../lib/async/deferred.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, delayUnlessAborted } from '../../lib/time/clock.ts';
 import { StallTimeout } from '../../lib/time/stall-timeout.ts';
@@ -39,13 +39,13 @@ export interface StateRepairOptions {
 
 interface Attempt {
   readonly abort: AbortController;
-  readonly ended: Deferred<void>;
+  readonly ended: PromiseWithResolvers<void>;
   held: Entry[];
   heldBytes: number;
   /** The last entry that consensus has delivered. It is committed, and in this peer's log on disk. */
   lastIndex: number;
   /** Settles when `lastIndex` reaches `index`. */
-  reached: { index: number; settled: Deferred<void> } | undefined;
+  reached: { index: number; settled: PromiseWithResolvers<void> } | undefined;
 }
 
 export class StateRepair {
@@ -150,7 +150,7 @@ export class StateRepair {
     using stall = new StallTimeout(clock, stallMs, AbortSignal.any([abort.signal, this.#stop.signal]));
     const { signal } = stall;
     const lastIndex = store.applied.index;
-    const attempt: Attempt = { abort, ended: deferred(), held: [], heldBytes: 0, lastIndex, reached: undefined };
+    const attempt: Attempt = { abort, ended: Promise.withResolvers(), held: [], heldBytes: 0, lastIndex, reached: undefined };
     this.#attempt = attempt;
     try {
       const { from, index, term, chunks } = await this.#options.fetch(signal);
@@ -176,7 +176,7 @@ export class StateRepair {
       yield chunk;
     }
     if (attempt.lastIndex >= index) return;
-    attempt.reached = { index, settled: deferred() };
+    attempt.reached = { index, settled: Promise.withResolvers() };
     await abortable(attempt.reached.settled.promise, signal);
   }
 }

@@ -6,7 +6,6 @@
 
 import type { ConsensusStatus, Entry } from '../../consensus/types.ts';
 import type { Host } from '../../host/host.ts';
-import { deferred } from '../../lib/async/deferred.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { randomBytes } from '../../lib/random.ts';
 import type { Clock } from '../../lib/time/clock.ts';
@@ -40,7 +39,7 @@ export class StateReplica {
   readonly #clock: Clock;
   readonly #guard: StateGuard;
   readonly #logger: Logger;
-  readonly #requests = deferred<PeerThreadEvents['onRequest']>();
+  readonly #requests = Promise.withResolvers<PeerThreadEvents['onRequest']>();
   readonly #roleListeners = new Set<(status: ConsensusStatus) => void>();
   #lastStatus: ConsensusStatus | undefined;
   #reportedHashes: ReturnType<Store['stateHashes']>;

@@ -41,9 +41,7 @@ export async function inspectImages(api: Session, specs: readonly PodSpec[], lim
   const results = specs.map((spec) => {
     const pod = inspectionPod(spec, limitMs);
     const key = JSON.stringify(pod);
-    const result = started.get(key) ?? slots.run(never, () => inspect(api, pod, end));
-    started.set(key, result);
-    return result;
+    return started.getOrInsertComputed(key, () => slots.run(never, () => inspect(api, pod, end)));
   });
   return Promise.all(results);
 }

@@ -46,8 +46,7 @@ export class HealthWatch {
 
   async #isUnhealthy(container: ServiceContainer, timing: HealthTiming, nowMs: number): Promise<boolean> {
     const { startPeriod, interval, timeout, retries } = timing;
-    const seen = this.#seen.get(container.status!.containerID) ?? { sinceMs: nowMs };
-    this.#seen.set(container.status!.containerID, seen);
+    const seen = this.#seen.getOrInsertComputed(container.status!.containerID, () => ({ sinceMs: nowMs }));
 
     const seconds = (nowMs - seen.sinceMs) / 1_000 - startPeriod;
     if (seconds < 0) return false;

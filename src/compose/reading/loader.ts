@@ -160,9 +160,7 @@ class Memo<Context, T> {
   readonly #byContext = new Map<Context, Map<string, T>>();
 
   of(context: Context): Map<string, T> {
-    const known = this.#byContext.get(context) ?? new Map<string, T>();
-    this.#byContext.set(context, known);
-    return known;
+    return this.#byContext.getOrInsertComputed(context, () => new Map<string, T>());
   }
 }
 

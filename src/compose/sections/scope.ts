@@ -57,10 +57,7 @@ export const oncePerService = <T>(compute: (scope: Scope) => T) => once((scope) 
 
 function once<T>(keyOf: (scope: Scope) => object, compute: (scope: Scope) => T): (scope: Scope) => T {
   const known = new WeakMap<object, T>();
-  return (scope) => {
-    if (!known.has(keyOf(scope))) known.set(keyOf(scope), compute(scope));
-    return known.get(keyOf(scope))!;
-  };
+  return (scope) => known.getOrInsertComputed(keyOf(scope), () => compute(scope));
 }
 
 export const pinHint = 'with several nodes, pin the service to one: deploy.placement.constraints: [node.hostname == NAME]';

@@ -22,8 +22,7 @@ export class ReplacementDelays {
   /** Milliseconds until a failed pod may be replaced. Returning 0 records the replacement. */
   waitMs(daemonSet: string, node: string): number {
     const nowMs = this.#clock.monotonicMs();
-    const replacements = this.#replacements.get(daemonSet) ?? new Map<string, Replacement>();
-    this.#replacements.set(daemonSet, replacements);
+    const replacements = this.#replacements.getOrInsertComputed(daemonSet, () => new Map<string, Replacement>());
     const last = replacements.get(node);
     const leftMs = last ? last.atMs + last.delayMs - nowMs : 0;
     if (leftMs > 0) return leftMs;

@@ -41,8 +41,7 @@ export function planEndpoints(
     const ports = portsOf(service, backend.pod);
     if (ports.length === 0 && (service.spec?.ports?.length ?? 0) > 0) continue;
     const key = canonical(ports);
-    const group = groups.get(key) ?? { ports, backends: [] };
-    groups.set(key, group);
+    const group = groups.getOrInsertComputed(key, () => ({ ports, backends: [] }));
     group.backends.push(backend);
   }
   const subsets = [...groups.entries()].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => subsetOf(service, group));

@@ -142,8 +142,7 @@ function groupByPorts(service: Service, backends: Backend[], endpointFor: (backe
     normalized.set(text, { ports, key });
     // Clients of a headless Service resolve names, which do not depend on ports.
     if (ports.length === 0 && (service.spec?.ports?.length ?? 0) > 0 && !isHeadless(service)) continue;
-    const group = groups.get(key) ?? { ports, endpoints: new Map() };
-    groups.set(key, group);
+    const group = groups.getOrInsertComputed(key, () => ({ ports, endpoints: new Map() }));
     const endpoint = endpointFor(backend);
     group.endpoints.set(keyOf(endpoint), endpoint);
   }

@@ -51,8 +51,7 @@ export function horizontalPodAutoscalerController(context: ControllerContext): C
     if (!spec) return;
     const status = { ...autoscaler.status } as Status;
     const nowMs = clock.monotonicMs();
-    const seen = known.get(key) ?? { history: { recommendations: [], changes: [] } };
-    known.set(key, seen);
+    const seen = known.getOrInsertComputed(key, () => ({ history: { recommendations: [], changes: [] } }));
     const evaluation: Evaluation = { key, autoscaler, spec, status, known: seen, nowMs, wallMs: clock.wallMs(), signal };
     const waitMs = (await autoscale(parts, evaluation)) ?? everyMs;
     await writeStatus(evaluation);

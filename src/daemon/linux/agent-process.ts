@@ -13,7 +13,6 @@ import {
   podsEnded,
 } from '../../agent/agent-options.ts';
 import { spawn } from '../../host/linux/processes/spawn.ts';
-import { type Deferred, deferred } from '../../lib/async/deferred.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { entryFile } from '../../lib/process/entry-points.ts';
 import { activityOf, describeProcess } from '../../lib/process/process-state.ts';
@@ -94,9 +93,9 @@ export class AgentProcess implements AgentHandle {
   #balancerAddresses: readonly string[] | undefined;
   #trustedProxies: readonly string[] | undefined;
   #disabled: readonly BuiltIn[];
-  #trialPod: Deferred<string | undefined> | undefined;
+  #trialPod: PromiseWithResolvers<string | undefined> | undefined;
   /** Resolves when the pods have stopped. Undefined until the host shuts down. */
-  #podsEnded: Deferred<void> | undefined;
+  #podsEnded: PromiseWithResolvers<void> | undefined;
 
   constructor(options: AgentProcessOptions) {
     this.#options = options;
@@ -163,7 +162,7 @@ export class AgentProcess implements AgentHandle {
   }
 
   async tryPod(): Promise<string | undefined> {
-    this.#trialPod = deferred();
+    this.#trialPod = Promise.withResolvers();
     if (this.#child) send(this.#child, 'try a pod');
 
     const problem = await this.#trialPod.promise;
@@ -175,7 +174,7 @@ export class AgentProcess implements AgentHandle {
     const { clock, agent } = this.#options;
     const graceMs = agent.switchOffGrace?.totalMs ?? 0;
     if (graceMs === 0) return;
-    this.#podsEnded ??= deferred();
+    this.#podsEnded ??= Promise.withResolvers();
     if (this.#child) send(this.#child, 'end your pods');
     const done = new AbortController();
     const over = delayUnlessAborted(clock, graceMs + podsEndedMs, done.signal);
@@ -233,7 +232,7 @@ export class AgentProcess implements AgentHandle {
 
   #startWatchdog(child: ChildProcess): Watchdog {
     const { clock, logger } = this.#options;
-    let response = deferred<void>();
+    let response = Promise.withResolvers<void>();
     this.#lastResponse = noResponse;
     child.on('message', (message: AgentMessage) => {
       if (message === podsEnded) return this.#podsEnded?.resolve();
@@ -244,7 +243,7 @@ export class AgentProcess implements AgentHandle {
     const watch = new Watchdog({
       clock,
       request: () => {
-        response = deferred();
+        response = Promise.withResolvers();
         send(child, 'how are you');
         return response.promise;
       },

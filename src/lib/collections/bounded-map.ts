@@ -1,4 +1,7 @@
-/** A map of small entries that is bounded in their number. The entry that was set longest ago is evicted first. */
+/**
+ * A map of small entries that is bounded in their number. The entry that was set longest ago is evicted first. Only `set` evicts:
+ * do not use `getOrInsert`, which bypasses it.
+ */
 export class BoundedMap<K, V> extends Map<K, V> {
   /** Identifies it in a heap snapshot, and in the aging test. */
   readonly name: string;

@@ -117,9 +117,7 @@ export class OutgoingClient {
     const { proxy: fixed } = this.#options;
     const proxy = fixed === false || isLoopback(url) ? undefined : (fixed ?? proxyFor(url, process.env));
     const key = `${url.protocol}${proxy}`;
-    const agent = this.#agents.get(key) ?? agentThrough(proxy, url, { keepAlive: true, timeout: idleMs });
-    this.#agents.set(key, agent);
-    return agent;
+    return this.#agents.getOrInsertComputed(key, () => agentThrough(proxy, url, { keepAlive: true, timeout: idleMs }));
   }
 
   #tlsFor(url: URL): { secureContext: SecureContext; rejectUnauthorized: boolean } {

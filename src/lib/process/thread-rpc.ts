@@ -4,7 +4,7 @@
  * and code.
  */
 import type { MessagePort, Worker } from 'node:worker_threads';
-import { abortable, type Deferred, deferred } from '../async/deferred.ts';
+import { abortable } from '../async/deferred.ts';
 import { errorCode, errorMessage, KontikiError } from '../errors.ts';
 
 const callsMax = 20_000;
@@ -31,7 +31,7 @@ export class ThreadRpc {
   #flushImmediate: NodeJS.Immediate | undefined;
   #timer: NodeJS.Timeout | undefined;
   #closed: Error | undefined;
-  #nextMessage: Deferred<void> | undefined;
+  #nextMessage: PromiseWithResolvers<void> | undefined;
 
   /**
    * `handlers` serve the other side's calls and notifications, by name. Notifications and successful responses for the names in
@@ -68,7 +68,7 @@ export class ThreadRpc {
 
   /** Resolves on the other side's next message, which proves that it is alive. */
   heard(): Promise<void> {
-    this.#nextMessage ??= deferred();
+    this.#nextMessage ??= Promise.withResolvers();
     return this.#nextMessage.promise;
   }
 

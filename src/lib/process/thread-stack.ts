@@ -3,7 +3,6 @@
  * port is opened, and the thread resumes afterwards.
  */
 import { Session } from 'node:inspector';
-import { deferred } from '../async/deferred.ts';
 import type { Clock } from '../time/clock.ts';
 import { sourceLine } from './source-lines.ts';
 
@@ -89,7 +88,7 @@ async function captureStack(
   clock: Clock,
   connect: (receive: (message: Message) => void) => Line,
 ): Promise<ThreadStack | undefined> {
-  const done = deferred<void>();
+  const done = Promise.withResolvers<void>();
   const files = new Map<string, string>();
   let found: ThreadStack | undefined;
   let requested = false;

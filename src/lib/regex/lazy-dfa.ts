@@ -43,9 +43,7 @@ function successor(program: Program, state: State, point: number, states: Map<st
 
   const before = point === newline ? newline : word(point) ? letter : space;
   const key = `${before} ${steps.join()}`;
-  const known = states.get(key) ?? { steps, before: [before], next: new Map() };
-  states.set(key, known);
-  return known;
+  return states.getOrInsertComputed(key, () => ({ steps, before: [before], next: new Map() }));
 }
 
 /** Follows the state's threads and a new one over the next character, of which there is none at the end of the text. */

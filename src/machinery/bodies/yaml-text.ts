@@ -145,12 +145,10 @@ export class YamlLocation {
 const indexedMaps = new WeakMap<YAMLMap, Map<unknown, Pair>>();
 
 function pairsOf(map: YAMLMap): Map<unknown, Pair> {
-  let pairs = indexedMaps.get(map);
-  if (!pairs) {
-    pairs = new Map(map.items.flatMap((pair) => (isScalar(pair.key) ? [[pair.key.value, pair] as const] : [])));
-    indexedMaps.set(map, pairs);
-  }
-  return pairs;
+  return indexedMaps.getOrInsertComputed(
+    map,
+    () => new Map(map.items.flatMap((pair) => (isScalar(pair.key) ? [[pair.key.value, pair] as const] : []))),
+  );
 }
 
 /** A line that has more than a document marker and a comment. */

@@ -4,7 +4,6 @@
  * not be mutated.
  */
 
-import { type Deferred, deferred } from '../../lib/async/deferred.ts';
 import { type FailureDetails, LoopHealth } from '../../lib/async/loop-health.ts';
 import { LargeMap } from '../../lib/collections/large-map.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
@@ -84,7 +83,7 @@ export class InformerCache<T extends KubeObject> {
   /** Only the indexes that have been read. Most clusters never need several of the pod indexes, and each slows every pod change. */
   readonly #indexes = new Map<string, Index<T>>();
   readonly #readers = new Set<Reader<T>>();
-  readonly #synced = deferred<void>();
+  readonly #synced = Promise.withResolvers<void>();
   /** The empty key is for lists and watches, the others for objects that an index has left out. */
   readonly #health: LoopHealth;
   #isSynced = false;
@@ -92,7 +91,7 @@ export class InformerCache<T extends KubeObject> {
   #failures = 0;
   /** Aborts the current list or watch. */
   #round = new AbortController();
-  #renewal: Deferred<void> | undefined;
+  #renewal: PromiseWithResolvers<void> | undefined;
 
   constructor(options: InformerCacheOptions<T>) {
     this.#options = options;
@@ -143,7 +142,7 @@ export class InformerCache<T extends KubeObject> {
 
   /** Relists. Resolves when the cache reflects the server's state after this call. */
   renew(): Promise<void> {
-    this.#renewal ??= deferred<void>();
+    this.#renewal ??= Promise.withResolvers<void>();
     this.#failures = 0;
     this.#version = undefined;
     this.#round.abort(new Error('the informer cache is resyncing'));

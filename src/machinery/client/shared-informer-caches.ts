@@ -13,11 +13,10 @@ export class SharedInformerCaches {
       ...[resource.group, resource.resource, namespace ?? '', labelSelector ?? '', fieldSelector ?? ''],
       ...[ownershipOnly, outlineOnly, networkOnly, namesOnly, ownedOnly],
     ]);
-    let copy = this.#caches.get(key);
-    if (!copy) {
-      copy = new SharedInformerCache(options as unknown as InformerCacheOptions<KubeObject>);
-      this.#caches.set(key, copy);
-    }
+    const copy = this.#caches.getOrInsertComputed(
+      key,
+      () => new SharedInformerCache(options as unknown as InformerCacheOptions<KubeObject>),
+    );
     return copy as unknown as InformerCache<T>;
   }
 }

@@ -68,8 +68,7 @@ export class DeviceUsage {
     else this.#uses.delete(id);
     // A shared device consumes the pool's counters only once.
     if (!offered || (before > 0 && after > 0)) return;
-    const counters = this.#counters.get(offered.pool.id) ?? new Map();
-    this.#counters.set(offered.pool.id, counters);
+    const counters = this.#counters.getOrInsertComputed(offered.pool.id, () => new Map());
     for (const [name, amount] of offered.consumes) add(counters, name, BigInt(by) * amount);
   }
 }

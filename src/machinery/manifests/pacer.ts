@@ -26,8 +26,7 @@ export interface Pacer {
 const slicers = new WeakMap<Clock, TimeSlicer>();
 
 export function pacerOf(clock: Clock, signal?: AbortSignal): Pacer {
-  const slicer = slicers.get(clock) ?? new TimeSlicer(clock, { keepsUp: true });
-  slicers.set(clock, slicer);
+  const slicer = slicers.getOrInsertComputed(clock, () => new TimeSlicer(clock, { keepsUp: true }));
 
   const pause = async () => {
     if (slicer.over()) await slicer.next();

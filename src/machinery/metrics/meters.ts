@@ -9,8 +9,7 @@ export class Meters {
   readonly #distributions = new Map<Metric, Map<string, Distribution>>();
 
   count<Label extends string>(metric: Metric<Label>, labels: Readonly<Record<Label, string>>, by = 1): void {
-    const all = this.#counts.get(metric) ?? new Map<string, number>();
-    this.#counts.set(metric, all);
+    const all = this.#counts.getOrInsertComputed(metric, () => new Map<string, number>());
     const text = labelsText(labels);
     all.set(text, (all.get(text) ?? 0) + by);
   }
@@ -22,11 +21,9 @@ export class Meters {
     labels: Readonly<Record<Label, string>>,
     value: number,
   ): void {
-    const all = this.#distributions.get(metric) ?? new Map<string, Distribution>();
-    this.#distributions.set(metric, all);
+    const all = this.#distributions.getOrInsertComputed(metric, () => new Map<string, Distribution>());
     const text = labelsText(labels);
-    const distribution = all.get(text) ?? new Distribution(bounds);
-    all.set(text, distribution);
+    const distribution = all.getOrInsertComputed(text, () => new Distribution(bounds));
     distribution.observe(value);
   }
 

@@ -2,6 +2,8 @@
  * Checks the fields that a node's network reads. The API accepts spellings that nft does not, and objects that were stored before
  * 1.2.0 may hold anything. A check returns the value in canonical form, which is the same object if nothing changes, or a Fault. Pure.
  */
+
+import { isObject } from '../../lib/collections/json.ts';
 import { canonicalCidr, canonicalIp } from '../../lib/net/addresses.ts';
 import { fixText } from '../diagnosis/hints.ts';
 import type { KubeObject } from '../kinds/types.ts';
@@ -73,9 +75,6 @@ export const or =
   (check: Check, ...values: unknown[]): Check =>
   (value, skipped) =>
     values.includes(value) ? value : check(value, skipped);
-
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 export const text: Check = satisfying('a string', (value) => typeof value === 'string');
 export const flag: Check = oneOf(true, false);

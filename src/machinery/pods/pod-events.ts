@@ -1,18 +1,8 @@
-import type { Finding } from '../diagnosis/findings.ts';
+import type { EventRecorder } from '../client/events.ts';
 import type { PersistentVolume } from '../kinds/kind-types.ts';
-import type { KubeObject } from '../kinds/types.ts';
 
-/** Works like the EventRecorder of src/machinery: never throws, never waits. */
-export interface PodEvents {
-  record(
-    about: KubeObject,
-    type: 'Normal' | 'Warning',
-    reason: string,
-    message: string,
-    fieldPath?: string,
-    finding?: Finding,
-  ): void;
-}
+/** Never throws, never waits. */
+export type PodEvents = Pick<EventRecorder, 'record'>;
 
 /** Records a Warning on the PVC of a volume, if it has one. */
 export function warnClaim(events: PodEvents, { spec }: PersistentVolume, reason: string, message: string): void {

@@ -2,6 +2,7 @@
 import * as shape from '../../lib/files/shape.ts';
 import { parseDisposable } from '../../lib/files/stored-file.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../kinds/kind-types.ts';
+import { jsonIn } from '../objects/annotation-json.ts';
 import { localVolumeOf } from './local.ts';
 
 /** The API path to read or set the backup encryption key. */
@@ -138,14 +139,9 @@ export function backedUpMs({ metadata }: PersistentVolume): number | undefined {
   return time === undefined ? undefined : new Date(time).getTime();
 }
 
-export function backupAnswerOf({ metadata }: PersistentVolume): BackupAnswer | undefined {
-  try {
-    return JSON.parse(metadata.annotations?.[backupAnswer] ?? 'null') ?? undefined;
-  } catch {
-    // It was edited by hand, and the next response replaces it.
-    return undefined;
-  }
-}
+/** Undefined also if it was edited by hand: the next response replaces it. */
+export const backupAnswerOf = (volume: PersistentVolume) =>
+  (jsonIn(volume, backupAnswer) ?? undefined) as BackupAnswer | undefined;
 
 /** The error of the last attempt, unless a backup has followed. */
 export function backupErrorOf(volume: PersistentVolume): string | undefined {

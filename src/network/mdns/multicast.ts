@@ -27,8 +27,7 @@ export class MulticastPublisher implements Publisher {
 
   async publish(named: NameWithAddresses, link: Link, onState: (state: NameState) => void): Promise<Publication> {
     const key = [link.ifindex, ...(link.addr_info ?? []).map(({ local }) => local)].join();
-    const opened = this.#networks.get(key) ?? this.#open(link);
-    this.#networks.set(key, opened);
+    const opened = this.#networks.getOrInsertComputed(key, () => this.#open(link));
     opened.catch(() => this.#networks.delete(key));
     const { responder, sockets } = await opened;
     const end = responder.publish(named, onState);

@@ -19,6 +19,7 @@ import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import { backedUpMs } from '../../machinery/volumes/backups.ts';
+import { claimKeyOf } from '../../machinery/volumes/last-replica.ts';
 import { isProvisioned, localVolumeOf } from '../../machinery/volumes/local.ts';
 import { claimKeysOf } from '../../machinery/volumes/pod-claims.ts';
 import { type ReplicaRecord, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
@@ -84,9 +85,6 @@ export const choiceNameOf = ({ name, claim, isReleased }: PlannedVolume): string
 export const titleOf = ({ name, claim, isReleased }: PlannedVolume): string =>
   isReleased ? `${name} (Released, was ${claim})` : claim;
 
-const claimOf = ({ metadata, spec }: PersistentVolume) =>
-  spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
-
 const hasConflict = async (target: BackupTarget, clusterId: string) => (await conflictMarkers(target, clusterId)).length > 0;
 
 export async function planRestore(
@@ -114,12 +112,12 @@ export async function planRestore(
     const isReleased = volume.status?.phase === 'Released';
     return {
       name: volume.metadata.name,
-      claim: claimOf(volume),
+      claim: claimKeyOf(volume),
       ...(isReleased && { isReleased }),
       formerNode: node,
       size: volume.spec?.capacity?.storage ?? '',
       isRaw: volume.spec?.volumeMode === 'Block',
-      hadPod: !isReleased && used.has(claimOf(volume)),
+      hadPod: !isReleased && used.has(claimKeyOf(volume)),
       ...choice,
       ...(choice && hasBackups(choice) && { former: { handle, replicas: replicaRecordOf(volume) } }),
     };
@@ -137,7 +135,7 @@ export async function planRestore(
   const images = new ImageChoice(target, options, record);
   const nodes = await planNodes(images, inventory);
   const imageProblems = [...images.problems];
-  return { ...known, clusterId, savedAt, nodes, imageProblems, volumes, leftOut, otherVolumes: others.map(claimOf) };
+  return { ...known, clusterId, savedAt, nodes, imageProblems, volumes, leftOut, otherVolumes: others.map(claimKeyOf) };
 }
 
 /** So the time of a recovery point selects all of that point. */

@@ -3,7 +3,6 @@
  * their kind was encrypted, and decrypts those of kinds that no longer are, at the next change of keys.
  */
 
-import { deferred } from '../../lib/async/deferred.ts';
 import { consumed } from '../../lib/collections/consumed.ts';
 import { StoreError } from '../errors.ts';
 import type { ClusterStore, StoreRecord } from '../types.ts';
@@ -121,7 +120,7 @@ function* staleRecords(cluster: ClusterStore, encrypted: EncryptedStore, newest:
 
 /** Resolves when the record of keys is newer than revision `from`. */
 async function changed(cluster: ClusterStore, from: number | undefined, signal: AbortSignal): Promise<void> {
-  const settled = deferred<void>();
+  const settled = Promise.withResolvers<void>();
   const onAbort = () => settled.reject(signal.reason);
   signal.addEventListener('abort', onAbort, { once: true });
   const watch = cluster.local.watch(encryptionKeysKey, cluster.local.revision, {

@@ -3,7 +3,7 @@
  * and never sends a stale status. If another component changes the agent's fields, they are written again.
  */
 
-import { abortable, type Deferred, deferred } from '../../../lib/async/deferred.ts';
+import { abortable } from '../../../lib/async/deferred.ts';
 import { LoopHealth } from '../../../lib/async/loop-health.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Random } from '../../../lib/random.ts';
@@ -73,7 +73,7 @@ export class StatusWriter {
   /** While it runs, a transient status is held back. */
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
-  #idle: Deferred<void>[] = [];
+  #idle: PromiseWithResolvers<void>[] = [];
 
   constructor(options: StatusWriterOptions) {
     this.#options = options;
@@ -133,7 +133,7 @@ export class StatusWriter {
   /** Resolves when the latest status is stored or the pod is gone. */
   async flushed(signal: AbortSignal): Promise<void> {
     if (this.#settled()) return;
-    const idle = deferred<void>();
+    const idle = Promise.withResolvers<void>();
     this.#idle.push(idle);
     await abortable(idle.promise, signal);
   }

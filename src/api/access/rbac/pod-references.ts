@@ -65,8 +65,7 @@ export class PodReferences implements NodeReferences {
 
   #change({ key, before, now }: PodChange): void {
     for (const node of new Set([...before.nodes, ...now.nodes])) {
-      const changes = this.#changes.get(node) ?? new Map<string, Change>();
-      this.#changes.set(node, changes);
+      const changes = this.#changes.getOrInsertComputed(node, () => new Map<string, Change>());
       const change = changes.get(key) ?? { counted: before.nodes.includes(node) ? before.record : undefined, now: undefined };
       change.now = now.nodes.includes(node) ? now.record : undefined;
       if (change.counted || change.now) changes.set(key, change);

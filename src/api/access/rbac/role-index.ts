@@ -106,11 +106,8 @@ export class RoleIndex {
       return;
     }
     for (const [scope, identity, bound] of entriesOf(object as RoleBinding)) {
-      const bySubject = this.#bound.get(scope) ?? new Map<string, Map<string, Bound>>();
-      this.#bound.set(scope, bySubject);
-      const bindings = bySubject.get(identity) ?? new Map<string, Bound>();
-      bySubject.set(identity, bindings);
-      bindings.set(key, bound);
+      const bySubject = this.#bound.getOrInsertComputed(scope, () => new Map<string, Map<string, Bound>>());
+      bySubject.getOrInsertComputed(identity, () => new Map<string, Bound>()).set(key, bound);
     }
   }
 

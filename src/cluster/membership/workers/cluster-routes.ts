@@ -4,7 +4,6 @@
  */
 
 import { signingKeyIds, signingKeysKey } from '../../../api/access/tokens/signing-keys.ts';
-import { deferred } from '../../../lib/async/deferred.ts';
 import { NodeError } from '../../../lib/node-error.ts';
 import { decodeJson, unpooledBytes } from '../../../lib/text/bytes.ts';
 import { type Clock, delayUnlessAborted } from '../../../lib/time/clock.ts';
@@ -143,7 +142,7 @@ async function* memberUpdates(
   clock: Clock,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  let changed = deferred<void>();
+  let changed = Promise.withResolvers<void>();
   let over = false;
   const wake = () => changed.resolve();
   const watch = store.watch(memberPrefix, store.revision, {
@@ -166,7 +165,7 @@ async function* memberUpdates(
         yield unpooledBytes(`${JSON.stringify({ index: how.applied(), ...update } satisfies MemberUpdate)}\n`);
       lastSent = text;
       await changed.promise;
-      changed = deferred();
+      changed = Promise.withResolvers();
       if (over || signal.aborted) return;
       await delayUnlessAborted(clock, batchIntervalMs, signal);
     }

@@ -242,8 +242,7 @@ export function csiAttacher(context: ControllerContext, services: DriverServices
   async function isInUse(attachment: VolumeAttachment): Promise<boolean> {
     const { nodeName = '', source } = attachment.spec ?? {};
     const { uid } = attachment.metadata;
-    const sinceMs = unneededSinceMs.get(uid) ?? clock.monotonicMs();
-    unneededSinceMs.set(uid, sinceMs);
+    const sinceMs = unneededSinceMs.getOrInsertComputed(uid, () => clock.monotonicMs());
 
     const isMounted = await queryNode(attachment);
     if (isMounted !== undefined) return isMounted;

@@ -5,7 +5,6 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { BoundedQueue } from '../../../lib/async/bounded-queue.ts';
-import { type Deferred, deferred } from '../../../lib/async/deferred.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { activityOf, describeProcess } from '../../../lib/process/process-state.ts';
 import { Watchdog } from '../../../lib/process/watchdog.ts';
@@ -35,13 +34,13 @@ type Detached = Extract<ExecutorReply, { kind: 'detached' }>;
 
 interface Job {
   request: RunRequest | DetachRequest;
-  answer: Deferred<Ended | Detached>;
+  answer: PromiseWithResolvers<Ended | Detached>;
   /** Known once the command runs. */
   pid?: number;
   state: 'waiting' | 'running' | 'done';
 }
 
-const newJob = (request: Job['request']): Job => ({ request, answer: deferred(), state: 'waiting' });
+const newJob = (request: Job['request']): Job => ({ request, answer: Promise.withResolvers(), state: 'waiting' });
 
 /** A command that runs longer is killed with its process group. */
 const timeoutMsDefault = 60_000;
@@ -73,7 +72,7 @@ export class ExecutorClient implements Executor {
   #slotTimer: Timer | undefined;
   readonly #clock: Clock;
   #watch: Watchdog | undefined;
-  #pong: Deferred<void> = deferred();
+  #pong: PromiseWithResolvers<void> = Promise.withResolvers();
   #child: ChildProcess | undefined;
   /** The process is ready for commands. */
   #ready = false;
@@ -138,7 +137,7 @@ export class ExecutorClient implements Executor {
     const watch = new Watchdog({
       clock: this.#clock,
       request: () => {
-        this.#pong = deferred();
+        this.#pong = Promise.withResolvers();
         child.stdin?.write(encodeRequest({ kind: 'ping', id: 0 }));
         return this.#pong.promise;
       },

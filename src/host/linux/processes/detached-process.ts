@@ -32,8 +32,7 @@ const versions = new Map<string, string>();
 
 /** The version of a program bundled with the agent. Read once, since a new version comes with a new agent. */
 export function versionOf(program: string): string {
-  if (!versions.has(program)) versions.set(program, createHash('sha256').update(readFileSync(program)).digest('hex'));
-  return versions.get(program)!;
+  return versions.getOrInsertComputed(program, () => createHash('sha256').update(readFileSync(program)).digest('hex'));
 }
 
 const keyOf = (command: string, args: readonly string[], version: string) =>

@@ -29,11 +29,7 @@ export class HiddenNodes {
 
   translate(frontends: readonly ServiceFrontend[]): readonly ServiceFrontend[] {
     if (this.#gateways.size === 0) return frontends;
-    return frontends.map((frontend) => {
-      const translated = this.#translated.get(frontend) ?? this.#translateOne(frontend);
-      this.#translated.set(frontend, translated);
-      return translated;
-    });
+    return frontends.map((frontend) => this.#translated.getOrInsertComputed(frontend, () => this.#translateOne(frontend)));
   }
 
   #translateOne(frontend: ServiceFrontend): ServiceFrontend {
