@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Deployment, KubeObject, Service } from '../machinery/kinds/types.ts';
+import type { Deployment, KubeObject } from '../machinery/kinds/types.ts';
 import { dnsAliasesAnnotation, dnsScopePrefix } from '../machinery/pods/compose-options.ts';
 import { anonymousLabel, hostName, projectLabel, serviceLabel } from './names.ts';
 
@@ -42,10 +42,6 @@ export class Naming {
     if (this.#own.has(`${kind}/${plain}`)) return false;
     const wasPrefixed = [this.#prefixed(plain), this.scoped(plain)].some((name) => this.#own.has(`${kind}/${name}`));
     return wasPrefixed || this.#taken.has(`${kind}/${plain}`);
-  }
-
-  deployedService(name: string): Service | undefined {
-    return this.#objects.find(({ kind, metadata }) => kind === 'Service' && metadata.name === name) as Service | undefined;
   }
 
   /** Whether the service's deployed pods have this annotation. */

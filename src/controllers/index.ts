@@ -74,7 +74,7 @@ import { volumeMoveController } from './volume-move/index.ts';
 import { guardPodsController } from './volume-replicas/guard-pods.ts';
 import { volumeReplicasController } from './volume-replicas/index.ts';
 
-export type { CertificateSigner, ControllerOptions, ExtensionServers, StartControllersOptions } from './context.ts';
+export type { CertificateSigner, ControllerOptions, ExtensionServers } from './context.ts';
 
 function unlessDisabled(builtIn: BuiltIn, make: (context: ControllerContext) => Controller) {
   return (context: ControllerContext) => (context.isDisabled(builtIn) ? undefined : make(context));

@@ -1,4 +1,4 @@
-export { FailureDetector, usualDeadAfterMs, type VerdictChange } from './failure-detector.ts';
+export { FailureDetector } from './failure-detector.ts';
 export { frameTypes } from './frame-types.ts';
 export { GossipLoop, type GossipLoopOptions, type OwnState } from './gossip-loop.ts';
 export { decodeHeartbeat, encodeHeartbeat } from './heartbeat.ts';

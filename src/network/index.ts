@@ -54,15 +54,7 @@ export { zoneLabel } from './services/service-proxy.ts';
 
 export { pluginProgram } from './cni/plugins.ts';
 export { readDnsFailures } from './dns/failure-file.ts';
-export {
-  type Access,
-  accessAfterDnat,
-  accessBy,
-  accessThrough,
-  type Connection,
-  leastOf,
-  type Target,
-} from './firewall/access.ts';
+export { type Access, accessAfterDnat, accessBy, accessThrough, leastOf, type Target } from './firewall/access.ts';
 export { addressesOn, clientFilterOf, outerLinks } from './firewall/client-policy.ts';
 export type { HostChain } from './firewall/host-rules.ts';
 export { blockingChains, parseFilterTable } from './firewall/iptables-rules.ts';
@@ -75,5 +67,5 @@ export { contains, isPublicIp } from './pod/addresses/ranges.ts';
 export { bridgeName } from './pod/links/bridge.ts';
 export { noFilter } from './pod/nftables/client-filter.ts';
 export { type Content, readContent } from './pod/nftables/elements.ts';
-export type { ClientFilter, FilterRule, Match } from './pod/types.ts';
+export type { ClientFilter } from './pod/types.ts';
 export { type Listener, listenersIn } from './ports/listeners.ts';

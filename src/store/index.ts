@@ -3,7 +3,6 @@ export { encryptedBy, namedBySecret } from './encryption/envelope.ts';
 export {
   type ClusterKeys,
   decodeKeys,
-  type EncryptionKeysRecord,
   encodeKeys,
   encryptionKeysKey,
   firstKeys,
@@ -12,13 +11,12 @@ export {
 } from './encryption/key-record.ts';
 export { KeyRing } from './encryption/key-ring.ts';
 export { rotateEncryptionKey, runRewriteLoop } from './encryption/rewriting.ts';
-export { StoreError, type StoreErrorCode } from './errors.ts';
-export { sizeOf } from './lazy-record.ts';
+export { StoreError } from './errors.ts';
 export { readImage, reviseImage, type StoreImage, type StoreRevision, surveySnapshot, writeImage } from './offline-image.ts';
 export { compareKeys } from './ordered-records.ts';
 export { originCondition } from './origin.ts';
 export { forgottenRequestKey, requestIdSince } from './request-window.ts';
 export { snapshotChunkBytesMax } from './snapshot.ts';
-export { type LogEntry, type LogPosition, Store, type StoreOptions, type StoreStats } from './store.ts';
+export { type LogEntry, Store, type StoreOptions } from './store.ts';
 export { decodeTransaction, encodeTransaction, joinTransactions, operationsMax, splitTransactions } from './transaction.ts';
 export type * from './types.ts';

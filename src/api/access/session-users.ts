@@ -33,9 +33,8 @@ export class SessionUsers {
     } catch (error) {
       if (!isReason(error, 'Unauthorized')) throw error;
     }
-    const renewal = this.#renewals.getOrInsertComputed(secret, () =>
-      this.#renew(secret, identity.token, identity.refreshToken, flow),
-    );
+    const renewal = this.#renewals.get(secret) ?? this.#renew(secret, identity.token, identity.refreshToken, flow);
+    this.#renewals.set(secret, renewal);
     try {
       return await userOfToken(await renewal);
     } finally {

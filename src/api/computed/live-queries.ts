@@ -2,6 +2,8 @@
  * Queries with `watch=true`, which stream a new result whenever it changes. Identical queries with the same permissions share the
  * work, and all of them together use at most about 10 % of the thread.
  */
+
+import { threadCpuMs } from '../../lib/process/process-state.ts';
 import { type Clock, delay } from '../../lib/time/clock.ts';
 import { serviceUnavailable } from '../../machinery/values/status.ts';
 import type { StoreEvent, StoreReader } from '../../store/types.ts';
@@ -47,7 +49,7 @@ export class LiveQueries {
 
   constructor(options: LiveQueriesOptions) {
     this.#options = options;
-    this.#cpuMs = options.cpuMs ?? ownCpuMs;
+    this.#cpuMs = options.cpuMs ?? threadCpuMs;
   }
 
   /** Emits each new result as a line of JSON. Resolves when the signal aborts; rejects when the query fails. */
@@ -116,8 +118,3 @@ export class LiveQueries {
 }
 
 const matters = ({ record: { key } }: StoreEvent) => !minor.some((prefix) => key.startsWith(prefix));
-
-function ownCpuMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1_000;
-}

@@ -58,9 +58,9 @@ export const createdAtColumn: Column<KubeObject> = {
 };
 
 /** `a=1,b=2`, sorted by key, or `empty`. */
-export function formatMap(map: Record<string, string> | undefined, empty = '<none>'): string {
+export function formatMap(map: Record<string, string> | undefined): string {
   const pairs = Object.entries(map ?? {}).map(([key, value]) => `${key}=${value}`);
-  return pairs.length ? pairs.sort().join(',') : empty;
+  return pairs.length ? pairs.sort().join(',') : '<none>';
 }
 
 /** The first `shown` items and the number of others. */

@@ -1,7 +1,7 @@
 /** Reads a cluster through its API, so that it also works with the previous release. */
 import { isAtLeast, version, versionIn } from '../../lib/version.ts';
 import type { Client } from '../../machinery/client/client.ts';
-import type { Container, KubeObject, Pod } from '../../machinery/kinds/types.ts';
+import type { KubeObject, Pod } from '../../machinery/kinds/types.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { ifFound } from '../../machinery/values/status.ts';
 
@@ -63,12 +63,5 @@ export function workloads(matches: (pod: Pod) => unknown): Finder {
   return anyOf(
     ...workloadKinds.map((kind) => objects(kind as r.Resource<Workload>, templateMatches)),
     objects(r.pods, (pod) => !hasWorkloadOwner(pod) && matches(pod)),
-  );
-}
-
-/** The workloads with a matching container. */
-export function containers(matches: (container: Container, pod: Pod) => unknown): Finder {
-  return workloads((pod) =>
-    [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])].some((one) => matches(one, pod)),
   );
 }

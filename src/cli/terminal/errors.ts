@@ -1,1 +1,1 @@
-export { CliError, type CliErrorCode, commandFailed, usageError } from '../../machinery/commands/errors.ts';
+export { CliError, commandFailed, usageError } from '../../machinery/commands/errors.ts';

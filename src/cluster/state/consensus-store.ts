@@ -180,7 +180,7 @@ export class ConsensusStore implements ClusterStore {
       await abortable(Promise.allSettled([other.promise]), signal);
     }
     const data = encodeTransaction({ requestId, ...this.#signed(transaction) });
-    const result = { ...deferred<TransactionResult>(), since: this.revision };
+    const result = { ...Promise.withResolvers<TransactionResult>(), since: this.revision };
     const onAbort = () => result.reject(signal?.reason);
     const timeout = this.#timeout.add(() => result.reject(writeUnconfirmed()));
     this.#loneWrites = this.#writes.size === 0 ? this.#loneWrites + 1 : 0;

@@ -1,4 +1,4 @@
-/** Describes an unresponsive process from its kernel state (proc(5)). */
+/** Reads the kernel's state of a process: the CPU time of a thread, and why a process is unresponsive (proc(5)). */
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Activity } from './watchdog.ts';
 
@@ -39,4 +39,10 @@ export function activityOf(pid: number | undefined, threadName?: string): Activi
     // The thread has exited, or no file descriptor is left. Its silence then counts in full.
   }
   return undefined;
+}
+
+/** The CPU time of the calling thread. */
+export function threadCpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1_000;
 }

@@ -44,8 +44,8 @@ export function readYamlOrProblem({ text, options }: { text: string; options: Pl
 }
 
 /** Converts JSON to YAML. */
-export async function yamlAside(json: string, signal?: AbortSignal): Promise<string> {
-  return json.length <= quickLengthMax ? yamlOf(json) : inParserThread('writeYaml', json, { bytes: json.length, signal });
+export async function yamlAside(json: string): Promise<string> {
+  return json.length <= quickLengthMax ? yamlOf(json) : inParserThread('writeYaml', json, { bytes: json.length });
 }
 
 /** Clients read YAML 1.1, where a plain `yes` is a boolean and a plain date is not a string. So strings are quoted. */

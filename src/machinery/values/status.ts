@@ -111,8 +111,7 @@ export const unexpected = (message: string) =>
 export const badRequest = (message: string) => failure(400, 'BadRequest', message);
 export const unauthorized = () => failure(401, 'Unauthorized', 'Unauthorized');
 export const internalError = (message: string) => failure(500, 'InternalError', `Internal error occurred: ${message}`);
-export const serviceUnavailable = (message: string, retryAfterSeconds = 1) =>
-  failure(503, 'ServiceUnavailable', message, { retryAfterSeconds });
+export const serviceUnavailable = (message: string) => failure(503, 'ServiceUnavailable', message, { retryAfterSeconds: 1 });
 
 const unconfirmedCause = 'WriteUnconfirmed';
 

@@ -1,7 +1,7 @@
 /** Evaluates NetworkPolicies for a packet, from the same allowances that network/policies.ts turns into kernel rules. Pure. */
 import { type Address, lastOf, parseAddress } from '../../lib/net/addresses.ts';
 import type { Range } from '../pod/addresses/ranges.ts';
-import type { Allowance, PodIsolation } from '../pod/types.ts';
+import type { Allowance } from '../pod/types.ts';
 
 export interface Packet {
   protocol: 'tcp' | 'udp' | 'sctp';
@@ -34,10 +34,4 @@ export function allowedBlocks(allowances: readonly Allowance[] | undefined, pack
 function holds([first, last]: Range<Address>, value: Address | undefined): boolean {
   if (value === undefined) return Number(first) === 0 && last >= lastOf(first, 0);
   return first <= value && value <= last;
-}
-
-/** A pod always reaches itself. */
-export function passes(isolations: readonly PodIsolation[], from: string, to: string, packet: Packet): boolean {
-  const of = (ip: string) => isolations.find((isolation) => isolation.ip === ip);
-  return from === to || (allows(of(from)?.egress, to, packet) && allows(of(to)?.ingress, from, packet));
 }

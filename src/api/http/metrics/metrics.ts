@@ -1,4 +1,6 @@
 /** Metrics of the daemon and its requests, served at /metrics under Kubernetes' names. */
+
+import { threadCpuMs } from '../../../lib/process/process-state.ts';
 import { apiMetrics } from '../../../machinery/metrics/declarations.ts';
 import { daemonMetricsText, registerCollector } from '../../../machinery/metrics/meters.ts';
 import { labelsText } from '../../../machinery/metrics/text.ts';
@@ -106,8 +108,7 @@ function labelsOf({ route, verb, apply, dryRun }: MeteredRequest): SeriesLabels 
 function loopTimes(): LoopTimes {
   // Refreshes this thread's CPU time. Linux updates it only when the whole process is read; otherwise it lags by up to 4 ms.
   process.cpuUsage();
-  const { user, system } = process.threadCpuUsage();
-  return { nowMs: performance.now(), idleMs: performance.nodeTiming.idleTime, cpuMs: (user + system) / 1e3 };
+  return { nowMs: performance.now(), idleMs: performance.nodeTiming.idleTime, cpuMs: threadCpuMs() };
 }
 
 let measured: StallMeter | undefined;

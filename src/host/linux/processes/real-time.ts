@@ -9,6 +9,7 @@ import { setPriority } from 'node:os';
 import { basename, join } from 'node:path';
 import { poll } from '../../../lib/async/poll.ts';
 import { errorCode, ignoring, KontikiError } from '../../../lib/errors.ts';
+import { threadCpuMs } from '../../../lib/process/process-state.ts';
 import { type Clock, delay } from '../../../lib/time/clock.ts';
 import { execFile } from './spawn.ts';
 
@@ -35,7 +36,7 @@ export async function keepThreadRealTime(
   clock: Clock,
   signal: AbortSignal,
   dir = cgroupDir,
-  ranMs = threadRanMs,
+  ranMs = threadCpuMs,
 ): Promise<never> {
   const thread = basename(readlinkSync('/proc/thread-self'));
   await poll({ clock, intervalMs: pollIntervalMs, signal }, () => isCpuControllerEnabled(dir));
@@ -56,11 +57,6 @@ export async function keepThreadRealTime(
     }
     while ((await shareDuring(idleMs)) >= idleShare);
   }
-}
-
-function threadRanMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1_000;
 }
 
 /** Applies to a process and its future children. */

@@ -6,8 +6,9 @@ import type { Namespace, Service } from '../../../../src/machinery/kinds/types.t
 import { composeProjectLabel } from '../../../../src/machinery/pods/anonymous-volumes.ts';
 import { dnsPods, dnsService } from '../../../../src/network/dns/dns-service.ts';
 import { PolicyRules } from '../../../../src/network/pod/nftables/policy-rules.ts';
+import type { PodIsolation } from '../../../../src/network/pod/types.ts';
 import { isolationsOf } from '../../../../src/network/policies/isolation.ts';
-import { passes } from '../../../../src/network/policies/policy-evaluation.ts';
+import { allows, type Packet } from '../../../../src/network/policies/policy-evaluation.ts';
 import { test } from '../../../support/uvu.ts';
 import { namespaces, placedPod, podNames, ruleCases } from './policy-cases.ts';
 
@@ -28,6 +29,12 @@ for (const { name, policies, allowed, protocol = 'tcp', port = 80 } of ruleCases
     );
     assert.equal(wrong, []);
   });
+}
+
+/** A pod always reaches itself. */
+function passes(isolations: readonly PodIsolation[], from: string, to: string, packet: Packet): boolean {
+  const of = (ip: string) => isolations.find((isolation) => isolation.ip === ip);
+  return from === to || (allows(of(from)?.egress, to, packet) && allows(of(to)?.ingress, from, packet));
 }
 
 test("a Compose project's policy drops what it denies, so that a new pod's first connection is retried, but refuses the internet", () => {
