@@ -3,4 +3,5 @@ export function commandLine(...words: readonly string[]): string {
   return words.map((word) => (/^[\w./:=,@-]+$/.test(word) ? word : singleQuoted(word))).join(' ');
 }
 
-export const singleQuoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
+/** `special` matches what the shell interprets even inside single quotes. */
+export const singleQuoted = (word: string, special = /'/g): string => `'${word.replaceAll(special, "'\\$&'")}'`;

@@ -1,4 +1,6 @@
 /** The arguments and the output of ssh. Pure. */
+
+import { singleQuoted } from '../../lib/text/command-line.ts';
 import { usageError } from './errors.ts';
 
 /** The number of lines, from the end, that an error quotes. */
@@ -16,7 +18,7 @@ export function sshDestination(target: string): string[] {
 /** One word for sh, fish and csh alike. Inside single quotes fish still interprets backslashes, and csh exclamation marks. */
 export function quoted(word: string): string {
   if (/\p{Cc}/u.test(word)) throw usageError(`${JSON.stringify(word)} contains a control character`);
-  return `'${word.replaceAll(/['\\!]/g, "'\\$&'")}'`;
+  return singleQuoted(word, /['\\!]/g);
 }
 
 /** The end of a remote text, without empty lines. */
