@@ -12,7 +12,7 @@ export async function writeUsage(
 ): Promise<UsageHistory> {
   let minute = 0;
   const nowMs = () => startMs + minute * minuteMs;
-  const clock = { wallMs: nowMs } as Clock;
+  const clock = { wallMs: nowMs, monotonicMs: nowMs } as Clock;
   const counters = new Map<string, number>();
   /** Usage varies between workloads, and from minute to minute. */
   const near = (value: number) => value * (0.9 + 0.2 * Math.random());

@@ -31,7 +31,7 @@ export function write(file: string, content: string | Buffer): void {
 }
 
 export const yamlOf = (objects: object[]): string =>
-  objects.map((object) => stringify(object, { aliasDuplicateObjects: false })).join('---\n');
+  objects.map((object) => stringify(object, { aliasDuplicateObjects: false, version: '1.1' })).join('---\n');
 
 export const idleCommand = ['sh', '-c', 'trap exit TERM; echo started; sleep 9999 & wait'];
 
@@ -65,10 +65,10 @@ export function podSpecWith(random: Random, claims: string[], fields: object = {
   return podSpecOf(random, { volumeMounts: claims.map((name) => ({ name, mountPath: `/${name}` })) }, { volumes, ...fields });
 }
 
-/** Four objects for each app, without pods. Sets `app` to the last one's name, and `apps` and `objects` to their numbers. */
+/** Four objects for each app, without pods. Sets `app` to the last one's name. */
 export function appsOf({ random, amount, set }: Site, ordinary: number): object[] {
   const names = namesOf(random, amount(ordinary));
-  set({ app: names.at(-1)!, apps: names.length, objects: 4 * names.length });
+  set({ app: names.at(-1)! });
 
   return names.flatMap((name) => {
     const deployment = deploymentOf(random, name, 0);
@@ -83,13 +83,13 @@ export function appsOf({ random, amount, set }: Site, ordinary: number): object[
   });
 }
 
-/** No scheduler takes them. Sets `pod` to the last one's name, and `pods` to their number. */
+/** No scheduler takes them. Sets `pod` to the last one's name. */
 export async function createPendingPods({ random, amount, set, client }: Site, ordinary: number): Promise<void> {
   const all = namesOf(random, amount(ordinary)).map((name) => ({
     metadata: { name, labels: { state: 'pending', ...mapOf(random, 5, () => wordOf(random)) } },
     spec: podSpecOf(random, {}, { schedulerName: 'none' }),
   }));
-  set({ pod: all.at(-1)!.metadata.name, pods: all.length });
+  set({ pod: all.at(-1)!.metadata.name });
   await runConcurrently(8, all.length, async (index) => void (await client.create(pods, all[index]!, inDefault)));
 }
 

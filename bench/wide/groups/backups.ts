@@ -46,6 +46,7 @@ async function startBucket(site: Site): Promise<void> {
   });
   await once(proxy.listen(Number(new URL(endpoint).port), '127.0.0.1'), 'listening');
   write('keys', `${account.accessKeyId}\n${account.secretAccessKey}\n`);
+  await site.sh('kontiki backup key off --yes');
 }
 
 /** The bucket is near meanwhile. */

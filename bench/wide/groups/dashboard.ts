@@ -19,7 +19,7 @@ function visiting(view: string, shows: string, act?: (page: Page) => Promise<voi
     const page = await context.newPage();
     await page.goto(`${origin}/ui/${expanded(view)}`, { waitUntil: 'commit' });
     await act?.(page);
-    return page
+    return await page
       .getByText(new RegExp(expanded(shows)))
       .first()
       .innerText();

@@ -76,7 +76,7 @@ export const operating: Group = {
     read('kontiki what-if solo fails', 'If solo failed'),
     read('kontiki what-if drain solo', 'web'),
     read('kontiki what-if scale deployment/web $replicas', 'web'),
-    read('kontiki what-if apply -f other.yaml', '$objects|$app'),
+    read('kontiki what-if apply -f other.yaml', 'would be created'),
 
     read('kontiki history configmap/$app', 'level'),
     read('kontiki history deployment/$app', 'kubectl'),
