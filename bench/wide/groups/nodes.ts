@@ -6,8 +6,9 @@ import { bytesOf, claimOf, deploymentOf, podSpecWith, write, yamlOf } from '../i
 import { change, type Group, read } from '../types.ts';
 import { startServer, streams } from './pods.ts';
 
-const ready = 'kubectl rollout status deployment/db';
+const ready = 'kubectl rollout status deployment/db --timeout 2m';
 const nodeOfDb = { after: `${ready}; kubectl get pods -l app=db -o wide` };
+const noPull = { after: `timeout 60 sh -c 'while kontiki what-if peer-3 fails | grep -i pull; do sleep 1; done'` };
 const members = { after: 'kontiki member list' };
 
 export const nodes: Group = {
@@ -28,18 +29,22 @@ export const nodes: Group = {
   cases: [
     ...streams,
     read('kontiki logs --grep $word', 'ERROR $word'),
-    read('kontiki status', 'peer-3'),
+    read('kontiki status', 'peer-2'),
     read('kontiki dev status --dir lab', 'peer-3'),
     read('kontiki dev ports --dir lab', '\\S'),
     read('kontiki dev shell --dir lab 1 echo $word', '^$word$'),
     change('kontiki dev load --dir lab busybox.tar', 'busybox'),
-    change('kontiki dev image import --dir lab busybox.tar', 'busybox'),
+    change('kontiki dev image import --dir lab busybox.tar', 'peer-3'),
     change('kontiki image import next.tar -n default', 'next:1'),
 
     change('kontiki volume move data --to peer-3', 'Running.*peer-3', nodeOfDb),
     change('kontiki volume mirror data --restart', 'Running', nodeOfDb),
     read('kontiki volume verify data', 'data'),
-    change(`kubectl set image deployment/db main=kontiki.test/next:1 && ${ready} # and its standby image`, 'successfully'),
+    change(
+      `kubectl set image deployment/db main=kontiki.internal/default/next:1 && ${ready} # and its standby image`,
+      'successfully',
+      noPull,
+    ),
     read('kontiki what-if peer-3 fails', 'db'),
     read('kontiki member remove peer-3 --evacuate --force 2>&1 || [ $? = 1 ] # only the plan', 'default/data'),
     change('kontiki volume evacuate peer-3', 'Running', nodeOfDb),
