@@ -50,7 +50,8 @@ export async function request(
   const headers: Record<string, string> = { ...ownPage, accept: accept ?? 'application/json' };
   if (body !== undefined) headers['content-type'] = type ?? 'application/json';
   const sent = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
-  const answer = await reach(path, { method, headers, body: sent ?? null, signal: signal ?? null });
+  // Browsers send equal requests one at a time if they may cache the response, so a slow one would delay those of other tabs.
+  const answer = await reach(path, { method, headers, body: sent ?? null, signal: signal ?? null, cache: 'no-store' });
   if (answer.ok) return answer;
   throw new ServerFailure(answer.status, await answer.text());
 }

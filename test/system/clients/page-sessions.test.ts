@@ -382,4 +382,16 @@ test('a lost quorum comes first, also after a reload, and no volume is healthy',
   await page.getByRole('heading', { name: 'No problems found' }).waitFor();
 });
 
+test('without a quorum, no tab waits for the heartbeat of another, and so blames its node', async () => {
+  await openAsAdmin();
+  api.store.cutOff();
+  // Each takes the 3 s for which the node waits for a quorum, and times out after 6 s.
+  const tabs = await Promise.all(Array.from({ length: 5 }, () => context.newPage()));
+  await Promise.all(tabs.map((tab) => tab.goto(`${node.origin}/ui/`)));
+
+  const firstNotices = tabs.map((tab) => tab.getByRole('region', { name: 'Connection' }).innerText());
+  for (const text of await Promise.all(firstNotices)) assert.match(text, 'no quorum');
+  api.store.heal();
+});
+
 test.run();
