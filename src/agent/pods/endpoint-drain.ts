@@ -26,9 +26,11 @@ export interface EndpointDrainParts {
   clock: Clock;
 }
 
-/** Resolves when Services have stopped routing new connections to the pod; at once if none did. */
+/** Resolves when Services have stopped routing new connections to the pod; at once if none has it. */
 export async function drainEndpoints(pod: Pod, parts: EndpointDrainParts, signal: AbortSignal): Promise<void> {
-  if (!parts.slices().some((slice) => routesTo(pod, slice, isServing))) return;
+  // Its conditions do not count: a node that returns learns at once that the pod is deleted and has long been unready, while its
+  // proxies still route to it.
+  if (!parts.slices().some((slice) => routesTo(pod, slice))) return;
   // Leave half of a short grace period to the application.
   const graceMs = Number(pod.metadata.deletionGracePeriodSeconds ?? 30) * 1_000;
   await awaitNoSlice(parts, (slice) => routesTo(pod, slice, isOffered), Math.min(timeoutMs, graceMs / 2), signal);
@@ -71,10 +73,9 @@ async function awaitNoSlice(
 
 type Endpoint = NonNullable<EndpointSlice['endpoints']>[number];
 
-const routesTo = ({ metadata: { uid } }: Pod, { endpoints }: EndpointSlice, test: (endpoint: Endpoint) => boolean) =>
+const routesTo = ({ metadata: { uid } }: Pod, { endpoints }: EndpointSlice, test = (_: Endpoint) => true) =>
   endpoints?.some((endpoint) => endpoint.targetRef?.uid === uid && test(endpoint)) ?? false;
 
 const isReady = ({ conditions }: Endpoint) => conditions?.ready !== false;
 const isOffered = (endpoint: Endpoint) => isReady(endpoint) && endpoint.conditions?.terminating !== true;
-/** A terminating endpoint counts too: this node may see it before it sees the pod's deletion, and before other nodes do. */
 const isServing = ({ conditions }: Endpoint) => (conditions?.serving ?? conditions?.ready) !== false;

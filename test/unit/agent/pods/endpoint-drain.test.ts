@@ -44,7 +44,8 @@ test('a pod is stopped once no Service routes new connections to it', async () =
   const leaving = slice({ ready: false, serving: true, terminating: true });
   assert.is(await waited([], 0, []), 0, 'no service has it');
   assert.is(await waited([slice({ ready: true }, 'u2')], 0, [slice({ ready: true }, 'u2')]), 0, 'a service has another pod');
-  assert.is(await waited([slice({ ready: false })], 0, [slice({ ready: false })]), 0, 'it was not ready');
+  const evicted = slice({ ready: false, serving: false, terminating: true });
+  assert.ok((await waited([evicted], 0, [evicted], 700)) > 700, 'the proxies of a node that returns still route to it');
   const soon = await waited([ready], 100, [leaving]);
   assert.ok(soon > 100 && soon < 400, `others need time to act: ${soon} ms`);
   const known = await waited([leaving], 0, [leaving], 700);
