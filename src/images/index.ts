@@ -11,6 +11,7 @@ export { StandbySpace } from './standby-space.ts';
 // Images, their names and errors.
 
 export { ImageError, isImageError } from './errors.ts';
+export { missingImages, whyNeverStarts } from './missing-images.ts';
 export { formatReference, imageIdOf, parseReference, type Reference, repositoryName } from './reference.ts';
 export { registryOf } from './registry/registries.ts';
 export type {

@@ -1,5 +1,6 @@
 /** Describes the effects of a node failure or drain: the simulation's outcome, plus what the scheduler does not know. */
 
+import { missingImages, whyNeverStarts } from '../images/index.ts';
 import { TimeSlicer } from '../lib/async/time-slicer.ts';
 import type { Clock } from '../lib/time/clock.ts';
 import type { Client } from '../machinery/client/client.ts';
@@ -22,7 +23,6 @@ import { SchedulingSimulation, type SimulationOptions } from '../scheduler/simul
 import { belongsToNode, controllerOf, isReplaced, type Outcome, type UnschedulablePod } from '../scheduler/trial.ts';
 import type { NodeFailure } from '../why/explanation.ts';
 import { hostPathText, secondsUntilReleased, secondWriterText } from '../why/pods/outside-storage.ts';
-import { missingImages } from './missing-images.ts';
 import { stoppedWithoutQuorum } from './quorum-loss.ts';
 
 export interface Voter {
@@ -250,10 +250,9 @@ export function pullsOf({ pod, node }: Outcome['moved'][number], { rehearsal }: 
 }
 
 /** Why a pod would not start on the node that it moves to. */
-export function whyUnstartable(move: Outcome['moved'][number], known: ClusterSnapshot): string | undefined {
-  const images = pullsOf(move, known).flatMap(({ reference, blocksStart }) => (blocksStart ? reference : []));
-  if (images.length === 0) return undefined;
-  return `${move.node} does not report the image ${listed(images, 'or', namedMax)}, and imagePullPolicy is Never`;
+export function whyUnstartable({ pod, node }: Outcome['moved'][number], { rehearsal }: ClusterSnapshot): string | undefined {
+  const target = rehearsal.nodes.find(({ metadata }) => metadata.name === node);
+  return target && whyNeverStarts(pod, target);
 }
 
 function describePulls(moved: Outcome['moved'], known: ClusterSnapshot): string[] {

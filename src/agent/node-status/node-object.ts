@@ -3,6 +3,7 @@
 import type { Image } from '../../images/index.ts';
 import type { Node, NodeCondition } from '../../machinery/kinds/types.ts';
 import { networkConditionType, probeCondition } from '../../machinery/network/network-probe.ts';
+import { nodeImagesMax } from '../../machinery/pods/standby-images.ts';
 import { canonicalQuantity, formatBytes, formatMilli, quantityValue } from '../../machinery/values/quantity.ts';
 import { sameJson } from '../../machinery/values/same-json.ts';
 import { timestamp } from '../../machinery/values/timestamps.ts';
@@ -42,8 +43,6 @@ export interface NodeFacts {
   conditions: readonly NodeCondition[];
 }
 
-/** The kubelet's limit: more would make every Node large. */
-const imagesMax = 50;
 /** The maximum number of names per image. */
 const namesMax = 5;
 
@@ -123,7 +122,7 @@ export function nodeStatus(facts: NodeFacts): NodeStatus {
     daemonEndpoints: { kubeletEndpoint: { Port: facts.kubeletPort } },
     images: facts.images
       .toSorted((a, b) => b.sizeBytes - a.sizeBytes)
-      .slice(0, imagesMax)
+      .slice(0, nodeImagesMax)
       .map(({ references, digests, sizeBytes }) => ({ names: [...digests, ...references].slice(0, namesMax), sizeBytes })),
     nodeInfo: nodeInfo(facts),
     features: { supplementalGroupsPolicy: true },

@@ -21,6 +21,7 @@ import { defaultIngressClass } from './network/default-ingress-class.ts';
 import { dialectWarnings } from './network/dialect-warnings.ts';
 import { hostOwners } from './network/host-owners.ts';
 import { denyServiceExternalIps, serviceClaimRanks } from './network/service-claims.ts';
+import { evacuations } from './nodes/evacuations.ts';
 import { nodeRestriction } from './nodes/node-restriction.ts';
 import { podSecurity } from './pod-security/index.ts';
 import { defaultTolerationSeconds } from './pods/default-toleration-seconds.ts';
@@ -72,6 +73,7 @@ const builtIn: readonly AdmissionPlugin[] = [
   composeAuthors,
   bindMountAffinity,
   hostOwners,
+  evacuations,
   serviceClaimRanks,
   settingsWarnings,
   dialectWarnings,

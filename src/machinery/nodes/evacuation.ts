@@ -10,3 +10,9 @@ export const isEvacuating = ({ metadata, spec }: Node): boolean =>
 
 export const evacuationFix = (name: string): string =>
   `wait, or finish it: kontiki member remove ${name} --evacuate; to cancel it: kubectl uncordon ${name}`;
+
+/** Why this node must wait for another one's evacuation, if it must. */
+export function otherEvacuation(name: string, all: readonly Node[]): string | undefined {
+  const other = all.find((node) => isEvacuating(node) && node.metadata.name !== name)?.metadata.name;
+  return other && `${other} is being evacuated; ${evacuationFix(other)}`;
+}

@@ -14,6 +14,9 @@ export const prefetchAnnotation = 'kontiki.io/prefetch-images';
 /** The StandbyReport of a Node, as JSON. */
 export const standbyAnnotation = 'kontiki.io/standby-images';
 
+/** A Node lists only so many of its images, the largest. This is the kubelet's limit: more would make every Node large. */
+export const nodeImagesMax = 50;
+
 /** An image as a pod asks for it. */
 export interface PodImage {
   /** Identifies the other fields. A pod's replacement has the same keys. */

@@ -4,7 +4,7 @@ import { retry } from '../../../lib/async/retry.ts';
 import { errorMessage } from '../../../lib/errors.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { Node } from '../../../machinery/kinds/types.ts';
-import { evacuatingAnnotation, evacuationFix, isEvacuating } from '../../../machinery/nodes/evacuation.ts';
+import { evacuatingAnnotation, isEvacuating, otherEvacuation } from '../../../machinery/nodes/evacuation.ts';
 import { isUnreachable } from '../../../machinery/objects/conditions.ts';
 import { type Placement, pendingImages, prefetchPatch } from '../../../machinery/pods/standby-images.ts';
 import { nodes, persistentVolumes, pods } from '../../../machinery/resources/resources.ts';
@@ -26,12 +26,12 @@ const retries = { attemptsMax: 30, delayMs: 1_000, isRetryable: (error: unknown)
 
 /** CliError while another node is evacuated or reboots run: the plan and the quorum check count on the other nodes. */
 export function checkTurn(name: string, all: readonly Node[], reboot: Pick<RebootReport, 'state'> | null): void {
-  const evacuating = all.filter(isEvacuating).map(({ metadata }) => metadata.name);
-  const other = evacuating.find((one) => one !== name);
-  if (other) throw commandFailed(`nothing was changed: ${other} is being evacuated; ${evacuationFix(other)}`);
+  const other = otherEvacuation(name, all);
+  if (other) throw commandFailed(`nothing was changed: ${other}`);
 
   // Reboots that began later may be waiting for this evacuation.
-  if (evacuating.includes(name) || !reboot || reboot.state === 'finished' || reboot.state === 'cancelled') return;
+  const hasBegun = all.some((node) => node.metadata.name === name && isEvacuating(node));
+  if (hasBegun || !reboot || reboot.state === 'finished' || reboot.state === 'cancelled') return;
   throw commandFailed('nothing was changed: reboots are in progress; wait, or cancel them: kontiki member reboot --cancel');
 }
 

@@ -1,4 +1,5 @@
 /** Decides, before anything changes, whether a node's volumes and pods can leave it, and what cannot come along. */
+import { whyNeverStarts } from '../../../images/index.ts';
 import { forEachConcurrently } from '../../../lib/async/promises.ts';
 import type { FreeSpace } from '../../../lib/files/low-disk.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
@@ -7,7 +8,7 @@ import type { PersistentVolume } from '../../../machinery/kinds/kind-types.ts';
 import type { KubeObject, Node, Pod } from '../../../machinery/kinds/types.ts';
 import { isReady } from '../../../machinery/objects/conditions.ts';
 import { podsToEvict } from '../../../machinery/pods/drain-pods.ts';
-import type { Placement } from '../../../machinery/pods/standby-images.ts';
+import { nodeImagesMax, type Placement } from '../../../machinery/pods/standby-images.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import { listed } from '../../../machinery/values/words.ts';
 import { isReachable } from '../../../machinery/volumes/binding.ts';
@@ -62,14 +63,31 @@ export async function planRetirement(api: PlanApi, node: Node, clock: Clock): Pr
     return `the PodDisruptionBudget ${names} does not allow the eviction of pod ${keyOf(pod)} now: the drain will wait`;
   });
 
+  const placements = [...relocated, ...moved];
+  const { certain, possible } = unstartable(placements, simulation.nodes);
+
   return {
     moves,
     replicated,
-    placements: [...relocated, ...moved],
-    obstacles: [...obstacles, ...unschedulable],
-    losses: [...lossesOf(facts, gone, await listedLookup(list)), ...(await filesLeftOn(api, node))],
+    placements,
+    obstacles: [...obstacles, ...unschedulable, ...certain],
+    losses: [...possible, ...lossesOf(facts, gone, await listedLookup(list)), ...(await filesLeftOn(api, node))],
     waits,
   };
+}
+
+/** The pods that may not pull an image which their next node does not list. A list that is full proves nothing. */
+function unstartable(placements: readonly Placement[], nodes: readonly Node[]) {
+  const found = { certain: [] as string[], possible: [] as string[] };
+  for (const { pod, node } of placements) {
+    const target = nodes.find(({ metadata }) => metadata.name === node);
+    const why = target && whyNeverStarts(pod, target);
+    if (!why) continue;
+
+    if ((target.status?.images?.length ?? 0) >= nodeImagesMax) found.possible.push(`pod ${keyOf(pod)} may not start: ${why}`);
+    else found.certain.push(`pod ${keyOf(pod)} would not start: ${why}; import the image there`);
+  }
+  return found;
 }
 
 const line = (what: string, items: readonly string[]) => (items.length > 0 ? [`${what}: ${listed(items, 'and', namedMax)}`] : []);

@@ -3,14 +3,22 @@ import { Readable } from 'node:stream';
 import * as assert from 'uvu/assert';
 import { checkTurn, emptyNode, withCordonAdvice } from '../../../../../src/cli/nodes/retire/evacuation.ts';
 import { type PlanApi, planRetirement, type RetirementPlan } from '../../../../../src/cli/nodes/retire/plan.ts';
+import { cordon } from '../../../../../src/cli/volumes/evacuate.ts';
 import type { PersistentVolume, StorageClass } from '../../../../../src/machinery/kinds/kind-types.ts';
 import type { PodSpec } from '../../../../../src/machinery/kinds/types.ts';
 import { shareDisk } from '../../../../../src/machinery/nodes/disk-shares.ts';
-import { imagesOf, prefetchRequestOf, standbyAnnotation } from '../../../../../src/machinery/pods/standby-images.ts';
+import { evacuatingAnnotation } from '../../../../../src/machinery/nodes/evacuation.ts';
+import {
+  imagesOf,
+  nodeImagesMax,
+  prefetchRequestOf,
+  standbyAnnotation,
+} from '../../../../../src/machinery/pods/standby-images.ts';
 import * as r from '../../../../../src/machinery/resources/resources.ts';
 import { isProvisioned, localProvisioner, localVolumeOf, onNode, usedSize } from '../../../../../src/machinery/volumes/local.ts';
 import { moveOf, moveStep, noMove } from '../../../../../src/machinery/volumes/moving.ts';
 import { suite } from '../../../../support/uvu.ts';
+import { testClient } from '../../../api/test-client.ts';
 import { copied, type Mirrored, namespace, withNodes } from '../../../controllers/volume-replicas/mirrored-cluster.ts';
 
 const test = suite('member remove --evacuate');
@@ -269,6 +277,45 @@ test('one node is evacuated at a time, and none during reboots; a failure says t
     await cluster.cordon('one', false);
     assert.not.throws(check('two'));
     assert.is(await failure(), 'failed');
+  }));
+
+test('of two evacuations that begin at once, one is refused and changes nothing', async () => {
+  const client = await testClient();
+  for (const name of names) await client.create(r.nodes, { metadata: { name } });
+  const begin = (name: string) => cordon(name, { client, say: () => undefined }, { [evacuatingAnnotation]: 'true' });
+
+  // The second begins after the first has passed admission.
+  const { store } = client;
+  const write = store.write.bind(store);
+  store.write = async (...held) => {
+    store.write = write;
+    await begin('two');
+    return write(...held);
+  };
+  assert.match(String(await begin('one').catch((error: unknown) => error)), 'two is being evacuated');
+  assert.equal(
+    client.all(r.nodes).flatMap(({ metadata, spec }) => (spec?.unschedulable ? metadata.name : [])),
+    ['two'],
+  );
+
+  await begin('two');
+  await client.patch(r.nodes, 'two', 'merge', { spec: { unschedulable: false } });
+  await begin('one');
+});
+
+test('a pod that may not pull is an obstacle if its next node lacks the image, and is named if that is unknown', () =>
+  withNodes(['one', 'two'], async (cluster) => {
+    await deploy(cluster, 'web', [], { containers: [{ name: 'web', image: 'web:1', imagePullPolicy: 'Never' }] });
+    async function countsWith(references: string[]) {
+      const status = { images: references.map((name) => ({ names: [`docker.io/library/${name}`] })) };
+      await cluster.client.patch(r.nodes, 'two', 'merge', { status }, { subresource: 'status' });
+      const { obstacles, losses } = await planOf(cluster, 'one');
+      return [obstacles, losses].map((lines) => lines.filter((line) => line.includes('default/web-0')).length);
+    }
+
+    assert.equal(await countsWith(['other:1']), [1, 0]);
+    assert.equal(await countsWith(['web:1']), [0, 0]);
+    assert.equal(await countsWith(Array.from({ length: nodeImagesMax }, (_, index) => `other:${index}`)), [0, 1]);
   }));
 
 test.run();

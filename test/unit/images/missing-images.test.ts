@@ -1,8 +1,8 @@
 /** Whether a pod would have to pull on another node. */
 import * as assert from 'uvu/assert';
+import { missingImages } from '../../../src/images/missing-images.ts';
 import type { Node, Pod } from '../../../src/machinery/kinds/types.ts';
 import { type ImageState, imagesOf, standbyAnnotation } from '../../../src/machinery/pods/standby-images.ts';
-import { missingImages } from '../../../src/what-if/missing-images.ts';
 import { test } from '../../support/uvu.ts';
 
 const [tag, digest] = ['docker.io/library/db:latest', `docker.io/library/db@sha256:${'1'.repeat(64)}`];

@@ -1,7 +1,13 @@
 /** Which images a pod would have to pull on another node. Pure. */
-import { formatReference, isImageError, parseReference } from '../images/index.ts';
+
 import type { Node, Pod } from '../machinery/kinds/types.ts';
 import { type ImageState, imagesOf, standbyReportOf } from '../machinery/pods/standby-images.ts';
+import { listed } from '../machinery/values/words.ts';
+import { isImageError } from './errors.ts';
+import { formatReference, parseReference } from './reference.ts';
+
+/** Further images are only counted. */
+const namedMax = 4;
 
 export interface MissingImage {
   reference: string;
@@ -25,6 +31,13 @@ export function missingImages(pod: Pod, node: Node): MissingImage[] {
   // Of two containers with one image, the one that cannot pull decides.
   missing.sort((a, b) => Number(a.blocksStart) - Number(b.blocksStart));
   return [...new Map(missing.map((image) => [image.reference, image])).values()];
+}
+
+/** Why the pod would not start on that node. */
+export function whyNeverStarts(pod: Pod, node: Node): string | undefined {
+  const images = missingImages(pod, node).flatMap(({ reference, blocksStart }) => (blocksStart ? reference : []));
+  if (images.length === 0) return undefined;
+  return `${node.metadata.name} does not report the image ${listed(images, 'or', namedMax)}, and imagePullPolicy is Never`;
 }
 
 function whyMissing(reported: ImageState | undefined): string {
