@@ -79,6 +79,7 @@ export function whyPart(node: PartContext & Needs) {
       callAgent: (request) => later.api.callAgent(request),
       readyNodes: () =>
         storedList<Node>(encryption.store.local, 'core/nodes').flatMap((node) => (isReady(node) ? node.metadata.name : [])),
+      storedNode: (name) => storedObject<Node>(encryption.store.local, 'core/nodes', name),
       namespaceUid: (name) => storedObject(encryption.store.local, 'core/namespaces', name)?.metadata.uid,
       importedImages: (namespace) => readCatalog(encryption.store.local, namespace).versions,
       isDisabled: (name) => isDisabled(encryption.store.local, name),

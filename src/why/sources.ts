@@ -11,9 +11,10 @@ import {
 } from '../machinery/diagnosis/decisions.ts';
 import type { NodeLoopFailure } from '../machinery/diagnosis/failing-loops.ts';
 import type { QuorumLoss } from '../machinery/diagnosis/quorum-loss.ts';
-import type { Event, KubeObject, Pod } from '../machinery/kinds/types.ts';
+import type { Event, KubeObject, Node, Pod } from '../machinery/kinds/types.ts';
 import type { UsageResponse } from '../machinery/metrics/usage.ts';
 import { type ConnectionResult, type ConnectionTest, connectionTestPath } from '../machinery/network/network-probe.ts';
+import { conditionOf, isUnreachable } from '../machinery/objects/conditions.ts';
 import type { Listener } from '../machinery/pods/evidence.ts';
 import { type ImageVersion, importedImagesResource } from '../machinery/pods/imported-images.ts';
 import type { RetainedLogs } from '../machinery/pods/retained-logs.ts';
@@ -42,6 +43,8 @@ export interface SourcesOptions {
   recentCounters?: CounterResponses;
   /** The nodes whose Ingress proxies are asked. The caller need not be allowed to list them. */
   readyNodes?: () => string[];
+  /** Has all permissions. If omitted, Nodes are read with the caller's. */
+  storedNode?: (name: string) => Node | undefined;
   /** The UID of the namespace that has this name now. The caller need not be allowed to read it. */
   namespaceUid?: (name: string) => string | undefined;
   /** Has all permissions. */
@@ -87,6 +90,8 @@ export interface SourcesOptions {
   signal: AbortSignal;
 }
 
+type NodeLoss = { state: 'removed' } | { state: 'unreachable'; since: string | undefined };
+
 /** Usage retention. */
 const usageSecondsMax = 30 * 86_400;
 /** The agent waits 2 s for packets. */
@@ -103,6 +108,7 @@ export class Sources {
   readonly nodeEvidence: NodeEvidence;
   readonly #lists = new Map<string, Promise<KubeObject[] | 'forbidden' | undefined>>();
   readonly #lookups = new Map<string, Promise<string[]>>();
+  readonly #losses = new Map<string, Promise<NodeLoss | undefined>>();
   #failingLoops: NodeLoopFailure[] | undefined;
   #reach: [ListedReach | undefined] | undefined;
 
@@ -126,6 +132,16 @@ export class Sources {
 
   readyNodes(): string[] {
     return this.#options.readyNodes?.() ?? [];
+  }
+
+  /** Whether a pod's node is lost. Whoever may read the pod may know that, as its Ready condition shows it later too. */
+  lossOf(name: string): Promise<NodeLoss | undefined> {
+    return this.#losses.getOrInsertComputed(name, async () => {
+      const { storedNode } = this.#options;
+      const node = storedNode ? storedNode(name) : await this.find(r.nodes, undefined, name);
+      if (!node) return storedNode && { state: 'removed' };
+      return isUnreachable(node) ? { state: 'unreachable', since: conditionOf(node, 'Ready')?.lastTransitionTime } : undefined;
+    });
   }
 
   /** The nodes on which this loop keeps failing. */

@@ -11,7 +11,7 @@ import { externalNameCause, missingServiceNotes } from '../diagnosis/dependencie
 import { cause, type Diagnosis, joinDiagnoses } from '../explanation.ts';
 import { routingOfIngress } from '../network/ingress.ts';
 import { backendsOfIngressRoute } from '../network/ingress-route.ts';
-import { workloadPods } from '../pods/missing-pods.ts';
+import { lostPods, workloadPods } from '../pods/missing-pods.ts';
 import { backendPods } from '../selected-pods.ts';
 import type { Sources } from '../sources.ts';
 import { readTraffic, type Traffic, trafficFindings } from './requests.ts';
@@ -106,8 +106,11 @@ async function backendFindings(namespace: string | undefined, names: readonly st
 
 /** The notes about healthy pods belong to their workload. */
 async function podFindings(pods: readonly Pod[] | undefined, sources: Sources): Promise<Diagnosis> {
-  const found = await workloadPods(pods?.filter(isReady), sources);
-  return found.health || found.causes?.length ? { ...found, notes: [...found.why, ...(found.notes ?? [])] } : {};
+  const ready = pods?.filter(isReady);
+  const found = await workloadPods(ready, sources);
+  // Endpoints follow the Ready condition, which outlasts a pod's node for a while.
+  const health = (await lostPods(ready ?? [], sources)).size > 0 ? 'suspect' : found.health;
+  return health || found.causes?.length ? { ...found, health, notes: [...found.why, ...(found.notes ?? [])] } : {};
 }
 
 /** The ReplicaSets of one Deployment count as one. */

@@ -4,7 +4,7 @@ import { isFinished } from '../../controllers/pod-state.ts';
 import { type Advice, adviceText, remedy } from '../../machinery/diagnosis/advice.ts';
 import { type AdmissionCheck, findingOn } from '../../machinery/diagnosis/findings.ts';
 import type { KubeObject, LabelSelector, Pod } from '../../machinery/kinds/types.ts';
-import { isReady, isUnreachable } from '../../machinery/objects/conditions.ts';
+import { isReady } from '../../machinery/objects/conditions.ts';
 import { formatLabelSelector } from '../../machinery/objects/selectors.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { counted, listed, withoutPeriod } from '../../machinery/values/words.ts';
@@ -60,11 +60,10 @@ export async function ownPods(
   return [...present, ...failed.slice(0, 1)];
 }
 
-/** The pods on unreachable nodes. They may still have the Ready condition, but get no traffic. */
+/** The pods on unreachable or removed nodes. They may still have the Ready condition, but get no traffic. */
 export async function lostPods(pods: readonly Pod[], sources: Sources): Promise<Set<Pod>> {
-  const nodes = pods.length > 0 ? await sources.list(r.nodes) : [];
-  const unreachable = new Set(nodes?.filter(isUnreachable).map(({ metadata }) => metadata.name));
-  return new Set(pods.filter(({ spec }) => unreachable.has(spec?.nodeName ?? '')));
+  const losses = await Promise.all(pods.map(({ spec }) => spec?.nodeName && sources.lossOf(spec.nodeName)));
+  return new Set(pods.filter((_, index) => losses[index]));
 }
 
 /** Why pods are unready, grouped by reason. `areAwaited`: a replacement must wait until a terminating pod is gone. */

@@ -1,7 +1,7 @@
 /** Says what a writer of outside storage or of a host path waits for on a lost node, and how to release it. */
 
 import type { KubeObject, Pod } from '../../machinery/kinds/types.ts';
-import { conditionOf, isUnreachable } from '../../machinery/objects/conditions.ts';
+import { conditionOf } from '../../machinery/objects/conditions.ts';
 import { exemptionOf, lacksFencing, mayRunUnfenced, ownPolicyOf } from '../../machinery/pods/lease-loss.ts';
 import { kubernetesLagMs, secondsInKubernetes, unreachableTaint } from '../../machinery/pods/tolerations.ts';
 import * as r from '../../machinery/resources/resources.ts';
@@ -43,7 +43,6 @@ export function risksSecondWriter(pod: Pod, write: OutsideWrite): boolean {
   return hasController && Number.isFinite(secondsUntilReleased(pod, write));
 }
 
-/** All that a user who may not read Nodes sees of a lost one. */
 export const hasUnreadyNode = (pod: Pod): boolean => conditionOf(pod, 'Ready')?.reason === 'NodeNotReady';
 
 type Read = <T extends KubeObject>(
@@ -80,23 +79,17 @@ type Wait = Pick<Explanation, 'why' | 'fixes' | 'health'>;
 async function waitOf(pod: Pod, fixes: readonly Suggestion[], sources: Sources): Promise<Wait | undefined> {
   const { metadata, spec, status } = pod;
   if (!spec?.nodeName) return undefined;
-  if (await isLost(spec.nodeName, sources)) return ownWait(pod, outOfServiceFix(spec.nodeName), sources);
-
-  if (mayRunUnfenced(pod) && hasUnreadyNode(pod) && (await isHidden(spec.nodeName, sources)))
-    return ownWait(pod, `ask an administrator to ${outOfServiceFix(spec.nodeName)}`, sources);
+  if (await isLost(spec.nodeName, sources)) {
+    const isVisible = await sources.find(r.nodes, undefined, spec.nodeName);
+    return ownWait(pod, `${isVisible ? '' : 'ask an administrator to '}${outOfServiceFix(spec.nodeName)}`, sources);
+  }
 
   if (status?.phase !== 'Pending' || metadata.deletionTimestamp || claimNamesOf(pod).length === 0) return undefined;
   return (await sources.isForbidden(r.volumeAttachments)) ? failedAttachment(pod, fixes, sources) : diskWait(pod, sources);
 }
 
 async function isLost(name: string | undefined, sources: Sources): Promise<boolean> {
-  const node = name ? await sources.find(r.nodes, undefined, name) : undefined;
-  return node !== undefined && isUnreachable(node);
-}
-
-/** Whether the caller may not read the Node. */
-async function isHidden(name: string, sources: Sources): Promise<boolean> {
-  return !(await sources.find(r.nodes, undefined, name)) && !(await sources.lacks(r.nodes, undefined, name));
+  return name !== undefined && (await sources.lossOf(name))?.state === 'unreachable';
 }
 
 async function diskWait(pod: Pod, sources: Sources): Promise<Wait | undefined> {

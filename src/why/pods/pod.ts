@@ -3,7 +3,6 @@
 import { remedy } from '../../machinery/diagnosis/advice.ts';
 import { findingOn } from '../../machinery/diagnosis/findings.ts';
 import type { ContainerStatus, Event, Pod } from '../../machinery/kinds/types.ts';
-import { conditionOf } from '../../machinery/objects/conditions.ts';
 import { afterExit } from '../../machinery/pods/after-exit.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { counted, listed, sinceText, withoutPeriod } from '../../machinery/values/words.ts';
@@ -43,14 +42,15 @@ export async function explainPod(pod: Pod, sources: Sources): Promise<Explanatio
 async function presentState(pod: Pod, sources: Sources): Promise<Explanation> {
   const { spec, status, metadata } = pod;
   const phase = status?.phase ?? 'Pending';
-  const node = spec?.nodeName ? await sources.find(r.nodes, undefined, spec.nodeName) : undefined;
-  const ready = node && conditionOf(node, 'Ready');
-  const lost = ready?.status === 'Unknown';
+  const loss = spec?.nodeName ? await sources.lossOf(spec.nodeName) : undefined;
+  const lost = loss?.state === 'unreachable';
   if (metadata.deletionTimestamp) return leaving(pod, lost, sources.nowMs);
   if (!spec?.nodeName) return phase === 'Failed' ? ended(pod) : await waiting(pod, sources);
   if (phase === 'Succeeded' || phase === 'Failed') return ended(pod);
+  if (loss?.state === 'removed' && phase === 'Running')
+    return { state: 'unknown', why: [`its node ${spec.nodeName} is no longer in the cluster`], fixes: [] };
   if (lost) {
-    const since = sinceText(ready.lastTransitionTime, sources.nowMs);
+    const since = sinceText(loss.since, sources.nowMs);
     const isDaemon = metadata.ownerReferences?.some(({ kind, controller }) => controller && kind === 'DaemonSet');
     return {
       state: 'unknown',

@@ -1,4 +1,4 @@
-/** The volumes of a pod that are read-only, stalled, hung or impossible to unmount. The pod's own status does not show them. */
+/** The volumes of a pod that are on hold, read-only, stalled, hung or impossible to unmount. The pod's own status does not show them. */
 
 import { findingOn } from '../../machinery/diagnosis/findings.ts';
 import type { Event, Pod } from '../../machinery/kinds/types.ts';
@@ -6,7 +6,8 @@ import * as r from '../../machinery/resources/resources.ts';
 import { sinceText, withoutPeriod } from '../../machinery/values/words.ts';
 import { ioFaultFix, ioFaultOf, ioFaultText } from '../../machinery/volumes/io-fault.ts';
 import { claimNamesOf } from '../../machinery/volumes/pod-claims.ts';
-import type { Explanation, Suggestion } from '../explanation.ts';
+import { isOnHold, replicaRecordOf } from '../../machinery/volumes/replica-record.ts';
+import { type Explanation, lead, type Suggestion } from '../explanation.ts';
 import { findingFix } from '../finding-fixes.ts';
 import type { Sources } from '../sources.ts';
 
@@ -21,6 +22,13 @@ export async function withVolumeFaults(explanation: Explanation, pod: Pod, sourc
   for (const name of claimNamesOf(pod)) {
     const volumeName = (await sources.find(r.persistentVolumeClaims, pod.metadata.namespace, name))?.spec?.volumeName;
     const volume = volumeName ? await sources.find(r.persistentVolumes, undefined, volumeName) : undefined;
+    const record = volume && replicaRecordOf(volume);
+    if (record && isOnHold(record)) {
+      const hold = record.conflict ? 'have diverged' : 'have not been verified since the restore';
+      why.push(`the replicas of its PVC ${name} ${hold}, so it waits for that volume`);
+      fixes.add(lead(`pvc/${name}`, pod.metadata.namespace));
+    }
+
     const fault = volume && ioFaultOf(volume);
     if (fault?.node !== node) continue;
     why.push(`the volume of its PVC ${name} ${ioFaultText(fault)}`);

@@ -1,7 +1,8 @@
 /** Why a Job is not done, or has failed; when a CronJob runs next, and why it does not. */
 
 import { lastScheduledMs } from '../../controllers/cronjob/plan.ts';
-import { parseSchedule } from '../../controllers/cronjob/schedule.ts';
+import { parseSchedule, type Schedule } from '../../controllers/cronjob/schedule.ts';
+import { timeMs } from '../../controllers/pod-state.ts';
 import { remedy } from '../../machinery/diagnosis/advice.ts';
 import type { CronJob, Job } from '../../machinery/kinds/kind-types.ts';
 import type { LabelSelector, Pod } from '../../machinery/kinds/types.ts';
@@ -118,7 +119,7 @@ export async function explainCronJob(job: CronJob, sources: Sources): Promise<Ex
     fixes: [...(unmade ? fixesOf([unmade]) : []), ...latest.fixes],
   };
   const dueMs = times.next(Date.parse((lastScheduleTime as string) ?? '') || nowMs);
-  return withFindings(explanation, await overlaps(job, dueMs !== undefined && dueMs < nowMs, sources));
+  return withFindings(explanation, await overlaps(job, times, dueMs !== undefined && dueMs < nowMs, sources));
 }
 
 /** Only a scheduled run sets lastScheduleTime, but a manual one also sets lastSuccessfulTime. */
@@ -147,7 +148,7 @@ function fullDiskCause(sources: Sources): Cause | undefined {
 }
 
 /** Runs that outlast the schedule's interval. `isOverdue`: the next run should have started. */
-async function overlaps(job: CronJob, isOverdue: boolean, sources: Sources): Promise<Diagnosis> {
+async function overlaps(job: CronJob, { next }: Schedule, isOverdue: boolean, sources: Sources): Promise<Diagnosis> {
   const { concurrencyPolicy, startingDeadlineSeconds } = job.spec ?? {};
   const { active = [], lastSuccessfulTime } = job.status ?? {};
   const found = (why: string, fix: string) => ({ causes: [cause('runs-overlap', why, fix)] });
@@ -161,9 +162,11 @@ async function overlaps(job: CronJob, isOverdue: boolean, sources: Sources): Pro
     if (active.length < piledUpMin) return { notes: [why] };
     return found(why, 'set concurrencyPolicy to Forbid, or activeDeadlineSeconds in the jobTemplate');
   }
-  if (concurrencyPolicy === 'Replace' && !lastSuccessfulTime) {
+  const succeededMs = timeMs(lastSuccessfulTime);
+  const hasLostRun = succeededMs === undefined || (next(succeededMs) ?? 0) < (lastScheduledMs(job) ?? 0);
+  if (concurrencyPolicy === 'Replace' && hasLostRun) {
     const reasons = (await sources.events(job)).map(({ reason }) => reason);
-    const why = 'no run has finished: each is deleted when the next one is due (concurrencyPolicy Replace)';
+    const why = `no run has finished${succeededMs ? ' lately' : ''}: each is deleted when the next one is due (concurrencyPolicy Replace)`;
     if (reasons.includes('SuccessfulDelete') && !reasons.includes('SawCompletedJob'))
       return found(why, 'run it less often, or use Forbid');
   }

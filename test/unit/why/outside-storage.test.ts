@@ -26,7 +26,7 @@ import {
   secondWriterText,
 } from '../../../src/why/pods/outside-storage.ts';
 import { test } from '../../support/uvu.ts';
-import { testClient } from '../api/test-client.ts';
+import { type TestClient, testClient } from '../api/test-client.ts';
 import { nodeNamed } from '../controllers/cluster.ts';
 import { whatIfOptions } from '../what-if/options.ts';
 
@@ -73,6 +73,7 @@ async function cluster(share: object = { nfs: { server: 'nas', path: '/' } }) {
 
 async function whyIn(client: Client, of: string) {
   const explain = explainer({
+    storedNode: (name) => (client as TestClient).find(r.nodes, name),
     decisions: async () => () => [],
     probePort: async () => undefined,
     usage: async () => ({ items: [], missing: [] }),
@@ -185,6 +186,20 @@ test('a user of one namespace learns what the pod and its successor wait for', a
   const { why, fixes } = await whyIn(tenantOf(client), 'pod/successor');
   assert.match(why.join(), messages.FailedAttachVolume);
   assert.match(fixes.join(), 'out-of-service');
+});
+
+test('that user also learns it of a pod that is not exempt, or is still marked as Ready', async () => {
+  const { client } = await cluster();
+  await cutOff(client);
+  const { why, fixes } = await whyIn(tenantOf(client), 'pod/share');
+  assert.match(why.join(), /its volume data .* the unmount/);
+  assert.ok(fixes[0]?.endsWith(outOfServiceFix('a')));
+});
+
+test('a Ready pod of a removed node is not reported as running', async () => {
+  const { client } = await cluster();
+  await client.delete(r.nodes, 'a');
+  assert.is((await whyIn(tenantOf(client), 'pod/share')).state, 'unknown');
 });
 
 test('the agent reports an attachment that it may not read as not attached yet', async () => {
