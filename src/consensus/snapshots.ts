@@ -2,7 +2,9 @@
  * All snapshot transfers of one peer: a few to followers, and at most one from a leader. It connects the core, which only knows
  * that a snapshot is needed, with the state machine, which has the data.
  */
+
 import { assert } from '../lib/assert.ts';
+import { LoopHealth } from '../lib/async/loop-health.ts';
 import { errorMessage } from '../lib/errors.ts';
 import type { Logger } from '../lib/logging/logger.ts';
 import type { Random } from '../lib/random.ts';
@@ -17,6 +19,9 @@ import type { Membership, PeerId, SnapshotMeta, StateMachine } from './types.ts'
 const sendersMax = 2;
 /** A failed transfer is reported, and thus retried, only after this time. */
 const retryMs = 1000;
+
+/** A follower that gets no further attempt within this time is down or removed, or has another leader. */
+const abandonedMs = 10_000;
 
 export interface SnapshotTransfersOptions {
   stateMachine: StateMachine;
@@ -51,10 +56,14 @@ export class SnapshotTransfers {
   #offered: { from: PeerId; transfer: number } | undefined;
   #failures: { to: PeerId; dueMs: number }[] = [];
   readonly #running = new Set<Promise<void>>();
+  readonly #health: LoopHealth;
+  /** When the last transfer to a follower has failed (monotonic time). */
+  readonly #failedMs = new Map<PeerId, number>();
   #stopped = false;
 
   constructor(options: SnapshotTransfersOptions) {
     this.#options = options;
+    this.#health = new LoopHealth('Raft snapshots', options.logger);
   }
 
   /** The log must keep the entries after this index. */
@@ -84,9 +93,12 @@ export class SnapshotTransfers {
       logger.info({ to, index }, 'sending a snapshot');
       await sender.run({ index, term: snapshotTerm, membership: membershipAt(index) }, chunks);
       logger.info({ to, index }, 'snapshot sent');
+      this.#health.succeeded(to);
       if (!this.#stopped) snapshotSent(to, index);
     } catch (error) {
       if (!this.#stopped) logger.warn({ to, error }, 'failed to send snapshot');
+      this.#health.failed(error, { key: to });
+      this.#failedMs.set(to, nowMs());
       if (sender.isContradicted) {
         const reason = 'the partial snapshot on the follower does not match this snapshot';
         this.#options.send(to, { kind: 'snapshotAbort', transfer, reason });
@@ -189,6 +201,12 @@ export class SnapshotTransfers {
     const nowMs = this.#options.clock.monotonicMs();
     for (const { sender } of this.#sending.values()) sender.tick();
     this.#receiver?.tick();
+    for (const [to, atMs] of this.#failedMs) {
+      if (nowMs - atMs < abandonedMs || this.#sending.has(to)) continue;
+      this.#failedMs.delete(to);
+      this.#health.succeeded(to);
+    }
+
     const due = this.#failures.filter(({ dueMs }) => dueMs <= nowMs);
     if (due.length === 0) return;
     this.#failures = this.#failures.filter(({ dueMs }) => dueMs > nowMs);

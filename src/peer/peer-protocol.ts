@@ -6,6 +6,7 @@ import type { StateJudgement } from '../gossip/state-hashes.ts';
 import type { Member } from '../gossip/types.ts';
 import type { LogLevel } from '../lib/logging/logger.ts';
 import type { ThreadRpc } from '../lib/process/thread-rpc.ts';
+import type { RecentFailure } from '../machinery/diagnosis/failing-loops.ts';
 import type { NodeHealthView } from '../machinery/nodes/node-health.ts';
 import type { StateHash } from '../store/types.ts';
 import type { Stranger, TransportResponse } from '../transport/types.ts';
@@ -118,8 +119,8 @@ export interface MainCalls {
   /** Resolves when the new state is in place and durable. */
   restoreEnd(argument: { stream: number; complete: boolean }): Promise<void>;
   respond(argument: { from: string; request: Uint8Array }): Promise<Uint8Array>;
-  /** Responds as long as the thread does. The calls also show the main thread that the peer thread runs. */
-  alive(argument: null): Promise<void>;
+  /** Responds as long as the thread does. The calls also show the main thread that the peer thread runs, and what fails there. */
+  alive(failures: readonly RecentFailure[]): Promise<void>;
 }
 
 export interface MainNotices {

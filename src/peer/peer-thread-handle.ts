@@ -1,4 +1,5 @@
 /** The main thread's handle on its peer. It serves the peer's calls from the store, and offers consensus to the rest of the daemon. */
+
 import type { ConsensusStatus, Entry, MembershipChange } from '../consensus/types.ts';
 import type { StateJudgement } from '../gossip/state-hashes.ts';
 import { assert } from '../lib/assert.ts';
@@ -6,6 +7,7 @@ import { errorCode, errorMessage } from '../lib/errors.ts';
 import { NodeError } from '../lib/node-error.ts';
 import { ownBytes } from '../lib/process/thread-rpc.ts';
 import type { Clock } from '../lib/time/clock.ts';
+import type { RecentFailure } from '../machinery/diagnosis/failing-loops.ts';
 import type { NodeHealthView } from '../machinery/nodes/node-health.ts';
 import type { StateHash, Store } from '../store/index.ts';
 import { unpackEntries } from './log/entry-batch.ts';
@@ -54,6 +56,8 @@ export class PeerThread {
   readonly #streams = new StateStreams();
   readonly #borrower: LogBorrower;
   readonly #sole = new SolePeriod();
+  /** The loops of the thread that keep failing. */
+  failures: readonly RecentFailure[] = [];
   #stopping = false;
   #changes = 0;
   /**
@@ -84,7 +88,9 @@ export class PeerThread {
         }
       },
       respond: ({ from, request }) => events.onRequest(from, request),
-      alive: async () => undefined,
+      alive: async (failures) => {
+        this.failures = failures;
+      },
       changed: (status) => {
         this.#changes++;
         this.#leaderTerm = status.role === 'leader' ? status.term : undefined;

@@ -218,7 +218,7 @@ export const calls = {
   /** Probes this node's networks for addresses that are meant for the load balancer. */
   'POST /addresses/check': call<{ ips: readonly string[] }, { unusable?: UnusableAddress }>(admins),
   'GET /problems': call<undefined, ProblemList>(everyone),
-  'POST /cluster/failing-loops': call<LoopFailureReport, Empty>({ ...controlPlane, worker: aboutItself }),
+  'POST /cluster/failing-loops': call<LoopFailureReport, Empty>({ ...controlPlane, worker: aboutItself, witness: aboutItself }),
   'GET /alerts': call<undefined, AlertReport>(everyone),
   'POST /alerts/test': call<AlertTest, Empty>(admins),
   /** This node's latest QuorumLost alert, with the receivers that were notified. */

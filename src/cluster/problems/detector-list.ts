@@ -26,7 +26,7 @@ import { unreachableAddressDetector } from './detectors/unreachable-addresses.ts
 import { defaultsDetector, settingsDetector, upgradeDetector } from './detectors/upgrades.ts';
 import { vipDetector } from './detectors/vip.ts';
 import { claimDetector, replicaDetector } from './detectors/volumes.ts';
-import { podDetector, workloadDetector } from './detectors/workloads.ts';
+import { podDetector, stoppingPodDetector, workloadDetector } from './detectors/workloads.ts';
 
 /** Problems of one severity are shown in this order: nodes first, since they often cause the others. */
 export const detectors: readonly Detector[] = [
@@ -51,6 +51,7 @@ export const detectors: readonly Detector[] = [
   helmChartDetector,
   workloadDetector,
   podDetector,
+  stoppingPodDetector,
   podLimitDetector,
   jobDetector,
   autoscalerDetector,

@@ -79,6 +79,7 @@ export function problemsPart(node: Needs) {
 interface ReporterNeeds extends PartContext {
   failingLoops: FailingLoops;
   agent: { failures?: readonly RecentFailure[] | undefined };
+  peer: { failures: readonly RecentFailure[] };
   quorum: QuorumMonitor;
 }
 
@@ -93,14 +94,14 @@ export function workerLoopReportPart(node: ReporterNeeds & { remote: () => RpcCl
 }
 
 function reportLoops(
-  { identity, failingLoops, agent, quorum, host, logger, run }: ReporterNeeds,
+  { identity, failingLoops, agent, peer, quorum, host, logger, run }: ReporterNeeds,
   send: (report: LoopFailureReport, signal: AbortSignal) => Promise<unknown>,
   controllerFailures = (): readonly RecentFailure[] => [],
 ): void {
   const { nodeName, incarnation } = identity;
   run(
     loopReporter({
-      failures: () => [...(agent.failures ?? []), ...lastingFailures(failingLoops), ...controllerFailures()],
+      failures: () => [...(agent.failures ?? []), ...peer.failures, ...lastingFailures(failingLoops), ...controllerFailures()],
       hasQuorum: () => !quorum.loss,
       send: (failures, signal) => send({ nodeName, incarnation, failures }, signal),
       clock: host.alignedClock,

@@ -2,9 +2,11 @@
  * A witness' state machine: a snapshot that it stores but cannot read. With the log after it, it can bring another node up to date.
  * When the log has grown, the witness downloads a newer snapshot from another node.
  */
+
 import { dirname } from 'node:path';
 import type { Entry, StateMachine } from '../../consensus/types.ts';
 import type { Host } from '../../host/host.ts';
+import { LoopHealth } from '../../lib/async/loop-health.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 
@@ -37,6 +39,7 @@ export interface OpaqueSnapshotOptions {
 
 export class OpaqueSnapshot implements StateMachine {
   readonly #options: OpaqueSnapshotOptions;
+  readonly #health: LoopHealth;
   #kept: Position = { index: 0, term: 0 };
   #bytes = 0;
   #applied = 0;
@@ -49,6 +52,7 @@ export class OpaqueSnapshot implements StateMachine {
 
   constructor(options: OpaqueSnapshotOptions) {
     this.#options = options;
+    this.#health = new LoopHealth("the witness's snapshot", options.logger);
     options.host.files.remove(this.#newFile);
     try {
       const { index, term, bytes } = options.snapshotFiles.stat(options.file);
@@ -106,6 +110,7 @@ export class OpaqueSnapshot implements StateMachine {
       this.#adopt();
     } catch (error) {
       this.#failedMs = host.clock.monotonicMs();
+      this.#health.failed(error);
       logger.warn({ error: errorMessage(error) }, 'failed to fetch a newer snapshot from any node; retrying');
     } finally {
       this.#fetching = false;
@@ -130,5 +135,6 @@ export class OpaqueSnapshot implements StateMachine {
     this.#kept = { index, term };
     this.#bytes = bytes;
     this.#since = { entries: 0, bytes: 0 };
+    this.#health.succeeded();
   }
 }

@@ -6,6 +6,7 @@ import { memberSearch } from '../../cluster/membership/rejoin/member-search.ts';
 import { requestConfirmed } from '../../cluster/membership/replace/confirmed-index.ts';
 import { logDamage, noteDamage } from '../../cluster/membership/replace/log-damage.ts';
 import { Reconciler } from '../../cluster/part.ts';
+import { loopReporter } from '../../cluster/problems/loop-reporter.ts';
 import { QuorumMonitor } from '../../cluster/quorum/node.ts';
 import { nodeReboot, type OwnHost } from '../../cluster/reboot/node.ts';
 import { pollingChannel } from '../../cluster/upgrade/channels.ts';
@@ -16,11 +17,13 @@ import type { NodePaths } from '../../config/config.ts';
 import { type Identity, removedMessage, saveIdentity } from '../../data-dir/identity.ts';
 import { readSavedMembers } from '../../data-dir/members.ts';
 import type { Host } from '../../host/host.ts';
+import { FailingLoops } from '../../lib/async/loop-health.ts';
 import { RepeatingTask } from '../../lib/async/repeating-task.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { timeoutSignal } from '../../lib/time/clock.ts';
 import { version } from '../../lib/version.ts';
+import { lastingFailures } from '../../machinery/diagnosis/failing-loops.ts';
 import { readOffered } from '../../peer/log/snapshot-head.ts';
 import { createPeer, type Peer, type RaftOptions } from '../../peer/peer.ts';
 import type { Member } from '../../peer/peer-protocol.ts';
@@ -79,6 +82,12 @@ export interface WitnessLater {
 }
 
 type Node = WitnessContext & { later: WitnessLater; peer: Peer; sendRequest: SendPeerRequest; remote(id?: string): RpcClient };
+
+/** The loops of the later parts report through this logger. */
+export function loopHealthPart({ host, logger }: WitnessContext) {
+  const failingLoops = new FailingLoops(host.clock);
+  return { failingLoops, logger: failingLoops.attach(logger) };
+}
 
 /** Starts Raft and gossip. */
 export async function peerPart(node: Omit<Node, 'peer' | 'sendRequest' | 'remote'>) {
@@ -270,6 +279,20 @@ export function quorumPart(node: Node) {
   const { peer, transport } = node;
   const contact = async () => quorumContact(peer.gossip, transport.connected(), peer.consensus().status());
   return { quorum: node.run(new QuorumMonitor(node, contact)) };
+}
+
+export function loopReportPart(node: Node & { quorum: QuorumMonitor; failingLoops: FailingLoops }): void {
+  const { identity, failingLoops, quorum, remote, host, logger, run } = node;
+  const { nodeName, incarnation } = identity;
+  run(
+    loopReporter({
+      failures: () => lastingFailures(failingLoops),
+      hasQuorum: () => !quorum.loss,
+      send: (failures, signal) => remote().call('POST /cluster/failing-loops', { nodeName, incarnation, failures }, signal),
+      clock: host.alignedClock,
+      logger,
+    }),
+  );
 }
 
 export async function controlPart(node: Node & { quorum: QuorumMonitor }): Promise<void> {

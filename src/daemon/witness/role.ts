@@ -3,6 +3,8 @@ import { Role } from '../../lib/process/role.ts';
 import {
   addressPart,
   controlPart,
+  loopHealthPart,
+  loopReportPart,
   memberListPart,
   memberSearchPart,
   memoryPart,
@@ -17,6 +19,7 @@ import {
 } from './parts.ts';
 
 export const witness = new Role<WitnessContext, WitnessLater>()
+  .add(loopHealthPart)
   .add(peerPart)
   .add(memberListPart)
   .add(peerRequestsPart)
@@ -24,6 +27,7 @@ export const witness = new Role<WitnessContext, WitnessLater>()
   .add(memberSearchPart)
   .add(addressPart)
   .add(quorumPart)
+  .add(loopReportPart)
   .add(controlPart)
   .add(upgradePart)
   .add(rebootPart)

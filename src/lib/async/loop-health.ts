@@ -84,6 +84,11 @@ export class LoopHealth {
     if (byKey?.delete(key) && byKey.size === 0) this.stopped();
   }
 
+  /** Forgets the failures of all other keys. */
+  keepOnly(keys: readonly string[]): void {
+    for (const key of this.#registry?.streaks.get(this)?.keys() ?? []) if (!keys.includes(key)) this.succeeded(key);
+  }
+
   /** Forgets all failures. */
   stopped(): void {
     this.#registry?.streaks.delete(this);

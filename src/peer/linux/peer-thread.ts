@@ -12,12 +12,14 @@ import { recordCrash } from '../../data-dir/linux/crash-file.ts';
 import { linuxHost } from '../../host/linux/index.ts';
 import { keepThreadRealTime } from '../../host/linux/processes/real-time.ts';
 import { assert } from '../../lib/assert.ts';
+import { FailingLoops } from '../../lib/async/loop-health.ts';
 import { createLogger } from '../../lib/logging/logger.ts';
 import { peerAddress } from '../../lib/net/addresses.ts';
 import { activityOf, describeProcess } from '../../lib/process/process-state.ts';
 import { threadPoolResponds } from '../../lib/process/thread-pool.ts';
 import { ThreadRpc } from '../../lib/process/thread-rpc.ts';
 import { mainThreadStack } from '../../lib/process/thread-stack.ts';
+import { lastingFailures } from '../../machinery/diagnosis/failing-loops.ts';
 import { createTransport } from '../../transport/index.ts';
 import { watchMainThread } from '../main-watch.ts';
 import { runNodePeer } from '../node-peer.ts';
@@ -33,7 +35,8 @@ const clock = host.alignedClock;
 const given = workerData as MessagePort;
 const [options] = (await once(given, 'message')) as [PeerThreadData];
 given.close();
-const logger = createLogger('peer', options.logLevel);
+const failingLoops = new FailingLoops(host.clock);
+const logger = failingLoops.attach(createLogger('peer', options.logLevel));
 const stopping = new AbortController();
 
 const handleRefusal = cloneRefusalHandler(host.files, options, logger);
@@ -66,7 +69,7 @@ const { peer, port } = await runNodePeer(host, options, {
 void cloned.promise.then(({ message, code }) => port.notify('fatal', { message, code }));
 
 const mainWatch = watchMainThread({
-  request: () => port.call('alive', null),
+  request: () => port.call('alive', lastingFailures(failingLoops)),
   pingThreadPool: threadPoolResponds,
   onSpinning: () => recordCrash(pathsOf(options.dataDir).crashFile, logger),
   activity: () => activityOf(process.pid),

@@ -4,14 +4,12 @@ import * as assert from 'uvu/assert';
 import type { WireMessage } from '../../../src/consensus/frames.ts';
 import { SnapshotTransfers } from '../../../src/consensus/snapshots.ts';
 import type { SnapshotMeta } from '../../../src/consensus/types.ts';
-import { createLogger } from '../../../src/lib/logging/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
+import { watchedLoops } from '../../support/failing-loops.ts';
 import { ManualClock, settle } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
 
 const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [] };
-const logger = createLogger('test', 'error');
-logger.warn = () => undefined;
 const chunkBytes = 1000;
 const chunkCount = 12;
 
@@ -21,6 +19,7 @@ type Snapshotted = Extract<WireMessage, { kind: 'snapshotItem' | 'snapshotAck' |
 /** Peers whose messages arrive at once unless their link is cut. Counts the snapshot data that each sends. */
 function world() {
   const clock = new ManualClock();
+  const { logger, failing } = watchedLoops(clock);
   const peers = new Map<string, ReturnType<typeof peer>>();
   const cut = new Set<string>();
   const sentBytes: Record<string, number> = {};
@@ -85,6 +84,7 @@ function world() {
 
   return {
     clock,
+    failing,
     cut,
     sentBytes,
     breaksAfter,
@@ -225,6 +225,29 @@ test('two followers at a time get a snapshot, and the third is retried later', a
     [1, 1, 0],
   );
   assert.equal(a.outcome.sent, [9, 9, undefined]);
+  await stop();
+});
+
+test('a failed transfer is a failing loop, until one succeeds or the leader no longer tries', async () => {
+  const { add, pass, cut, failing, stop } = world();
+  const a = add('a', { index: 9, chunks: image(1) });
+  add('c', nothing);
+  async function fail(): Promise<void> {
+    cut.add('c');
+    a.transfers.start('c', 1);
+    await pass(31_000);
+    assert.is(failing().length, 1);
+  }
+
+  await fail();
+  await pass(11_000);
+  assert.equal(failing(), []);
+
+  await fail();
+  cut.clear();
+  a.transfers.start('c', 1);
+  await pass(5_000);
+  assert.equal(failing(), []);
   await stop();
 });
 

@@ -60,7 +60,7 @@ POST /cluster/away              yes  -       -    yes  own  -
 POST /cluster/backup-settings   yes  -       -    yes  own  -
 POST /cluster/backups           yes  -       -    yes  own  -
 POST /cluster/certificate       -    -       -    yes  yes  -
-POST /cluster/failing-loops     yes  -       -    yes  own  -
+POST /cluster/failing-loops     yes  -       -    yes  own  own
 POST /cluster/host              -    -       -    own  own  own
 POST /cluster/log               yes  -       -    yes  own  -
 POST /cluster/program           yes  -       -    yes  -    own

@@ -17,6 +17,9 @@ const failedJobMs = 86_400_000;
 /** A CronJob that runs every minute may fail once. */
 const failedRunMs = 2 * 60_000;
 
+/** Runs may outlast a short interval on purpose. */
+const overrunMs = 3_600_000;
+
 interface Run extends Owner {
   atMs: number;
 }
@@ -41,7 +44,9 @@ export const jobDetector: Detector = {
 
     // The last problem of each object wins: a Job that is missing now, or else its earliest failure.
     const all = [...stuck, ...newestFirst.map(problemOf), ...unstarted];
-    return [...new Map(all.map((problem) => [problem.id, problem])).values()];
+    const byObject = new Map(all.map((problem) => [problem.about, problem]));
+    const overruns = (await facts.derive(r.cronJobs, overtakingRun)).filter(({ atMs }) => atMs <= facts.nowMs).map(overrunOf);
+    return [...byObject.values(), ...overruns.filter(({ about }) => !byObject.has(about))];
   },
 };
 
@@ -102,6 +107,42 @@ function unstartedRun(run: Run, facts: Facts): Problem[] {
 
   const problem = problemOf(run);
   return [{ ...problem, cause: `${problem.about} could not create the Job of its last run` }];
+}
+
+/** When a further run is due although the active one, or one before it, has not succeeded. `graceMs`: how long that is normal. */
+function overtakingRun(cronJob: CronJob): (Run & { graceMs: number })[] {
+  const { metadata, spec, status } = cronJob;
+  const lastMs = timeMs(status?.lastScheduleTime);
+  if (lastMs === undefined || !status?.active?.length || spec?.suspend || metadata.deletionTimestamp) return [];
+
+  const { next } = scheduleOf(cronJob);
+  const run = { resource: r.cronJobs, namespace: metadata.namespace ?? '', name: metadata.name };
+  const nextMs = next(lastMs);
+  if (nextMs === undefined) return [];
+
+  // A Job with a deadline fails by itself, unless the next run replaces it first.
+  const deadlineMs = Number(spec?.jobTemplate?.spec?.activeDeadlineSeconds ?? 0) * 1_000;
+  if (deadlineMs > 0 && spec?.concurrencyPolicy !== 'Replace') return [];
+  if (spec?.concurrencyPolicy === 'Forbid') return [{ ...run, atMs: nextMs, graceMs: overrunMs }];
+
+  // The earlier runs may have been suspended, so the active one gets its whole interval.
+  const firstMs = next(timeMs(status.lastSuccessfulTime) ?? timeMs(metadata.creationTimestamp) ?? lastMs);
+  const atMs = firstMs && next(firstMs);
+  return atMs ? [{ ...run, atMs, graceMs: Math.max(overrunMs, nextMs - lastMs) }] : [];
+}
+
+function overrunOf(run: Run & { graceMs: number }): Problem {
+  const subject = explainedObject('workloads', r.cronJobs, run);
+  return {
+    ...subject,
+    // `recordedSinceMs` must not take it for a failed run.
+    id: `${subject.id}/overrun`,
+    name: 'CronJobFailed',
+    severity: 'critical',
+    cause: `the runs of ${subject.about} do not finish before the next ones are due`,
+    afterMs: run.graceMs,
+    isTentative: true,
+  };
 }
 
 function isCurrent({ resource, namespace, name, atMs }: Run, facts: Facts): boolean {

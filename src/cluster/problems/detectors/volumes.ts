@@ -1,14 +1,19 @@
 /** Replicated volumes that lack replicas or need a decision, and PVCs that have lost their volume. */
 
+import { timeMs } from '../../../controllers/pod-state.ts';
 import { explainedObject, type Problem, problemObject } from '../../../machinery/diagnosis/problems.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../machinery/kinds/kind-types.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import { listed } from '../../../machinery/values/words.ts';
+import { storageProvisioners } from '../../../machinery/volumes/binding.ts';
+import { localProvisioner } from '../../../machinery/volumes/local.ts';
 import type { ReplicaRecord } from '../../../machinery/volumes/replica-record.ts';
 import { replicaRecordOf } from '../../../machinery/volumes/replica-record.ts';
 import { differingReplicas, keptDifferencesOf } from '../../../machinery/volumes/replica-status.ts';
 import { awaitsRestore, pendingChoices, restorePendingProblem } from '../../../machinery/volumes/restoring.ts';
+import { dataSourceOf } from '../../../machinery/volumes/snapshots.ts';
 import type { Detector } from '../detector.ts';
+import type { Facts } from '../facts.ts';
 
 export const replicaDetector: Detector = {
   name: 'replicas',
@@ -27,6 +32,9 @@ export const claimDetector: Detector = {
   resources: [r.persistentVolumeClaims],
   detect: async (facts) => [
     ...(await facts.derive(r.persistentVolumeClaims, lostClaim, ['"Lost"'])),
+    ...(await facts.derive(r.persistentVolumeClaims, awaitedProvisioner, ['"Pending"'])).flatMap((wait) =>
+      unprovisioned(wait, facts),
+    ),
     ...pendingRestores(facts.list(r.persistentVolumes)),
   ],
 };
@@ -44,6 +52,39 @@ function lostClaim({ metadata, status }: PersistentVolumeClaim): Problem[] {
       afterMs: 0,
     },
   ];
+}
+
+/** A provisioner that runs has created an empty volume by then. */
+const provisioningMs = 60_000;
+
+interface ProvisionerWait {
+  claim: Pick<PersistentVolumeClaim['metadata'], 'namespace' | 'name'>;
+  provisioner: string;
+  sinceMs: number;
+  isCopy: boolean;
+}
+
+/** A PVC that waits for its first pod has no provisioner yet. */
+function awaitedProvisioner(claim: PersistentVolumeClaim): ProvisionerWait[] {
+  const { namespace, name, annotations, creationTimestamp, deletionTimestamp } = claim.metadata;
+  const provisioner = annotations?.[storageProvisioners[0]];
+  if (claim.status?.phase !== 'Pending' || deletionTimestamp || !provisioner || provisioner === localProvisioner) return [];
+
+  const sinceMs = timeMs(creationTimestamp) ?? 0;
+  return [{ claim: { namespace, name }, provisioner, sinceMs, isCopy: dataSourceOf(claim) !== undefined }];
+}
+
+const installedDrivers = (facts: Facts): string[] =>
+  facts.list(r.csiNodes).flatMap(({ spec }) => spec.drivers?.map(({ name }) => name) ?? []);
+
+function unprovisioned({ claim, provisioner, sinceMs, isCopy }: ProvisionerWait, facts: Facts): Problem[] {
+  if (facts.nowMs - sinceMs < provisioningMs) return [];
+  // A copy takes as long as it takes.
+  if (isCopy && facts.once(installedDrivers).includes(provisioner)) return [];
+
+  const subject = explainedObject('copies', r.persistentVolumeClaims, claim);
+  const cause = `${subject.about} waits for a volume from ${provisioner}`;
+  return [{ ...subject, name: 'VolumePending', severity: 'warning', cause, sinceMs }];
 }
 
 function mirroredAmong(volumes: readonly PersistentVolume[]): MirroredVolume[] {

@@ -2,7 +2,7 @@
 import { timeMs } from '../../../controllers/pod-state.ts';
 import { explainedObject, outageMs, type Problem } from '../../../machinery/diagnosis/problems.ts';
 import type { DaemonSet, StatefulSet } from '../../../machinery/kinds/kind-types.ts';
-import type { Deployment, KubeObject } from '../../../machinery/kinds/types.ts';
+import type { Deployment, KubeObject, Pod } from '../../../machinery/kinds/types.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import type { Detector } from '../detector.ts';
 import { type FailingPods, failingPods, ownerKey, placementMs, workloadResources } from '../failing-pods.ts';
@@ -45,6 +45,35 @@ export const podDetector: Detector = {
       });
   },
 };
+
+/** A node has released a stopped pod's volumes by then. */
+const releaseMs = 60_000;
+
+export const stoppingPodDetector: Detector = {
+  name: 'deleted pods',
+  area: 'workloads',
+  resources: [r.pods],
+  async detect(facts) {
+    const deleted = await facts.derive(r.pods, awaitedStop, ['"deletionTimestamp"']);
+    // A node that is down is a problem of its own.
+    return deleted
+      .filter(({ node, sinceMs }) => facts.nowMs - sinceMs >= releaseMs && facts.node.health.get(node)?.verdict !== 'dead')
+      .map(({ node, sinceMs, ...pod }) => {
+        const subject = explainedObject('workloads', r.pods, pod);
+        const cause = `${subject.about} is deleted, but ${node} has not finished stopping it`;
+        return { ...subject, name: 'PodNotStopping', severity: 'warning', cause, sinceMs, afterMs: workloadMs };
+      });
+  },
+};
+
+/** The deletionTimestamp is the end of the grace period. A node that has stopped the pod sets that period to 0. */
+function awaitedStop({ metadata, spec }: Pod) {
+  const { namespace, name, deletionTimestamp, deletionGracePeriodSeconds } = metadata;
+  const sinceMs = timeMs(deletionTimestamp);
+  return sinceMs !== undefined && spec?.nodeName && deletionGracePeriodSeconds
+    ? [{ namespace, name, node: spec.nodeName, sinceMs }]
+    : [];
+}
 
 export function podProblem(failing: FailingPods): Problem {
   const { resource, crashes, sinceMs, pod } = failing;

@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { assert } from '../../../lib/assert.ts';
 import { KeyedMutex } from '../../../lib/async/keyed-mutex.ts';
+import { LoopHealth } from '../../../lib/async/loop-health.ts';
 import { poll } from '../../../lib/async/poll.ts';
 import { waitAtMost } from '../../../lib/async/promises.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
@@ -107,12 +108,21 @@ export class Mirrors {
     const { process, clock, logger } = this.#options;
     const volumes = this.#volumes;
     assert(volumes, 'the volumes are known');
-    const reconcile = (volume: PersistentVolume) =>
-      void this.#reconcile(volume).catch((error) => {
+    const health = new LoopHealth('replicated volumes', logger);
+    const reconcile = async (volume: PersistentVolume) => {
+      const { name } = volume.metadata;
+      try {
+        await this.#reconcile(volume);
+        // A start that has failed was skipped.
+        if (!localVolumeOf(volume) || !this.#failedStarts.has(fileOf(volume))) health.succeeded(name);
+      } catch (error) {
         // A volume that waits is reported in its pods' Events.
-        const level = signal.aborted || isStorageError(error, 'Volume') ? 'debug' : 'warn';
-        logger[level]({ volume: volume.metadata.name, error }, 'failed to reconcile a replicated volume');
-      });
+        const isExpected = signal.aborted || isStorageError(error, 'Volume');
+        if (isExpected) health.succeeded(name);
+        else health.failed(error, { key: name });
+        logger[isExpected ? 'debug' : 'warn']({ volume: name, error }, 'failed to reconcile a replicated volume');
+      }
+    };
     const scrubber = new Scrubber({
       ...this.#start,
       logger,
@@ -125,7 +135,7 @@ export class Mirrors {
     volumes.onChange(({ type, object }) => {
       // LocalVolumes decides what becomes of the replicas of a deleted volume.
       if (type === 'deleted') this.#reopened.delete(object.metadata.name);
-      else reconcile(object);
+      else void reconcile(object);
       scrubber.wake();
     });
     process.onEnd = () => signal.aborted || volumes.list().forEach(reconcile);
@@ -134,6 +144,7 @@ export class Mirrors {
       await delayUnlessAborted(clock, resyncMs, signal);
       if (signal.aborted) break;
       this.#failedStarts.clear();
+      if (health.isFailing) health.keepOnly(volumes.list().map(({ metadata }) => metadata.name));
       volumes.list().forEach(reconcile);
       await this.#reports.publish(volumes.list()).catch((error) => logger.debug({ error }, 'failed to report replica status'));
     }

@@ -1,8 +1,11 @@
 /** Publishes what this node knows about its replicas, in annotations of their PersistentVolumes and in Events. */
+
 import { join } from 'node:path';
+import { LoopHealth } from '../../../lib/async/loop-health.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../../machinery/kinds/kind-types.ts';
+import { serviceUnavailable } from '../../../machinery/values/status.ts';
 import { localVolumeOf } from '../../../machinery/volumes/local.ts';
 import { resyncProgressAnnotation } from '../../../machinery/volumes/mirrored.ts';
 import { replicaRecordOf } from '../../../machinery/volumes/replica-record.ts';
@@ -21,7 +24,7 @@ import type { VolumeRecords } from './volume-record.ts';
 
 export interface ReplicaReportsOptions {
   nodeName: string;
-  process: Pick<ReplicaProcess, 'dir' | 'hasReplicas' | 'isUnsupported' | 'served'>;
+  process: Pick<ReplicaProcess, 'dir' | 'hasReplicas' | 'isUnsupported' | 'served' | 'call'>;
   files: Pick<ReplicaFiles, 'hasEntries' | 'sizeOf'>;
   records: Pick<VolumeRecords, 'annotate'>;
   warn(volume: PersistentVolume, reason: string, message: string): void;
@@ -36,9 +39,14 @@ export class ReplicaReports {
   readonly #options: ReplicaReportsOptions;
   /** When each Event may be repeated (monotonic time), by volume and reason. */
   readonly #quietUntilMs = new Map<string, number>();
+  readonly #resyncs: LoopHealth;
+  /** By file. */
+  readonly #rescues: LoopHealth;
 
   constructor(options: ReplicaReportsOptions) {
     this.#options = options;
+    this.#resyncs = new LoopHealth('resyncs of replicas', options.logger);
+    this.#rescues = new LoopHealth('saving deleted replica files', options.logger);
   }
 
   /** Call it periodically: what fails is left to the next call. */
@@ -48,7 +56,11 @@ export class ReplicaReports {
     for (const [key, untilMs] of this.#quietUntilMs) if (untilMs <= clock.monotonicMs()) this.#quietUntilMs.delete(key);
     const replicated = volumes.filter((volume) => localVolumeOf(volume) && replicaRecordOf(volume));
 
-    for (const served of process.hasReplicas ? await process.served() : []) {
+    const allServed = process.hasReplicas ? await process.served() : [];
+    this.#reportFailedResyncs(allServed.filter(({ isStopped }) => !isStopped));
+    if (this.#rescues.isFailing) this.#rescues.keepOnly(await process.call('unsaved', undefined));
+
+    for (const served of allServed) {
       const volume = replicated.find((each) => fileOf(each) === served.file);
       if (!volume || served.isStopped) continue;
       await this.#publishResyncs(volume, served).catch(logFailure);
@@ -68,6 +80,7 @@ export class ReplicaReports {
         warn(volume, 'ReplicaFileDeleted', `${file} is still open, and is being saved. Do not reboot the node meanwhile`);
         break;
       case 'failed':
+        this.#rescues.failed(new Error(`${step.why}. A reboot of the node would destroy it`), { key: fileOf(volume) });
         warn(volume, 'ReplicaFileNotSaved', `${file} cannot be saved yet: ${step.why}. A reboot of the node would destroy it`);
         break;
       case 'saved':
@@ -79,6 +92,15 @@ export class ReplicaReports {
       case 'interrupted':
         warn(volume, 'ReplicaOrphaned', `${file} was only partly saved before a crash. That part is kept as ${step.path}`);
     }
+  }
+
+  #reportFailedResyncs(served: readonly ServedVolume[]): void {
+    const failing = served.flatMap(({ file, failures = {} }) =>
+      Object.entries(failures).map(([node, why]) => ({ key: `${file} on ${node}`, why })),
+    );
+    this.#resyncs.keepOnly(failing.map(({ key }) => key));
+    // As an outage, it is not listed while a node is down.
+    for (const { key, why } of failing) this.#resyncs.failed(serviceUnavailable(why), { key });
   }
 
   async #publishResyncs(volume: PersistentVolume, served: ServedVolume): Promise<void> {

@@ -68,7 +68,7 @@ export class MirroredVolume {
   get served(): ServedVolume | undefined {
     const writer = this.#served?.writer;
     if (!writer) return undefined;
-    const { record, resyncs, hung, isStopped, hasFailed } = writer;
+    const { record, resyncs, hung, failures, isStopped, hasFailed } = writer;
     const isDeposed = isStopped && !hasFailed && !this.#served?.isFenced;
 
     const progress: Record<string, number> = {};
@@ -77,7 +77,7 @@ export class MirroredVolume {
       progress[node] = resync.done;
       if (resync.secondsLeft !== undefined) secondsLeft[node] = resync.secondsLeft;
     }
-    return { file: this.#options.file, copies: record, progress, secondsLeft, hung, isStopped, hasFailed, isDeposed };
+    return { file: this.#options.file, copies: record, progress, secondsLeft, hung, failures, isStopped, hasFailed, isDeposed };
   }
 
   /** Whether this node is the writer. If so, the volume stays mounted for some seconds. */

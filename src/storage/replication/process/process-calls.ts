@@ -51,6 +51,8 @@ export interface ServedVolume {
   unreachable?: Record<string, string>;
   /** The nodes whose disk has hung since their replica was last in sync. A process that has outlived several upgrades may omit it. */
   hung?: string[];
+  /** Why the out-of-sync replicas without a running resync have got none, by node. A process of 1.3.0 omits it. */
+  failures?: Record<string, string>;
 }
 
 export interface AgentCalls {

@@ -4,6 +4,7 @@
  */
 
 import { abortable, type Deferred, deferred } from '../../../lib/async/deferred.ts';
+import { LoopHealth } from '../../../lib/async/loop-health.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { type Clock, delay } from '../../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../../machinery/kinds/kind-types.ts';
@@ -41,10 +42,12 @@ export class Scrubber {
   readonly #options: ScrubberOptions;
   /** When the next slice of a volume may begin (monotonic time). */
   readonly #pausedUntilMs = new Map<string, number>();
+  readonly #health: LoopHealth;
   #changed: Deferred<void> | undefined;
 
   constructor(options: ScrubberOptions) {
     this.#options = options;
+    this.#health = new LoopHealth('volume scrubs', options.logger);
   }
 
   /** Resolves after the signal was aborted. */
@@ -53,11 +56,14 @@ export class Scrubber {
     while (!signal.aborted) {
       const volume = this.#next();
       try {
-        if (volume) await this.#scrubSlice(volume);
-        else await this.#sleepIfUnused(signal);
+        if (volume) {
+          await this.#scrubSlice(volume);
+          this.#health.succeeded(volume.metadata.name);
+        } else await this.#sleepIfUnused(signal);
         await delay(clock, pollMs, signal);
       } catch (error) {
         if (signal.aborted || !volume) return;
+        this.#health.failed(error, { key: volume.metadata.name });
         logger.warn({ volume: volume.metadata.name, error }, 'volume scrub interrupted; it will resume later');
         this.#pausedUntilMs.set(volume.metadata.name, clock.monotonicMs() + pauseMs);
       }
@@ -86,10 +92,12 @@ export class Scrubber {
       const record = replicaRecordOf(volume);
       if (!record || record.current.length < 2 || isOnHold(record) || localVolumeOf(volume)?.node !== nodeName) return false;
       const isLeaving = volume.metadata.deletionTimestamp !== undefined || replicaMoveOf(volume) !== undefined;
-      if (isLeaving || this.#pausedUntilMs.has(volume.metadata.name)) return false;
-      return isScrubDue(volume, clock.wallMs());
+      return !isLeaving && isScrubDue(volume, clock.wallMs());
     });
-    return due.find((volume) => requestOf(volume) !== scrubOf(volume, lastScrub)?.request) ?? due[0];
+    this.#health.keepOnly(due.map(({ metadata }) => metadata.name));
+
+    const ready = due.filter(({ metadata }) => !this.#pausedUntilMs.has(metadata.name));
+    return ready.find((volume) => requestOf(volume) !== scrubOf(volume, lastScrub)?.request) ?? ready[0];
   }
 
   async #scrubSlice(volume: PersistentVolume): Promise<void> {

@@ -1,7 +1,7 @@
 /** Keeps a writer connected to one remote replica, and resyncs that replica on each new connection. */
 import { assert, BrokenInvariant } from '../../../lib/assert.ts';
 import { abortable } from '../../../lib/async/deferred.ts';
-import { errorCode } from '../../../lib/errors.ts';
+import { errorCode, errorMessage } from '../../../lib/errors.ts';
 import { releasedLogFields } from '../../../lib/logging/codecs.ts';
 import type { Logger } from '../../../lib/logging/logger.ts';
 import { Backoff } from '../../../lib/time/backoff.ts';
@@ -56,6 +56,8 @@ export class Replicator {
   #turn: QueuedResync | undefined;
   /** Whether the follower has reported a hung disk since it was last in sync. Only for diagnosis. */
   hasHung = false;
+  /** Why the last attempt has failed, until the replica has all data. Only for diagnosis. */
+  failure: string | undefined;
 
   constructor(options: ReplicatorOptions) {
     this.#options = options;
@@ -79,6 +81,7 @@ export class Replicator {
         if (error instanceof BrokenInvariant) throw error;
         if (signal.aborted) return;
 
+        this.failure = errorMessage(error);
         isRefused = error instanceof CannotKeep;
         const fields = releasedLogFields({ node, error });
         if (isRefused)
@@ -136,6 +139,7 @@ export class Replicator {
       link.isWhole = true;
       await onWhole(link);
       this.hasHung = false;
+      this.failure = undefined;
       await link.ended;
       return true;
     } catch (error) {

@@ -194,6 +194,14 @@ export class Writer {
   }
 
   /** See ServedVolume. */
+  get failures(): Record<string, string> {
+    const failing = [...this.#replicators].filter(
+      ([node, { failure, progress }]) => failure && !progress && this.record.behind[node],
+    );
+    return Object.fromEntries(failing.map(([node, { failure = '' }]) => [node, failure]));
+  }
+
+  /** See ServedVolume. */
   get hung(): string[] {
     return [...this.#replicators].filter(([, { hasHung }]) => hasHung).map(([node]) => node);
   }

@@ -1,13 +1,17 @@
 /** From a broken site to its receiver, with the real detectors and diagnosis, in virtual time. */
+
 import * as assert from 'uvu/assert';
 import { detectors } from '../../../../src/cluster/problems/detector-list.ts';
+import { jobDetector } from '../../../../src/cluster/problems/detectors/jobs.ts';
 import type { BackendCounters } from '../../../../src/machinery/diagnosis/counters.ts';
 import { areaOf } from '../../../../src/machinery/diagnosis/problems.ts';
 import type { Pod } from '../../../../src/machinery/kinds/types.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
 import { orderLabel, orderName } from '../../../../src/routing/ingress/acme-orders.ts';
 import type { AlertRecord } from '../../../../src/rpc/messages/alerts.ts';
+import { caveats } from '../../../../src/why/health/verdict.ts';
 import { test } from '../../../support/uvu.ts';
+import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
 import { cronJob, expiredSecret, failedOrder, inShop } from '../problems/cases.ts';
 import { ago, problemCluster, type Stored } from '../problems/cluster.ts';
 
@@ -247,6 +251,62 @@ test('a Job that cannot be created is an alert, also after its deadline; a run t
   assert.equal(await web.after(57, deadline), []);
   const alert = await web.outage([], () => [hourly({ suspend: true })]);
   assert.is(alert.name, 'CronJobFailed');
+});
+
+for (const concurrencyPolicy of ['Forbid', 'Replace', 'Allow']) {
+  test(`runs that never finish are an alert after an hour (${concurrencyPolicy})`, async () => {
+    await using cluster = await problemCluster([], [jobDetector]);
+    await using leader = cluster.lead();
+    const now = () => new Date(cluster.clock.wallMs()).toISOString();
+    async function sentAfter(runs: number, lastSuccessfulTime: () => string) {
+      for (let run = 0; run < runs; run++) {
+        const lastScheduleTime = concurrencyPolicy === 'Forbid' ? lastSuccessfulTime() : now();
+        const status = { lastScheduleTime, lastSuccessfulTime: lastSuccessfulTime(), active: [{ name: 'web-1' }] };
+        await cluster.put(...cronJob(status, { schedule: '@every 10m', concurrencyPolicy }));
+        await cluster.clock.advance(10 * minute);
+      }
+      return leader.sent.splice(0).map(({ name, endedMs }) => [name, endedMs !== undefined]);
+    }
+
+    assert.equal(await sentAfter(5, () => ago(1)), []);
+    assert.equal((await cluster.problems()).items, []);
+    assert.equal(await sentAfter(4, () => ago(1)), [['CronJobFailed', false]]);
+    assert.equal(await sentAfter(1, now), [['CronJobFailed', true]]);
+  });
+}
+
+test('the first run after a suspension gets its whole interval', async () => {
+  const status = { lastScheduleTime: ago(0), lastSuccessfulTime: ago(30 * 86_400), active: [{ name: 'web-1' }] };
+  await using cluster = await problemCluster(
+    [cronJob(status, { schedule: '@every 3h', concurrencyPolicy: 'Replace' })],
+    [jobDetector],
+  );
+  await using leader = cluster.lead();
+  await cluster.clock.advance(150 * minute);
+  assert.equal(leader.sent, []);
+});
+
+test('why names the volume or the node that a site with a Ready pod waits for', async () => {
+  const stale = (more: object): Stored => {
+    const [resource, pod] = workload()[1] as [r.Resource, Pod];
+    return [resource, { ...pod, spec: { ...pod.spec, ...more } }];
+  };
+  const volume = replicatedVolume('data', { current: ['a', 'b'], unverified: ['b'] });
+  const claim = inShop(r.persistentVolumeClaims, { spec: { volumeName: volume.metadata.name }, status: { phase: 'Bound' } });
+  const lost = { metadata: { name: 'b' }, spec: {}, status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } };
+  const objects: Stored[] = [...workload(), service(), ingress(), claim, [r.persistentVolumes, volume], [r.nodes, lost]];
+  await using cluster = await problemCluster(objects, [], () => []);
+
+  const waits = {
+    'PVC web': { volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'web' } }] },
+    'node b': { nodeName: 'b' },
+  };
+  for (const [what, spec] of Object.entries(waits)) {
+    await cluster.put(...stale(spec));
+    const { label, text } = await cluster.why('administrator', 'ingress/web');
+    assert.is(label, `served${caveats.suspect}`, text);
+    assert.match(text, what);
+  }
 });
 
 test("the failure of lego's Job is that of its order", async () => {

@@ -12,6 +12,7 @@ import { helmCharts } from '../../../../src/machinery/helm/helm-charts.ts';
 import { podPathsAnnotation } from '../../../../src/machinery/network/pod-paths.ts';
 import type { NodeHealthView } from '../../../../src/machinery/nodes/node-health.ts';
 import * as r from '../../../../src/machinery/resources/resources.ts';
+import { storageProvisioners } from '../../../../src/machinery/volumes/binding.ts';
 import { fillsUpAnnotation, fillsUpValue } from '../../../../src/machinery/volumes/filling-up.ts';
 import { ioFaultAnnotation } from '../../../../src/machinery/volumes/io-fault.ts';
 import { localDriver } from '../../../../src/machinery/volumes/local.ts';
@@ -116,6 +117,16 @@ function crashingPod(metadata = {}): Stored {
   const status = { phase: 'Running', ...condition('Ready', 'False'), containerStatuses };
   return inShop(r.pods, { spec: { nodeName: 'a', containers }, status }, { labels, ...metadata });
 }
+export const deletedPod = (metadata = {}) =>
+  inShop(
+    r.pods,
+    { spec: { nodeName: 'a', containers } },
+    { deletionTimestamp: ago(90), deletionGracePeriodSeconds: 30, ...metadata },
+  );
+export function pendingClaim(spec = {}, metadata = {}): Stored {
+  const annotations = { [storageProvisioners[0]]: 'san.example.com' };
+  return inShop(r.persistentVolumeClaims, { spec, status: { phase: 'Pending' } }, { annotations, ...metadata });
+}
 export const cronJob = (status = {}, more = {}) =>
   inShop(r.cronJobs, { spec: { schedule: '@every 24h', jobTemplate: { spec }, ...more }, status });
 export const failedRun = inShop(r.jobs, { spec, status: condition('Failed', 'True') }, ownedBy(r.cronJobs));
@@ -219,6 +230,7 @@ export const cases: Case[] = [
     inShop: true,
     objects: [volume({ unverified: ['b'] }, { [formerHandle]: 'old' })],
   },
+  { detector: 'PVCs', problem: 'VolumePending', inShop: true, noAlert: true, objects: [pendingClaim()] },
   { detector: 'volume I/O', problem: 'VolumeStalled', inShop: true, objects: [volume({}, { [ioFaultAnnotation]: 'Stalled/a' })] },
   {
     detector: 'volume I/O',
@@ -279,6 +291,7 @@ export const cases: Case[] = [
     noAlert: true,
     objects: [inShop(r.horizontalPodAutoscalers, { status: condition('ScalingActive', 'False') })],
   },
+  { detector: 'deleted pods', problem: 'PodNotStopping', inShop: true, objects: [deletedPod()] },
   { detector: 'pods', problem: 'PodNotReady', inShop: true, objects: [crashingPod()] },
   {
     detector: 'jobs',

@@ -16,7 +16,19 @@ import * as r from '../../../../src/machinery/resources/resources.ts';
 import { clusterSettings } from '../../../../src/machinery/resources/resources.ts';
 import type { AccessPathsResponse } from '../../../../src/why/index.ts';
 import { test } from '../../../support/uvu.ts';
-import { backups, cases, cronJob, deployment, expiredSecret, failedRun, ingressRoute, rolledBack, service } from './cases.ts';
+import {
+  backups,
+  cases,
+  cronJob,
+  deletedPod,
+  deployment,
+  expiredSecret,
+  failedRun,
+  ingressRoute,
+  pendingClaim,
+  rolledBack,
+  service,
+} from './cases.ts';
 import { ago, nowMs, problemCluster } from './cluster.ts';
 
 /** The areas that 1.3.0 checks. */
@@ -176,6 +188,21 @@ test('an old rollback, and a skipped object that was deleted, are no problems', 
   Object.assign(cluster.node, rolledBack('unready', nowMs - 2 * 86_400_000)());
 
   assert.equal(await cluster.problems(), { items: [], more: 0, unknown: [] });
+});
+
+test('a PVC or a deleted pod is no problem while its wait is normal', async () => {
+  const clone = pendingClaim({ dataSource: { kind: 'PersistentVolumeClaim', name: 'source' } });
+  const fresh = [pendingClaim({}, { creationTimestamp: ago(10) }), deletedPod({ deletionTimestamp: ago(10) })];
+  await using cluster = await problemCluster(fresh);
+  const namesWith = async (...objects: typeof fresh) => {
+    for (const object of objects) await cluster.put(...object);
+    return (await cluster.problems()).items.map(({ name }) => name);
+  };
+
+  assert.equal(await namesWith(), []);
+  assert.equal(await namesWith(pendingClaim({}, { annotations: {} }), deletedPod({ deletionGracePeriodSeconds: 0 })), []);
+  assert.equal(await namesWith(clone), ['VolumePending']);
+  assert.equal(await namesWith([r.csiNodes, { metadata: { name: 'a' }, spec: { drivers: [{ name: 'san.example.com' }] } }]), []);
 });
 
 test.run();

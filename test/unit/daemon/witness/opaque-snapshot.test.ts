@@ -1,4 +1,5 @@
 /** What a witness stores instead of the state, and how it catches a node up with it. */
+
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import { snapshotFiles } from '../../../../src/daemon/witness/linux/snapshot-fil
 import { OpaqueSnapshot, type OpaqueSnapshotOptions } from '../../../../src/daemon/witness/opaque-snapshot.ts';
 import { linuxHost } from '../../../../src/host/linux/index.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import { watchedLoops } from '../../../support/failing-loops.ts';
 import { test } from '../../../support/uvu.ts';
 import { Cluster, statusOf, text, until } from '../../consensus/cluster.ts';
 
@@ -37,9 +39,9 @@ async function* chunks(...parts: string[]): AsyncGenerator<Uint8Array> {
 const entries = (from: number, to: number): Entry[] =>
   Array.from({ length: to - from + 1 }, (_, at) => ({ index: from + at, term: 2, kind: 'normal', data: text('x') }));
 
-const kept = (download: OpaqueSnapshotOptions['download']) => {
+const kept = (download: OpaqueSnapshotOptions['download'], logger = silentLogger) => {
   rmSync(file, { force: true });
-  return new OpaqueSnapshot({ file, download, snapshotFiles: trackedFiles, host: linuxHost(), logger: silentLogger, limits });
+  return new OpaqueSnapshot({ file, download, snapshotFiles: trackedFiles, host: linuxHost(), logger, limits });
 };
 
 async function contentOf(snapshot: OpaqueSnapshot): Promise<string> {
@@ -130,6 +132,16 @@ test('a node that is behind the compacted log gets the snapshot from the witness
   } finally {
     await cluster.stop();
   }
+});
+
+test('a download that fails is a failing loop, until the witness has a newer snapshot', async () => {
+  const { logger, failing } = watchedLoops(linuxHost().clock);
+  const snapshot = kept(() => Promise.reject(new Error('no space')), logger);
+  await snapshot.apply(entries(1, 12));
+  await until(() => failing().length > 0);
+
+  await snapshot.restore({ index: 20, term: 2 }, chunks('newer'));
+  assert.equal(failing(), []);
 });
 
 test.run();

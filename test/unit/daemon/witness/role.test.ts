@@ -9,6 +9,7 @@ import { snapshotFiles } from '../../../../src/daemon/witness/linux/snapshot-fil
 import { witness } from '../../../../src/daemon/witness/role.ts';
 import { KontikiError } from '../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../src/lib/logging/logger.ts';
+import { lastingFailures } from '../../../../src/machinery/diagnosis/failing-loops.ts';
 import type { Transport } from '../../../../src/transport/types.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
@@ -85,6 +86,9 @@ test('a witness accepts a new member at once, and saves the list when the disk h
   });
   await clock.advance(15_000);
   assert.equal(node.peer.members(), members);
+  await clock.advance(40_000);
+  assert.ok(lastingFailures(node.failingLoops).some(({ loop }) => loop === 'the member list'));
+
   disk.isFull = false;
   await clock.advance(15_000);
   assert.equal(storedMembers(), members);

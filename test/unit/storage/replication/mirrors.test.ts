@@ -8,6 +8,7 @@ import { changedReplicaRecord, type ReplicaRecord } from '../../../../src/machin
 import { Mirrors } from '../../../../src/storage/replication/agent/mirrors.ts';
 import { linuxReplicaFiles } from '../../../../src/storage/replication/linux/replica-files.ts';
 import { isUsable } from '../../../../src/storage/replication/protocol/history.ts';
+import { watchedLoops } from '../../../support/failing-loops.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { suite } from '../../../support/uvu.ts';
 import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
@@ -55,6 +56,7 @@ test('a term for a resync that fails to start is retried at the next full reconc
   const volume = replicatedVolume('data', { ...struck, writer: undefined });
   volume.metadata.creationTimestamp = new Date(clock.wallMs()).toISOString();
   const ready = { status: { conditions: [{ type: 'Ready', status: 'True' }] } };
+  const { logger, failing } = watchedLoops(clock);
   let starts = 0;
   const call = async (name: string) => {
     if (name === 'served') return [];
@@ -65,7 +67,7 @@ test('a term for a resync that fails to start is retried at the next full reconc
     nodeName: 'a',
     process: { hasReplicas: true, mountsDir: '/nonexistent', respond() {}, call, served: async () => [] },
     client: { get: async () => ready },
-    ...{ clock, logger: silentLogger, signal: stop.signal },
+    ...{ clock, logger, signal: stop.signal },
   } as never);
   let onChange!: (change: object) => void;
   mirrors.use({ onChange: (listener: never) => (onChange = listener), list: () => [volume] } as never);
@@ -75,6 +77,7 @@ test('a term for a resync that fails to start is retried at the next full reconc
     await clock.advance(100);
   }
   const atFirst = starts;
+  assert.equal(failing(), ['start 1 fails']);
   await clock.advance(5_000);
   stop.abort();
   await ended;

@@ -1,9 +1,9 @@
 /** What node b reports, through the API's admission, to alerts, `why` and `volume list`. */
+
 import * as assert from 'uvu/assert';
 import { refusalOf } from '../../../../src/api/admission/nodes/volume-replicas.ts';
 import { replicasCell } from '../../../../src/cli/volumes/volume-replicas-text.ts';
 import { overwrittenDifferences } from '../../../../src/cluster/problems/detectors/volumes.ts';
-import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kinds/kind-types.ts';
 import { listedReplicas } from '../../../../src/machinery/volumes/listed-replicas.ts';
 import { replicaRecordOf } from '../../../../src/machinery/volumes/replica-record.ts';
@@ -11,6 +11,7 @@ import { hungNodesOf, keptDifferences } from '../../../../src/machinery/volumes/
 import { ReplicaReports, repeatEventMs } from '../../../../src/storage/replication/agent/replica-reports.ts';
 import type { ServedVolume } from '../../../../src/storage/replication/process/process-calls.ts';
 import { describeReplicas } from '../../../../src/why/volumes/volume-replicas.ts';
+import { watchedLoops } from '../../../support/failing-loops.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { replicatedVolume } from '../../machinery/volumes/replicated-volume.ts';
@@ -24,9 +25,12 @@ function nodeWith(volume: PersistentVolume, served?: Partial<ServedVolume>, isUn
   const node = { volume, keepsFiles: false, isRefused: false, events: [] as string[], clock: new ManualClock() };
   const copies = replicaRecordOf(volume)!;
   const all = served ? [{ file: 'pv-data.ext4', copies, progress: {}, isStopped: false, ...served }] : [];
+  const { logger, failing } = watchedLoops(node.clock);
+  const unsaved: string[] = [];
+  const call = async () => unsaved as never;
   const reports = new ReplicaReports({
-    ...{ nodeName: 'b', clock: node.clock, logger: silentLogger },
-    process: { dir: '/agent/volume-copies', hasReplicas: true, isUnsupported, served: async () => all },
+    ...{ nodeName: 'b', clock: node.clock, logger },
+    process: { dir: '/agent/volume-copies', hasReplicas: true, isUnsupported, served: async () => all, call },
     files: { hasEntries: async () => node.keepsFiles, sizeOf: async () => undefined },
     warn: (_, reason) => node.events.push(reason),
     records: {
@@ -37,7 +41,7 @@ function nodeWith(volume: PersistentVolume, served?: Partial<ServedVolume>, isUn
       },
     },
   });
-  return Object.assign(node, { publish: () => reports.publish([node.volume]) });
+  return Object.assign(node, { reports, failing, unsaved, publish: () => reports.publish([node.volume]) });
 }
 
 const followed = replicatedVolume('data', { current: ['a', 'b'] });
@@ -99,6 +103,20 @@ test('the agent reports the deleted file of an only replica for an unsupported p
   const node = nodeWith(replicatedVolume('data', { current: ['b'] }), {}, true);
   await node.publish();
   assert.equal(node.events, ['ReplicaFileDeleted']);
+});
+
+test('a resync that fails, and a deleted file that cannot be saved, are failing loops while they last', async () => {
+  const failures: Record<string, string> = { a: 'no space' };
+  const node = nodeWith(followed, { failures });
+  node.unsaved.push('pv-data.ext4');
+  node.reports.onRescue(followed, { type: 'failed', why: 'free 1 GiB' });
+  await node.publish();
+  assert.match(node.failing().join(), /^free 1 GiB.*,no space$/);
+
+  delete failures.a;
+  node.unsaved.pop();
+  await node.publish();
+  assert.equal(node.failing(), []);
 });
 
 test.run();

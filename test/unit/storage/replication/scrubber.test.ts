@@ -1,7 +1,6 @@
 import * as assert from 'uvu/assert';
 import { differingFromWriter } from '../../../../src/cli/volumes/replica-checks.ts';
 import { unresolvedReplicas } from '../../../../src/cluster/problems/detectors/volumes.ts';
-import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import type { PersistentVolume } from '../../../../src/machinery/kinds/kind-types.ts';
 import { localSource } from '../../../../src/machinery/volumes/local.ts';
 import {
@@ -20,6 +19,7 @@ import {
   scrubRequest,
 } from '../../../../src/machinery/volumes/replica-status.ts';
 import { Scrubber } from '../../../../src/storage/replication/verification/scrubber.ts';
+import { watchedLoops } from '../../../support/failing-loops.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { suite } from '../../../support/uvu.ts';
 
@@ -40,6 +40,7 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
     metadata,
     spec: { csi: localSource('v', 'a') },
   } as PersistentVolume;
+  const loops = watchedLoops(clock);
   const slices: number[] = [];
   const events: string[] = [];
   const scrubber = new Scrubber({
@@ -58,13 +59,13 @@ function world({ ageMs, damaged, failing }: { ageMs: number; damaged?: number; f
     },
     warn: (_, reason) => events.push(reason),
     clock,
-    logger: silentLogger,
+    logger: loops.logger,
   });
   void scrubber.run(new AbortController().signal);
   const pass = (ms: number) => clock.advance(ms);
   const alerts = () =>
     unresolvedReplicas([{ claim: 'shop/data', record: replicaRecordOf(volume)!, volume }]).map(({ name }) => name);
-  return { clock, scrubber, volume, annotations, slices, events, pass, alerts };
+  return { clock, scrubber, volume, annotations, slices, events, pass, alerts, loops };
 }
 
 test('a volume is scrubbed once when its interval is over', async () => {
@@ -116,6 +117,18 @@ test('a node without replicated volumes sets no timer until it gets one', async 
   scrubber.wake();
   await pass(1_000);
   assert.equal(slices, [0]);
+});
+
+test('a scrub that fails is a failing loop, until it goes on or its volume is deleted', async () => {
+  for (const isDeleted of [false, true]) {
+    const { volume, pass, loops } = world({ ageMs: scrubIntervalMs * 2, failing: 0 });
+    await pass(5_000);
+    assert.equal(loops.failing(), ['the connection has ended']);
+
+    if (isDeleted) volume.metadata.deletionTimestamp = new Date(0).toISOString();
+    await pass(15_000);
+    assert.equal(loops.failing(), []);
+  }
 });
 
 test.run();

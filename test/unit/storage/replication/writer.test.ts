@@ -461,4 +461,15 @@ test('a node that the record does not name cannot write, and a replica cannot re
   assert.instance(await pair.run(pair.disks.b.regions.setState({ term: 0 })).catch((error) => error), BrokenInvariant);
 });
 
+test('a writer says why a replica gets no resync, until it has joined', async () => {
+  const pair = new Pair();
+  pair.isConnected = false;
+  const writer = await pair.begin('a');
+  assert.equal(writer.failures, { b: 'unreachable' });
+
+  pair.isConnected = true;
+  await pair.wait(20_000);
+  assert.equal([writer.failures, pair.record.current], [{}, ['a', 'b']]);
+});
+
 test.run();
