@@ -24,7 +24,7 @@ export interface LogLoan {
   former: string;
   /** The sequence number of the last record. */
   sequence: number;
-  followed: boolean;
+  hasNextSegment: boolean;
   hardState: HardState;
   lastIndex: number;
 }
@@ -57,17 +57,17 @@ export class BorrowedLog {
 
   /** Blocks this thread until the entry is durable. On undefined, the caller must return the log and propose the data. */
   append(data: Uint8Array): Entry | undefined {
-    const { offset, bytes, sequence, followed, hardState } = this.#loan;
+    const { offset, bytes, sequence, hasNextSegment, hardState } = this.#loan;
     const use = this.#use;
     if (use.failure !== undefined || use.bytes + data.length > bytes) return undefined;
     const entry: Entry = { index: this.lastIndex + 1, term: hardState.term, kind: 'normal', data };
     const batch = { hardState: { ...hardState, commit: this.lastIndex }, entries: [entry] };
     recordBuffer ??= diskBuffer(loanBytesMax);
-    const content = { sequence: sequence + use.entries.length + 1, followed, checkpoint: undefined, batch };
+    const content = { sequence: sequence + use.entries.length + 1, hasNextSegment, checkpoint: undefined, batch };
     const record = encodeRecord(content, { offset: use.bytes, former: this.#former }, recordBuffer);
     if (use.bytes + record.length > bytes || !this.#write(record, offset + use.bytes)) return undefined;
     use.entries.push(entry);
-    use.bytes += record.length - (this.#former.isUsed ? sectorBytes : 0);
+    use.bytes += record.length - (this.#former.isRecycled ? sectorBytes : 0);
     return entry;
   }
 

@@ -36,7 +36,7 @@ export class FormerContent {
   }
 
   /** Whether the file held anything but zeros. */
-  get isUsed(): boolean {
+  get isRecycled(): boolean {
     return this.#sums.length > 0;
   }
 
@@ -67,7 +67,7 @@ export class FormerContent {
   /** Whether a whole file matches its previous content from `from` on. */
   isUntouchedFrom(bytes: Buffer, from: number): boolean {
     if (isBlank(bytes, from)) return true;
-    if (!this.isUsed) return false;
+    if (!this.isRecycled) return false;
     for (let at = from; at < bytes.length; at += sectorBytes) if (!this.isUntouched(bytes, at)) return false;
     return true;
   }

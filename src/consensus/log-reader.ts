@@ -161,7 +161,7 @@ class LogReader {
     this.#apply(record.batch);
     segment.lastIndex = Math.max(segment.lastIndex, record.batch.entries?.at(-1)?.index ?? 0);
     this.#sequence = record.sequence;
-    this.#hasNextSegment ||= record.followed;
+    this.#hasNextSegment ||= record.hasNextSegment;
     this.#lastRecord = { segment, start: at, end };
     this.#end = end;
     return true;

@@ -22,7 +22,7 @@ export interface LogRecord {
   /** Counts 1, 2, 3, … without gaps over all segments. */
   sequence: number;
   /** The next segment existed when the record was written. */
-  followed: boolean;
+  hasNextSegment: boolean;
   /** Only in a segment's first record: the position before `batch`. */
   checkpoint: LogPosition | undefined;
   /** Only in the first record of a recycled segment. That record has no batch. */
@@ -60,7 +60,7 @@ const headerBytes = 22;
 const fixedBytes = 31;
 /** Term, kind, length of the data. */
 const entryHeaderBytes = 11;
-const [followedFlag, hardStateFlag, opensUsedFlag] = [1, 2, 4];
+const [nextSegmentFlag, hardStateFlag, opensRecycledFlag] = [1, 2, 4];
 /** Non-zero, so that one flipped bit cannot make a nearly empty sector look zeroed. */
 const padding = 0xff;
 
@@ -71,7 +71,7 @@ export function diskBuffer(bytes: number): Buffer {
 
 /** Encodes a record, into `scratch` if that is large enough. */
 export function encodeRecord(
-  { sequence, followed, checkpoint, former, batch }: LogRecord,
+  { sequence, hasNextSegment, checkpoint, former, batch }: LogRecord,
   location: RecordLocation,
   scratch: Buffer,
 ): Buffer {
@@ -85,11 +85,11 @@ export function encodeRecord(
   let end = headerBytes + fixedBytes + voteBytes + rareBytes + entries.length * entryHeaderBytes;
   for (const { data } of entries) end += data.byteLength;
   const bytes = Math.ceil(end / sectorBytes) * sectorBytes;
-  const blankBytes = location.former.isUsed ? sectorBytes : 0;
+  const blankBytes = location.former.isRecycled ? sectorBytes : 0;
   const whole = bytes + blankBytes <= scratch.length ? scratch.subarray(0, bytes + blankBytes) : diskBuffer(bytes + blankBytes);
   const record = whole.subarray(0, bytes);
 
-  const flags = (followed ? followedFlag : 0) | (hardState ? hardStateFlag : 0) | (former ? opensUsedFlag : 0);
+  const flags = (hasNextSegment ? nextSegmentFlag : 0) | (hardState ? hardStateFlag : 0) | (former ? opensRecycledFlag : 0);
   let at = record.writeUInt8(flags, headerBytes);
   at = record.writeUIntLE(hardState?.term ?? 0, at, 6);
   at = record.writeUIntLE(hardState?.commit ?? 0, at, 6);
@@ -118,7 +118,7 @@ export function encodeRecord(
 }
 
 export function hasNextSegmentFlag(record: Buffer): boolean {
-  return (record[headerBytes]! & followedFlag) !== 0;
+  return (record[headerBytes]! & nextSegmentFlag) !== 0;
 }
 
 /** Undefined when no record starts here, or when its header is damaged. */
@@ -131,7 +131,7 @@ export function readHeader(bytes: Buffer, at: number): RecordHeader | undefined 
     contentBytes,
     contentSum: bytes.readUInt32LE(at + 4),
     untouchedSectors: bytes.readUInt32LE(at + 12),
-    opensUsed: (bytes[at + headerBytes]! & opensUsedFlag) !== 0,
+    opensUsed: (bytes[at + headerBytes]! & opensRecycledFlag) !== 0,
   };
 }
 
@@ -158,7 +158,7 @@ export function readRecord(bytes: Buffer, start: number, header: RecordHeader): 
   const { checkpoint, former, ...rare } = JSON.parse(content.toString('utf8', voteEnd, rareEnd) || '{}') as RareFields;
   return {
     sequence: header.sequence,
-    followed: (flags & followedFlag) !== 0,
+    hasNextSegment: (flags & nextSegmentFlag) !== 0,
     checkpoint: checkpoint && {
       ...checkpoint,
       hardState: { ...checkpoint.hardState, vote: checkpoint.hardState.vote },

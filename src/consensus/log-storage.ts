@@ -1,8 +1,10 @@
 /**
  * The on-disk log: records (log-record.ts) in equal-sized segment files (segment-files.ts). Each call writes one batch, durable
- * on return (O_DSYNC). The next file is prepared in the background, by recycling an obsolete one if possible. Each file starts
- * with a checkpoint of the log's state, so it can be read without earlier files. log-reader.ts reads the log and states its
- * assumptions.
+ * on return (O_DSYNC). Each file starts with a checkpoint of the log's state, so it can be read without earlier files.
+ * log-reader.ts reads the log and states its assumptions.
+ *
+ * The next file, the spare, is prepared in the background. Filling a new one with zeros is slow, so obsolete segments are retired
+ * instead of deleted, and later recycled as the spare.
  */
 
 import { constants } from 'node:fs';
@@ -21,17 +23,17 @@ import {
   canPreallocate,
   createDir,
   createSegment,
+  listRetired,
   listSegments,
-  listUsed,
   OpenSegment,
-  readUsed,
+  readRetired,
+  removeRetired,
   removeSegment,
-  removeUsed,
-  renameUsed,
+  renameRetired,
+  retiredPath,
   retireSegment,
   type Segment,
   segmentPath,
-  usedPath,
   writeAt,
 } from './segment-files.ts';
 
@@ -40,7 +42,7 @@ const defaultSegmentBytes = 4 << 20;
 /** Records up to this size are built in a buffer that is reused. */
 const scratchBytes = 1 << 20;
 /** The maximum number of files kept for recycling. A log of the usual size needs no more. */
-const recycledMax = 4;
+const retiredMax = 4;
 
 export interface FileLogOptions {
   segmentBytes?: number;
@@ -55,6 +57,7 @@ export class FileLogStorage implements LogStorage {
   readonly #scratch = diskBuffer(scratchBytes);
   /** Undefined until the log is loaded. */
   #position: LogPosition | undefined;
+  /** The sequence number of the last record. */
   #sequence = 0;
   /** Segments with records, or about to get their first. The last one is written to. */
   #segments: Segment[] = [];
@@ -62,17 +65,18 @@ export class FileLogStorage implements LogStorage {
   #file: OpenSegment | undefined;
   /** The offset of the next record. */
   #end = 0;
-  #torn = false;
+  /** A crash has left part of a record after `#end`. It is erased before the first write. */
+  #hasTornTail = false;
   /** Whether a record in the last segment notes that the next segment exists, so that its loss is detected. */
   #hasRecordedNext = false;
   #spare: Segment | undefined;
-  /** The old number of the spare segment's file, if it is recycled. */
-  #spareUsed: number | undefined;
-  /** The numbers of the other files kept for recycling. */
-  #used: number[] = [];
+  /** The number of the retired file that will be the spare, until #recycle renames it. */
+  #spareRetiredAs: number | undefined;
+  /** The numbers of the other retired files. */
+  #retired: number[] = [];
   /** There was no space for a spare segment, so it is created on demand. */
   #isOutOfSpace = false;
-  #tidying: Promise<void> | undefined;
+  #maintenance: Promise<void> | undefined;
   #failure: ConsensusError | undefined;
   #loan: LogLoan | undefined;
 
@@ -104,13 +108,13 @@ export class FileLogStorage implements LogStorage {
   async load(): Promise<StoredLog | undefined> {
     try {
       const found = await readLog(this.#dir, await listSegments(this.#dir), this.#segmentBytes);
-      this.#used = await listUsed(this.#dir);
-      await confirm(this.#dir, found);
+      this.#retired = await listRetired(this.#dir);
+      await makeDurable(this.#dir, found);
       this.#position = found.position;
       this.#sequence = found.sequence;
       this.#segments = found.segments;
       this.#end = found.end;
-      this.#torn = found.torn;
+      this.#hasTornTail = found.torn;
       this.#spare = found.spare;
       return found.stored;
     } catch (error) {
@@ -129,7 +133,7 @@ export class FileLogStorage implements LogStorage {
     try {
       if (!this.#file) await this.#resume();
       let record = this.#encode(batch);
-      // Leaves one sector for the record that #turnOver writes.
+      // Leaves one sector for the record with which #rotate announces the next segment.
       if (this.#end > 0 && this.#end + record.length + sectorBytes > this.#last.bytes) {
         await this.#rotate(record.length);
         record = this.#encode(batch);
@@ -140,18 +144,18 @@ export class FileLogStorage implements LogStorage {
       this.#failure = failed(error);
       throw this.#failure;
     }
-    if (this.#isUntidy) this.#startMaintenance();
+    if (this.#needsMaintenance) this.#startMaintenance();
   }
 
   /** Lends the space after the last record (borrowed-log.ts). No write may be in flight. Undefined when there is nothing to lend. */
   lend(): LogLoan | undefined {
     if (!this.#file || this.#end === 0 || this.#failure) return undefined;
-    // Leaves one sector for the record that #turnOver writes.
+    // Leaves one sector for the record with which #rotate announces the next segment.
     const bytes = Math.min(loanBytesMax, this.#last.bytes - this.#end - sectorBytes);
     if (bytes <= 0) return undefined;
     const { hardState, last } = this.#position!;
     const former = this.#last.former.part(this.#end, bytes).encode();
-    const next = { sequence: this.#sequence, followed: this.#hasNextSegment, hardState, lastIndex: last.index };
+    const next = { sequence: this.#sequence, hasNextSegment: this.#hasNextSegment, hardState, lastIndex: last.index };
     this.#loan = { ...this.#file.opening, offset: this.#end, bytes, former, ...next };
     return this.#loan;
   }
@@ -164,12 +168,12 @@ export class FileLogStorage implements LogStorage {
     if (entries.length === 0) return;
     assert(loan && entries[0]!.index === loan.lastIndex + 1, 'entries come back with the loan that they follow');
     const hardState = { ...loan.hardState, commit: entries.at(-1)!.index - 1 };
-    this.#advance({ hardState, entries }, { records: entries.length, bytes, recordsNext: loan.followed });
+    this.#advance({ hardState, entries }, { records: entries.length, bytes, recordsNext: loan.hasNextSegment });
   }
 
   /** Resolves when all I/O has finished. `write` must not be called afterwards. */
   async close(): Promise<void> {
-    await this.#tidying;
+    await this.#maintenance;
     await this.#file?.close();
     this.#file = undefined;
   }
@@ -182,8 +186,9 @@ export class FileLogStorage implements LogStorage {
     return this.#segments.at(-1)!;
   }
 
+  /** Whether the spare exists under a segment's name. */
   get #hasNextSegment(): boolean {
-    return this.#spare !== undefined && this.#spareUsed === undefined;
+    return this.#spare !== undefined && this.#spareRetiredAs === undefined;
   }
 
   /** The record, with a trailing zero sector if the file needs one. */
@@ -191,17 +196,13 @@ export class FileLogStorage implements LogStorage {
     const checkpoint = this.#end === 0 ? this.#position : undefined;
     const hasNextSegment = this.#hasNextSegment;
     const location = { offset: this.#end, former: this.#last.former };
-    return encodeRecord(
-      { sequence: this.#sequence + 1, followed: hasNextSegment, checkpoint, former, batch },
-      location,
-      this.#scratch,
-    );
+    return encodeRecord({ sequence: this.#sequence + 1, hasNextSegment, checkpoint, former, batch }, location, this.#scratch);
   }
 
   async #append(record: Buffer, batch: LogBatch): Promise<void> {
     // A file written by a release before 0.2.0 may have no space left for the zero sector.
     await this.#file!.write(record.subarray(0, this.#last.bytes - this.#end), this.#end, this.#mayBlock());
-    const bytes = record.length - (this.#last.former.isUsed ? sectorBytes : 0);
+    const bytes = record.length - (this.#last.former.isRecycled ? sectorBytes : 0);
     this.#advance(batch, { records: 1, bytes, recordsNext: hasNextSegmentFlag(record) });
   }
 
@@ -218,66 +219,71 @@ export class FileLogStorage implements LogStorage {
   async #resume(): Promise<void> {
     if (this.#segments.length === 0) {
       await createDir(this.#dir);
-      for (const number of this.#used.splice(0)) await removeUsed(this.#dir, number);
+      for (const number of this.#retired.splice(0)) await removeRetired(this.#dir, number);
       this.#segments.push(this.#spare ?? (await createSegment(this.#dir, 1, this.#segmentBytes)));
       this.#spare = undefined;
     }
-    await this.#enter();
-    if (this.#torn) await this.#blank(this.#file!, this.#end, this.#last.bytes);
-    this.#torn = false;
+    await this.#openLast();
+    if (this.#hasTornTail) await this.#writeZeros(this.#file!, this.#end, this.#last.bytes);
+    this.#hasTornTail = false;
   }
 
-  async #enter(): Promise<void> {
+  async #openLast(): Promise<void> {
     await this.#file?.close();
     this.#file = await OpenSegment.open(segmentPath(this.#dir, this.#last.number));
   }
 
-  async #blank(file: OpenSegment, from: number, to: number): Promise<void> {
+  async #writeZeros(file: OpenSegment, from: number, to: number): Promise<void> {
     const zeros = this.#scratch.fill(0);
     for (let at = from; at < to; at += zeros.length) await file.write(zeros.subarray(0, to - at), at);
   }
 
   /** Switches to the next segment, for a record of this size. */
   async #rotate(bytes: number): Promise<void> {
-    await this.#tidying;
+    await this.#maintenance;
     if (this.#failure) throw this.#failure;
-    // The record may need a larger file, which cannot replace one that already begins with a record.
-    if (bytes * 2 <= this.#segmentBytes) this.#spare ??= await this.#takeUsed();
-    else if (this.#spareUsed !== undefined) {
-      this.#used.push(this.#spareUsed);
-      this.#spare = this.#spareUsed = undefined;
+
+    // A recycled file gets its first record at once, so #enlarge could not replace it. A large record therefore takes a new file.
+    const mayNeedLargerFile = bytes * 2 > this.#segmentBytes;
+    if (!mayNeedLargerFile) this.#spare ??= await this.#takeRetired();
+    else if (this.#spareRetiredAs !== undefined) {
+      this.#retired.push(this.#spareRetiredAs);
+      this.#spare = this.#spareRetiredAs = undefined;
     }
     this.#spare ??= await createSegment(this.#dir, this.#last.number + 1, this.#segmentBytes);
+
     // Only the last file may end with its previous content.
-    if (this.#last.former.isUsed) await this.#blank(this.#file!, this.#end, this.#last.bytes);
+    if (this.#last.former.isRecycled) await this.#writeZeros(this.#file!, this.#end, this.#last.bytes);
     const { former } = this.#spare;
-    if (this.#spareUsed !== undefined) await this.#renew(this.#spare, this.#spareUsed);
+    if (this.#spareRetiredAs !== undefined) await this.#recycle(this.#spare, this.#spareRetiredAs);
     if (!this.#hasRecordedNext) await this.#append(this.#encode({}), {});
+
     this.#segments.push(this.#spare);
     this.#spare = undefined;
     this.#isOutOfSpace = false;
     this.#hasRecordedNext = false;
     this.#end = 0;
-    await this.#enter();
-    if (former.isUsed) await this.#append(this.#encode({}, former), {});
+    await this.#openLast();
+    // The reader needs the checksums of the former content to tell unwritten sectors from corrupt ones.
+    if (former.isRecycled) await this.#append(this.#encode({}, former), {});
   }
 
   /** Zeroes the location of a recycled file's first record, then renames the file. */
-  async #renew({ number, former }: Segment, used: number): Promise<void> {
-    const record = { sequence: this.#sequence, followed: true, checkpoint: this.#position, former, batch: {} };
+  async #recycle({ number, former }: Segment, retired: number): Promise<void> {
+    const record = { sequence: this.#sequence, hasNextSegment: true, checkpoint: this.#position, former, batch: {} };
     const first = encodeRecord(record, { offset: 0, former }, this.#scratch);
-    const file = await OpenSegment.open(usedPath(this.#dir, used));
-    await this.#blank(file, 0, first.length).finally(() => file.close());
-    await renameUsed(this.#dir, used, number);
-    this.#spareUsed = undefined;
+    const file = await OpenSegment.open(retiredPath(this.#dir, retired));
+    await this.#writeZeros(file, 0, first.length).finally(() => file.close());
+    await renameRetired(this.#dir, retired, number);
+    this.#spareRetiredAs = undefined;
   }
 
   /** Replaces the last segment, which is still empty, with a larger one. */
   async #enlarge(bytes: number): Promise<void> {
     assert(this.#end === 0, 'a segment with records keeps its size');
-    await this.#tidying;
+    await this.#maintenance;
     this.#segments.push(await createSegment(this.#dir, this.#segments.pop()!.number, bytes));
-    await this.#enter();
+    await this.#openLast();
   }
 
   /** The log needs neither the entries nor the state in its oldest segment. */
@@ -290,46 +296,46 @@ export class FileLogStorage implements LogStorage {
     return !this.#spare && !this.#isOutOfSpace && this.#end * 2 >= this.#last.bytes;
   }
 
-  get #isUntidy(): boolean {
+  get #needsMaintenance(): boolean {
     return this.#needsSpare || this.#hasObsolete;
   }
 
   /** Runs concurrently with writes. The next write reports its failure. */
   #startMaintenance(): void {
-    this.#tidying ??= this.#maintainSegments()
+    this.#maintenance ??= this.#maintainSegments()
       .catch((error: unknown) => {
         this.#failure ??= failed(error);
       })
       .finally(() => {
-        this.#tidying = undefined;
+        this.#maintenance = undefined;
       });
   }
 
   async #maintainSegments(): Promise<void> {
-    while (this.#isUntidy) {
+    while (this.#needsMaintenance) {
       if (this.#hasObsolete) {
         await this.#dropOldest();
         continue;
       }
-      this.#spare = (await this.#takeUsed()) ?? (await this.#preallocate());
+      this.#spare = (await this.#takeRetired()) ?? (await this.#preallocate());
       this.#isOutOfSpace = this.#spare === undefined;
     }
   }
 
   async #dropOldest(): Promise<void> {
     const { number, bytes } = this.#segments[0]!;
-    if (bytes === this.#segmentBytes && this.#used.length < recycledMax) {
+    if (bytes === this.#segmentBytes && this.#retired.length < retiredMax) {
       await retireSegment(this.#dir, number);
-      this.#used.push(number);
+      this.#retired.push(number);
     } else await removeSegment(this.#dir, number);
     this.#segments.shift();
   }
 
-  async #takeUsed(): Promise<Segment | undefined> {
-    for (let used = this.#used.shift(); used !== undefined; used = this.#used.shift()) {
-      const former = await readUsed(this.#dir, used, { bytes: this.#segmentBytes, sequence: this.#sequence });
+  async #takeRetired(): Promise<Segment | undefined> {
+    for (let retired = this.#retired.shift(); retired !== undefined; retired = this.#retired.shift()) {
+      const former = await readRetired(this.#dir, retired, { bytes: this.#segmentBytes, sequence: this.#sequence });
       if (!former) continue;
-      this.#spareUsed = used;
+      this.#spareRetiredAs = retired;
       return { number: this.#last.number + 1, bytes: this.#segmentBytes, lastIndex: 0, former };
     }
     return undefined;
@@ -346,7 +352,7 @@ export class FileLogStorage implements LogStorage {
  * Everything loaded counts as durable. But after a killed process or a failed write, file names and the last record may exist
  * only in the page cache. So this syncs the directory and rewrites the last record.
  */
-async function confirm(dir: string, { segments, lastRecord }: FoundLog): Promise<void> {
+async function makeDurable(dir: string, { segments, lastRecord }: FoundLog): Promise<void> {
   if (segments.length === 0) return;
   await sync(dir);
   if (lastRecord === undefined) return;

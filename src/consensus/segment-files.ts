@@ -21,14 +21,14 @@ export interface Segment {
 
 const suffix = '.log';
 /** The suffix of files kept for recycling. */
-const usedSuffix = '.used';
+const retiredSuffix = '.used';
 /** The name of a file that is being filled. A crash may leave it behind; the next one overwrites it. */
 const temporaryName = 'new';
 const fillBytes = 256 << 10;
 
 const pathOf = (dir: string, number: number, ending: string) => join(dir, `${String(number).padStart(10, '0')}${ending}`);
 export const segmentPath = (dir: string, number: number) => pathOf(dir, number, suffix);
-export const usedPath = (dir: string, number: number) => pathOf(dir, number, usedSuffix);
+export const retiredPath = (dir: string, number: number) => pathOf(dir, number, retiredSuffix);
 
 /** The segments in order; empty when the directory does not exist. */
 export async function listSegments(dir: string): Promise<Segment[]> {
@@ -40,7 +40,7 @@ export async function listSegments(dir: string): Promise<Segment[]> {
 }
 
 /** The old numbers of the files kept for recycling. */
-export const listUsed = (dir: string) => listNumbers(dir, usedSuffix);
+export const listRetired = (dir: string) => listNumbers(dir, retiredSuffix);
 
 async function listNumbers(dir: string, ending: string): Promise<number[]> {
   let names: string[];
@@ -95,17 +95,17 @@ export async function removeSegment(dir: string, number: number): Promise<void> 
 
 /** Keeps a segment for recycling. Durable when it resolves, like a removal. */
 export async function retireSegment(dir: string, number: number): Promise<void> {
-  await rename(segmentPath(dir, number), usedPath(dir, number));
+  await rename(segmentPath(dir, number), retiredPath(dir, number));
   await sync(dir);
 }
 
 /** Reads a file to be recycled. Removes it and returns undefined unless it is a segment of `bytes` from before record `sequence`. */
-export async function readUsed(
+export async function readRetired(
   dir: string,
   number: number,
   { bytes, sequence }: { bytes: number; sequence: number },
 ): Promise<FormerContent | undefined> {
-  const path = usedPath(dir, number);
+  const path = retiredPath(dir, number);
   await using file = await open(path);
   const piece = Buffer.allocUnsafeSlow(Math.min(fillBytes, bytes));
   let isOlder = false;
@@ -125,14 +125,14 @@ export async function readUsed(
   return undefined;
 }
 
-export async function removeUsed(dir: string, number: number): Promise<void> {
-  await rm(usedPath(dir, number));
+export async function removeRetired(dir: string, number: number): Promise<void> {
+  await rm(retiredPath(dir, number));
   await sync(dir);
 }
 
 /** Renames a recycled file. Durable when it resolves. */
-export async function renameUsed(dir: string, used: number, number: number): Promise<void> {
-  await rename(usedPath(dir, used), segmentPath(dir, number));
+export async function renameRetired(dir: string, retired: number, number: number): Promise<void> {
+  await rename(retiredPath(dir, retired), segmentPath(dir, number));
   await sync(dir);
 }
 
@@ -162,12 +162,12 @@ export class OpenSegment {
   }
 
   /**
-   * `bytes` and `position` are sector-aligned, and `bytes` starts at a diskBuffer's beginning. With `now` the write blocks the
+   * `bytes` and `position` are sector-aligned, and `bytes` starts at a diskBuffer's beginning. With `blocks` the write blocks the
    * thread.
    */
-  async write(bytes: Buffer, position: number, now = false): Promise<void> {
+  async write(bytes: Buffer, position: number, blocks = false): Promise<void> {
     try {
-      if (now) writeAtSync(this.#file.fd, bytes, position);
+      if (blocks) writeAtSync(this.#file.fd, bytes, position);
       else await writeAt(this.#file, bytes, position);
     } catch (error) {
       // The disk has larger sectors. Nothing was written.

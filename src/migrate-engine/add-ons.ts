@@ -18,6 +18,8 @@ export interface AddOn {
   mayBeExternal?: boolean;
 }
 
+export const isLoadBalancer = ({ drivers }: AddOn): boolean => drivers === undefined;
+
 export const addOns: readonly AddOn[] = [
   {
     name: 'longhorn',

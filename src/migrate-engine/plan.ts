@@ -8,7 +8,7 @@ import { usageError } from '../machinery/commands/errors.ts';
 import type { KubeObject } from '../machinery/kinds/types.ts';
 import { customResourceDefinitions, ingressClasses, type Resource } from '../machinery/resources/resources.ts';
 import { sameJson } from '../machinery/values/same-json.ts';
-import { addOns, hasExternalStorage } from './add-ons.ts';
+import { addOns, hasExternalStorage, isLoadBalancer } from './add-ons.ts';
 import { planAddresses } from './addresses.ts';
 import { type Archive, type Entry, importedFrom, isImported, objectsOf, titleOf, typeOf } from './archive.ts';
 import { converted, warningsOf } from './conversion.ts';
@@ -26,18 +26,19 @@ export const isServed = ({ resources }: Pick<Target, 'resources'>, wanted: Resou
   );
 
 /** A controller creates this in each namespace. The import adds the source's fields, such as imagePullSecrets. */
-export const isBlankAccount = (object: KubeObject): boolean =>
+export const isGeneratedServiceAccount = (object: KubeObject): boolean =>
   builtInKind(object) === 'ServiceAccount' && skipReason(object) === 'generated';
 
-/** What the built-ins take over. */
+/** Which of the source's add-ons, IngressClasses and StorageClasses are replaced by built-ins. */
 function replacementsOf(archive: Archive, target: Target, options: PlanOptions) {
   const addOnNames = addOns.map(({ name }) => name);
   const kept = knownNames('--keep-add-on', options.keepAddOn, addOnNames);
-  const keepsLoadBalancer = addOns.some(({ name, drivers }) => !drivers && kept.includes(name));
+  const keepsLoadBalancer = addOns.some((addOn) => isLoadBalancer(addOn) && kept.includes(addOn.name));
   const replacesLoadBalancer = target.hasLoadBalancer && !keepsLoadBalancer;
 
   const replaced = addOns
-    .filter(({ name, drivers }) => !kept.includes(name) && (drivers || target.hasLoadBalancer))
+    .filter(({ name }) => !kept.includes(name))
+    .filter((addOn) => !isLoadBalancer(addOn) || target.hasLoadBalancer)
     .filter((addOn) => !hasExternalStorage(addOn, archive.entries));
 
   const classNames = objectsOf(archive.entries, ingressClasses).map(({ metadata }) => metadata.name);
@@ -58,7 +59,7 @@ export function planImport(archive: Archive, target: Target, options: PlanOption
   const plan: Plan = { steps: [], volumes: [], addresses: [], commands: [], omitted: [], warnings: [], problems: [] };
   const { selection, storage, replacesLoadBalancer } = replacementsOf(archive, target, options);
   const { builtInClasses } = selection;
-  const volumes = storage.moving;
+  const copiedVolumes = storage.moving;
   const omissionOf = omissionFinder(archive, target, selection, except);
   plan.problems.push(
     ...globalGuards(archive.entries, selection.formerControllers).filter(({ object }) => !except.includes(object)),
@@ -68,8 +69,8 @@ export function planImport(archive: Archive, target: Target, options: PlanOption
 
   const steps: RestoreStep[] = [];
   for (const entry of archive.entries) {
-    // Its PVC stands for it.
-    if (volumes.some(({ volume }) => volume === entry.object)) continue;
+    // A copied volume gets a new PersistentVolume, so only its PVC is imported.
+    if (copiedVolumes.some(({ volume }) => volume === entry.object)) continue;
     const title = titleOf(entry);
     const reason = omissionOf(entry);
     if (reason) {
@@ -77,9 +78,9 @@ export function planImport(archive: Archive, target: Target, options: PlanOption
       continue;
     }
 
-    const isCopied = volumes.some(({ claim }) => claim === title);
+    const isCopied = copiedVolumes.some(({ claim }) => claim === title);
     const object = converted(entry, { exportId: archive.id, storage, builtInClasses, replacesLoadBalancer, isCopied });
-    const unpinned = pin(object, archive.entries, timeZone);
+    const pinProblem = pin(object, archive.entries, timeZone);
     const step: RestoreStep = {
       verb: 'create',
       title,
@@ -89,13 +90,14 @@ export function planImport(archive: Archive, target: Target, options: PlanOption
       changes: [],
     };
     const present = target.objects.get(title);
-    if (!present || isBlankAccount(present)) {
+    if (!present || isGeneratedServiceAccount(present)) {
       steps.push(step);
-      if (unpinned) plan.problems.push({ object: title, message: unpinned });
+      if (pinProblem) plan.problems.push({ object: title, message: pinProblem });
       for (const message of warningsOf(entry.object, target.nodes)) plan.warnings.push({ object: title, message });
     } else if (present.metadata.deletionTimestamp) {
       plan.problems.push({ object: title, message: 'it is being deleted here: wait until it is gone' });
     } else if (isImported(present, archive)) {
+      // An earlier run of this import has created it.
       steps.push({ ...step, present });
     } else if (!isCopied && hasSameContent(object, present)) {
       plan.omitted.push({ object: title, reason: 'identical' });
@@ -112,6 +114,7 @@ export function planImport(archive: Archive, target: Target, options: PlanOption
   return plan;
 }
 
+/** Returns a function that says why an entry is not imported, or undefined if it is. */
 function omissionFinder({ entries }: Archive, target: Target, selection: Selection, except: readonly string[]) {
   const titles = new Set(entries.map(titleOf));
   const unknown = except.find((title) => !titles.has(title));
@@ -122,14 +125,14 @@ function omissionFinder({ entries }: Archive, target: Target, selection: Selecti
 
   const ownOmission = (entry: Entry) => (except.includes(titleOf(entry)) ? 'excluded' : selection.omissionOf(entry));
   const omissions = new Map(entries.map((entry) => [titleOf(entry), ownOmission(entry)]));
-  const arriving = entries.filter((entry) => !omissions.get(titleOf(entry)) && !target.objects.has(titleOf(entry)));
-  const newTypes = new Set(objectsOf(arriving, customResourceDefinitions).map(({ metadata }) => metadata.name));
+  const created = entries.filter((entry) => !omissions.get(titleOf(entry)) && !target.objects.has(titleOf(entry)));
+  const newTypes = new Set(objectsOf(created, customResourceDefinitions).map(({ metadata }) => metadata.name));
 
   return (entry: Entry): Omission | undefined => {
     const { resource, object } = entry;
-    const ofNamespace = resource.namespaced ? omissions.get(`namespaces/${object.metadata.namespace}`) : undefined;
+    const namespaceOmission = resource.namespaced ? omissions.get(`namespaces/${object.metadata.namespace}`) : undefined;
     const hasKind = isServed(target, resource) || newTypes.has(typeOf(resource));
-    return omissions.get(titleOf(entry)) ?? ofNamespace ?? (hasKind ? undefined : 'unserved');
+    return omissions.get(titleOf(entry)) ?? namespaceOmission ?? (hasKind ? undefined : 'unserved');
   };
 }
 

@@ -13,7 +13,7 @@ import { jobs } from '../machinery/resources/resources.ts';
 import { ifFound, isReason, type StatusReason } from '../machinery/values/status.ts';
 import { type Archive, isImported, objectsOf } from './archive.ts';
 import { awaitsStatus } from './conversion.ts';
-import { isBlankAccount } from './plan.ts';
+import { isGeneratedServiceAccount } from './plan.ts';
 import type { Plan, PlannedVolume } from './plan-types.ts';
 
 /** Then the import stops. */
@@ -82,7 +82,7 @@ async function create({ resource, object }: RestoreStep, { client, archive }: Wr
   const present = await ifFound(client.get(resource, name, { namespace }));
   if (!present) return client.create(resource, object, options);
   if (isImported(present, archive)) return present;
-  if (!isBlankAccount(present)) throw commandFailed('another client has created it since the plan was made');
+  if (!isGeneratedServiceAccount(present)) throw commandFailed('another client has created it since the plan was made');
 
   const { resourceVersion } = present.metadata;
   return client.update(resource, { ...object, metadata: { ...object.metadata, resourceVersion } }, options);

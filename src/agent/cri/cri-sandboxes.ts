@@ -21,16 +21,20 @@ interface Sandbox {
   config: SandboxConfig;
 }
 
+interface Creation {
+  networkError?: unknown;
+}
+
 const sandboxShape = shape.object({ id: shape.string, config: shape.object() });
 
 const fileOf = (paths: PodPaths) => join(dirname(paths.netns), 'sandbox.json');
-const read = (paths: PodPaths) => readUnsynced<Sandbox>(fileOf(paths), sandboxShape);
+const readSaved = (paths: PodPaths) => readUnsynced<Sandbox>(fileOf(paths), sandboxShape);
 
 export class CriSandboxes implements Sandboxes {
   readonly #client: CriClient;
   readonly #dataDir: string;
-  /** The original network error of each sandbox being created, by pod uid. The runtime returns only its text. */
-  readonly #notConnected = new Map<string, unknown>();
+  /** The sandboxes being created, by pod uid. The runtime returns only the text of our CNI plugin's error, so the original is kept. */
+  readonly #creations = new Map<string, Creation>();
 
   constructor(client: CriClient, dataDir: string) {
     this.#client = client;
@@ -38,15 +42,17 @@ export class CriSandboxes implements Sandboxes {
   }
 
   async isIntact(pod: Pod, paths: PodPaths): Promise<boolean> {
-    const known = await read(paths);
+    const saved = await readSaved(paths);
+    // Protobuf omits a field that has its default value.
     const ready = (await this.#list(pod.metadata.uid!)).filter(
       ({ state = sandboxStates.ready }) => state === sandboxStates.ready,
     );
-    return known !== undefined && ready.some(({ id }) => id === known.id);
+    return saved !== undefined && ready.some(({ id }) => id === saved.id);
   }
 
-  notConnected(podUid: string, error: unknown): void {
-    if (this.#notConnected.has(podUid)) this.#notConnected.set(podUid, error);
+  recordNetworkError(podUid: string, error: unknown): void {
+    const creation = this.#creations.get(podUid);
+    if (creation) creation.networkError = error;
   }
 
   async ensure(request: SandboxRequest): Promise<void> {
@@ -56,17 +62,18 @@ export class CriSandboxes implements Sandboxes {
     await mkdir(dirname(paths.netns), { recursive: true, mode: 0o700 });
     await rm(paths.netns, { force: true });
     const config = sandboxConfig(request);
-    this.#notConnected.set(paths.uid, undefined);
+    const creation: Creation = {};
+    this.#creations.set(paths.uid, creation);
     try {
       const runtimeHandler = record.runtimeHandler ?? '';
       const { podSandboxId: id = '' } = await this.#client.call('RunPodSandbox', { config, runtimeHandler });
-      const made: Sandbox = { id, config };
-      await writeFile(fileOf(paths), JSON.stringify(made), { mode: 0o600 });
+      const sandbox: Sandbox = { id, config };
+      await writeFile(fileOf(paths), JSON.stringify(sandbox), { mode: 0o600 });
     } catch (error) {
       if (!isGrpcError(error)) throw error;
-      throw new AgentError('Sandbox', error.message, {}, this.#notConnected.get(paths.uid) ?? error);
+      throw new AgentError('Sandbox', error.message, {}, creation.networkError ?? error);
     } finally {
-      this.#notConnected.delete(paths.uid);
+      this.#creations.delete(paths.uid);
     }
   }
 
@@ -84,9 +91,9 @@ export class CriSandboxes implements Sandboxes {
 
   /** AgentError 'Sandbox' when the pod has none. */
   async find(podUid: string): Promise<Sandbox> {
-    const known = await read(podPaths(this.#dataDir, podUid));
-    if (!known) throw new AgentError('Sandbox', 'the pod has no sandbox');
-    return known;
+    const saved = await readSaved(podPaths(this.#dataDir, podUid));
+    if (!saved) throw new AgentError('Sandbox', 'the pod has no sandbox');
+    return saved;
   }
 
   async #list(podUid: string) {

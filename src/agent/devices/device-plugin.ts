@@ -39,7 +39,7 @@ export class DevicePlugin implements DeviceSource {
   }
 
   /** Reports each device list. Resolves when the plugin ends the stream; rejects with GrpcError or the signal's reason. */
-  async follow(onDevices: (devices: Device[]) => void, signal: AbortSignal): Promise<void> {
+  async listAndWatch(onDevices: (devices: Device[]) => void, signal: AbortSignal): Promise<void> {
     const { socket } = this.#config;
     this.#options ??= await this.#call('GetDevicePluginOptions', {}, preferMs, signal);
     const onResponse = ({ devices = [] }: { devices?: PluginDevice[] }) => onDevices(devices.flatMap(deviceOf));

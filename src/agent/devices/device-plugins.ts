@@ -35,9 +35,9 @@ interface Entry {
   devices: readonly Device[];
   plugin?: DevicePlugin;
   /** Aborted when the plugin is replaced or gone for good. */
-  end: AbortController;
-  /** Timers that fire unless the plugin reports its devices. */
-  away: Timer[];
+  stop: AbortController;
+  /** Run while the plugin has not reported its devices: one marks them unhealthy, the other removes them. */
+  timeouts: Timer[];
 }
 
 export class DevicePlugins {
@@ -56,13 +56,13 @@ export class DevicePlugins {
     await mkdir(dir, { recursive: true });
     for (const entry of await readdir(dir, { withFileTypes: true }))
       if (entry.isSocket()) await rm(join(dir, entry.name), { force: true });
-    const register = served(registerCall, async (request) => this.#requested(request));
+    const register = served(registerCall, async (request) => this.#serveRegister(request));
     this.#server = await serveGrpc(join(dir, 'kubelet.sock'), (name) => (name === registerName ? register : undefined));
   }
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    for (const entry of this.#entries.values()) this.#end(entry);
+    for (const entry of this.#entries.values()) this.#discard(entry);
     await this.#server?.close();
   }
 
@@ -73,14 +73,14 @@ export class DevicePlugins {
 
   /** Restores devices from the previous agent. Their plugin is about to re-register. */
   expect(resource: string, devices: readonly Device[]): void {
-    const entry: Entry = { devices, end: new AbortController(), away: [] };
+    const entry: Entry = { devices, stop: new AbortController(), timeouts: [] };
     this.#entries.set(resource, entry);
     this.#options.onDevices(resource, devices);
-    this.#await(resource, entry);
+    this.#startTimeouts(resource, entry);
   }
 
   /** GrpcError 'InvalidArgument', with the kubelet's message, for an invalid request. */
-  #requested({ version = '', endpoint = '', resourceName = '', options = {} }: RegisterRequest): object {
+  #serveRegister({ version = '', endpoint = '', resourceName = '', options = {} }: RegisterRequest): object {
     const refuse = (why: string) => {
       const message = `rejected the registration of a device plugin (${endpoint || 'no endpoint'}): ${why}`;
       this.#options.warn('DevicePluginRefused', message);
@@ -107,59 +107,59 @@ export class DevicePlugins {
     const { logger } = this.#options;
     if (!isExtendedResource(resource)) throw new GrpcError('InvalidArgument', `the ResourceName "${resource}" is invalid`);
     if (this.#stopped) return;
-    const before = this.#entries.get(resource);
-    if (before) this.#end(before);
+    const previous = this.#entries.get(resource);
+    if (previous) this.#discard(previous);
     const plugin = new DevicePlugin({ resource, socket, options, logger });
-    const entry: Entry = { devices: before?.devices ?? [], plugin, end: new AbortController(), away: [] };
+    const entry: Entry = { devices: previous?.devices ?? [], plugin, stop: new AbortController(), timeouts: [] };
     this.#entries.set(resource, entry);
     logger.info({ resource, socket: basename(socket) }, 'device plugin registered');
-    this.#await(resource, entry);
+    this.#startTimeouts(resource, entry);
     void this.#watch(resource, entry, plugin);
   }
 
   /** Never rejects. */
   async #watch(resource: string, entry: Entry, plugin: DevicePlugin): Promise<void> {
     const { clock, logger } = this.#options;
-    const { signal } = entry.end;
+    const { signal } = entry.stop;
     while (!signal.aborted) {
       try {
-        await plugin.follow((devices) => this.#onDevices(resource, entry, devices), signal);
+        await plugin.listAndWatch((devices) => this.#onDevices(resource, entry, devices), signal);
         logger.info({ resource }, 'device plugin closed its ListAndWatch stream');
       } catch (error) {
         if (signal.aborted) return;
         logger.info({ resource, why: errorMessage(error) }, 'device plugin is unreachable');
       }
-      this.#await(resource, entry);
+      this.#startTimeouts(resource, entry);
       await delayUnlessAborted(clock, retryMs, signal);
     }
   }
 
   #onDevices(resource: string, entry: Entry, devices: readonly Device[]): void {
-    for (const timer of entry.away.splice(0)) timer.cancel();
+    for (const timer of entry.timeouts.splice(0)) timer.cancel();
     entry.devices = devices;
     this.#options.onDevices(resource, devices);
   }
 
-  /** Starts the timeouts for the plugin's device list. */
-  #await(resource: string, entry: Entry): void {
-    if (entry.away.length > 0) return;
+  /** Timeouts that already run are kept, so that retries do not extend them. */
+  #startTimeouts(resource: string, entry: Entry): void {
+    if (entry.timeouts.length > 0) return;
     const { clock, onDevices, warn } = this.#options;
-    const unhealthy = () => {
+    const markUnhealthy = () => {
       const why = `the device plugin for ${resource} has not reported its devices for ${restartMs / 1000} s`;
       warn('DevicePluginAway', `${why}; new pods that need them wait until it does`);
       const devices = entry.devices.map((device) => ({ ...device, healthy: false }));
       onDevices(resource, devices);
     };
-    const gone = () => {
-      this.#end(entry);
+    const remove = () => {
+      this.#discard(entry);
       this.#entries.delete(resource);
       onDevices(resource, []);
     };
-    entry.away.push(clock.setTimer(restartMs, unhealthy), clock.setTimer(goneMs, gone));
+    entry.timeouts.push(clock.setTimer(restartMs, markUnhealthy), clock.setTimer(goneMs, remove));
   }
 
-  #end(entry: Entry): void {
-    for (const timer of entry.away.splice(0)) timer.cancel();
-    entry.end.abort(new Error('the device plugin was replaced'));
+  #discard(entry: Entry): void {
+    for (const timer of entry.timeouts.splice(0)) timer.cancel();
+    entry.stop.abort(new Error('the device plugin was replaced'));
   }
 }

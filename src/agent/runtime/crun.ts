@@ -1,15 +1,13 @@
 /**
- * A wrapper for crun that prepares three things:
+ * Installs crun-wrapper.pl, which runs in place of crun and works around three of its habits. It is Perl, since a shell with `unshare`
+ * and `umount` takes longer than crun itself.
  *
- * - The binary is read-only, so that no container can write to it through /proc. Otherwise crun would mount such a copy in the
- *   host's /tmp and re-execute; killed in between, it would leak the mount.
- * - Standard streams that are /dev/null become a private null device. crun gives the streams to the container's user, and older
- *   versions do so even with the host's /dev/null. Where no device can be created, they become pipes.
- * - On hybrid cgroup hosts v2 is hidden, since crun rejects them if v2 has a controller. An empty file system replaces it,
- *   because crun creates directories there and systemd leaves what is below read-only. Other mounts are unchanged, as containers
- *   may share theirs.
- *
- * It is crun-wrapper.pl, as a shell with `unshare` and `umount` takes longer than crun itself.
+ * - crun protects its binary from containers by mounting a read-only copy in the host's /tmp, and leaks that mount if it is killed.
+ *   The wrapper runs it from a read-only mount, so it needs no copy.
+ * - crun changes the owner of the standard streams to the container's user; older versions do so even to the host's /dev/null. The
+ *   wrapper replaces null streams with a private null device, or with pipes where it cannot create one.
+ * - crun rejects a hybrid cgroup host if v2 has a controller. The wrapper hides v2 behind an empty file system: crun creates directories
+ *   there, and systemd leaves what is below read-only. Other mounts are unchanged, since containers may share theirs.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -17,12 +15,16 @@ import { standaloneProgram } from '../../host/linux/perl/programs.ts';
 import { callNumbers } from '../../host/linux/perl/system-call-table.ts';
 import type { OciSpec } from './spec.ts';
 
-/** crun replaces a null stream with the container's /dev/null before it gives that to the user. In a volume, it may be the host's. */
+/**
+ * The wrapper's environment for a container. crun swaps any null device for the container's /dev/null before it changes the owner. If a
+ * volume provides that, it may be the host's. KONTIKI_NO_NULL then makes the wrapper use pipes.
+ */
 export function crunVariables({ mounts, process: { user } }: OciSpec): Record<string, string> {
-  const isInVolume = mounts.some(
+  const isNullInVolume = mounts.some(
     ({ type, destination }) => type === 'bind' && ['/dev', '/dev/null'].includes(resolve('/', destination)),
   );
-  return isInVolume && (user.uid !== 0 || user.gid !== 0) ? { KONTIKI_NO_NULL: '1' } : {};
+  const isRoot = user.uid === 0 && user.gid === 0;
+  return isNullInVolume && !isRoot ? { KONTIKI_NO_NULL: '1' } : {};
 }
 
 /** Returns the path of a program to run in place of `crun`; it is written into `dir`. */

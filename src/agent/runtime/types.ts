@@ -90,7 +90,7 @@ export interface Sandboxes {
   /** Keeps an existing sandbox only if it is complete. Afterwards `paths.netns` is the pod's network. AgentError 'Sandbox'. */
   ensure(request: SandboxRequest): Promise<void>;
   /** Records that the runtime's request for the pod's network failed. */
-  notConnected?(podUid: string, error: unknown): void;
+  recordNetworkError?(podUid: string, error: unknown): void;
   /** Stops the sandbox. Files and mounts in the pod's directory are left to the caller. Idempotent. */
   remove(pod: Pod, paths: PodPaths, record: PodRecord): Promise<void>;
 }

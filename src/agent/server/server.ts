@@ -57,7 +57,7 @@ export interface StreamsServerOptions extends DriverCallsOptions, TagDigestOptio
   runtime: PodRuntime;
   sessions: Sessions;
   network: PodNetwork;
-  sandboxes: Pick<Sandboxes, 'notConnected'>;
+  sandboxes: Pick<Sandboxes, 'recordNetworkError'>;
   executor: Executor;
   images: ImageStore;
   imageSpace?: ImageSpace | undefined;
@@ -187,7 +187,7 @@ export class StreamsServer {
       const { searchParams: query } = url;
       const pluginRequest = { podUid, netns: query.get('netns') ?? '', device: query.get('device') ?? '' };
       const connected = connectPod(this.#options, pluginRequest, manager.get(podUid)?.pod());
-      connected.catch((error: unknown) => this.#options.sandboxes.notConnected?.(podUid, error));
+      connected.catch((error: unknown) => this.#options.sandboxes.recordNetworkError?.(podUid, error));
       sendJson(response, 200, await connected);
     } else if (route === 'POST checkpoint') {
       sendJson(response, 200, await checkpoint(this.#options, containerAddress(names), url.searchParams));

@@ -1,6 +1,7 @@
 /**
- * Keeps the client connections that carry a pod's stream open in an outage. A worker that forwards one cannot see its requests through
- * TLS, so it is told. Its other connections end at once, and their clients fail over to another control-plane node.
+ * A worker that loses its link to this node closes the client connections that it forwards, so that their clients fail over. A pod's
+ * stream (logs, exec) cannot fail over, so its connection is held: it stays open and waits for the link. The worker cannot see requests
+ * through TLS, so this node tells it which connections to hold.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Http2Session } from 'node:http2';
@@ -12,31 +13,32 @@ import type { ForwardedClient } from './connections.ts';
 /** Go's HTTP/2 client closes a connection after 45 s of silence. Without pings, a quiet log would have used up to 30 s of that. */
 export const pingEveryMs = 5_000;
 
-/** A property, since HTTP/2 shows its socket only through a proxy. */
-const holder = Symbol('holder');
-type Holdable = Socket & { [holder]?: ForwardedClient['hold'] };
+/** The socket's `ForwardedClient.hold`. A WeakMap would not do, since HTTP/2 shows its socket only through a proxy. */
+const holdCallback = Symbol('holdCallback');
+type ForwardedSocket = Socket & { [holdCallback]?: ForwardedClient['hold'] };
 
-interface Held {
+interface HeldConnection {
+  /** The open streams of pods. The connection is released when the last one ends. */
   streams: number;
   nextPing?: Timer;
 }
 
-const held = new WeakMap<Http2Session | Socket, Held>();
+const heldConnections = new WeakMap<Http2Session | Socket, HeldConnection>();
 
-export function setHolder(socket: Socket, hold: ForwardedClient['hold']): void {
-  (socket as Holdable)[holder] = hold;
+export function setHoldCallback(socket: Socket, hold: ForwardedClient['hold']): void {
+  (socket as ForwardedSocket)[holdCallback] = hold;
 }
 
 /** An upgraded connection is never released: it serves nothing else, and its last bytes count too. */
 export function holdUpgrade(request: IncomingMessage): void {
-  (request.socket as Holdable)[holder]?.(true);
+  (request.socket as ForwardedSocket)[holdCallback]?.(true);
 }
 
-/** Holds the connection of a request until the result is called. */
+/** Holds the connection of a request until the returned function is called. */
 export function holdConnection(request: IncomingMessage, clock: Clock): () => void {
   const connection = wholeConnectionOf(request);
-  const hold = (connectionOf(request) as Holdable)[holder];
-  const state = held.getOrInsert(connection, { streams: 0 });
+  const setHeld = (connectionOf(request) as ForwardedSocket)[holdCallback];
+  const state = heldConnections.getOrInsert(connection, { streams: 0 });
 
   function pingLater(session: Http2Session): void {
     state.nextPing = clock.setTimer(pingEveryMs, () => {
@@ -48,12 +50,12 @@ export function holdConnection(request: IncomingMessage, clock: Clock): () => vo
   }
 
   if (state.streams++ === 0) {
-    hold?.(true);
+    setHeld?.(true);
     if ('ping' in connection) pingLater(connection);
   }
   return () => {
     if (--state.streams > 0) return;
     state.nextPing?.cancel();
-    hold?.(false);
+    setHeld?.(false);
   };
 }

@@ -24,7 +24,7 @@ import { authenticated } from '../requests/user.ts';
 import type { CertificateFor, ForwardedClient, ListenOptions, MemberCaller } from './connections.ts';
 import { fixEarlyRequests } from './early-requests.ts';
 import type { Authenticate } from './handler.ts';
-import { setHolder } from './held-connections.ts';
+import { setHoldCallback } from './held-connections.ts';
 import { memberUser } from './member-user.ts';
 
 /** Go clients close idle connections after 90 s. A server that closes earlier can lose their requests. */
@@ -202,7 +202,7 @@ export class Listeners {
       server.prependListener('secureConnection', (client: TLSSocket) => {
         const { address, hold } = this.#clients.getStore() ?? {};
         Object.defineProperty(client, 'remoteAddress', { value: address });
-        setHolder(client, hold);
+        setHoldCallback(client, hold);
         this.#pass(client);
       });
       return server;

@@ -9,7 +9,7 @@ export function isImageNamed(store: Pick<StoreReader, 'list'>, names: readonly s
   // A byte search is far faster than parsing every pod.
   const namesImage = (json: Buffer) => spellings.some(({ part, whole }) => json.includes(part) && whole.test(json.toString()));
   return workloads
-    .filter((resource) => resource === (only ?? resource))
+    .filter((resource) => only === undefined || resource === only)
     .some((resource) => store.list(`/registry/${resource}/`).records.some(({ value }) => namesImage(asBuffer(value))));
 }
 

@@ -1,4 +1,4 @@
-/** The paths for imported images. Every user reaches them, so each handler authorizes the request for its namespace. */
+/** The paths for imported images. Every user reaches `importPaths`, so their handlers authorize each request. */
 
 import { type ImageVersion, importedImagesResource, importPaths } from '../../machinery/pods/imported-images.ts';
 import { type NamedImage, namedImagePath } from '../../machinery/pods/tag-digests.ts';
@@ -23,7 +23,7 @@ export function importedImageRoutes(context: ImagesContext, authorizer: Authoriz
   const namespaceIn = (query: URLSearchParams) => checked('namespace', query.get('namespace'));
   const authorize = (user: User, verb: string, namespace: string | undefined) =>
     requireAccess(authorizer, { ...importedImagesResource, user, verb, namespace });
-  const isClusterWide = (user: User) => !accessRefusal(authorizer, { ...importedImagesResource, user, verb: 'delete' });
+  const mayDeleteEverywhere = (user: User) => !accessRefusal(authorizer, { ...importedImagesResource, user, verb: 'delete' });
 
   const post =
     (verb: string, action: Action): PostHandler =>
@@ -40,9 +40,9 @@ export function importedImageRoutes(context: ImagesContext, authorizer: Authoriz
     await store.barrier(signal);
 
     const versions: ImageVersion[] = [];
-    for (const namespace of namespacesWithImages(store).filter((name) => name === (only ?? name))) {
+    for (const namespace of namespacesWithImages(store).filter((name) => only === undefined || name === only)) {
       const catalog = readCatalog(store, namespace);
-      // In both cases, only a cluster-wide permission has allowed the request.
+      // Former images are those of a deleted namespace. Only a cluster-wide permission lists all namespaces, or a deleted one.
       const showsFormer = only === undefined || namespaceUidOf(store, namespace) === undefined;
       for (const images of showsFormer ? allImagesOf(catalog) : [catalog])
         versions.push(...describeVersions(store, namespace, images, await nodes.inventories(images.blobs, signal)));
@@ -63,6 +63,7 @@ export function importedImageRoutes(context: ImagesContext, authorizer: Authoriz
     return imageContent({ ...context, namespace: namespaceIn(query), signal }, nodeName, query);
   };
 
+  // Only agents reach this path (`agentPaths`).
   const named: GetHandler = async (_user, query, signal): Promise<NamedImage> => {
     await store.barrier(signal);
     return { isNamed: isImageNamed(store, query.getAll('image'), query.get('only') ?? undefined) };
@@ -74,10 +75,16 @@ export function importedImageRoutes(context: ImagesContext, authorizer: Authoriz
     [importPaths.platforms, { get: platforms }],
     [importPaths.content, { get: content }],
     [importPaths.begin, { post: post('create', beginImport) }],
-    [importPaths.chunk, { takesBytes: true, post: post('create', (of, body, query) => receiveChunk(of, query, body as Buffer)) }],
+    [
+      importPaths.chunk,
+      { takesBytes: true, post: post('create', (scope, body, query) => receiveChunk(scope, query, body as Buffer)) },
+    ],
     [importPaths.commit, { post: post('create', commitImport) }],
-    [importPaths.remove, { post: post('delete', (of, _body, query) => removeImage(of, query)) }],
-    [importPaths.prune, { post: post('delete', (of, _body, query, user) => pruneImages(of, query, isClusterWide(user))) }],
+    [importPaths.remove, { post: post('delete', (scope, _body, query) => removeImage(scope, query)) }],
+    [
+      importPaths.prune,
+      { post: post('delete', (scope, _body, query, user) => pruneImages(scope, query, mayDeleteEverywhere(user))) },
+    ],
     [importPaths.pruneBuilds, { post: post('delete', pruneBuilds) }],
   ]);
 }

@@ -117,7 +117,7 @@ async function list(options: ImageOptions): Promise<void> {
   else stdout.write(formatImages(images));
 }
 
-/** Writes to `target`: see lib/output.ts. */
+/** Writes to `target`: see lib/files/output.ts. */
 async function exportImage(name: string, target: string, options: ImageOptions): Promise<void> {
   const size = await withProgress(`exporting ${name}`, writeImage(name, target, await agentSocketOf(options)));
   const message = `exported ${name} to ${target} (${readableBytes(size)})\n`;

@@ -20,10 +20,15 @@ export async function removeUnpackedBuilds(cache: string): Promise<void> {
   await rmdir(cache).catch(ignoring('ENOTEMPTY', 'ENOTDIR', 'EBUSY', 'EROFS'));
 }
 
-/** A user's directory may be named after a version and a commit, too, but only unpacked files have mtime 0. */
+/** BUILD.new.PID while it is unpacked, and BUILD.damaged.PID once it is replaced. A build's name ends with a hash. */
+const temporaryName = /-[0-9a-f]{12}\.(new|damaged)\.\d+$/;
+/** A build's name, or new.PID, into which earlier releases unpacked. */
+const ambiguousName = /(-[0-9a-f]{12}|\/new\.\d+)$/;
+
+/** A user's directory may have an ambiguous name too, but only unpacked files have mtime 0. */
 async function isBuild(path: string): Promise<boolean> {
-  if (/-[0-9a-f]{12}\.(new|damaged)\.\d+$/.test(path)) return true;
-  if (!/(-[0-9a-f]{12}|\/new\.\d+)$/.test(path)) return false;
+  if (temporaryName.test(path)) return true;
+  if (!ambiguousName.test(path)) return false;
   const license = await stat(join(path, 'LICENSE')).catch(ignoring('ENOENT'));
   return license?.mtimeMs === 0;
 }

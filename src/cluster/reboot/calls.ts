@@ -6,7 +6,7 @@ import type { PlannedReboot, RebootAction, RebootChange } from '../../rpc/messag
 import type { FindMakers, Handlers } from '../../rpc/table.ts';
 import { hostFactsOf, hostRecords, type RebootRecord, rebootRecord, reportOf } from '../reboot-record.ts';
 import { turnHolder } from '../turns.ts';
-import { type ClusterView, isOnlyNode, type RebootNode, rebootOrder, refusalOf } from './obstacles.ts';
+import { type ClusterView, isOnlyNode, planningObstacle, type RebootNode, rebootOrder } from './obstacles.ts';
 import { targetOf } from './plan.ts';
 import { type RebootSources, readView } from './view.ts';
 
@@ -24,7 +24,7 @@ export function rebootHandlers(sources: RebootSources): Handlers<'GET /reboot' |
     const { busy, unchanged } = turnHolder(store);
     const view = await readView(sources, signal);
     const nodes = rebootOrder(selected(names, view));
-    const refusals = new Set(nodes.flatMap((node) => refusalOf(node, view) ?? []));
+    const refusals = new Set(nodes.flatMap((node) => planningObstacle(node, view) ?? []));
     const refused =
       refusals.size > 0 ? `nothing was rebooted:\n  ${[...refusals].slice(0, simulatedMax).join('\n  ')}` : undefined;
     return { view, nodes, unchanged, obstacle: busy ?? refused };

@@ -17,7 +17,7 @@ import { turnHolder } from '../turns.ts';
 import { unchangedFor } from '../unchanged-for.ts';
 import { syncCordons } from './cordon.ts';
 import { requestImages, withdrawImages } from './images.ts';
-import { type ClusterView, dangerOf, isOnlyNode, namedMax } from './obstacles.ts';
+import { type ClusterView, isOnlyNode, listedNamesMax, shutdownObstacle } from './obstacles.ts';
 import { cordonedIn, isCalledOff, nextRecord, windowRecord } from './plan.ts';
 import { type RebootSources, readView } from './view.ts';
 import { unreadyCounts, worsePods } from './workloads.ts';
@@ -116,7 +116,7 @@ export class RebootReconciler extends Reconciler {
     const { api, clock } = this.#options;
     if (turn.phase === 'recovering') {
       const worse = worsePods(turn.before, await this.#pods(signal));
-      return worse.length > 0 ? `pods are not ready: ${listed(worse, 'and', namedMax)}` : undefined;
+      return worse.length > 0 ? `pods are not ready: ${listed(worse, 'and', listedNamesMax)}` : undefined;
     }
 
     const node = view.members.find(({ id }) => id === turn.id);
@@ -124,7 +124,7 @@ export class RebootReconciler extends Reconciler {
     if (turn.phase === 'preparing') return this.#prefetchImages(turn, view, signal);
 
     // The API lets the cluster's own client evict the pod of a last replica, so that is checked here.
-    if (turn.phase !== 'draining' || dangerOf(node, view)) return undefined;
+    if (turn.phase !== 'draining' || shutdownObstacle(node, view)) return undefined;
     const remaining = await drainOnce(api.client(), { node: turn.name, uids: turn.uids ?? [], nowMs: clock.wallMs() }, signal);
     const held = remaining.find(({ refusal }) => refusal);
     if (held) return `${held.pod} stays: ${held.refusal}`;
@@ -137,7 +137,7 @@ export class RebootReconciler extends Reconciler {
     const worse = new Set(worsePods(before, pods));
     const starting = pods.filter((pod) => worse.has(keyOf(pod)) && pod.spec?.nodeName && claimNamesOf(pod).length > 0);
     if (starting.length === 0 || this.#waitedMs(`${id} starting`) >= startMs) return undefined;
-    return `pods start on other nodes: ${listed(starting.map(keyOf), 'and', namedMax)}`;
+    return `pods start on other nodes: ${listed(starting.map(keyOf), 'and', listedNamesMax)}`;
   }
 
   async #prefetchImages({ id, name }: Turn, view: ClusterView, signal: AbortSignal): Promise<string | undefined> {

@@ -1,4 +1,7 @@
-/** Whether the cluster can spare a node. Pure. */
+/**
+ * Whether the cluster can spare a node. A reboot is planned, then the node is cordoned, then it shuts down, and each step has a stricter
+ * check. An obstacle is a message for the user; undefined means that there is none. Pure.
+ */
 
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import type { Node } from '../../machinery/kinds/types.ts';
@@ -22,15 +25,15 @@ export interface ClusterView {
   volumes: readonly PersistentVolume[];
 }
 
-export const namedMax = 4;
+export const listedNamesMax = 4;
 const namesOf = (nodes: readonly RebootNode[]) =>
   listed(
     nodes.map(({ name }) => name),
     'and',
-    namedMax,
+    listedNamesMax,
   );
 
-/** Unlike in an upgrade, the leader also follows the workers. */
+/** The leader reboots last, even after the workers, unlike in an upgrade. */
 export const rebootOrder = (nodes: readonly RebootNode[]): RebootNode[] =>
   inOrder(nodes).toSorted((a, b) => Number(a.leads) - Number(b.leads));
 
@@ -41,8 +44,8 @@ export const isOnlyNode = (node: RebootNode, { members }: ClusterView): boolean 
 export const isLeaving = (name: string, nodes: readonly Node[]): boolean =>
   nodes.some((node) => node.metadata.name === name && isEvacuating(node));
 
-/** Why this node's reboot is not even planned, with the fix. */
-export function refusalOf(node: RebootNode, view: ClusterView): string | undefined {
+/** Why this node's reboot is not planned, with the fix. */
+export function planningObstacle(node: RebootNode, view: ClusterView): string | undefined {
   const { members } = view;
   // 1.3.0 would start an upgrade during the reboots, and as the leader it would leave a node cordoned.
   const outdated = members.filter(({ version }) => version?.startsWith('1.'));
@@ -53,15 +56,15 @@ export function refusalOf(node: RebootNode, view: ClusterView): string | undefin
   if (awaited.length > 0) return `${namesOf(awaited)} must be Ready first; see: kontiki status`;
   if (!node.host) return `${node.name} has not reported its host yet; try again in a minute`;
   if (node.host.refusal) return `${node.name} cannot reboot its host: ${node.host.refusal}`;
-  return quorumRefusal(node, view);
+  return quorumObstacle(node, view);
 }
 
-const votes = ({ role }: RebootNode) => role === 'leader' || role === 'voter';
+const isVoter = ({ role }: RebootNode) => role === 'leader' || role === 'voter';
 
-/** All control-plane nodes are ready. */
-function quorumRefusal(node: RebootNode, view: ClusterView): string | undefined {
-  const voters = view.members.filter(votes);
-  if (!votes(node) || voters.length > 2 || isOnlyNode(node, view)) return undefined;
+/** Assumes that all control-plane nodes are ready, so three or more voters can spare one. */
+function quorumObstacle(node: RebootNode, view: ClusterView): string | undefined {
+  const voters = view.members.filter(isVoter);
+  if (!isVoter(node) || voters.length > 2 || isOnlyNode(node, view)) return undefined;
 
   // Its shutdown transfers the vote: src/cluster/membership/leave/vote-transfer.ts.
   const hasSuccessor = view.members.some(({ role, isWitness }) => role === 'learner' && !isWitness);
@@ -70,26 +73,26 @@ function quorumRefusal(node: RebootNode, view: ClusterView): string | undefined 
   return `the cluster would lose its quorum without ${node.name}; ${fix}`;
 }
 
-/** The last in-sync replicas that the node has. Cordoning it builds others, where none is catching up. */
-export function lastReplicasOf({ name }: RebootNode, { volumes, nodes }: ClusterView): string | undefined {
+/** Set if the node has the last in-sync replica of a volume. Cordoning it starts another replica, unless one is catching up. */
+export function lastReplicaObstacle({ name }: RebootNode, { volumes, nodes }: ClusterView): string | undefined {
   const blockers = drainBlockers(name, volumes, nodes);
   return blockers.length > 0 ? `${drainBlockerText(name, blockers, nodes)}; see: kontiki volume list` : undefined;
 }
 
-/** Why this node must not even be cordoned now. */
-export function obstacleOf(node: RebootNode, view: ClusterView): string | undefined {
-  const refusal = refusalOf(node, view);
-  if (refusal) return refusal;
+/** Why this node must not be cordoned now. */
+export function cordonObstacle(node: RebootNode, view: ClusterView): string | undefined {
+  const obstacle = planningObstacle(node, view);
+  if (obstacle) return obstacle;
 
-  // The pods of these volumes can run only on this node.
+  // If a volume's other replicas are down, its pods can run only on this node, and a drain would stop them.
   const down = new Set(view.members.flatMap(({ name, isReady }) => (isReady ? [] : name)));
   const degraded = view.volumes.filter((volume) => {
     const record = replicaRecordOf(volume);
     return record && replicaNodesOf(record).some((name) => down.has(name));
   });
-  return lastReplicasOf(node, { ...view, volumes: degraded });
+  return lastReplicaObstacle(node, { ...view, volumes: degraded });
 }
 
 /** Why this node must not go down now. */
-export const dangerOf = (node: RebootNode, view: ClusterView): string | undefined =>
-  refusalOf(node, view) ?? lastReplicasOf(node, view);
+export const shutdownObstacle = (node: RebootNode, view: ClusterView): string | undefined =>
+  planningObstacle(node, view) ?? lastReplicaObstacle(node, view);

@@ -7,7 +7,7 @@ import { nodeNameKey } from '../../records/cluster-records.ts';
 import type { HostOrder, HostReport } from '../../rpc/messages/reboot.ts';
 import type { ClusterStore } from '../../store/types.ts';
 import { hostRecords, type RebootRecord, rebootRecord, type Turn } from '../reboot-record.ts';
-import { dangerOf } from './obstacles.ts';
+import { shutdownObstacle } from './obstacles.ts';
 import { type RebootSources, readView } from './view.ts';
 
 const textMax = 300;
@@ -37,7 +37,7 @@ async function takeOrder(sources: RebootSources, report: HostReport, signal: Abo
   const { value: record, unchanged } = rebootRecord.read(store);
   const turn = turnOf(record, report);
   const node = view.members.find(({ id }) => id === turn?.id);
-  if (!record || !turn || !node || dangerOf(node, view)) return undefined;
+  if (!record || !turn || !node || shutdownObstacle(node, view)) return undefined;
   if (turn.phase === 'rebooting') return turn.bootId;
 
   // Only this write lets a node go down, so a cancellation either precedes it or waits for the node.

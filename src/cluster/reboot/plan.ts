@@ -7,14 +7,14 @@ import { type RebootPhase, returnMs } from '../../rpc/messages/reboot.ts';
 import type { RebootRecord, Target, Turn } from '../reboot-record.ts';
 import {
   type ClusterView,
-  dangerOf,
+  cordonObstacle,
   isLeaving,
   isOnlyNode,
-  lastReplicasOf,
-  namedMax,
-  obstacleOf,
+  lastReplicaObstacle,
+  listedNamesMax,
   type RebootNode,
   rebootOrder,
+  shutdownObstacle,
 } from './obstacles.ts';
 
 const minute = 60_000;
@@ -72,9 +72,9 @@ function betweenTurns(record: RebootRecord, situation: Situation): RebootRecord 
   if (left.length === 0 || isCalledOff(record, situation.window)) return { ...updated, endedMs: situation.nowMs };
 
   const candidates = rebootOrder(open.map(({ node }) => node)).filter(({ leads }) => !leads || left.length === 1);
-  const next = candidates.find((node) => !obstacleOf(node, situation));
+  const next = candidates.find((node) => !cordonObstacle(node, situation));
   const target = left.find(({ id }) => id === next?.id);
-  if (!target) return { ...updated, waitingFor: candidates[0] && obstacleOf(candidates[0], situation) };
+  if (!target) return { ...updated, waitingFor: candidates[0] && cordonObstacle(candidates[0], situation) };
   return {
     ...updated,
     left: left.filter((other) => other !== target),
@@ -101,7 +101,7 @@ function duringTurn(record: RebootRecord, turn: Turn, situation: Situation): Reb
     if (problem) return waitedMs('unhealthy') < timeoutMs.unhealthy ? waitFor(problem) : fail(problem);
     const isStable = waitedMs('healthy') >= timeoutMs.healthy;
     const resyncs = resyncsOn(turn.name, situation);
-    if (resyncs.length > 0) return waitFor(`replicas resync: ${listed(resyncs, 'and', namedMax)}`);
+    if (resyncs.length > 0) return waitFor(`replicas resync: ${listed(resyncs, 'and', listedNamesMax)}`);
     return isStable ? done : record;
   }
 
@@ -112,17 +112,19 @@ function duringTurn(record: RebootRecord, turn: Turn, situation: Situation): Reb
     if (isBooted && node.isReady) return enter('recovering');
     if (waitedMs('rebooting') < timeoutMs.rebooting) return record;
     if (isBooted) return fail('it has rebooted, but is not Ready');
-    return fail(node.isReady ? `it has not rebooted: ${dangerOf(node, situation) ?? 'see its log'}` : 'it has not returned');
+    return fail(
+      node.isReady ? `it has not rebooted: ${shutdownObstacle(node, situation) ?? 'see its log'}` : 'it has not returned',
+    );
   }
 
   if (hasRebooted(turn, node)) return enter('rebooting');
   // This uncordons it: the pods of a failed node may need it.
-  if (isCalledOff(record, situation.window) || obstacleOf(node, situation)) return putBack;
+  if (isCalledOff(record, situation.window) || cordonObstacle(node, situation)) return putBack;
   if (phase === 'preparing') {
     if (isOnlyNode(node, situation) || node.isWitness) return enter('drained');
     return pending && waitedMs('images') < timeoutMs.images ? waitFor(pending) : enter('draining');
   }
-  const waitingFor = lastReplicasOf(node, situation) ?? pending;
+  const waitingFor = lastReplicaObstacle(node, situation) ?? pending;
   return waitingFor ? { ...enter('draining'), waitingFor } : enter('drained');
 }
 

@@ -29,7 +29,7 @@ import { errorService } from '../../routing/nginx/custom-errors.ts';
 import type { RoutingProblem } from '../../routing/problems.ts';
 import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes, traefikRouting } from '../../routing/traefik/routing.ts';
-import { namesObjects } from '../../routing/traefik/view.ts';
+import { referencesTraefikObjects } from '../../routing/traefik/view.ts';
 import { unreadableProblems } from '../../routing/unreadable.ts';
 import { changesAddresses } from '../address-changes.ts';
 import { addressStatus, syncAddressService } from '../address-service.ts';
@@ -120,7 +120,7 @@ export function ingressController(context: ControllerContext): Controller {
   };
   ingresses.addIndex(hostIndex, hostsOf);
   ingresses.addIndex(serviceIndex, servicesOf);
-  ingresses.addIndex(namingIndex, (ingress) => (namesObjects(ingress) ? [''] : []));
+  ingresses.addIndex(namingIndex, (ingress) => (referencesTraefikObjects(ingress) ? [''] : []));
   const watchTraefik = () => traefik.follow(ingresses.countIn(namingIndex, '') > 0);
   ingresses.onChange(({ type, object }) => {
     if (type === 'deleted') reported.delete(object.metadata.uid ?? '');

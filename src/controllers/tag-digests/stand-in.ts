@@ -1,4 +1,7 @@
-/** Decides which stored image may stand in for a container's tag, by what its pod's revision has run. Pure. */
+/**
+ * When the registry cannot resolve a container's tag, decides which stored image may stand in for it. A revision that has run before
+ * may use any. In a rollout, pods must use the image of the pods before them, or wait. Pure.
+ */
 
 import type { KubeObject, OwnerReference, Pod } from '../../machinery/kinds/types.ts';
 import { conditionOf, isConditionTrue, isReady } from '../../machinery/objects/conditions.ts';
@@ -16,25 +19,29 @@ export interface NamespaceObjects {
   ownedBy<T extends KubeObject>(resource: r.Resource<T>, ownerUid: string): T[];
 }
 
+const anyImage: StandIn = {};
+const noImage: StandIn = { isRefused: true };
+
 export function standInFor(podName: string, container: string, objects: NamespaceObjects): StandIn {
   const pod = objects.get(r.pods, podName);
   // This API server may lag behind the agent's, which asks again.
-  if (!pod) return { isRefused: true };
+  if (!pod) return noImage;
   const owner = revisionOwnerOf(pod);
-  if (!owner) return {};
+  if (!owner) return anyImage;
 
   const started = objects
     .ownedBy(r.pods, owner.uid)
     .filter((other) => revisionOfPod(other) === revisionOfPod(pod) && imageOf(other, container) === imageOf(pod, container))
     .filter((other) => imageIdOf(other, container));
-  // Otherwise the rest of a rollout could get an older image than its first pod. The image of a ready pod is within reach.
+  // A ready pod's image is required even if the revision has run: its node can share it, and any other could be older.
   const ready = started.find(isReady);
-  if (!ready && hasRun(pod, owner, objects)) return {};
+  if (!ready && hasRun(pod, owner, objects)) return anyImage;
 
-  const example = ready ?? started[0];
-  if (!example) return { isRefused: true };
-  const imageId = imageIdOf(example, container);
-  return imageId?.includes('@') ? { required: imageId } : {};
+  const sibling = ready ?? started[0];
+  if (!sibling) return noImage;
+  const imageId = imageIdOf(sibling, container) ?? '';
+  const hasDigest = imageId.includes('@');
+  return hasDigest ? { required: imageId } : anyImage;
 }
 
 const imageOf = ({ spec }: Pod, container: string) =>
@@ -44,7 +51,7 @@ const imageIdOf = ({ status }: Pod, container: string) =>
   [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].find(({ name }) => name === container)
     ?.imageID;
 
-/** By the marks that outlast a revision's pods. */
+/** Whether a pod of this revision was ever ready, or has succeeded. Its pods may be gone, so this reads the marks on their owners. */
 function hasRun(pod: Pod, owner: OwnerReference, objects: NamespaceObjects): boolean {
   switch (owner.kind) {
     case 'ReplicaSet': {
@@ -66,7 +73,7 @@ function hasRun(pod: Pod, owner: OwnerReference, objects: NamespaceObjects): boo
   }
 }
 
-/** A leader of 1.3.0 marks only the ReplicaSets of Compose. */
+/** Whether its Deployment has completed a rollout to it. Needed because 1.3.0 sets `wasReadyCondition` only for Compose. */
 function isRolledOut(set: KubeObject, objects: NamespaceObjects): boolean {
   const deployment = objects.get(r.deployments, controllerOf(set)?.name ?? '');
   if (!deployment || conditionOf(deployment, 'Progressing')?.reason !== 'NewReplicaSetAvailable') return false;

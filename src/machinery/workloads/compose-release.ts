@@ -88,7 +88,9 @@ export function runningPodsOf(services: readonly string[], pods: readonly Pod[])
 
 /** The PVCs and directories that a pod, or one of its containers, can write to. */
 export function writtenVolumesOf(spec: PodTemplateSpec['spec'], container?: string): string[] {
-  const mounts = spec?.containers.filter(({ name }) => name === (container ?? name)).flatMap((one) => one.volumeMounts ?? []);
+  const mounts = spec?.containers
+    .filter(({ name }) => container === undefined || name === container)
+    .flatMap((one) => one.volumeMounts ?? []);
   return (spec?.volumes ?? [])
     .filter(({ name }) => mounts?.some((mount) => mount.name === name && !mount.readOnly))
     .flatMap(({ persistentVolumeClaim, hostPath, nfs }) => {

@@ -37,7 +37,7 @@ import { KongObjects } from '../../routing/kong/objects.ts';
 import type { ListeningPort, RoutedBackend, Routing } from '../../routing/model.ts';
 import { TraefikObjects } from '../../routing/traefik/objects.ts';
 import { secretsOfRoutes } from '../../routing/traefik/routing.ts';
-import { namesObjects } from '../../routing/traefik/view.ts';
+import { referencesTraefikObjects } from '../../routing/traefik/view.ts';
 import { hostResolver, serversIn } from '../dns/host-resolver.ts';
 import { type LocalName, routedNames } from '../mdns/wanted.ts';
 import type { ServiceBackend, ServiceFrontend } from '../pod/types.ts';
@@ -343,7 +343,9 @@ export class IngressServer {
 
   /** haproxy still serves the previous agent's routes. An incomplete set would reject their clients, or lack what guards them. */
   #isReadyToApply(): boolean {
-    return this.#traefik.follow(this.#ownIngresses().some(namesObjects)) && this.#kong.isKnown && this.#gateways.isSynced;
+    return (
+      this.#traefik.follow(this.#ownIngresses().some(referencesTraefikObjects)) && this.#kong.isKnown && this.#gateways.isSynced
+    );
   }
 
   #ownIngresses(): Ingress[] {

@@ -1,4 +1,4 @@
-/** Evaluates NetworkPolicies for a packet, from the same allowances that network/policies.ts turns into kernel rules. Pure. */
+/** Evaluates NetworkPolicies for a packet, from the same allowances as the kernel's rules. Pure. */
 import { type Address, lastOf, parseAddress } from '../../lib/net/addresses.ts';
 import type { Range } from '../pod/addresses/ranges.ts';
 import type { Allowance } from '../pod/types.ts';

@@ -36,7 +36,7 @@ export class TraefikObjects {
     await Promise.all(this.#ended);
   }
 
-  /** `byIngresses`: whether an Ingress references such objects (`namesObjects`). Returns whether all referenced kinds have synced. */
+  /** `byIngresses`: whether an Ingress references such objects (`referencesTraefikObjects`). Returns whether all referenced kinds have synced. */
   follow(byIngresses: boolean): boolean {
     if (!this.#routes.every((one) => one.isKnown)) return false;
     const needed = byIngresses || this.#routes.some((one) => one.list().length > 0);

@@ -32,7 +32,7 @@ const findIn =
 
 const annotation = /^traefik\.ingress\.kubernetes\.io\/router\.(middlewares|tls\.options)$/;
 /** Whether the object's annotations may reference Traefik objects. */
-export const namesObjects = ({ metadata }: KubeObject) =>
+export const referencesTraefikObjects = ({ metadata }: KubeObject) =>
   Object.keys(metadata.annotations ?? {}).some((name) => annotation.test(name));
 
 /** Applies the middlewares in order. */

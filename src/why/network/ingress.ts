@@ -20,7 +20,7 @@ import { routingOf } from '../../routing/ingress/routing.ts';
 import { pluginsOf } from '../../routing/kong/view.ts';
 import type { Routing } from '../../routing/model.ts';
 import { errorService } from '../../routing/nginx/custom-errors.ts';
-import { namesObjects } from '../../routing/traefik/view.ts';
+import { referencesTraefikObjects } from '../../routing/traefik/view.ts';
 import type { Explanation } from '../explanation.ts';
 import { type Cause, cause, causedBy, joinDiagnoses } from '../explanation.ts';
 import type { Sources } from '../sources.ts';
@@ -168,7 +168,11 @@ async function inspectRules(
   const traefik = await traefikOf(sources, traefikNeedsOf(ingress));
   const kong = await kongOf(sources, classes);
   const unread =
-    namesObjects(ingress) && !traefik ? 'Middlewares or TLSOptions' : pluginsOf(ingress).length > 0 && !kong ? 'KongPlugins' : '';
+    referencesTraefikObjects(ingress) && !traefik
+      ? 'Middlewares or TLSOptions'
+      : pluginsOf(ingress).length > 0 && !kong
+        ? 'KongPlugins'
+        : '';
   if (unread) {
     const why = [`its annotations reference ${unread}, which you have no permission to read`];
     return { state: 'possibly not served', isServed: false, why, fixes: [] };

@@ -25,7 +25,7 @@ export const rebootGuards: GuardedFile[] = [
     ['unit/cluster/reboot/calls'],
     [
       ['a restored record orders a second reboot', '|| turn.bootId !== facts.bootId', ''],
-      ['a node goes down although another has failed since its drain', '|| dangerOf(node, view)', ''],
+      ['a node goes down although another has failed since its drain', '|| shutdownObstacle(node, view)', ''],
     ],
   ),
   guarded(
@@ -33,7 +33,7 @@ export const rebootGuards: GuardedFile[] = [
     ['unit/cluster/reboot/plan', 'unit/cluster/reboot/calls'],
     [
       ['one of two voters is rebooted', 'voters.length > 2', 'voters.length > 1'],
-      ['a last replica goes down', '?? lastReplicasOf(node, view)', ''],
+      ['a last replica goes down', '?? lastReplicaObstacle(node, view)', ''],
     ],
   ),
   guarded(

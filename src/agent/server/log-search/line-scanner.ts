@@ -77,12 +77,12 @@ export class LineScanner {
 
   /** `block` has whole records. */
   #scan(block: Buffer): void {
-    const findWord = this.#matcher.finderIn?.(block);
+    const findCandidate = this.#matcher.finderIn?.(block);
     let [nextWord, nextPart] = [-1, -1];
 
     for (let at = 0; at < block.length;) {
-      if (findWord && !this.#unfinished.stdout && !this.#unfinished.stderr) {
-        if (nextWord < at) nextWord = orNever(findWord(at));
+      if (findCandidate && !this.#unfinished.stdout && !this.#unfinished.stderr) {
+        if (nextWord < at) nextWord = orNever(findCandidate(at));
         if (nextPart < at) nextPart = orNever(findPart(block, at));
         const next = Math.min(nextWord, nextPart);
         if (next === Infinity) return;

@@ -12,7 +12,7 @@ import type { KongView } from '../../../routing/kong/view.ts';
 import { readable } from '../../../routing/readable.ts';
 import { secretsOfRoutes } from '../../../routing/traefik/routing.ts';
 import { ingressRoutes, middlewares, tlsOptions, traefikGroups } from '../../../routing/traefik/types.ts';
-import { namesObjects, type TraefikView } from '../../../routing/traefik/view.ts';
+import { referencesTraefikObjects, type TraefikView } from '../../../routing/traefik/view.ts';
 import type { StoreReader, Watch } from '../../../store/types.ts';
 import { storedList, storedObject } from '../../objects/lookups.ts';
 
@@ -23,7 +23,7 @@ const sources = [`${group}/ingress`, 'core/services/', ...[g.gatewayGroup, kongG
 /** Every node requests the same objects, and a check may scan all Ingresses. So positive results are cached until a source changes. */
 export class RouteReferences {
   readonly #store: StoreReader;
-  readonly #named = new Set<string>();
+  readonly #referenced = new Set<string>();
   readonly #watches: Watch[] = [];
 
   constructor(store: StoreReader) {
@@ -33,59 +33,66 @@ export class RouteReferences {
   has(resource: string, namespace: string, name: string): boolean {
     const store = this.#store;
     const key = `${resource}/${namespace}/${name}`;
-    if (this.#named.has(key)) return true;
-    const isNamed =
-      isNamedByGateway(store, resource, namespace, name) || (resource === 'secrets' && isNamedByIngress(store, namespace, name));
-    if (!isNamed) return false;
+    if (this.#referenced.has(key)) return true;
+    const isReferenced =
+      isReferencedByGateway(store, resource, namespace, name) ||
+      (resource === 'secrets' && isReferencedByIngress(store, namespace, name));
+    if (!isReferenced) return false;
     if (this.#watches.length === 0) {
       const listener = { onEvents: () => this.forget(), onEnd: () => this.forget() };
       this.#watches.push(...sources.map((source) => store.watch(`/registry/${source}`, store.revision, listener)));
     }
-    this.#named.add(key);
+    this.#referenced.add(key);
     return true;
   }
 
   forget(): void {
-    this.#named.clear();
+    this.#referenced.clear();
     for (const watch of this.#watches.splice(0)) watch.cancel();
   }
 }
 
 /** Whether an Ingress or IngressRoute that the cluster serves refers to the Secret. */
-function isNamedByIngress(store: StoreReader, namespace: string, secret: string): boolean {
+function isReferencedByIngress(store: StoreReader, namespace: string, secret: string): boolean {
   const traefik = storedTraefik(store);
   const classes = storedList<IngressClass>(store, `${group}/ingressclasses`);
   const kong = storedKong(store, classes);
+
   // A prefilter: parsing the annotations of thousands of Ingresses for each Secret is slow.
-  const mayName = ({ metadata, spec }: Ingress) =>
+  const mentionsSecret = ({ metadata, spec }: Ingress) =>
     metadata.namespace === namespace &&
     (spec?.tls?.some(({ secretName }) => secretName === secret) ||
       Object.values(metadata.annotations ?? {}).some((text) => text.includes(secret)));
-  const isCredential = kong.consumers.some(
+  const isKongCredential = kong.consumers.some(
     ({ metadata, credentials = [] }) => metadata.namespace === namespace && credentials.includes(secret),
   );
-  const findService = (of: string, name: string) => storedObject<Service>(store, 'core/services', `${of}/${name}`);
-  const names = (one: Ingress) =>
+  const findService = (serviceNamespace: string, name: string) =>
+    storedObject<Service>(store, 'core/services', `${serviceNamespace}/${name}`);
+  const referencesSecret = (ingress: Ingress) =>
     // Middlewares in another namespace reference Secrets there, and any Ingress may require credentials.
-    (mayName(one) || namesObjects(one) || isCredential) &&
-    isServed(one, classes) &&
-    secretsOf(one, { traefik, kong }, findService).includes(`${namespace}/${secret}`);
-  // Try the Secret's own namespace first: it nearly always matches, and the others need not be parsed.
-  if ([namespace, undefined].some((within) => storedList<Ingress>(store, `${group}/ingresses`, within).some(names))) return true;
-  const routes = traefik.routes.filter((one) => ownClassOfRoute(one, classes));
+    (mentionsSecret(ingress) || referencesTraefikObjects(ingress) || isKongCredential) &&
+    isServed(ingress, classes) &&
+    secretsOf(ingress, { traefik, kong }, findService).includes(`${namespace}/${secret}`);
+  const ingresses = (within?: string) => storedList<Ingress>(store, `${group}/ingresses`, within);
+
+  // The Secret's own namespace nearly always matches, and the others then need not be parsed.
+  if (ingresses(namespace).some(referencesSecret) || ingresses().some(referencesSecret)) return true;
+
+  const routes = traefik.routes.filter((route) => ownClassOfRoute(route, classes));
   return secretsOfRoutes({ ...traefik, routes }).includes(`${namespace}/${secret}`);
 }
 
-const storedRoutes = <T extends KubeObject>(store: StoreReader, resource: Resource<T>): T[] =>
+const readableObjects = <T extends KubeObject>(store: StoreReader, resource: Resource<T>): T[] =>
   readable(resource, storedList<T>(store, `${resource.group}/${resource.resource}`));
 
 function storedTraefik(store: StoreReader): TraefikView {
-  const list = <T extends KubeObject>(resources: readonly Resource<T>[]) => resources.flatMap((one) => storedRoutes(store, one));
+  const list = <T extends KubeObject>(resources: readonly Resource<T>[]) =>
+    resources.flatMap((one) => readableObjects(store, one));
   return { routes: list(ingressRoutes), middlewares: list(middlewares), options: list(tlsOptions) };
 }
 
 function storedKong(store: StoreReader, classes: readonly IngressClass[]): KongView {
-  const list = <T extends KubeObject>(resource: Resource<T>) => storedRoutes(store, resource);
+  const list = <T extends KubeObject>(resource: Resource<T>) => readableObjects(store, resource);
   return {
     plugins: list(kongPlugins),
     clusterPlugins: list(kongClusterPlugins),
@@ -95,16 +102,16 @@ function storedKong(store: StoreReader, classes: readonly IngressClass[]): KongV
 }
 
 /** Whether a Gateway that the cluster serves needs the Secret or ConfigMap. */
-function isNamedByGateway(store: StoreReader, resource: string, namespace: string, name: string): boolean {
+function isReferencedByGateway(store: StoreReader, resource: string, namespace: string, name: string): boolean {
   if (resource !== 'secrets' && resource !== 'configmaps') return false;
-  const gateways = storedRoutes(store, g.gateways);
+  const gateways = readableObjects(store, g.gateways);
   if (gateways.length === 0) return false;
   const { secrets, configMaps } = gatewayReferences({
     gateways,
-    classes: storedRoutes(store, g.gatewayClasses),
-    listenerSets: storedRoutes(store, g.listenerSets),
-    grants: storedRoutes(store, g.referenceGrants),
-    policies: storedRoutes(store, g.backendTlsPolicies),
+    classes: readableObjects(store, g.gatewayClasses),
+    listenerSets: readableObjects(store, g.listenerSets),
+    grants: readableObjects(store, g.referenceGrants),
+    policies: readableObjects(store, g.backendTlsPolicies),
   });
   return (resource === 'secrets' ? secrets : configMaps).has(`${namespace}/${name}`);
 }

@@ -28,14 +28,14 @@ export interface UnverifiedVolume {
   name: string;
 }
 
-export function unverifiedVolumes(image: StoreImage, currency: Freshness): UnverifiedVolume[] {
-  if (currency.type === 'complete') return [];
+export function unverifiedVolumes(image: StoreImage, freshness: Freshness): UnverifiedVolume[] {
+  if (freshness.type === 'complete') return [];
   const records = image.records.flatMap((chunk) => chunk.filter(({ key }) => key.startsWith(volumePrefix)));
   return records.flatMap(({ key, value }) => {
     const volume = decodeJson<PersistentVolume>(value);
     const record = replicaRecordOf(volume);
     const next = record && changedReplicaRecord(record, { type: 'restore' });
-    if (!next || (currency.type === 'minority' && !replicaNodesOf(record).includes(currency.node))) return [];
+    if (!next || (freshness.type === 'minority' && !replicaNodesOf(record).includes(freshness.node))) return [];
     const { metadata, spec } = volume;
     const annotations = { ...metadata.annotations, [replicaRecordAnnotation]: replicaRecordText(next) };
     const name = spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;

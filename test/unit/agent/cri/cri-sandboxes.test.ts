@@ -19,7 +19,7 @@ test('a runtime repeats why the agent could not connect a pod; what it is about 
     async call(name: string) {
       if (name !== 'RunPodSandbox') return {};
       // Meanwhile the runtime asks the agent for the pod's network.
-      sandboxes.notConnected('u', refusal);
+      sandboxes.recordNetworkError('u', refusal);
       throw new GrpcError('Unknown', 'plugin type="kontiki" failed (add): there is none');
     },
   };

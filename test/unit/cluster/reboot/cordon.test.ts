@@ -1,7 +1,7 @@
 /** Reboots beside an evacuation. */
 import * as assert from 'uvu/assert';
 import { syncCordons } from '../../../../src/cluster/reboot/cordon.ts';
-import { refusalOf } from '../../../../src/cluster/reboot/obstacles.ts';
+import { planningObstacle } from '../../../../src/cluster/reboot/obstacles.ts';
 import { windowRecord } from '../../../../src/cluster/reboot/plan.ts';
 import { evacuatingAnnotation, isEvacuating } from '../../../../src/machinery/nodes/evacuation.ts';
 import { cordonAnnotation } from '../../../../src/machinery/nodes/reboot-cordon.ts';
@@ -21,12 +21,12 @@ test('a node is neither taken nor uncordoned while it is evacuated', async () =>
 
   await syncCordons(client, undefined, view(), signal);
   assert.ok(isEvacuating(client.find(nodes, 'b')!));
-  assert.ok(refusalOf(members[1]!, view()));
+  assert.ok(planningObstacle(members[1]!, view()));
   assert.is(windowRecord(undefined, 'open', view()), undefined);
 
   await client.patch(nodes, 'b', 'merge', { spec: { unschedulable: null } });
   await syncCordons(client, 'b', view(), signal);
-  assert.is(refusalOf(members[1]!, view()), undefined);
+  assert.is(planningObstacle(members[1]!, view()), undefined);
 });
 
 test.run();

@@ -1,6 +1,6 @@
 import * as assert from 'uvu/assert';
 import { changed } from '../../../../src/cluster/reboot/calls.ts';
-import { type ClusterView, type RebootNode, refusalOf } from '../../../../src/cluster/reboot/obstacles.ts';
+import { type ClusterView, planningObstacle, type RebootNode } from '../../../../src/cluster/reboot/obstacles.ts';
 import { nextRecord, type Situation, timeoutMs, windowRecord } from '../../../../src/cluster/reboot/plan.ts';
 import { unreadyCounts, worsePods } from '../../../../src/cluster/reboot/workloads.ts';
 import type { RebootRecord } from '../../../../src/cluster/reboot-record.ts';
@@ -23,7 +23,8 @@ const healthy = viewOf(three());
 const rebooted = { host: { bootId: 'new' } };
 const worker = (name: string, fields: Partial<RebootNode> = {}) =>
   member(name, { role: 'client', inControlPlane: false, ...fields });
-const refused = (...members: RebootNode[]) => members.filter((node) => refusalOf(node, viewOf(members))).map(({ name }) => name);
+const refused = (...members: RebootNode[]) =>
+  members.filter((node) => planningObstacle(node, viewOf(members))).map(({ name }) => name);
 
 test('no voter is rebooted that the quorum needs, unless its vote moves or it is the only node', () => {
   const learner = member('b', { role: 'learner' });

@@ -63,13 +63,13 @@ async function recoverIn(staging: string, options: RecoverOptions): Promise<Sing
   const goOn = async () => {
     const image = await imageOf(plan);
     removeScratchSync(scratch);
-    const currency = currencyOf(plan);
-    return becomeSingleMember({ config, identity, image, currency, term: plan.term, staging, clock, encrypted });
+    const freshness = freshnessOf(plan);
+    return becomeSingleMember({ config, identity, image, freshness, term: plan.term, staging, clock, encrypted });
   };
   return progress('bootstrapping a cluster from this Raft log', goOn());
 }
 
-function currencyOf({ complete, best: { nodeName } }: RecoveryPlan): Freshness {
+function freshnessOf({ complete, best: { nodeName } }: RecoveryPlan): Freshness {
   if (complete) return { type: 'complete' };
   return nodeName === undefined ? { type: 'snapshot' } : { type: 'minority', node: nodeName };
 }

@@ -73,7 +73,7 @@ export async function restoreSnapshot(
     const content = readable(bytesOf(file), encrypted.secrets ?? noSecrets);
     const { header, clusterKey, result: image } = await readSnapshotFile(content, (_, chunks) => readImage(chunks));
     const identity = await newIdentity(config.nodeName);
-    const saved = { image, currency: { type: 'snapshot' } as const, term: image.term + 1, passedMs: Date.parse(header.savedAt) };
+    const saved = { image, freshness: { type: 'snapshot' } as const, term: image.term + 1, passedMs: Date.parse(header.savedAt) };
     if (plan) storePlan(staging, plan);
     return becomeSingleMember({
       handover: { pause: 'restored', ...handover },

@@ -88,7 +88,7 @@ export async function becomeSingleMember(options: {
   config: NodeConfig;
   identity: Identity;
   image: StoreImage;
-  currency: Freshness;
+  freshness: Freshness;
   term: number;
   staging: string;
   clock: Clock;
@@ -112,7 +112,7 @@ export async function becomeSingleMember(options: {
   const ca = encrypted.discard ? await createCa({ ...linuxHost(), clock }, 'kontiki-ca') : undefined;
   const nowMs = Math.max(clock.wallMs(), passedMs);
   const refounding = forceNewCluster(image, self, clusterId, nowMs, { discardEncrypted: encrypted.discard, ca });
-  const unverified = unverifiedVolumes(image, options.currency);
+  const unverified = unverifiedVolumes(image, options.freshness);
   const handover = handoverRecords(image, refounding, options.handover ?? {}, nowMs);
   const drops = (key: string) => refounding.drops(key) || isFormerBackupRecord(key);
   const puts = new Map([...refounding.puts, ...handover.puts, ...unverified.map(({ key, value }) => [key, value] as const)]);

@@ -62,7 +62,7 @@ export interface EncryptedSnapshot extends Measure {
 }
 
 /**
- * Writes a daemon's snapshot to `target` (see lib/output.ts) and verifies it. A file is read back before it gets its name, so an
+ * Writes a daemon's snapshot to `target` (see lib/files/output.ts) and verifies it. A file is read back before it gets its name, so an
  * older one stays until the new one is complete. Only the owner can read it, because it holds the cluster's keys.
  */
 export async function saveSnapshotFile(
