@@ -41,8 +41,8 @@ export function object(fields: Record<string, JsonSchema>, rules: ValidationRule
   };
 }
 
-export function builtInDefinition(of: Resource, openAPIV3Schema: JsonSchema, details: Details = {}): Definition {
-  const { group, version, kind, resource: plural, namespaced } = of;
+export function builtInDefinition(resource: Resource, openAPIV3Schema: JsonSchema, details: Details = {}): Definition {
+  const { group, version, kind, resource: plural, namespaced } = resource;
   const { annotations, names, otherVersions = [], served } = details;
   const schema = { openAPIV3Schema };
   return {

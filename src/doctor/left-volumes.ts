@@ -16,11 +16,11 @@ export function examineLeftVolumes(left: readonly StoredVolume[]): Finding[] {
       return warning('volumes', problem, choiceFix(pendingFor));
     }
 
-    const of = claim === undefined ? 'PVC unknown' : `formerly PVC ${claim}`;
+    const origin = claim === undefined ? 'PVC unknown' : `formerly PVC ${claim}`;
     const inspectCommand = file.includes('.raw') ? `cp ${file} elsewhere` : `mount -o loop ${file} /mnt`;
     return warning(
       'volumes',
-      `${file} (${formatBytes(bytes)}, ${of}): ${leftMeaning}`,
+      `${file} (${formatBytes(bytes)}, ${origin}): ${leftMeaning}`,
       `to import it as a PVC: kontiki volume import PVC ${file}${file.includes('.raw') ? ' --block' : ''}; to inspect it: ${inspectCommand}; to delete it: kontiki volume purge ${handle}`,
     );
   });

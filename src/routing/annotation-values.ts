@@ -147,7 +147,7 @@ export const redirect =
 
 /** Lines such as `X-Name value` or `X-Name: value`. */
 export const headers =
-  (of: 'request' | 'response', verb: 'set' | 'add' = 'set'): Reader =>
+  (direction: 'request' | 'response', verb: 'set' | 'add' = 'set'): Reader =>
   (value, draft) => {
     const lines = value.split('\n').filter((line) => line.trim());
     const changes = lines.flatMap((line): HeaderChange[] => {
@@ -156,6 +156,6 @@ export const headers =
       return name && found && oneLine(found) && !found.includes('%[') ? [headerChange(verb, name, found)] : [];
     });
     if (changes.length < lines.length) return false;
-    changeHeaders(draft, of, changes);
+    changeHeaders(draft, direction, changes);
     return true;
   };

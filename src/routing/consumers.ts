@@ -34,17 +34,17 @@ export function listOfConsumers({ list: name, all, groups, denied = [] }: Consum
   const [takenUsers, takenKeys] = [new Set<Line>(), new Set<Line>()];
   for (const { name: owner, namespace, secrets } of all) {
     const found = secrets.flatMap((secret) => findSecret(namespace, secret) ?? []);
-    const of = (kind: string) => found.filter((secret) => kindOf(secret) === kind);
-    const own = of('acl').map((secret) => textOf(secret, 'group'));
+    const secretsOfKind = (kind: string) => found.filter((secret) => kindOf(secret) === kind);
+    const own = secretsOfKind('acl').map((secret) => textOf(secret, 'group'));
     if (own.some((group) => denied.includes(group)) || (groups && !own.some((group) => groups.includes(group)))) continue;
-    for (const secret of of('basic-auth')) {
+    for (const secret of secretsOfKind('basic-auth')) {
       const [user, password] = [textOf(secret, 'username'), textOf(secret, 'password')];
       if (!isUserName(user) || !password) continue;
       if (owners.has(user)) takenUsers.add(user);
       owners.set(user, owner);
       users.set(user, asLine(`{SHA}${createHash('sha1').update(password).digest('base64')}`));
     }
-    for (const secret of of('key-auth')) {
+    for (const secret of secretsOfKind('key-auth')) {
       const key = textOf(secret, 'key');
       if (!isLine(key) || !/^[^\s#]\S*$/.test(key)) continue;
       if (keys.has(key)) takenKeys.add(key);

@@ -81,9 +81,9 @@ export function signInOf(
 ): { signIn: SignIn; problem?: string } {
   const { namespace, address, trustsAny, ...signIn } = spec;
   let isOwn = true;
-  const { at, problem } = resolveServer(address, namespace, (of, name) => {
-    isOwn &&= of === routeNamespace;
-    return findService(of, name);
+  const { at, problem } = resolveServer(address, namespace, (serviceNamespace, name) => {
+    isOwn &&= serviceNamespace === routeNamespace;
+    return findService(serviceNamespace, name);
   });
   const server: AuthServer = {
     at,
@@ -108,19 +108,20 @@ function resolveServer(
   if (family > 0)
     return { at: { name, port }, ...(isBarred ? { problem: `${name} cannot be the IP address of a pod or a remote host` } : {}) };
   const short = name.replace(/\.svc(\.cluster\.local)?$/, '');
-  const [service = '', of = namespace, ...more] = short.split('.');
-  const found = more.length === 0 ? findService(of, service) : undefined;
+  const [service = '', serviceNamespace = namespace, ...more] = short.split('.');
+  const found = more.length === 0 ? findService(serviceNamespace, service) : undefined;
   if (!found && short === name && name.includes('.')) return { at: { name, port } };
-  const at = { namespace: asName(of), service: asName(service), port };
+  const at = { namespace: asName(serviceNamespace), service: asName(service), port };
   const failed = (problem: string) => ({ at, problem });
-  if (!found) return failed(`Service ${of}/${service} does not exist`);
+  if (!found) return failed(`Service ${serviceNamespace}/${service} does not exist`);
   const { type, externalName = '', ports = [] } = found.spec ?? {};
   if (type === 'ExternalName') {
     const next = addressIn(`${scheme}://${externalName}:${port}`);
-    if (!next || hops >= hopsMax) return failed(`the externalName of Service ${of}/${service} is invalid or forms a loop`);
-    return resolveServer(next, of, findService, hops + 1);
+    if (!next || hops >= hopsMax)
+      return failed(`the externalName of Service ${serviceNamespace}/${service} is invalid or forms a loop`);
+    return resolveServer(next, serviceNamespace, findService, hops + 1);
   }
-  return ports.some((one) => one.port === port) ? { at } : failed(`Service ${of}/${service} has no port ${port}`);
+  return ports.some((one) => one.port === port) ? { at } : failed(`Service ${serviceNamespace}/${service} has no port ${port}`);
 }
 
 /** The ingress-nginx auth annotations, which apply only with an address. */

@@ -158,9 +158,9 @@ export function finishDraft(draft: Draft, owner: readonly string[]): RouteOption
   const { wanted, ...whose } = login;
   const { wanted: isCanary, ...which } = canary;
   // The proxy reads no Secrets across namespaces.
-  const [secret = '', of = login.namespace] = login.secret.split('/').reverse();
+  const [secret = '', secretNamespace = login.namespace] = login.secret.split('/').reverse();
   const missing = wanted && !secret && !closing.includes(wanted) ? wanted : undefined;
-  if (wanted && (!secret || of !== login.namespace)) closing.push(wanted);
+  if (wanted && (!secret || secretNamespace !== login.namespace)) closing.push(wanted);
   if (wanted && backendOptions.login) refusals.push('basic auth is configured twice');
   const forwardAuth = externalAuthOf(draft.forwardAuth, draft.namespace);
   if (draft.signIn && forwardAuth) refusals.push('external auth is configured twice');
@@ -233,8 +233,12 @@ export const headerChange = (verb: HeaderChange['verb'], name: string, value = '
   value: asText(value),
 });
 
-export function changeHeaders({ backendOptions }: Draft, of: 'request' | 'response', changes: readonly HeaderChange[]): void {
-  const all = backendOptions[`${of}Headers`] ?? [];
+export function changeHeaders(
+  { backendOptions }: Draft,
+  direction: 'request' | 'response',
+  changes: readonly HeaderChange[],
+): void {
+  const all = backendOptions[`${direction}Headers`] ?? [];
   for (const change of changes) all.push(change);
-  if (all.length > 0) backendOptions[`${of}Headers`] = all;
+  if (all.length > 0) backendOptions[`${direction}Headers`] = all;
 }

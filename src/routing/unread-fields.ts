@@ -22,6 +22,6 @@ export function unreadFields(value: unknown, shape: Shape, path: string): string
   });
 }
 
-/** Nothing if the list is empty. `of` names the object: `Middleware shop/retry`. */
-export const ignoredFieldsText = (of: string, paths: readonly string[]): string[] =>
-  paths.length === 0 ? [] : [`These fields of ${of} are not supported and have no effect: ${paths.join(', ')}`];
+/** Nothing if the list is empty. `subject` names the object: `Middleware shop/retry`. */
+export const ignoredFieldsText = (subject: string, paths: readonly string[]): string[] =>
+  paths.length === 0 ? [] : [`These fields of ${subject} are not supported and have no effect: ${paths.join(', ')}`];

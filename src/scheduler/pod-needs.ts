@@ -36,13 +36,13 @@ export function needsOf(pod: Pod): PodNeeds {
   const { containers = [], initContainers = [] } = pod.spec ?? {};
   const all = [...containers, ...initContainers] as Container[];
   const held = heldBy(pod);
-  const of = (container: Container) => heldAmounts(container.resources?.requests, held?.get(container.name));
+  const requestsOf = (container: Container) => heldAmounts(container.resources?.requests, held?.get(container.name));
   const spec = withHeld(pod);
-  const amounts = podAmounts(spec, 'requests', { overhead: true, of });
+  const amounts = podAmounts(spec, 'requests', { overhead: true, of: requestsOf });
   const hasRequests = all.every(
     ({ resources }) => resources?.requests?.cpu !== undefined && resources.requests.memory !== undefined,
   );
-  const assumed = (container: Container) => ({ ...assumedAmounts, ...of(container) });
+  const assumed = (container: Container) => ({ ...assumedAmounts, ...requestsOf(container) });
   const requests = measuresOf(amounts);
   return {
     pod,

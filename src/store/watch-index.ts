@@ -93,10 +93,10 @@ export class WatchIndex {
 
 const endOf = (key: string, length: number): number => (length === 0 ? 0 : (length << 16) | key.charCodeAt(length - 1));
 
-function count(counts: Map<number, number>, of: number, by: number): void {
-  const sum = (counts.get(of) ?? 0) + by;
-  if (sum === 0) counts.delete(of);
-  else counts.set(of, sum);
+function count(counts: Map<number, number>, key: number, by: number): void {
+  const sum = (counts.get(key) ?? 0) + by;
+  if (sum === 0) counts.delete(key);
+  else counts.set(key, sum);
 }
 
 /** A listener must not throw. If one does, the state machine stays intact, and the process crashes right after. */

@@ -129,11 +129,11 @@ function quotaHeadroom(
   quotas: readonly ResourceQuota[],
   nowMs: number,
 ): { headroom: number; quota?: string } {
-  const of = { group: '', resource: 'pods' };
-  const mine = quotas.filter((quota) => inScopes(quota, of, pod));
+  const resource = { group: '', resource: 'pods' };
+  const mine = quotas.filter((quota) => inScopes(quota, resource, pod));
   const limits = mine.map(({ metadata, spec, status }) => {
     const hard = spec?.hard ?? {};
-    return { name: metadata.name, hard, used: { ...status?.used }, each: maskAmounts(usageOf(of, pod, nowMs), hard) };
+    return { name: metadata.name, hard, used: { ...status?.used }, each: maskAmounts(usageOf(resource, pod, nowMs), hard) };
   });
   for (let allowed = 0; allowed < wanted; allowed++) {
     for (const { name, hard, used, each } of limits) {

@@ -66,20 +66,21 @@ export async function tryManifest({ object, file, line, lineOf }: Manifest, tria
   };
   if (!resource)
     return { ...shown, change: 'refused', why: `the cluster does not serve kind ${object.kind} in ${object.apiVersion}` };
-  const of = { ...(namespace && { namespace }), signal };
+  const requestOptions = { ...(namespace && { namespace }), signal };
   try {
-    const before = name ? await ifFound(caller.get(resource, name, of)) : undefined;
+    const before = name ? await ifFound(caller.get(resource, name, requestOptions)) : undefined;
     if (!before) {
-      const after = await caller.create(resource, object as never, { ...of, strict: !trial.isLenient });
+      const after = await caller.create(resource, object as never, { ...requestOptions, strict: !trial.isLenient });
       await settle(resource, after, trial);
       return { ...shown, resource, after, change: 'created' };
     }
     const managedFields = (before.metadata.managedFields ?? []).map(asApplied);
     if (fieldManager === 'kubectl' && !sameJson(managedFields, before.metadata.managedFields)) {
-      await system.patch(resource, name, 'merge', { metadata: { managedFields } }, of);
+      await system.patch(resource, name, 'merge', { metadata: { managedFields } }, requestOptions);
     }
-    const apply = () => caller.patch(resource, name, 'apply', object, { ...of, fieldManager, force: true, strict: true });
-    const after = await (trial.replacesJobs ? orRecreate(caller, { resource, name, of }, apply) : apply());
+    const apply = () =>
+      caller.patch(resource, name, 'apply', object, { ...requestOptions, fieldManager, force: true, strict: true });
+    const after = await (trial.replacesJobs ? orRecreate(caller, { resource, name, of: requestOptions }, apply) : apply());
     return { ...shown, resource, before, after, change: sameJson(content(before), content(after)) ? 'unchanged' : 'changed' };
   } catch (error) {
     if (!(error instanceof StatusError)) throw error;

@@ -225,11 +225,11 @@ class Attempt {
     dryRun = false,
   ): Promise<{ made: Pod[]; refusal?: string }> {
     const { system } = this.#copy;
-    const of = { namespace: after.metadata.namespace ?? '', dryRun, signal: this.#signal };
+    const requestOptions = { namespace: after.metadata.namespace ?? '', dryRun, signal: this.#signal };
     const made: Pod[] = [];
     for (const plan of starting) {
       try {
-        made.push(await system.create(r.pods, plan.pod, of));
+        made.push(await system.create(r.pods, plan.pod, requestOptions));
       } catch (error) {
         if (!isReason(error, 'Forbidden') && !isReason(error, 'Invalid')) throw error;
         const why = withoutPeriod(error.message);
@@ -241,7 +241,7 @@ class Attempt {
       const { name, uid = '' } = made.at(-1)!.metadata;
       // An earlier pod's PVC is reused.
       for (const claim of claimsFor(plan, name, uid))
-        await unless('AlreadyExists', system.create(r.persistentVolumeClaims, claim, of));
+        await unless('AlreadyExists', system.create(r.persistentVolumeClaims, claim, requestOptions));
     }
     return { made };
   }
@@ -267,7 +267,7 @@ class Attempt {
         const resource = { ...of, version: kind.versions[0].name, kind: kind.kind, namespaced: true };
         found.set(idOf(of), (await system.list(resource, { namespace, signal })).items);
       }
-      const { status } = planQuota(quota, (of) => found.get(idOf(of)) ?? [], this.#options.clock.wallMs());
+      const { status } = planQuota(quota, (resource) => found.get(idOf(resource)) ?? [], this.#options.clock.wallMs());
       await system.patch(r.resourceQuotas, quota.metadata.name, 'merge', { status }, ofStatus);
     }
   }

@@ -40,7 +40,7 @@ export const nanosPerTick = 10_000_000;
 
 export function readDetails(version: 1 | 2, texts: CgroupTexts, path: string): CgroupDetails {
   const text = (file: string) => texts[file] ?? '';
-  const of = (file: string, key: string) => field(text(file), key) ?? 0;
+  const counter = (file: string, key: string) => field(text(file), key) ?? 0;
   const old = version === 1;
   const [micros = Number.NaN, periodMicros = 0] = old
     ? [Number(text('cpu.cfs_quota_us')), Number(text('cpu.cfs_period_us'))]
@@ -48,23 +48,23 @@ export function readDetails(version: 1 | 2, texts: CgroupTexts, path: string): C
   const quota = {
     micros,
     periodMicros,
-    periods: of('cpu.stat', 'nr_periods'),
-    throttledPeriods: of('cpu.stat', 'nr_throttled'),
-    throttledNanos: old ? of('cpu.stat', 'throttled_time') : of('cpu.stat', 'throttled_usec') * 1_000,
+    periods: counter('cpu.stat', 'nr_periods'),
+    throttledPeriods: counter('cpu.stat', 'nr_throttled'),
+    throttledNanos: old ? counter('cpu.stat', 'throttled_time') : counter('cpu.stat', 'throttled_usec') * 1_000,
   };
   const peak = texts[old ? 'memory.max_usage_in_bytes' : 'memory.peak'];
   const threadsMax = Number.parseInt(text('pids.max'), 10);
   return {
     path,
-    userNanos: old ? of('cpuacct.stat', 'user') * nanosPerTick : of('cpu.stat', 'user_usec') * 1_000,
-    systemNanos: old ? of('cpuacct.stat', 'system') * nanosPerTick : of('cpu.stat', 'system_usec') * 1_000,
+    userNanos: old ? counter('cpuacct.stat', 'user') * nanosPerTick : counter('cpu.stat', 'user_usec') * 1_000,
+    systemNanos: old ? counter('cpuacct.stat', 'system') * nanosPerTick : counter('cpu.stat', 'system_usec') * 1_000,
     cpuShares: old ? Number(text('cpu.shares')) : sharesOf(Number(text('cpu.weight'))),
     ...(micros > 0 ? { quota } : {}),
-    cacheBytes: of('memory.stat', old ? 'total_cache' : 'file'),
-    mappedBytes: of('memory.stat', old ? 'total_mapped_file' : 'file_mapped'),
+    cacheBytes: counter('memory.stat', old ? 'total_cache' : 'file'),
+    mappedBytes: counter('memory.stat', old ? 'total_mapped_file' : 'file_mapped'),
     ...(peak === undefined ? {} : { peakBytes: Number(peak) }),
-    limitHits: old ? Number(text('memory.failcnt')) : of('memory.events', 'max'),
-    memoryKills: of(old ? 'memory.oom_control' : 'memory.events', 'oom_kill'),
+    limitHits: old ? Number(text('memory.failcnt')) : counter('memory.events', 'max'),
+    memoryKills: counter(old ? 'memory.oom_control' : 'memory.events', 'oom_kill'),
     processes: text('cgroup.procs').split('\n').length - 1,
     ...(threadsMax > 0 ? { threadsMax } : {}),
     io: old
@@ -97,10 +97,15 @@ function ioOfV2(text: string): Map<string, DeviceIo> {
   return new Map(
     lines.flatMap(([device = '', ...pairs]): [string, DeviceIo][] => {
       const values = new Map(pairs.map((pair) => pair.split('=') as [string, string]));
-      const of = (key: string) => Number(values.get(key) ?? 0);
+      const counter = (key: string) => Number(values.get(key) ?? 0);
       // A device without I/O lists only its number.
       if (!values.has('rbytes')) return [];
-      return [[device, { reads: of('rios'), readBytes: of('rbytes'), writes: of('wios'), writtenBytes: of('wbytes') }]];
+      return [
+        [
+          device,
+          { reads: counter('rios'), readBytes: counter('rbytes'), writes: counter('wios'), writtenBytes: counter('wbytes') },
+        ],
+      ];
     }),
   );
 }

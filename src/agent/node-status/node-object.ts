@@ -88,12 +88,12 @@ export function scalarsOf(
   return { ...Object.fromEntries(extended), ...hugePages };
 }
 
-function quantities(of: Capacity): Record<string, string> {
+function quantities(capacity: Capacity): Record<string, string> {
   return {
-    cpu: formatMilli(of.cpuMilli),
-    memory: `${Math.floor(of.memoryBytes / 1024)}Ki`,
-    'ephemeral-storage': `${Math.floor(of.ephemeralStorageBytes / 1024)}Ki`,
-    pods: String(of.pods),
+    cpu: formatMilli(capacity.cpuMilli),
+    memory: `${Math.floor(capacity.memoryBytes / 1024)}Ki`,
+    'ephemeral-storage': `${Math.floor(capacity.ephemeralStorageBytes / 1024)}Ki`,
+    pods: String(capacity.pods),
   };
 }
 

@@ -64,14 +64,14 @@ export interface ResourceFieldRef {
 /** A request or limit divided by the divisor (default 1), rounded up. A missing limit is that of the pod, else the node's allocatable amount. */
 export function resourceField(pod: Pod, container: Container | undefined, ref: ResourceFieldRef, values: FieldValues): string {
   const all = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])];
-  const of = ref.containerName ? all.find(({ name }) => name === ref.containerName) : container;
-  if (!of) throw new AgentError('ContainerConfig', `container ${ref.containerName ?? ''} not found`);
+  const referenced = ref.containerName ? all.find(({ name }) => name === ref.containerName) : container;
+  if (!referenced) throw new AgentError('ContainerConfig', `container ${ref.containerName ?? ''} not found`);
   const [kind = '', ...nameParts] = ref.resource.split('.');
   const name = nameParts.join('.');
   if ((kind !== 'limits' && kind !== 'requests') || !name) {
     throw new AgentError('ContainerConfig', `unsupported container resource : ${ref.resource}`);
   }
-  const set = of.resources?.[kind]?.[name] ?? (kind === 'requests' ? of.resources?.limits?.[name] : undefined);
+  const set = referenced.resources?.[kind]?.[name] ?? (kind === 'requests' ? referenced.resources?.limits?.[name] : undefined);
   const divisorText = ref.divisor && ref.divisor !== '0' ? ref.divisor : '1';
   const divisorMilli = quantityMilli(divisorText);
   const own = quantityMilli(set ?? '0');

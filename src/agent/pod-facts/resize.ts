@@ -55,16 +55,16 @@ export function resizable(spec: PodSpec): Container[] {
 /** The key for pod-level resources among container names. */
 export const wholePod = '';
 
-/** `pod` with the resources that `of` returns for each container name and for `wholePod`; undefined: unchanged. */
-export function withResources(pod: Pod, of: (name: string) => Resources | undefined): Pod {
+/** `pod` with the resources that `resourcesOf` returns for each container name and for `wholePod`; undefined: unchanged. */
+export function withResources(pod: Pod, resourcesOf: (name: string) => Resources | undefined): Pod {
   const spec = { ...pod.spec! };
-  const shared = of(wholePod);
+  const shared = resourcesOf(wholePod);
   if (shared) spec.resources = shared;
   for (const list of lists) {
     const containers = spec[list];
     if (!containers) continue;
     spec[list] = containers.map((container) => {
-      const resources = of(container.name);
+      const resources = resourcesOf(container.name);
       return resources ? { ...container, resources } : container;
     });
   }

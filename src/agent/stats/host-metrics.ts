@@ -9,8 +9,8 @@ export function hostMetrics(host: Pick<HostInfo, 'capacity' | 'machineId' | 'boo
   const { capacity, machineId, bootId, systemUuid } = host;
   const labels = labelsText({ boot_id: bootId, machine_id: machineId, system_uuid: systemUuid });
   const cpus = cpuinfo.split('\n\n').map((text) => {
-    const of = (key: string) => new RegExp(`^${key}\\s*: (.*)$`, 'm').exec(text)?.[1];
-    return { socket: of('physical id'), core: of('core id') };
+    const fieldValue = (key: string) => new RegExp(`^${key}\\s*: (.*)$`, 'm').exec(text)?.[1];
+    return { socket: fieldValue('physical id'), core: fieldValue('core id') };
   });
   const sockets = new Set(cpus.flatMap(({ socket }) => socket ?? []));
   const cores = new Set(cpus.flatMap(({ socket, core }) => (core === undefined ? [] : `${socket} ${core}`)));

@@ -50,8 +50,8 @@ export async function evaluatePolicy({
   slicer,
 }: PolicyInput): Promise<PolicyVerdict> {
   const verdict: PolicyVerdict = { denials: [], auditAnnotations: [] };
-  const fail = (message: string, of: Partial<Denial> = {}) => {
-    if (spec.failurePolicy !== 'Ignore') verdict.denials.push({ message, reason: 'Invalid', failed: true, index: 0, ...of });
+  const fail = (message: string, details: Partial<Denial> = {}) => {
+    if (spec.failurePolicy !== 'Ignore') verdict.denials.push({ message, reason: 'Invalid', failed: true, index: 0, ...details });
   };
   const [broken] = expressions.errors;
   if (broken) {

@@ -29,15 +29,15 @@ export function objectType({ schema, openApi }: KindVersion, name: string): CelT
   return type.kind === 'object' && metadata ? { ...type, fields: { ...type.fields, metadata } } : type;
 }
 
-function namedType(of: string, name: string): CelType | undefined {
-  const found = schemaOf(of);
-  return found && structType(found, name, new Set([of]));
+function namedType(schemaName: string, name: string): CelType | undefined {
+  const found = schemaOf(schemaName);
+  return found && structType(found, name, new Set([schemaName]));
 }
 
 /** `around` holds the enclosing types, so that recursion terminates. */
-function structType(of: Schema, name: string, around: ReadonlySet<string>): CelType {
+function structType(objectSchema: Schema, name: string, around: ReadonlySet<string>): CelType {
   const fields: Record<string, CelType> = {};
-  for (const [key, field] of Object.entries(of.fields)) {
+  for (const [key, field] of Object.entries(objectSchema.fields)) {
     const escaped = escapeFieldName(key);
     if (escaped !== undefined) fields[escaped] = fieldType(field, `${name}.${key}`, around);
   }

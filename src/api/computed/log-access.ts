@@ -71,7 +71,7 @@ export function flagIn(query: URLSearchParams, key: string): boolean | undefined
 /** The pods and workloads that `of` selects. Empty: all. */
 export function subjectsIn(query: URLSearchParams): string[] {
   const subjects = query.getAll('of').filter(Boolean);
-  const invalid = subjects.find((of) => !/^[a-z0-9]+\/[^/]+$/.test(of));
+  const invalid = subjects.find((subject) => !/^[a-z0-9]+\/[^/]+$/.test(subject));
   if (invalid) throw badRequest(`of=${invalid} is not KIND/NAME, such as deployment/web`);
   return subjects;
 }

@@ -48,11 +48,11 @@ export function logSearchQueries(sources: LogSources, removedSince: (sinceMs?: n
   }
 
   return async (user: User, query: URLSearchParams, signal: AbortSignal): Promise<LogSearchResult> => {
-    const of = subjectsIn(query);
+    const subjects = subjectsIn(query);
     const filter = filterIn(query);
     const size = { lines: linesIn(query), bytes: searchLimits.resultBytes };
-    const arePods = of.length > 0 && of.every((subject) => subject.startsWith('pod/'));
-    const pods = arePods ? of.map((subject) => subject.slice('pod/'.length)) : undefined;
+    const arePods = subjects.length > 0 && subjects.every((subject) => subject.startsWith('pod/'));
+    const pods = arePods ? subjects.map((subject) => subject.slice('pod/'.length)) : undefined;
     const { scope, namespaceExists } = flagIn(query, 'allNamespaces')
       ? allNamespacesAccess(sources, user)
       : await logAccess(sources, { user, query, pods }, signal);
@@ -60,14 +60,14 @@ export function logSearchQueries(sources: LogSources, removedSince: (sinceMs?: n
     const findings = await turns.run(accountableUser(user.name), async () => {
       const { items } = await sources.client.list(nodes, { resourceVersion: '0', signal });
       const share = { ...size, bytes: Math.min(size.bytes, responsesBytesMax / Math.max(1, items.length)) };
-      const search = { scope, of, container: query.get('container') || undefined, filter, size: share };
+      const search = { scope, of: subjects, container: query.get('container') || undefined, filter, size: share };
       return mergedFindings(await Promise.all(items.map((node) => searchOn(node, search, signal))), size);
     });
     signal.throwIfAborted();
 
     const removed = await removedSince(filter.sinceMs);
     const isUnknown =
-      !namespaceExists && of.length + removed.length + findings.containers.length + findings.incomplete.length === 0;
+      !namespaceExists && subjects.length + removed.length + findings.containers.length + findings.incomplete.length === 0;
     if (isUnknown) throw notFound(namespaces, scope.name!);
     return { ...findings, removed, deletedNamespace: scope.name !== undefined && scope.uid === undefined };
   };

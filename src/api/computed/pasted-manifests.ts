@@ -155,7 +155,7 @@ function fieldMistake({ object, line, lineOf }: Manifest, item: PastedObject, ta
   if (path === undefined) return errors[0] && `line ${lineOf?.(errorPath ?? '')}: ${errorPath}: ${errors[0]}`;
 
   const names = path.replace(/\[\d+\]/g, '').split('.');
-  const parent = names.slice(0, -1).reduce((of, name) => schema(of?.fields[name]?.ref ?? ''), schema(served.schema));
+  const parent = names.slice(0, -1).reduce((outer, name) => schema(outer?.fields[name]?.ref ?? ''), schema(served.schema));
   const meant = nearest((names.at(-1) ?? '').slice(0, fieldNameMax), Object.keys(parent?.fields ?? {}));
   const fix = meant ? `did you mean ${meant}?` : 'check its spelling and indentation';
   return `line ${lineOf?.(path)}: ${kind} has no field ${path}; ${fix}`;

@@ -40,7 +40,7 @@ export class RetainedLogQueries {
   /** All nodes are asked, since a deleted pod's node is unknown. */
   async list(user: User, query: URLSearchParams, signal: AbortSignal): Promise<RetainedList> {
     const { scope, namespaceExists } = await logAccess(this.#sources, { user, query }, signal);
-    const of = subjectsIn(query);
+    const subjects = subjectsIn(query);
 
     const { items: all } = await this.#sources.client.list(nodes, { resourceVersion: '0', signal });
     const responses = await Promise.all(all.map((node) => this.#podsOn(node, agentPath(scope))));
@@ -50,7 +50,7 @@ export class RetainedLogQueries {
     const unreachable = all.filter((_, index) => !responses[index]).map(({ metadata }) => metadata.name);
     if (!namespaceExists && found.length + unreachable.length === 0) throw notFound(namespaces, scope.name!);
     return {
-      items: found.filter((pod) => isSelected(pod, of)).sort((a, b) => b.deletedAt.localeCompare(a.deletedAt)),
+      items: found.filter((pod) => isSelected(pod, subjects)).sort((a, b) => b.deletedAt.localeCompare(a.deletedAt)),
       unreachable,
     };
   }

@@ -256,17 +256,19 @@ function keyErrors(item: JsonSchema | undefined, keys: readonly string[], path: 
   for (const key of keys) {
     const property = propertyOf(item, key);
     if (!property) continue;
-    const of = `${path}.items.properties[${key}]`;
+    const keyPath = `${path}.items.properties[${key}]`;
     if (property.type === 'array' || property.type === 'object') {
       const why = "must be a scalar type if parent array's x-kubernetes-list-type is map";
-      errors.push(invalidValue(`${of}.type`, property.type, why));
+      errors.push(invalidValue(`${keyPath}.type`, property.type, why));
     }
     if (property.default === undefined && !requiredNames.has(key)) {
       const why = 'this property is in x-kubernetes-list-map-keys, so it must have a default or be a required property';
-      errors.push(required(`${of}.default`, why));
+      errors.push(required(`${keyPath}.default`, why));
     }
     if (property.nullable) {
-      errors.push(notPermitted(`${of}.nullable`, 'this property is in x-kubernetes-list-map-keys, so it cannot be nullable'));
+      errors.push(
+        notPermitted(`${keyPath}.nullable`, 'this property is in x-kubernetes-list-map-keys, so it cannot be nullable'),
+      );
     }
   }
   return errors;

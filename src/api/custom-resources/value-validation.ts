@@ -141,9 +141,9 @@ function checkNumber(value: number | bigint, schema: JsonSchema, path: string): 
 }
 
 /** Floating-point division is not exact: 0.3 must count as a multiple of 0.1. */
-function isMultiple(value: number | bigint, of: number): boolean {
-  if (typeof value === 'bigint' && Number.isInteger(of)) return value % BigInt(of) === 0n;
-  const quotient = Number(value) / of;
+function isMultiple(value: number | bigint, divisor: number): boolean {
+  if (typeof value === 'bigint' && Number.isInteger(divisor)) return value % BigInt(divisor) === 0n;
+  const quotient = Number(value) / divisor;
   return Math.abs(quotient - Math.round(quotient)) <= Number.EPSILON * Math.max(1, Math.abs(quotient)) * 4;
 }
 

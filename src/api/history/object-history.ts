@@ -21,10 +21,10 @@ export interface NamedObject {
   title: string;
 }
 
-/** `of` is a kind, by any of kubectl's names, and an object name: `deploy/web`. StatusError 400 or 404. */
-export function namedObject(table: KindTable, of: string, namespace: string): NamedObject {
-  const [, word = '', name = ''] = /^([^/]+)\/([^/]+)$/.exec(of) ?? [];
-  if (name === '') throw badRequest(`${JSON.stringify(of)} does not name an object: use TYPE/NAME, for example deploy/web`);
+/** `subject` is a kind, by any of kubectl's names, and an object name: `deploy/web`. StatusError 400 or 404. */
+export function namedObject(table: KindTable, subject: string, namespace: string): NamedObject {
+  const [, word = '', name = ''] = /^([^/]+)\/([^/]+)$/.exec(subject) ?? [];
+  if (name === '') throw badRequest(`${JSON.stringify(subject)} does not name an object: use TYPE/NAME, for example deploy/web`);
   const resolved = kindNamed(table, word.toLowerCase());
   if (!resolved) throw failure(404, 'NotFound', `unknown resource type ${JSON.stringify(word)}`);
   const { kind } = resolved;

@@ -28,13 +28,13 @@ function timeOf(value: unknown, micro: boolean): unknown {
 
 /** Mutates `next`, which fits the schema: values equivalent to those in `stored` get the stored spelling, others Go's. */
 export function respell(next: object, stored: object | undefined, schemaName: string): void {
-  const of = schema(schemaName);
-  if (of) respellMembers(next as JsonObject, stored as JsonObject | undefined, of);
+  const objectSchema = schema(schemaName);
+  if (objectSchema) respellMembers(next as JsonObject, stored as JsonObject | undefined, objectSchema);
 }
 
-function respellMembers(next: JsonObject, stored: JsonObject | undefined, of: Schema): void {
+function respellMembers(next: JsonObject, stored: JsonObject | undefined, objectSchema: Schema): void {
   for (const name in next) {
-    const field = fieldOf(of, name);
+    const field = fieldOf(objectSchema, name);
     if (!field || next[name] == null || name === 'managedFields') continue;
     const before = stored?.[name];
     const value = respellField(next[name], before, field);
@@ -42,7 +42,7 @@ function respellMembers(next: JsonObject, stored: JsonObject | undefined, of: Sc
     else next[name] = value;
   }
   for (const name in stored) {
-    const field = next[name] === undefined ? fieldOf(of, name) : undefined;
+    const field = next[name] === undefined ? fieldOf(objectSchema, name) : undefined;
     if (field && isUnset(stored[name], field)) next[name] = copyJson(stored[name]);
   }
 }
@@ -72,9 +72,9 @@ function isUnset(value: unknown, field: FieldSchema): boolean {
   if (field.container) return field.unset !== undefined && Object.keys(value as object).length === 0;
   if (field.unset !== 'zero') return false;
   if (!isObject(value)) return value === zero(field.type);
-  const of = schema(field.ref!);
+  const objectSchema = schema(field.ref!);
   return Object.entries(value).every(([name, member]) => {
-    const inner = fieldOf(of, name);
+    const inner = fieldOf(objectSchema, name);
     return inner !== undefined && isUnset(member, inner);
   });
 }

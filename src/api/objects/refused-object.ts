@@ -60,8 +60,8 @@ export function errorsOfStatus(
   subresource: string,
   found?: FieldError[],
 ): FieldError[] {
-  const of = (object: KubeObject) => kind.validateStatusUpdate?.(object, previous, subresource) ?? [];
-  return withoutOld(found ?? of(next), () => of(previous).filter((error) => error.externalOnly));
+  const statusErrors = (object: KubeObject) => kind.validateStatusUpdate?.(object, previous, subresource) ?? [];
+  return withoutOld(found ?? statusErrors(next), () => statusErrors(previous).filter((error) => error.externalOnly));
 }
 
 /** Forbidden changes. A stored object may lack a default that is newer than it, and getting that is no change. */

@@ -64,10 +64,10 @@ function kindsOfSchemas(groupVersion: string, kinds: KindDefinition[]): Map<stri
     ['authentication.v1.TokenRequest', [{ group: 'authentication.k8s.io', kind: 'TokenRequest', version: 'v1' }]],
   ]);
   for (const kind of kinds) {
-    for (const of of kind.versions) {
-      const full = schema(of.schema)?.name;
+    for (const kindVersion of kind.versions) {
+      const full = schema(kindVersion.schema)?.name;
       if (full === undefined) continue;
-      const known = { group: groupOf(kind, of), version: of.name };
+      const known = { group: groupOf(kind, kindVersion), version: kindVersion.name };
       found.set(full, [...(found.get(full) ?? []), { ...known, kind: kind.kind }]);
       found.set(`${full}List`, [...(found.get(`${full}List`) ?? []), { ...known, kind: `${kind.kind}List` }]);
     }

@@ -88,16 +88,16 @@ export class Components {
   use(schemaName: string): JsonObject {
     const defined = this.#defined.get(schemaName);
     if (defined) return reference(defined);
-    const of = schema(schemaName);
-    if (!of) return { type: 'object' };
+    const objectSchema = schema(schemaName);
+    if (!objectSchema) return { type: 'object' };
     const name = componentName(schemaName);
-    if (!this.schemas[name]) this.#define(name, of.name);
+    if (!this.schemas[name]) this.#define(name, objectSchema.name);
     return reference(name);
   }
 
   /** Adds a schema for types without a generated schema, such as the body of a patch. */
-  add(name: string, of: JsonObject): JsonObject {
-    this.schemas[name] ??= of;
+  add(name: string, jsonSchema: JsonObject): JsonObject {
+    this.schemas[name] ??= jsonSchema;
     return reference(name);
   }
 
@@ -137,38 +137,38 @@ export class Components {
   }
 
   /** Adds the standard object fields to embedded resources in the schema. */
-  #withEmbedded(of: JsonObject): JsonObject {
-    const copy = { ...of };
-    if (isObject(of.properties)) {
+  #withEmbedded(jsonSchema: JsonObject): JsonObject {
+    const copy = { ...jsonSchema };
+    if (isObject(jsonSchema.properties)) {
       copy.properties = Object.fromEntries(
-        Object.entries(of.properties).map(([name, value]) => [name, this.#withEmbedded(value as JsonObject)]),
+        Object.entries(jsonSchema.properties).map(([name, value]) => [name, this.#withEmbedded(value as JsonObject)]),
       );
     }
     for (const name of ['items', 'additionalProperties']) {
-      if (isObject(of[name])) copy[name] = this.#withEmbedded(of[name]);
+      if (isObject(jsonSchema[name])) copy[name] = this.#withEmbedded(jsonSchema[name]);
     }
-    if (of['x-kubernetes-embedded-resource'] !== true) return copy;
-    const required = new Set([...((of.required as string[] | undefined) ?? []), 'kind', 'apiVersion']);
+    if (jsonSchema['x-kubernetes-embedded-resource'] !== true) return copy;
+    const required = new Set([...((jsonSchema.required as string[] | undefined) ?? []), 'kind', 'apiVersion']);
     return { ...copy, properties: { ...(copy.properties as JsonObject), ...this.#objectFields() }, required: [...required] };
   }
 
   #define(name: string, schemaName: string): void {
-    const of = schema(schemaName)!;
-    const texts = descriptions.peek(of.name) ?? {};
+    const objectSchema = schema(schemaName)!;
+    const texts = descriptions.peek(objectSchema.name) ?? {};
     const component: JsonObject = { type: 'object' };
     // Registered before its fields are converted, because types can be recursive.
     this.schemas[name] = component;
     if (texts['']) component.description = texts[''];
     const properties: JsonObject = {};
     const required: string[] = [];
-    for (const [field, rule] of Object.entries(of.fields)) {
+    for (const [field, rule] of Object.entries(objectSchema.fields)) {
       properties[field] = this.#property(rule, texts[field]);
       if (rule.required) required.push(field);
     }
     if (Object.keys(properties).length > 0) component.properties = properties;
     if (required.length > 0) component.required = required;
-    if (of.mapType) component['x-kubernetes-map-type'] = of.mapType;
-    const kinds = this.#kinds.get(of.name);
+    if (objectSchema.mapType) component['x-kubernetes-map-type'] = objectSchema.mapType;
+    const kinds = this.#kinds.get(objectSchema.name);
     if (kinds) component['x-kubernetes-group-version-kind'] = kinds;
   }
 

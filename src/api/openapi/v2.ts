@@ -80,12 +80,12 @@ function operation({ parameters = [], requestBody, responses, ...rest }: JsonObj
 const parameters = new WeakMap<JsonObject, JsonObject>();
 
 /** Operations share most of their parameters. */
-function parameter(of: JsonObject): JsonObject {
-  const known = parameters.get(of);
+function parameter(v3Parameter: JsonObject): JsonObject {
+  const known = parameters.get(v3Parameter);
   if (known) return known;
-  const { schema, ...rest } = of;
+  const { schema, ...rest } = v3Parameter;
   const converted = { ...rest, ...(isObject(schema) ? definition(schema) : {}) };
-  parameters.set(of, converted);
+  parameters.set(v3Parameter, converted);
   return converted;
 }
 
@@ -126,7 +126,7 @@ function definition({ $ref, allOf, oneOf, anyOf, not, nullable, ...schema }: Jso
 
 /** A field that can be null can also be missing. */
 function stillRequired({ required, properties, additionalProperties }: JsonObject): unknown[] {
-  const mayBeNull = (of: unknown) => isObject(of) && of.nullable === true;
+  const mayBeNull = (jsonSchema: unknown) => isObject(jsonSchema) && jsonSchema.nullable === true;
   if (!Array.isArray(required) || mayBeNull(additionalProperties)) return [];
   return required.filter((name) => !(isObject(properties) && Object.hasOwn(properties, name) && mayBeNull(properties[name])));
 }

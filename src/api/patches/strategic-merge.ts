@@ -56,7 +56,7 @@ function directiveOf(patch: JsonObject): unknown {
   throw unexpected(`unknown patch type: ${String(what)} in map: ${goShape(patch)}`);
 }
 
-function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined, repeats: ValueCount): JsonObject {
+function mergeMap(target: JsonObject, patch: JsonObject, objectSchema: Schema | undefined, repeats: ValueCount): JsonObject {
   const what = directiveOf(patch);
   if (what === 'delete') return {};
   if (what === 'replace') return Object.fromEntries(Object.entries(patch).filter(([name]) => name !== directive));
@@ -74,13 +74,13 @@ function mergeMap(target: JsonObject, patch: JsonObject, of: Schema | undefined,
     } else if (value === null) {
       merged.delete(name);
     } else {
-      merged.set(name, mergeValue(merged.get(name), value, fieldOf(of, name), repeats));
+      merged.set(name, mergeValue(merged.get(name), value, fieldOf(objectSchema, name), repeats));
     }
   }
   for (const [name, order] of ordered) {
     const list = merged.get(name);
     if (!Array.isArray(list)) continue;
-    const { key } = listRule(fieldOf(of, name));
+    const { key } = listRule(fieldOf(objectSchema, name));
     checkOrder(patch[name], order, key, name);
     const before = Array.isArray(target[name]) ? target[name] : [];
     merged.set(name, arrange(list, order, before, key));
@@ -110,10 +110,10 @@ function mergeValue(target: unknown, patch: unknown, field: FieldSchema | undefi
 }
 
 function mergeMembers(target: unknown, patch: JsonObject, field: FieldSchema, repeats: ValueCount): JsonObject {
-  const of = field.type === 'object' ? schema(field.ref!) : undefined;
-  if (!of) return mergeMap(isObject(target) ? target : {}, patch, undefined, repeats);
-  const fields = Object.fromEntries(Object.keys(patch).map((key) => [key, { type: 'object' as const, ref: of.name }]));
-  return mergeMap(isObject(target) ? target : {}, patch, { name: of.name, fields }, repeats);
+  const objectSchema = field.type === 'object' ? schema(field.ref!) : undefined;
+  if (!objectSchema) return mergeMap(isObject(target) ? target : {}, patch, undefined, repeats);
+  const fields = Object.fromEntries(Object.keys(patch).map((key) => [key, { type: 'object' as const, ref: objectSchema.name }]));
+  return mergeMap(isObject(target) ? target : {}, patch, { name: objectSchema.name, fields }, repeats);
 }
 
 /** `repeats` counts what is merged again, in the whole patch, because a list names one key several times. */
@@ -147,8 +147,8 @@ function mergeList(target: unknown[], patch: unknown[], rule: ListRule, repeats:
 }
 
 /** Deletions in a member of a new list have no effect, so only its values remain. */
-function plain(item: unknown, of: Schema | undefined, repeats: ValueCount): unknown {
-  return isObject(item) ? mergeMap({}, item, of, repeats) : item;
+function plain(item: unknown, objectSchema: Schema | undefined, repeats: ValueCount): unknown {
+  return isObject(item) ? mergeMap({}, item, objectSchema, repeats) : item;
 }
 
 function keyed(item: unknown, key: string): JsonObject {

@@ -205,4 +205,4 @@ function authorsOf(entries: readonly Entry[]): Write['by'] {
   return { user: all('user'), program: all('program') };
 }
 
-const dependsOn = ({ conditions }: SharedWrite, of: string): boolean => conditions.some(({ key }) => key === of);
+const dependsOn = ({ conditions }: SharedWrite, wantedKey: string): boolean => conditions.some(({ key }) => key === wantedKey);

@@ -53,11 +53,12 @@ export async function bindPod(
 }
 
 function refuseBinding(pod: Pod, name: string): void {
-  const of = { group: '', resource: 'pods/binding' };
-  if (pod.metadata.deletionTimestamp) throw conflict(of, name, `pod ${name} is being deleted, cannot be assigned to a host`);
+  const resource = { group: '', resource: 'pods/binding' };
+  if (pod.metadata.deletionTimestamp)
+    throw conflict(resource, name, `pod ${name} is being deleted, cannot be assigned to a host`);
   if (pod.spec?.nodeName)
-    throw conflict(of, name, `pod ${name} is already assigned to node ${JSON.stringify(pod.spec.nodeName)}`);
-  if (pod.spec?.schedulingGates?.length) throw conflict(of, name, `pod ${name} has non-empty .spec.schedulingGates`);
+    throw conflict(resource, name, `pod ${name} is already assigned to node ${JSON.stringify(pod.spec.nodeName)}`);
+  if (pod.spec?.schedulingGates?.length) throw conflict(resource, name, `pod ${name} has non-empty .spec.schedulingGates`);
 }
 
 function assign(pod: Pod, nodeName: string, now: string): void {

@@ -86,15 +86,15 @@ export class Upstreams {
     const options = { keepAlive: true, maxSockets: socketsMax, maxFreeSockets: idleSocketsMax, timeout: idleMs };
     this.#plain = new http.Agent(options);
     this.#secure = new https.Agent(options);
-    const create = (of: unknown, callback: Callback) => {
-      this.#connect((of as Dialing).server).then(
+    const create = (dialing: unknown, callback: Callback) => {
+      this.#connect((dialing as Dialing).server).then(
         (socket) => callback(null, socket),
         (error: Error) => callback(error),
       );
       return undefined;
     };
     for (const agent of [this.#plain, this.#secure]) {
-      Object.assign(agent, { createConnection: create, getName: (of: unknown) => (of as Dialing).server.key });
+      Object.assign(agent, { createConnection: create, getName: (dialing: unknown) => (dialing as Dialing).server.key });
     }
     upstream.closing.addEventListener('abort', () => [this.#plain, this.#secure].map((agent) => agent.destroy()), { once: true });
   }

@@ -21,14 +21,14 @@ export interface Diagnosis {
   log?: { pod: string; container: string };
 }
 
-/** The response of `kontiki why`. `of` is such as `deployment/web`. */
-export async function diagnosisOf(api: Api, of: string): Promise<Diagnosis> {
+/** The response of `kontiki why`. `subject` is such as `deployment/web`. */
+export async function diagnosisOf(api: Api, subject: string): Promise<Diagnosis> {
   try {
-    const query = new URLSearchParams({ of, namespace: api.namespace });
+    const query = new URLSearchParams({ of: subject, namespace: api.namespace });
     const response = await api.stream('GET', `/kontiki/why?${query}`, undefined, AbortSignal.timeout(responseMsMax));
     return (await json(response)) as Diagnosis;
   } catch (error) {
-    return { text: `cannot diagnose ${of}: ${errorMessage(error)}\n` };
+    return { text: `cannot diagnose ${subject}: ${errorMessage(error)}\n` };
   }
 }
 

@@ -18,8 +18,11 @@ export async function ps(request: Request, options: AccessOptions & { all?: bool
   const deployed = deployedProject(request);
   await withSession(options, async (api) => {
     await checkServices(api, deployed);
-    const of = { namespace: api.namespace, labelSelector: `${projectLabel}=${deployed.project}` };
-    const [containers, { items: services }] = await Promise.all([containersOf(api, deployed), api.client.list(r.services, of)]);
+    const listOptions = { namespace: api.namespace, labelSelector: `${projectLabel}=${deployed.project}` };
+    const [containers, { items: services }] = await Promise.all([
+      containersOf(api, deployed),
+      api.client.list(r.services, listOptions),
+    ]);
     const rows = containers.filter(({ exitCode }) => options.all || exitCode === undefined).map((one) => rowOf(one, services));
     if (isJson) return print(rows);
     const cells = rows.map((row) => [row.pod, row.image, row.service, row.node ?? '', statusText(row), row.ports.join(', ')]);

@@ -50,9 +50,9 @@ async function audit(first: string | undefined, name: string | undefined, { user
   const isJson = wantsJson(options);
   // An unset variable must not turn into "all".
   if (user === '' || options.namespace === '') throw usageError(`--${user === '' ? 'user' : 'namespace'} is empty`);
-  const of = first === undefined ? undefined : objectName(first, name);
-  if (of?.includes('/') === false)
-    throw usageError(`${JSON.stringify(of)} does not name an object: use TYPE/NAME, or for a user: --user ${of}`);
+  const subject = first === undefined ? undefined : objectName(first, name);
+  if (subject?.includes('/') === false)
+    throw usageError(`${JSON.stringify(subject)} does not name an object: use TYPE/NAME, or for a user: --user ${subject}`);
   const untilMs = until === undefined ? undefined : sinceOf(until, Date.now(), '--until');
   const sinceMs = since === undefined ? 0 : Math.max(0, sinceOf(since, Date.now()));
   if (untilMs !== undefined && untilMs <= sinceMs) throw usageError('--until must be after --since');
@@ -62,8 +62,8 @@ async function audit(first: string | undefined, name: string | undefined, { user
   const report = await withApi(
     options,
     (api) => {
-      const namespace = of === undefined ? options.namespace : api.namespace;
-      const query = { ...period, limit, ...(user && { user }), ...(namespace && { namespace }), ...(of && { of }) };
+      const namespace = subject === undefined ? options.namespace : api.namespace;
+      const query = { ...period, limit, ...(user && { user }), ...(namespace && { namespace }), ...(subject && { of: subject }) };
       return api.request<AuditReport>('GET', `${auditPath}?${new URLSearchParams(query)}`);
     },
     { ...source, kubeconfig: presentOf(source.kubeconfig) },

@@ -112,11 +112,16 @@ async function restore(
   { at, yes, dryRun, full, ...options }: RestoreOptions,
 ) {
   if (first === undefined) return withHistory(options, listRecentRestores);
-  const of = objectName(first, name);
+  const subject = objectName(first, name);
   const { except = [], newPorts } = options;
   const given = at === undefined ? undefined : queryOf(momentOf(at, Date.now()));
   await withApi(options, async (api) => {
-    const query = { of, ...(given ?? (await beforeDeletion(api, of))), except, ...(newPorts && { newPorts: 'true' }) };
+    const query = {
+      of: subject,
+      ...(given ?? (await beforeDeletion(api, subject))),
+      except,
+      ...(newPorts && { newPorts: 'true' }),
+    };
     const plan = await request<Restoration>(api, restorationPath, query);
     const { object, steps, clashes = [], withoutData = [], backups = [] } = plan;
     stdout.write(restorePlanText(plan, full === true));
@@ -162,11 +167,13 @@ async function warnOfPlacement(api: Api, { steps }: Restoration): Promise<void> 
   for (const warning of warnings) say(`Warning: ${warning}`, stderr);
 }
 
-async function beforeDeletion(api: Api, of: string): Promise<{ revision: string }> {
-  const { revision } = await request<HistoryMoment>(api, '/kontiki/history/before-deletion', { of }).catch((error: Error) => {
-    if (!isReason(error.cause, 'NotFound')) throw error;
-    throw commandFailed(`${error.message}; to restore it as of a given time: --at 1h`, error);
-  });
+async function beforeDeletion(api: Api, subject: string): Promise<{ revision: string }> {
+  const { revision } = await request<HistoryMoment>(api, '/kontiki/history/before-deletion', { of: subject }).catch(
+    (error: Error) => {
+      if (!isReason(error.cause, 'NotFound')) throw error;
+      throw commandFailed(`${error.message}; to restore it as of a given time: --at 1h`, error);
+    },
+  );
   return { revision: String(revision) };
 }
 

@@ -49,19 +49,22 @@ export const queryOf = (values: Record<string, string | boolean | undefined>) =>
 
 export function showDeletedPodLogs(object: string | undefined, options: PodLogOptions): Promise<void> {
   const isJson = wantsJson(options);
-  const of = object === undefined ? '' : subjectOf(object);
+  const subject = object === undefined ? '' : subjectOf(object);
 
   return withApi(options, async (api) => {
     const { namespace } = api;
     const { deletedNamespace } = options;
-    const found = await api.request<RetainedList>('GET', `${retainedLogsPath}?${queryOf({ namespace, of, deletedNamespace })}`);
+    const found = await api.request<RetainedList>(
+      'GET',
+      `${retainedLogsPath}?${queryOf({ namespace, of: subject, deletedNamespace })}`,
+    );
     const { items, unreachable } = found;
     if (unreachable.length > 0) say(`warning: logs on unreachable nodes are missing: ${unreachable.join(', ')}`, stderr);
     if (options.list) return isJson ? print(found) : stdout.write(podTable(items));
 
     if (items.length === 0) {
       const fix = `--since 1d also shows pods that still exist${deletedNamespace ? '' : ', and --deleted-namespace an earlier namespace of this name'}`;
-      throw commandFailed(`found no logs of deleted pods for ${of} in namespace ${namespace}; ${fix}`);
+      throw commandFailed(`found no logs of deleted pods for ${subject} in namespace ${namespace}; ${fix}`);
     }
     if (items.length > podsShownMax) say(`showing the last ${podsShownMax} of ${items.length} pods; see --list`, stderr);
 

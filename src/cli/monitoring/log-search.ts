@@ -31,7 +31,7 @@ export const isSearch = ({ since, until, grep }: SearchOptions): boolean => (sin
 export function searchLogs(object: string | undefined, options: SearchOptions): Promise<void> {
   const { since, until, grep, ignoreCase, container, tail: tailLines } = options;
   const isJson = wantsJson(options);
-  const of = object && subjectOf(object);
+  const subject = object && subjectOf(object);
   const nowMs = Date.now();
   const sinceMs = since === undefined ? undefined : sinceOf(since, nowMs);
   const untilMs = until === undefined ? undefined : sinceOf(until, nowMs, '--until');
@@ -40,7 +40,7 @@ export function searchLogs(object: string | undefined, options: SearchOptions): 
   return withApi(options, async (api) => {
     const { allNamespaces, deletedNamespace } = options;
     const scope = allNamespaces ? { allNamespaces } : { namespace: api.namespace, deletedNamespace };
-    const query = queryOf({ ...scope, of, container, sinceTime, untilTime, grep, ignoreCase, tailLines });
+    const query = queryOf({ ...scope, of: subject, container, sinceTime, untilTime, grep, ignoreCase, tailLines });
     const result = await api.request<LogSearchResult>('GET', `${logSearchPath}?${query}`);
     const { truncated, containers } = result;
     const lines = truncated && tailLines === undefined ? pageOf(result.lines) : result.lines;
@@ -50,9 +50,9 @@ export function searchLogs(object: string | undefined, options: SearchOptions): 
     // A node that has not searched may have what is not found.
     if (gaps.length === 0 && containers.length === 0) {
       const hints = removalWarnings(result);
-      if (of && hints.length === 0) hints.push('check the spelling');
+      if (subject && hints.length === 0) hints.push('check the spelling');
       if (!allNamespaces) hints.push('-A searches all namespaces, deleted ones too');
-      throw commandFailed([`found no logs of ${of ?? 'any pod'} in ${where}`, ...hints].join('; '));
+      throw commandFailed([`found no logs of ${subject ?? 'any pod'} in ${where}`, ...hints].join('; '));
     }
     if (gaps.length === 0 && container && !containers.includes(container))
       throw commandFailed(`no log of container "${container}": use ${containers.join(', ')}`);

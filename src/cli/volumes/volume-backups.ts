@@ -58,7 +58,7 @@ export async function listBackups(options: VolumeOptions): Promise<void> {
 export async function volumeContent(
   named: string,
   isRaw: boolean,
-  of: BackedUpClaim,
+  claim: BackedUpClaim,
   options: AccessOptions,
   secrets: Secrets,
 ): Promise<VolumeContent> {
@@ -80,11 +80,11 @@ export async function volumeContent(
   const { to, target } = opened;
   const found =
     named === 'latest'
-      ? await explainedLatest(opened, of)
-      : (await listVolumeBackups(target, of)).find(({ name }) => name === named);
+      ? await explainedLatest(opened, claim)
+      : (await listVolumeBackups(target, claim)).find(({ name }) => name === named);
   if (!found) {
-    const fix = whereElse(await listVolumeBackups(target), named, of);
-    throw commandFailed(`${to} has no such backup of PVC ${of.claim} in namespace ${of.namespace}: ${fix}`);
+    const fix = whereElse(await listVolumeBackups(target), named, claim);
+    throw commandFailed(`${to} has no such backup of PVC ${claim.claim} in namespace ${claim.namespace}: ${fix}`);
   }
   return { ...(await backupContent(target, found.path, secrets)), name: `${to}/${found.path}` };
 }
@@ -97,12 +97,12 @@ function whereElse(all: readonly ListedVolumeBackup[], named: string, of: ClaimN
   return `there is one with ${[...choices].slice(0, choicesMax).join(', or with ')}`;
 }
 
-async function explainedLatest(opened: OpenedTarget, of: BackedUpClaim) {
+async function explainedLatest(opened: OpenedTarget, claim: BackedUpClaim) {
   const { target } = opened;
   const clusterId = await opened.clusterId();
   try {
-    const latest = await latestBackup(target, of, clusterId);
-    if (latest) await refuseForeign(target, latest, of.volume, clusterId);
+    const latest = await latestBackup(target, claim, clusterId);
+    if (latest) await refuseForeign(target, latest, claim.volume, clusterId);
     return latest;
   } catch (error) {
     if (!(error instanceof SeveralVolumes)) throw error;

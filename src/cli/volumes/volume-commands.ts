@@ -85,14 +85,14 @@ export function addVolumeCommands(program: Command): void {
     .examples('kontiki volume backup create data data.backup -n shop')
     .action(backup);
   listing('list scheduled volume backups', backups).runs('anywhere').examples('kontiki volume backup list').action(listBackups);
-  const of = ['--of <pvc>', 'PVC whose scheduled backup to use; default: the same name'] as const;
+  const ofOption = ['--of <pvc>', 'PVC whose scheduled backup to use; default: the same name'] as const;
   const inClass = [
     '--class <name>',
     'StorageClass of the new PVC, such as mirrored; default: that of the backed-up PVC, else local',
   ] as const;
   const restoring = `restore a volume backup into a new PVC. ${otherRestores('volume backup restore')}`;
   withRecoveryKey(command('restore <pvc> <file>', restoring, backups))
-    .option(...of)
+    .option(...ofOption)
     .addHelpText('after', scheduledHelp)
     .option('--to <node>', 'node for the volume; default: where its pods fit, preferably this node')
     .option(...inClass)
@@ -109,7 +109,7 @@ export function addVolumeCommands(program: Command): void {
     .option('--to <node>', 'node for the volume; default: where its pods fit, preferably its previous node')
     .option(...inClass)
     .option('--block', 'the file is a raw block volume (volumeMode: Block)')
-    .option(...of)
+    .option(...ofOption)
     .addHelpText('after', importHelp + scheduledHelp)
     .runs('anywhere')
     .examples('kontiki volume import data /mnt/old-disk/volume-file --to node-2')

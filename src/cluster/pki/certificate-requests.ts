@@ -26,7 +26,7 @@ export function certificateSigner(
       // The signature proves possession of the private key. Other libraries in the process may set another default provider.
       if (!request || !(await request.verify(webcrypto as never))) return undefined;
       const names = alternativeNames(x509, request)?.names.items ?? [];
-      const of = (type: string) => names.filter((name) => name.type === type).map(({ value }) => value);
+      const namesOfType = (type: string) => names.filter((name) => name.type === type).map(({ value }) => value);
       const known = ['dns', 'ip', 'email', 'url'];
       // A request with an unknown type of name is not signed.
       if (names.some(({ type }) => !known.includes(type))) return undefined;
@@ -35,10 +35,10 @@ export function certificateSigner(
         // With several common names it would be unclear which one counts.
         commonName: commonNames.length === 1 ? (commonNames[0] ?? '') : '',
         organizations: request.subjectName.getField('O'),
-        dnsNames: of('dns'),
-        ipAddresses: of('ip'),
-        emailAddresses: of('email'),
-        uris: of('url'),
+        dnsNames: namesOfType('dns'),
+        ipAddresses: namesOfType('ip'),
+        emailAddresses: namesOfType('email'),
+        uris: namesOfType('url'),
       };
     },
 

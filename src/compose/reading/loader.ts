@@ -128,8 +128,8 @@ export class Loader {
       if (chain.has(value)) throw new ComposeError(extending.location, `${name} extends itself`);
       chain.set(value, { name, services });
 
-      const of = longFormOf(extending, 'service');
-      const [base, file] = [wordOf(of.get('service')), wordOf(of.get('file'))];
+      const fields = longFormOf(extending, 'service');
+      const [base, file] = [wordOf(fields.get('service')), wordOf(fields.get('file'))];
       if (base === undefined) throw new ComposeError(extending.location, 'extends requires a service');
       [name, from] = [base, extending.location];
       if (file !== undefined) services = this.#servicesIn(resolve(from.dir, file), variables, from);

@@ -73,8 +73,8 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
   for (const [key, value] of whole) {
     if (!known.has(key) && !key.startsWith('x-')) report({ location: value.location, of: key, text: 'is ignored' });
   }
-  const of = (section: (typeof sections)[number]) => fieldsOf(whole.get(section));
-  const all = new Map([...of('services')].filter((entry): entry is [string, Fields] => isFields(entry[1])));
+  const sectionFields = (section: (typeof sections)[number]) => fieldsOf(whole.get(section));
+  const all = new Map([...sectionFields('services')].filter((entry): entry is [string, Fields] => isFields(entry[1])));
   if (all.size === 0) throw new ComposeError({ file }, 'no services are defined');
   const unknown = named.find((service) => !all.has(service));
   if (unknown !== undefined)
@@ -98,10 +98,10 @@ export function readProject(options: ProjectOptions, sources: Sources, report: R
     hosts,
     selected: named.length > 0 ? withDependencies(named, services, hosts) : new Set(services.keys()),
     directory: root,
-    volumes: of('volumes'),
-    networks: of('networks'),
-    secrets: of('secrets'),
-    configs: of('configs'),
+    volumes: sectionFields('volumes'),
+    networks: sectionFields('networks'),
+    secrets: sectionFields('secrets'),
+    configs: sectionFields('configs'),
     variables,
     envFiles: envFiles ?? [],
     budget: loader.budget,

@@ -37,13 +37,13 @@ export function contentsOf(scope: Scope): Mounted[] {
 }
 
 function mountedFile(scope: Scope, item: Value, kind: Kind, uniqueName: (plain: string) => string): Mounted {
-  const of = longFormOf(item, 'source');
+  const fields = longFormOf(item, 'source');
   if (isFields(item)) reportUnknownKeys(scope, item, kind, ['source', 'target', 'uid', 'gid', 'mode']);
-  const source = stringOf(of.get('source') ?? item);
+  const source = stringOf(fields.get('source') ?? item);
   const declared = scope.project[kind].get(source);
   if (!declared) throw new ComposeError(item.location, `${source} is not declared in ${kind}`);
   reportOtherKeys(scope.report, fieldsOf(declared), `${kind}.${source}`, ['name', 'external', 'file', 'content', 'environment']);
-  const target = wordOf(of.get('target')) ?? source;
+  const target = wordOf(fields.get('target')) ?? source;
   const mountPath = target.startsWith('/') ? target : `${kind === 'secrets' ? '/run/secrets/' : '/'}${target}`;
   const external = externalOf(declared);
   const what = kind === 'secrets' ? 'Secret' : 'ConfigMap';
@@ -56,14 +56,14 @@ function mountedFile(scope: Scope, item: Value, kind: Kind, uniqueName: (plain: 
     reportKey(scope, item, kind, `requires an existing ${what} ${name} with the key ${key} in the namespace`);
   }
   const [uid = 0, gid = 0] = ['uid', 'gid'].map((id) => {
-    const word = wordOf(of.get(id)) ?? '0';
+    const word = wordOf(fields.get(id)) ?? '0';
     if (/^\d+$/.test(word)) return Number(word);
-    reportKey(scope, of.get(id)!, `${kind}.${id}`, 'is ignored: use a numeric ID');
+    reportKey(scope, fields.get(id)!, `${kind}.${id}`, 'is ignored: use a numeric ID');
     return 0;
   });
   const bytes = external.isExternal ? undefined : contentOf(scope, declared, source);
   scope.project.budget.spend(bytes?.length ?? 0, item.location);
-  const file = { volumeName, mountPath, bytes, mode: modeOf(of.get('mode')), uid, gid };
+  const file = { volumeName, mountPath, bytes, mode: modeOf(fields.get('mode')), uid, gid };
   if (kind === 'configs' && bytes && hasVariables(scope, declared))
     return copy({ ...file, kind: 'secrets', name: `${name}.config` });
   return copy({ ...file, kind, name });
@@ -85,8 +85,8 @@ function modeOf(value: Value | undefined): number {
 }
 
 function contentOf(scope: Scope, declared: Value, name: string): Buffer {
-  const of = fieldsOf(declared);
-  const [content, variable, file] = [of.get('content'), wordOf(of.get('environment')), of.get('file')];
+  const fields = fieldsOf(declared);
+  const [content, variable, file] = [fields.get('content'), wordOf(fields.get('environment')), fields.get('file')];
   if (content) return Buffer.from(stringOf(content));
   if (variable !== undefined) {
     const value = scope.project.variables(variable);

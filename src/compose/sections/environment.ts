@@ -60,11 +60,11 @@ export const environmentValuesOf = oncePerService((scope): readonly { name: stri
   const variables = (name: string) => project.variables(name) ?? own.get(name);
   const found = new Map<string, string>();
   for (const item of itemsOf(fields.get('env_file'))) {
-    const of = longFormOf(item, 'path');
+    const fields = longFormOf(item, 'path');
     const path = envFilePathOf(scope, item);
-    if (isFalse(of.get('required')) && !sources.find(path)) continue;
+    if (isFalse(fields.get('required')) && !sources.find(path)) continue;
     const bytes = requiredFile(sources, path, item.location);
-    const format = wordOf(of.get('format'));
+    const format = wordOf(fields.get('format'));
     if (format !== undefined && format !== 'raw')
       throw new ComposeError(item.location, `unknown format "${format}": expected raw`);
     const source = {

@@ -24,7 +24,7 @@ export function namedVolume(scope: Scope, item: Value, source: string): { volume
   if (!declared) throw new ComposeError(item.location, `the volume ${source} is not declared`);
   const report = ({ location }: Value, key: string, text: string, isError = false) =>
     scope.report({ location, of: `volumes.${source}${key && `.${key}`}`, text, isError });
-  const of = fieldsOf(declared);
+  const fields = fieldsOf(declared);
   const external = externalOf(declared);
   const name = objectName(external.name ?? source);
   for (const [other, value] of project.volumes) {
@@ -40,13 +40,13 @@ export function namedVolume(scope: Scope, item: Value, source: string): { volume
     report(declared, '', `requires an existing PersistentVolumeClaim ${name} in the namespace`);
     return { volume };
   }
-  reportOtherKeys(scope.report, of, `volumes.${source}`, ['name', 'external', 'driver', 'driver_opts']);
-  const driver = wordOf(of.get('driver')) ?? 'local';
+  reportOtherKeys(scope.report, fields, `volumes.${source}`, ['name', 'external', 'driver', 'driver_opts']);
+  const driver = wordOf(fields.get('driver')) ?? 'local';
   if (driver !== 'local') {
-    report(of.get('driver')!, 'driver', `the volume driver ${driver} is not supported: ${ownClaim}`, true);
+    report(fields.get('driver')!, 'driver', `the volume driver ${driver} is not supported: ${ownClaim}`, true);
     return { volume };
   }
-  const options = fieldsOf(of.get('driver_opts'));
+  const options = fieldsOf(fields.get('driver_opts'));
   const [type, device] = [wordOf(options.get('type')), wordOf(options.get('device'))];
   const mountOptions = (wordOf(options.get('o')) ?? '').split(',').filter(Boolean);
   const option = (key: string) => mountOptions.find((one) => one.startsWith(`${key}=`))?.slice(key.length + 1);
@@ -79,7 +79,7 @@ export function namedVolume(scope: Scope, item: Value, source: string): { volume
     return { volume: { name, hostPath: { path, type: 'DirectoryOrCreate' } } };
   }
   if (type !== undefined || device !== undefined) {
-    report(of.get('driver_opts')!, 'driver_opts', `a volume of type ${type ?? 'none'} is not supported: ${ownClaim}`, true);
+    report(fields.get('driver_opts')!, 'driver_opts', `a volume of type ${type ?? 'none'} is not supported: ${ownClaim}`, true);
     return { volume };
   }
   reportOptions([]);

@@ -68,12 +68,12 @@ function shortParts(item: Value): Parts {
 }
 
 function long(scope: Scope, item: Value): Parts {
-  const of = fieldsOf(item);
+  const fields = fieldsOf(item);
   reportUnknownKeys(scope, item, 'ports', ['host_ip', 'published', 'target', 'protocol', 'mode', 'name', 'app_protocol']);
-  const target = wordOf(of.get('target'));
+  const target = wordOf(fields.get('target'));
   if (target === undefined) throw new ComposeError(item.location, 'a port requires a target');
-  const [address, published] = [wordOf(of.get('host_ip')), wordOf(of.get('published'))];
-  return { address, published, target, protocol: wordOf(of.get('protocol')) ?? 'tcp' };
+  const [address, published] = [wordOf(fields.get('host_ip')), wordOf(fields.get('published'))];
+  return { address, published, target, protocol: wordOf(fields.get('protocol')) ?? 'tcp' };
 }
 
 function rangeOf(item: Value, text: string): number[] {

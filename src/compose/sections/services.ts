@@ -77,17 +77,17 @@ function hasVirtualIp(scope: Scope): boolean {
   return !(isJob(scope) && isAwaited(scope));
 }
 
-function virtualIpService(of: string): Service {
+function virtualIpService(service: string): Service {
   // With two dashes, it could be the prefixed name of a service "vip".
-  let name = `${of}---vip`;
+  let name = `${service}---vip`;
   if (name.length > nameLengthMax) {
-    const suffix = `-${createHash('sha256').update(of).digest('hex').slice(0, 8)}---vip`;
-    name = of.slice(0, nameLengthMax - suffix.length) + suffix;
+    const suffix = `-${createHash('sha256').update(service).digest('hex').slice(0, 8)}---vip`;
+    name = service.slice(0, nameLengthMax - suffix.length) + suffix;
   }
 
   // The API allocates no cluster IP without a port.
   const spec = { ports: [{ name: 'all', port: 1, protocol: 'TCP' }] };
-  return { apiVersion: 'v1', kind: 'Service', metadata: { name, annotations: { [virtualIpOfAnnotation]: of } }, spec };
+  return { apiVersion: 'v1', kind: 'Service', metadata: { name, annotations: { [virtualIpOfAnnotation]: service } }, spec };
 }
 
 /** A program may bind to its own name. Replicas find each other by it, but a health check must never ask another pod. */

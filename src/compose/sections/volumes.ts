@@ -161,20 +161,20 @@ const longKeys = {
 };
 
 function longForm(scope: Scope, item: Value): Wanted {
-  const of = fieldsOf(item);
+  const fields = fieldsOf(item);
   reportUnknownKeys(scope, item, 'volumes', ['type', 'source', 'target', 'read_only', 'consistency', ...Object.keys(longKeys)]);
-  for (const [key, read] of Object.entries(longKeys)) reportUnknownKeys(scope, of.get(key), `volumes.${key}`, read);
-  const target = wordOf(of.get('target'));
+  for (const [key, read] of Object.entries(longKeys)) reportUnknownKeys(scope, fields.get(key), `volumes.${key}`, read);
+  const target = wordOf(fields.get('target'));
   if (target === undefined) throw new ComposeError(item.location, 'a volume requires a target');
   return {
-    type: wordOf(of.get('type')) ?? 'volume',
-    source: wordOf(of.get('source')),
+    type: wordOf(fields.get('type')) ?? 'volume',
+    source: wordOf(fields.get('source')),
     target,
-    readOnly: isTrue(of.get('read_only')),
-    subPath: wordOf(at(of, 'volume', 'subpath') ?? at(of, 'image', 'subpath')),
-    noCopy: isTrue(at(of, 'volume', 'nocopy')),
-    propagation: wordOf(at(of, 'bind', 'propagation')),
-    mustExist: isFalse(at(of, 'bind', 'create_host_path')),
-    bytes: bytesOf(at(of, 'tmpfs', 'size')),
+    readOnly: isTrue(fields.get('read_only')),
+    subPath: wordOf(at(fields, 'volume', 'subpath') ?? at(fields, 'image', 'subpath')),
+    noCopy: isTrue(at(fields, 'volume', 'nocopy')),
+    propagation: wordOf(at(fields, 'bind', 'propagation')),
+    mustExist: isFalse(at(fields, 'bind', 'create_host_path')),
+    bytes: bytesOf(at(fields, 'tmpfs', 'size')),
   };
 }

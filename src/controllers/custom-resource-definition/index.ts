@@ -86,8 +86,8 @@ export function customResourceDefinitionController(context: ControllerContext): 
     const { name, finalizers = [] } = definition.metadata;
     if (!finalizers.includes(cleanupFinalizer)) return;
     if (!isEstablished(definition)) return release(definition, 'NeverEstablished', signal);
-    const reportProgress = (of: CustomResourceDefinition) =>
-      writeStatus(of, terminatingStatus(of, 'InstanceDeletionInProgress', clock.wallMs()), signal);
+    const reportProgress = (crd: CustomResourceDefinition) =>
+      writeStatus(crd, terminatingStatus(crd, 'InstanceDeletionInProgress', clock.wallMs()), signal);
     // Keep an earlier run's condition until this one has a result: each change would trigger another run at once.
     const hasBegun = conditionOf(definition, 'Terminating')?.status === 'True';
     const started = hasBegun ? definition : await reportProgress(definition);

@@ -43,7 +43,10 @@ export function podDecisions({ type, object, previous }: Change<Pod>, around: Po
 
 function restarts({ status }: Pod, { status: before }: Pod): Decision[] {
   if (status?.containerStatuses === before?.containerStatuses) return [];
-  const all = (of: Pod['status']): ContainerStatus[] => [...(of?.initContainerStatuses ?? []), ...(of?.containerStatuses ?? [])];
+  const all = (podStatus: Pod['status']): ContainerStatus[] => [
+    ...(podStatus?.initContainerStatuses ?? []),
+    ...(podStatus?.containerStatuses ?? []),
+  ];
   const counts = new Map(all(before).map(({ name, restartCount }) => [name, restartCount]));
   return all(status).flatMap(({ name, restartCount, lastState }): Decision[] => {
     if (restartCount <= (counts.get(name) ?? 0)) return [];

@@ -56,6 +56,6 @@ export function mayOvercount({ metadata, status }: ReplicaSet): boolean {
   return specsBehind > 1 && (status?.availableReplicas ?? 0) > 0;
 }
 
-export function sum(replicaSets: readonly ReplicaSet[], of: (replicaSet: ReplicaSet) => number): number {
-  return replicaSets.reduce((total, replicaSet) => total + of(replicaSet), 0);
+export function sum(replicaSets: readonly ReplicaSet[], countOf: (replicaSet: ReplicaSet) => number): number {
+  return replicaSets.reduce((total, replicaSet) => total + countOf(replicaSet), 0);
 }

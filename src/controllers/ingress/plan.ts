@@ -17,9 +17,10 @@ import type { Cause, RoutingProblem } from '../../routing/problems.ts';
 export function publicAddresses(nodes: readonly Node[]): string[] {
   const ready = nodes.filter(isReady);
   const found = ready.flatMap(({ status }) => {
-    const of = (wanted: string) => (status?.addresses ?? []).flatMap(({ type, address }) => (type === wanted ? address : []));
-    const external = of('ExternalIP');
-    return external.length > 0 ? external : of('InternalIP');
+    const addressesOfType = (wanted: string) =>
+      (status?.addresses ?? []).flatMap(({ type, address }) => (type === wanted ? address : []));
+    const external = addressesOfType('ExternalIP');
+    return external.length > 0 ? external : addressesOfType('InternalIP');
   });
   return [...new Set(found)].sort();
 }

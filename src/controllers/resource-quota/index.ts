@@ -52,17 +52,17 @@ export function resourceQuotaController(context: ControllerContext): Controller 
     return watchCustomKinds(context, { follow: watchSource, reconsider, forget: () => undefined }, signal);
   }
 
-  function listen(of: GroupResource, informer: Informer<KubeObject>): void {
+  function listen(resource: GroupResource, informer: Informer<KubeObject>): void {
     informer.onChange(({ type, object, previous }) => {
-      const affected = counting(of, object.metadata.namespace);
+      const affected = counting(resource, object.metadata.namespace);
       if (affected.length > 0 && mayReduceUsage(type, object, previous)) affected.forEach(recount);
     });
-    informer.onMissed(() => counting(of).forEach(recount));
+    informer.onMissed(() => counting(resource).forEach(recount));
   }
 
   /** The objects that count; those of all namespaces if none is given. */
-  function counting(of: GroupResource, namespace?: string): KubeObject[] {
-    return quotas.list(namespace).filter((quota) => counts(quota, of));
+  function counting(resource: GroupResource, namespace?: string): KubeObject[] {
+    return quotas.list(namespace).filter((quota) => counts(quota, resource));
   }
 
   function recount(quota: KubeObject): void {
@@ -75,9 +75,9 @@ export function resourceQuotaController(context: ControllerContext): Controller 
       const quota = await client.get(r.resourceQuotas, name, { namespace, signal });
       const found = new Map<string, readonly KubeObject[]>();
       let unread: unknown;
-      for (const of of countedResources(quota.spec?.hard ?? {})) {
+      for (const resource of countedResources(quota.spec?.hard ?? {})) {
         try {
-          found.set(textOf(of), await list(of, namespace, signal));
+          found.set(textOf(resource), await list(resource, namespace, signal));
         } catch (error) {
           signal.throwIfAborted();
           unread ??= error;
@@ -85,7 +85,7 @@ export function resourceQuotaController(context: ControllerContext): Controller 
       }
       const readMs = [...found.values()].reduce((sum, { length }) => sum + length * readMsEach, 0);
       controller.queue.took(key, readMs);
-      const plan = planQuota(quota, (of) => found.get(textOf(of)), clock.wallMs());
+      const plan = planQuota(quota, (resource) => found.get(textOf(resource)), clock.wallMs());
       controller.queue.addAfter(key, plan.recountInMs);
       if (sameStatus(plan.status, quota.status)) {
         // Without a write, no conflict shows that admission has added usage meanwhile.

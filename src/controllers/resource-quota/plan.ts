@@ -58,8 +58,8 @@ export function planQuota(
   nowMs: number,
 ): QuotaPlan {
   let recountInMs = recountMs;
-  const watched = (of: GroupResource) => {
-    const objects = objectsOf(of) ?? [];
+  const watched = (resource: GroupResource) => {
+    const objects = objectsOf(resource) ?? [];
     for (const { metadata } of objects) {
       if (!metadata.deletionTimestamp) continue;
       const dueMs = Date.parse(metadata.deletionTimestamp) + (metadata.deletionGracePeriodSeconds ?? 0) * 1000;
@@ -69,8 +69,8 @@ export function planQuota(
   };
   const used = countUsage(quota, watched, nowMs);
   for (const name of Object.keys(used)) {
-    const of = countedResource(name);
-    if (name === stateBytesQuota || isNeverCounted(of) || objectsOf(of)) continue;
+    const resource = countedResource(name);
+    if (name === stateBytesQuota || isNeverCounted(resource) || objectsOf(resource)) continue;
     const before = quota.status?.used?.[name];
     if (before === undefined) delete used[name];
     else used[name] = before;

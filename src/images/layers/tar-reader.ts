@@ -89,7 +89,7 @@ export class TarReader {
       metadata.complete(header);
       this.#path = header.path;
       this.#begin(header.sizeBytes);
-      const sparse = yield* readSparseFile(header, block, metadata.records, (of) => this.#read(of, blockBytes));
+      const sparse = yield* readSparseFile(header, block, metadata.records, (section) => this.#read(section, blockBytes));
       if (sparse && sparse.storedBytes !== this.#bodyBytes)
         throw new TarError('the size of a sparse file does not match its map');
       if (sparse) Object.assign(header, { type: '0', sparse, sizeBytes: this.#bodyBytes });
@@ -103,8 +103,8 @@ export class TarReader {
     this.#padding = paddingBytes(sizeBytes);
   }
 
-  *#read(of: 'body' | 'headers', length: number): Reading<Buffer> {
-    if (of === 'body') this.#bodyBytes -= length;
+  *#read(section: 'body' | 'headers', length: number): Reading<Buffer> {
+    if (section === 'body') this.#bodyBytes -= length;
     const bytes = this.#bodyBytes < 0 ? undefined : yield* this.#exactly(length);
     if (!bytes) throw cutOff();
     return bytes;

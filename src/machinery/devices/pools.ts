@@ -72,12 +72,12 @@ function addCounters(to: NanoAmounts, set: string, counters: Record<string, { va
 }
 
 /** A rule without a selector matches no device; one with an empty selector matches all. */
-function ruleMatches({ spec }: DeviceTaintRule, of: ResourceSlice['spec'], device: Device): boolean {
+function ruleMatches({ spec }: DeviceTaintRule, slice: ResourceSlice['spec'], device: Device): boolean {
   const { deviceSelector: selector } = spec;
   if (!selector) return false;
   return (
-    (selector.driver ?? of.driver) === of.driver &&
-    (selector.pool ?? of.pool.name) === of.pool.name &&
+    (selector.driver ?? slice.driver) === slice.driver &&
+    (selector.pool ?? slice.pool.name) === slice.pool.name &&
     (selector.device ?? device.name) === device.name
   );
 }

@@ -92,7 +92,7 @@ export function parseDocument({ text, line, objectsMax }: DocumentRequest): Pars
 }
 
 function contentOf(value: unknown): ParsedDocument['content'] {
-  const count = (of: object, pattern: RegExp) => Object.keys(of).filter((key) => pattern.test(key)).length;
+  const count = (object: object, pattern: RegExp) => Object.keys(object).filter((key) => pattern.test(key)).length;
   const isOther = (one: unknown) =>
     isObject(one) &&
     count(one, /^(?:apiVersion|kind|metadata|spec|items)$/i) < 2 &&

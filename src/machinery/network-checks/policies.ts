@@ -105,7 +105,7 @@ export const checkPolicy = once((given: NetworkPolicy): CheckedPolicy => {
   return { object: typed as NetworkPolicy, problem, entries };
 });
 
-const sum = <T>(items: readonly T[], of: (item: T) => number) => items.reduce((total, item) => total + of(item), 0);
+const sum = <T>(items: readonly T[], countOf: (item: T) => number) => items.reduce((total, item) => total + countOf(item), 0);
 
 function entriesOf({ spec }: NetworkPolicy): number {
   const ingress = (spec?.ingress ?? []) as NetworkPolicyIngressRule[];

@@ -72,7 +72,7 @@ export function countedResources(hard: Amounts): GroupResource[] {
   const all = Object.keys(hard)
     .filter((name) => name !== stateBytesQuota)
     .map(countedResource)
-    .filter((of) => !isNeverCounted(of));
+    .filter((resource) => !isNeverCounted(resource));
   const text = ({ group, resource }: GroupResource) => `${group}/${resource}`;
   return [...new Map(all.map((each) => [text(each), each])).values()];
 }
@@ -86,10 +86,10 @@ export function countUsage(
   const hard = quota.spec?.hard ?? {};
   /** How often each amount occurs, since there are many objects but few different amounts. */
   const counts = new Map(Object.keys(hard).map((name) => [name, new Map<string, number>()]));
-  for (const of of countedResources(hard)) {
-    for (const object of objectsOf(of)) {
-      if (!inScopes(quota, of, object)) continue;
-      for (const [name, amount] of Object.entries(usageOf(of, object, nowMs))) {
+  for (const resource of countedResources(hard)) {
+    for (const object of objectsOf(resource)) {
+      if (!inScopes(quota, resource, object)) continue;
+      for (const [name, amount] of Object.entries(usageOf(resource, object, nowMs))) {
         const seen = counts.get(name);
         seen?.set(amount, (seen.get(amount) ?? 0) + 1);
       }

@@ -16,9 +16,9 @@ export interface NamespaceScope {
 export const isInScope = ({ name, uid, exceptUid }: NamespaceScope, namespace: string, namespaceUid: string): boolean =>
   uid === undefined ? (name ?? namespace) === namespace && namespaceUid !== exceptUid : namespaceUid === uid;
 
-/** `of`: KIND/NAME of pods and workloads. An empty list selects all pods. */
-export const isSelected = ({ name, owners }: Pick<RetainedPod, 'name' | 'owners'>, of: readonly string[]): boolean =>
-  of.length === 0 || of.some((subject) => subject === `pod/${name}` || owners.includes(subject));
+/** `subjects`: KIND/NAME of pods and workloads. An empty list selects all pods. */
+export const isSelected = ({ name, owners }: Pick<RetainedPod, 'name' | 'owners'>, subjects: readonly string[]): boolean =>
+  subjects.length === 0 || subjects.some((subject) => subject === `pod/${name}` || owners.includes(subject));
 
 export interface RetainedRun {
   container: string;

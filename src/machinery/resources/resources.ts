@@ -157,8 +157,8 @@ export const customResourceDefinitions = resource<CustomResourceDefinition>(
 );
 
 /** `apps/v1`, or `v1` for the core group. */
-export function apiVersionOf(of: { group: string; version: string }): string {
-  return of.group ? `${of.group}/${of.version}` : of.version;
+export function apiVersionOf(resource: { group: string; version: string }): string {
+  return resource.group ? `${resource.group}/${resource.version}` : resource.version;
 }
 
 /** The custom resources of a CRD, in their storage version. */

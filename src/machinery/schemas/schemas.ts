@@ -89,8 +89,8 @@ export function schemasDigest(): Buffer {
 }
 
 /** Ignores inherited properties, so that a field called `constructor` is unknown like any other. */
-export function fieldOf(of: Schema | undefined, name: string): FieldSchema | undefined {
-  return of && Object.hasOwn(of.fields, name) ? of.fields[name] : undefined;
+export function fieldOf(objectSchema: Schema | undefined, name: string): FieldSchema | undefined {
+  return objectSchema && Object.hasOwn(objectSchema.fields, name) ? objectSchema.fields[name] : undefined;
 }
 
 export interface CheckResult {
@@ -181,18 +181,18 @@ class Checker {
       this.#fail(this.#words.mismatch({ value, goType, form, struct, goPath }), location);
   }
 
-  object(value: unknown, of: Schema, location: FieldLocation): void {
+  object(value: unknown, objectSchema: Schema, location: FieldLocation): void {
     if (value === null || value === undefined) return;
-    if (!isObject(value)) this.#mismatch(value, location, of.name.split('.').slice(1).join('.'), 'struct');
+    if (!isObject(value)) this.#mismatch(value, location, objectSchema.name.split('.').slice(1).join('.'), 'struct');
     else if (location.depth > jsonDepthMax) this.#fail(tooDeepText, location);
-    else this.#fields(value, of, location);
+    else this.#fields(value, objectSchema, location);
   }
 
-  #fields(value: Record<string, unknown>, of: Schema, location: FieldLocation): void {
-    const struct = of.name.slice(of.name.lastIndexOf('.') + 1);
+  #fields(value: Record<string, unknown>, objectSchema: Schema, location: FieldLocation): void {
+    const struct = objectSchema.name.slice(objectSchema.name.lastIndexOf('.') + 1);
     for (const name in value) {
       const member = value[name];
-      const field = fieldOf(of, name);
+      const field = fieldOf(objectSchema, name);
       if (member === null || (field?.omitEmpty && isEmpty(member))) this.result.hasEmpty = true;
       // Most fields are plain text, and need no path for errors.
       if (field && isPlainText(member, field) && !field.container) continue;
@@ -242,8 +242,8 @@ class Checker {
         if (field.schemaOr) this.#alternative(value, field, location);
         return;
       case 'object': {
-        const of = schema(field.ref!);
-        if (of) this.object(value, of, location);
+        const objectSchema = schema(field.ref!);
+        if (objectSchema) this.object(value, objectSchema, location);
         return;
       }
       case 'int32':
@@ -300,8 +300,8 @@ class Checker {
 /** Checks decoded JSON against a schema. Without such a schema there are no errors, since custom resources are checked elsewhere. */
 export function checkObject(object: unknown, schemaName: string, words = decoderWords): CheckResult {
   const checker = new Checker(words);
-  const of = schema(schemaName);
-  if (of) checker.object(object, of, { path: '', goPath: '', struct: '', depth: 0 });
+  const objectSchema = schema(schemaName);
+  if (objectSchema) checker.object(object, objectSchema, { path: '', goPath: '', struct: '', depth: 0 });
   return checker.result;
 }
 
@@ -325,8 +325,8 @@ function pruneValue(value: unknown, field: FieldSchema): void {
   const actual = field.schemaOr && alternativeOf(value, field);
   if (actual?.container) pruneMembers(value as unknown[], actual);
   else if (actual) pruneValue(value, actual);
-  const of = field.type === 'object' ? schema(field.ref!) : undefined;
-  if (of && isObject(value)) pruneMap(value, of);
+  const objectSchema = field.type === 'object' ? schema(field.ref!) : undefined;
+  if (objectSchema && isObject(value)) pruneMap(value, objectSchema);
 }
 
 function pruneMembers(holder: Record<string, unknown> | unknown[], field: FieldSchema): void {
@@ -336,9 +336,9 @@ function pruneMembers(holder: Record<string, unknown> | unknown[], field: FieldS
   }
 }
 
-function pruneMap(value: Record<string, unknown>, of: Schema): void {
+function pruneMap(value: Record<string, unknown>, objectSchema: Schema): void {
   for (const [name, member] of Object.entries(value)) {
-    const field = fieldOf(of, name);
+    const field = fieldOf(objectSchema, name);
     if (!field || member === null || member === undefined || (field.omitEmpty && isEmpty(member))) delete value[name];
     else if (field.schemaOr && !field.container && !alternativeOf(member, field)) delete value[name];
     else if (!field.container) pruneValue(member, field);
@@ -353,6 +353,6 @@ function pruneMap(value: Record<string, unknown>, of: Schema): void {
  * Kubernetes leaves out, and replaces a null in a list or map by the type's zero value. Call it only if checkObject found no type errors.
  */
 export function pruneUnknown(object: unknown, schemaName: string): void {
-  const of = schema(schemaName);
-  if (of && isObject(object)) pruneMap(object, of);
+  const objectSchema = schema(schemaName);
+  if (objectSchema && isObject(object)) pruneMap(object, objectSchema);
 }

@@ -122,8 +122,8 @@ export function isQualifiedName(value: string): string[] {
   const name = parts[parts.length - 1]!;
   if (parts.length === 2) {
     const prefix = parts[0]!;
-    const of = prefix === '' ? [empty] : isDns1123Subdomain(prefix);
-    problems.push(...of.map((problem) => `prefix part ${problem}`));
+    const prefixProblems = prefix === '' ? [empty] : isDns1123Subdomain(prefix);
+    problems.push(...prefixProblems.map((problem) => `prefix part ${problem}`));
   }
   if (name === '') problems.push(`name part ${empty}`);
   else if (name.length > labelLengthMax) problems.push(`name part ${tooLong(labelLengthMax)}`);

@@ -120,25 +120,35 @@ export function writeUnconfirmed(): StatusError {
   return failure(503, 'ServiceUnavailable', 'the write was not confirmed by a quorum; it may still take effect', details);
 }
 
-export function notFound(of: GroupResource, name: string): StatusError {
-  return failure(404, 'NotFound', `${qualified(of)} "${name}" not found`, detailsOf(of, name));
+export function notFound(resource: GroupResource, name: string): StatusError {
+  return failure(404, 'NotFound', `${qualified(resource)} "${name}" not found`, detailsOf(resource, name));
 }
 
 /** `generated`: the server chose the name. `leaving`: the existing object is being deleted. */
-export function alreadyExists(of: GroupResource, name: string, { generated = false, leaving = false } = {}): StatusError {
+export function alreadyExists(resource: GroupResource, name: string, { generated = false, leaving = false } = {}): StatusError {
   const before = leaving ? 'object is being deleted: ' : '';
   const after = generated ? ', the server was not able to generate a unique name for the object' : '';
-  const details = { ...detailsOf(of, name), ...(generated ? { retryAfterSeconds: 1 } : {}) };
-  return failure(409, 'AlreadyExists', `${before}${qualified(of)} "${name}" already exists${after}`, details);
+  const details = { ...detailsOf(resource, name), ...(generated ? { retryAfterSeconds: 1 } : {}) };
+  return failure(409, 'AlreadyExists', `${before}${qualified(resource)} "${name}" already exists${after}`, details);
 }
 
-export function conflict(of: GroupResource, name: string, why = modifiedMessage): StatusError {
-  return failure(409, 'Conflict', `Operation cannot be fulfilled on ${qualified(of)} "${name}": ${why}`, detailsOf(of, name));
+export function conflict(resource: GroupResource, name: string, why = modifiedMessage): StatusError {
+  return failure(
+    409,
+    'Conflict',
+    `Operation cannot be fulfilled on ${qualified(resource)} "${name}": ${why}`,
+    detailsOf(resource, name),
+  );
 }
 const modifiedMessage = 'the object has been modified; please apply your changes to the latest version and try again';
 
-export function forbidden(of: GroupResource, name: string, why: string): StatusError {
-  return failure(403, 'Forbidden', `${qualified(of)}${name ? ` "${name}"` : ''} is forbidden: ${why}`, detailsOf(of, name));
+export function forbidden(resource: GroupResource, name: string, why: string): StatusError {
+  return failure(
+    403,
+    'Forbidden',
+    `${qualified(resource)}${name ? ` "${name}"` : ''} is forbidden: ${why}`,
+    detailsOf(resource, name),
+  );
 }
 
 export function expired(message: string): StatusError {

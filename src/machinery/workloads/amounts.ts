@@ -9,7 +9,7 @@ export function numberIn(value: number | string): number {
 }
 
 /** `25%` of a total, or a plain number; never negative. */
-export function amountOf(value: string | number, of: number, round: (value: number) => number): number {
+export function amountOf(value: string | number, total: number, round: (value: number) => number): number {
   const number = Math.max(0, numberIn(value));
-  return isPercentage(value) ? round((number * of) / 100) : number;
+  return isPercentage(value) ? round((number * total) / 100) : number;
 }

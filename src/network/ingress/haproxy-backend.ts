@@ -147,14 +147,14 @@ function mirrorLines(mirrors: readonly Mirror[], settings: Pick<HaproxySettings,
   ];
 }
 
-function changeLine({ verb, name, value, from, when }: HeaderChange, of: 'req' | 'res'): string {
+function changeLine({ verb, name, value, from, when }: HeaderChange, direction: 'req' | 'res'): string {
   // Unlike http-response, these rules also see haproxy's own responses, such as a 401 or a redirect.
-  const start = `http-${of === 'req' ? 'request' : 'after-response'} ${verb}-header ${word(name)}`;
+  const start = `http-${direction === 'req' ? 'request' : 'after-response'} ${verb}-header ${word(name)}`;
   if (verb === 'del') return start;
-  if (from) return `${start} %[${of}.fhdr(${from})] if { ${of}.fhdr(${from}) -m found }`;
+  if (from) return `${start} %[${direction}.fhdr(${from})] if { ${direction}.fhdr(${from}) -m found }`;
   // A line break in a value would start another header.
   const text = value ? format(value.replace(/\p{Cc}+/gu, ' ')) : emptyFormat;
-  const test = when && ` ${when === 'present' ? 'if' : 'unless'} { ${of}.fhdr(${name}) -m found }`;
+  const test = when && ` ${when === 'present' ? 'if' : 'unless'} { ${direction}.fhdr(${name}) -m found }`;
   return `${start} ${text}${test ?? ''}`;
 }
 

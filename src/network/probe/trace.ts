@@ -53,8 +53,8 @@ export async function trace(executor: Executor, traced: Traced, signal: AbortSig
 }
 
 function traceRules({ ownIps, nodeIps, tunnelPorts }: Traced): string {
-  const of = (ip: string) => (familyOf(ip) === 'IPv4' ? 'ip' : 'ip6');
-  const ends = (ips: readonly string[]) => ips.flatMap((ip) => [`${of(ip)} saddr ${ip}`, `${of(ip)} daddr ${ip}`]);
+  const nftFamily = (ip: string) => (familyOf(ip) === 'IPv4' ? 'ip' : 'ip6');
+  const ends = (ips: readonly string[]) => ips.flatMap((ip) => [`${nftFamily(ip)} saddr ${ip}`, `${nftFamily(ip)} daddr ${ip}`]);
   const lines = [`add table ${table}`, `delete table ${table}`, `add table ${table}`];
   for (const hook of hooks) {
     for (const [position, priority] of Object.entries(priorities)) {
@@ -73,7 +73,8 @@ function traceRules({ ownIps, nodeIps, tunnelPorts }: Traced): string {
       }
       if (hook === 'forward') continue;
       const side = hook === 'prerouting' || hook === 'input' ? 'saddr' : 'daddr';
-      for (const port of tunnelPorts) for (const ip of nodeIps) watch(`${of(ip)} ${side} ${ip} udp dport ${port}`, String(port));
+      for (const port of tunnelPorts)
+        for (const ip of nodeIps) watch(`${nftFamily(ip)} ${side} ${ip} udp dport ${port}`, String(port));
     }
   }
   return `${lines.join('\n')}\n`;

@@ -68,36 +68,36 @@ const backupsOf = async (target: BackupTarget, name: ClaimName) =>
 /** Undefined if the PVC's name has no backups. Throws RestoreError if the user must choose. */
 export async function latestBackup(
   target: BackupTarget,
-  of: BackedUpClaim,
+  claim: BackedUpClaim,
   clusterId?: string,
 ): Promise<OrderedVolumeBackup | undefined> {
-  const all = await backupsOf(target, of);
+  const all = await backupsOf(target, claim);
   if (all.length === 0) return undefined;
 
-  const latest = latestOfOneVolume(all, of, clusterId);
-  if (!latest) throw new SeveralVolumes(of.claim, all);
+  const latest = latestOfOneVolume(all, claim, clusterId);
+  if (!latest) throw new SeveralVolumes(claim.claim, all);
 
-  const mismatch = of.neighbors && (await otherMoment(target, latest, of.neighbors));
+  const mismatch = claim.neighbors && (await otherMoment(target, latest, claim.neighbors));
   if (mismatch) {
     const fix = 'instead of latest, pass names from kontiki volume backup list; those of one moment begin with the same time';
-    throw failed(`the latest backup of PVC ${of.claim} is ${latest.name}, but ${mismatch}: ${fix}`);
+    throw failed(`the latest backup of PVC ${claim.claim} is ${latest.name}, but ${mismatch}: ${fix}`);
   }
   return latest;
 }
 
-function latestOfOneVolume(all: readonly OrderedVolumeBackup[], of: BackedUpClaim, clusterId: string | undefined) {
-  const volume = of.volume ?? of.deletedVolume;
+function latestOfOneVolume(all: readonly OrderedVolumeBackup[], claim: BackedUpClaim, clusterId: string | undefined) {
+  const volume = claim.volume ?? claim.deletedVolume;
   // Until its first backup after an import, a volume has those from before the import.
   const own = (volume ? seriesHistoryOf(volume) : []).map((ids) => all.filter(({ series }) => ids.includes(series)));
   const latest = own.find(({ length }) => length > 0)?.at(-1);
-  if (of.isExact) return latest;
+  if (claim.isExact) return latest;
 
   const newest = all.at(-1)!;
   if (all.every(({ series }) => series === newest.series)) return newest;
 
   // The owner of a restored volume has already chosen it over the earlier ones.
   if (volume && latest) {
-    const isChosen = hasRestoredData(volume) || of.volume?.metadata.annotations?.[awaitsBackup] !== undefined;
+    const isChosen = hasRestoredData(volume) || claim.volume?.metadata.annotations?.[awaitsBackup] !== undefined;
     return isChosen || own.flat().length === all.length ? latest : undefined;
   }
 

@@ -34,14 +34,15 @@ export function signInBy(
   if (others.length > 0) return invalid('Only one external auth filter is allowed');
   if (group !== traefikGroups[0] || kind !== 'Middleware')
     return invalid(`Filter ${kind ?? guard.type} is not supported: use a ${traefikGroups[0]} Middleware`);
-  const of = `Middleware ${namespace}/${name}`;
+  const subject = `Middleware ${namespace}/${name}`;
   const found = view.middlewares?.find(({ metadata }) => metadata.name === name && metadata.namespace === namespace);
-  if (!found) return { reason: 'BackendNotFound', message: `${of} does not exist` };
+  if (!found) return { reason: 'BackendNotFound', message: `${subject} does not exist` };
   const { forwardAuth: fields, ...more } = found.spec ?? {};
-  if (!fields || Object.keys(more).length > 0) return invalid(`${of} cannot be used as a filter: only forwardAuth is supported`);
+  if (!fields || Object.keys(more).length > 0)
+    return invalid(`${subject} cannot be used as a filter: only forwardAuth is supported`);
   const draft = draftFor(namespace);
   const problem = refusalOf(() => forwardAuth(fieldsIn(fields), draft, namespace));
-  if (problem || !draft.signIn) return invalid(`${of} ${problem}`);
+  if (problem || !draft.signIn) return invalid(`${subject} ${problem}`);
   const request = signInOf(draft.signIn, namespace, (where, service) => view.service(where, service));
   if (request.problem) return { reason: 'BackendNotFound', message: request.problem };
   // The rule's backend may be in another namespace.

@@ -336,8 +336,8 @@ function ruleType(value: string, options: Draft): boolean {
 }
 
 /** `NAME:VALUE||NAME:VALUE` */
-function pairs(of: 'request' | 'response'): Reader {
-  return (value, draft) => v.headers(of)(value.replaceAll('||', '\n'), draft);
+function pairs(direction: 'request' | 'response'): Reader {
+  return (value, draft) => v.headers(direction)(value.replaceAll('||', '\n'), draft);
 }
 
 /** Traefik's Kubernetes CRD provider. It has others, such as files. */

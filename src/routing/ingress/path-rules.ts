@@ -88,8 +88,11 @@ function addPath(table: Table, ingress: Ingress, path: RulePath): Route[] | Refu
 
   const owner = claimPath(table, ingress, path, match);
   if (owner && owner.ingress !== ingress) {
-    const of = namespaceOf(owner.ingress);
-    const older = of === namespaceOf(ingress) ? `the older Ingress ${of}/${owner.ingress.metadata.name}` : `namespace ${of}`;
+    const ingressNamespace = namespaceOf(owner.ingress);
+    const older =
+      ingressNamespace === namespaceOf(ingress)
+        ? `the older Ingress ${ingressNamespace}/${owner.ingress.metadata.name}`
+        : `namespace ${ingressNamespace}`;
     const message = `Path ${textOf(path)} is served by ${older}`;
     table.report({ ingress, reason: 'PathTaken', message });
   }

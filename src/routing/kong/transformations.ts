@@ -11,7 +11,7 @@ function parted(line: string): [name: string, value: string] {
 }
 
 /** Returns the reason if unsupported, or throws RoutingError. Source: Kong's documentation, "Request Transformer", order of execution. */
-export function transform(config: Fields, draft: Draft, of: 'request' | 'response'): string | undefined {
+export function transform(config: Fields, draft: Draft, direction: 'request' | 'response'): string | undefined {
   const steps = ['remove', 'rename', 'replace', 'add', 'append'];
   const others = steps.flatMap((step) => Object.entries(fieldsIn(config[step])).filter(([part]) => part !== 'headers'));
   const unknown = others.find(([, value]) => (Array.isArray(value) ? value.length > 0 : value))?.[0];
@@ -28,13 +28,13 @@ export function transform(config: Fields, draft: Draft, of: 'request' | 'respons
     remove(name);
   }
   for (const [name, value] of linesOf('replace')) {
-    if (of === 'response' || name.toLowerCase() !== 'host') set(name, value, 'present');
+    if (direction === 'response' || name.toLowerCase() !== 'host') set(name, value, 'present');
     else draft.backendOptions.host = asAuthority(value);
   }
   for (const [name, value] of linesOf('add')) set(name, value, 'missing');
   for (const [name, value] of linesOf('append')) changes.push(headerChange('add', name, value));
   const odd = changes.find(({ name, value }) => !isName(name) || value.includes('$('));
   if (odd) return `has an invalid name or value for header ${odd.name}`;
-  changeHeaders(draft, of, changes);
+  changeHeaders(draft, direction, changes);
   return undefined;
 }

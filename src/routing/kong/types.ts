@@ -20,7 +20,7 @@ export interface KongConsumer extends KubeObject {
   credentials?: string[];
 }
 
-const of = <T extends KubeObject>(kind: string, namespaced = true): Resource<T> => ({
+const resourceOf = <T extends KubeObject>(kind: string, namespaced = true): Resource<T> => ({
   group: kongGroup,
   version: 'v1',
   resource: `${kind.toLowerCase()}s`,
@@ -28,6 +28,6 @@ const of = <T extends KubeObject>(kind: string, namespaced = true): Resource<T> 
   namespaced,
 });
 
-export const kongPlugins = of<KongPlugin>('KongPlugin');
-export const kongClusterPlugins = of<KongPlugin>('KongClusterPlugin', false);
-export const kongConsumers = of<KongConsumer>('KongConsumer');
+export const kongPlugins = resourceOf<KongPlugin>('KongPlugin');
+export const kongClusterPlugins = resourceOf<KongPlugin>('KongClusterPlugin', false);
+export const kongConsumers = resourceOf<KongConsumer>('KongConsumer');

@@ -149,10 +149,10 @@ const isHeader = ({ name }: Directive) => Object.hasOwn(headerDirectives, name);
 /** The proxy manages these itself. */
 const reservedHeaders = /^(content-length|transfer-encoding|connection|upgrade|host)$/i;
 
-function headerChanges(directives: readonly Directive[], of: 'request' | 'response'): HeaderChange[] {
+function headerChanges(directives: readonly Directive[], direction: 'request' | 'response'): HeaderChange[] {
   return directives.flatMap((directive) => {
     const [side, verb = 'set'] = headerDirectives[directive.name] ?? [];
-    if (side !== of) return [];
+    if (side !== direction) return [];
 
     const pairs = directive.name.startsWith('more_') ? directive.args.map((one) => one.split(/:\s*(.*)/s)) : [directive.args];
     return pairs.map(([name = '', value = '']) => {

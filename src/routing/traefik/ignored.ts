@@ -60,19 +60,19 @@ export type TraefikKind = keyof typeof shapes;
 const duration = /^(\d+|(\d+(\.\d+)?(ns|us|\u00b5s|ms|s|m|h))+)$/;
 
 /** The limit still applies, with what can be read of these values. */
-function invalidRateLimit(of: string, spec: unknown): string[] {
+function invalidRateLimit(subject: string, spec: unknown): string[] {
   const { period, burst } = fieldsIn(fieldsIn(spec).rateLimit);
   const problems = [
     ...(duration.test(textIn(period) || '1s') ? [] : ['period must be a duration such as 30s or 1m']),
     ...(numberIn(burst) < 0 ? ['burst must not be negative'] : []),
   ];
-  return problems.map((problem) => `The rate limit of ${of} may not be as intended: ${problem}`);
+  return problems.map((problem) => `The rate limit of ${subject} may not be as intended: ${problem}`);
 }
 
 export function ignoredTraefikFields(kind: TraefikKind, { metadata, spec }: KubeObject & { spec?: unknown }): string[] {
   const ordersDomains =
     metadata.annotations?.['kubernetes.io/tls-acme'] === 'true' && (spec as IngressRoute['spec'])?.tls?.secretName;
   const unread = unreadFields(spec, shapes[kind], 'spec').filter((path) => !ordersDomains || path !== 'spec.tls.domains');
-  const of = `${kind} ${metadata.namespace}/${metadata.name}`;
-  return [...ignoredFieldsText(of, unread), ...invalidRateLimit(of, spec)];
+  const subject = `${kind} ${metadata.namespace}/${metadata.name}`;
+  return [...ignoredFieldsText(subject, unread), ...invalidRateLimit(subject, spec)];
 }

@@ -52,11 +52,11 @@ export interface TlsOption extends KubeObject {
   spec?: { clientAuth?: { clientAuthType?: string; secretNames?: string[] } };
 }
 
-const of = <T extends KubeObject>(kind: string) =>
+const resourceOf = <T extends KubeObject>(kind: string) =>
   traefikGroups.map(
     (group): Resource<T> => ({ group, version: 'v1alpha1', resource: `${kind.toLowerCase()}s`, kind, namespaced: true }),
   );
 
-export const ingressRoutes = of<IngressRoute>('IngressRoute');
-export const middlewares = of<Middleware>('Middleware');
-export const tlsOptions = of<TlsOption>('TLSOption');
+export const ingressRoutes = resourceOf<IngressRoute>('IngressRoute');
+export const middlewares = resourceOf<Middleware>('Middleware');
+export const tlsOptions = resourceOf<TlsOption>('TLSOption');

@@ -47,9 +47,9 @@ export function applyMiddlewares(
 /** Client certificates are not verified here, so options that require them deny all requests. */
 export function applyOptions({ namespace, name }: Required<Reference>, { options }: Pick<TraefikView, 'options'>, draft: Draft) {
   const found = findIn(options)(namespace, name);
-  const of = `TLSOption ${namespace}/${name}`;
-  if (!found) draft.refusals.push(`${of} does not exist`);
-  else if (found.spec?.clientAuth) draft.refusals.push(`${of} requires client certificates, which are not supported`);
+  const subject = `TLSOption ${namespace}/${name}`;
+  if (!found) draft.refusals.push(`${subject} does not exist`);
+  else if (found.spec?.clientAuth) draft.refusals.push(`${subject} requires client certificates, which are not supported`);
   else draft.ignoredFields.push(...ignoredFieldsOf(found));
 }
 

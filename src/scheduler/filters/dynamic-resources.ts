@@ -57,7 +57,7 @@ export const dynamicResources: Filter = {
         const offer = {
           pools: devices.pools(),
           usage: devices.usage(gone),
-          deviceClass: (of: string) => devices.deviceClass(of),
+          deviceClass: (className: string) => devices.deviceClass(className),
         };
         const found = allocate(all, node, offer, spent);
         return Array.isArray(found) ? undefined : failureOf(found);

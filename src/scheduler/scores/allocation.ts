@@ -5,7 +5,7 @@ import type { Score } from '../types.ts';
 
 /** The used fractions of cpu and memory with the pod, from 0 to 1. */
 function shares({ assumed: more }: PodNeeds, { assumed, allocatable }: NodeState): [number, number] {
-  const share = (used: number, of: number) => (of > 0 ? Math.min(1, used / of) : 1);
+  const share = (used: number, total: number) => (total > 0 ? Math.min(1, used / total) : 1);
   return [
     share(assumed.cpuMilli + more.cpuMilli, allocatable.cpuMilli),
     share(assumed.memoryBytes + more.memoryBytes, allocatable.memoryBytes),

@@ -5,8 +5,8 @@ import { plainText } from './plain-text.ts';
 
 const lines = 5;
 
-export function LogTail(of: { namespace: string; pod: string; container: string; previous: boolean }) {
-  const { namespace, pod, container, previous } = of;
+export function LogTail(props: { namespace: string; pod: string; container: string; previous: boolean }) {
+  const { namespace, pod, container, previous } = props;
   const [text, setText] = useState('');
   useEffect(() => {
     const end = new AbortController();

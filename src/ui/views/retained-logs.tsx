@@ -25,8 +25,11 @@ export const hasRetainedLogs = ({ kind, namespaced }: Kind): boolean => namespac
 export const subjectOf = ({ kind }: Kind, name: string): string => `${kind.toLowerCase()}/${name}`;
 
 export function RetainedLogs({ kind, namespace, name }: { kind: Kind; namespace: string; name: string }) {
-  const of = subjectOf(kind, name);
-  const { answer, failure } = usePolled<RetainedList>(`${retainedLogsPath}?${new URLSearchParams({ namespace, of })}`, refreshMs);
+  const subject = subjectOf(kind, name);
+  const { answer, failure } = usePolled<RetainedList>(
+    `${retainedLogsPath}?${new URLSearchParams({ namespace, of: subject })}`,
+    refreshMs,
+  );
   const { items = [], unreachable = [] } = answer ?? {};
 
   return (
@@ -40,7 +43,7 @@ export function RetainedLogs({ kind, namespace, name }: { kind: Kind; namespace:
         .flatMap((pod) => pod.runs.map((run) => <Run key={`${pod.uid}/${run.container}/${run.attempt}`} pod={pod} run={run} />))}
       {items.length > podsMax && (
         <p class="note">
-          For older pods: kontiki logs {of} -n {namespace} --list
+          For older pods: kontiki logs {subject} -n {namespace} --list
         </p>
       )}
     </section>

@@ -282,8 +282,8 @@ export async function gatewayRouteMistakes(route: GatewayRoute, sources: Sources
   const traefik = (await traefikOf(sources, { own: route.metadata.namespace, namesOptions: false })) ?? noTraefik;
   const { namespace } = route.metadata;
   const services = (await sources.list(r.services, { namespace })) ?? [];
-  const own = (of: string, name: string) =>
-    of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
+  const own = (serviceNamespace: string, name: string) =>
+    serviceNamespace === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
   const { causes } = await checkCalls(route, own, (find) => callsOfGatewayRoute(route, find, traefik), sources);
   return [
     ...refusals(route.status?.parents.flatMap(({ conditions }) => conditions)),

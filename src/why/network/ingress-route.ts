@@ -35,8 +35,8 @@ async function inspectRules(route: IngressRoute, sources: Sources) {
   const services = await sources.list(r.services, { namespace });
   if (!services) return unexamined('possibly not served', 'you have no permission to read Services');
 
-  const ownService = (of: string, name: string) =>
-    of === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
+  const ownService = (serviceNamespace: string, name: string) =>
+    serviceNamespace === namespace ? services.find(({ metadata }) => metadata.name === name) : undefined;
   const callsOf = (findService: FindService) => callsOfIngressRoute(route, findService, traefik);
   const calls = await checkCalls(route, ownService, callsOf, sources);
   const serviceOf = calls.find;

@@ -162,8 +162,8 @@ async function inspectRules(
   // A caller who may not read that namespace cannot tell whether the Service is missing.
   const assumed = { metadata: errorService, spec: { ports: [{ port: 80 }] } } as Service;
   const readable = [...services, ...(ofSystem ?? [assumed])];
-  const listedService = (of: string, name: string) =>
-    readable.find(({ metadata }) => metadata.namespace === of && metadata.name === name);
+  const listedService = (serviceNamespace: string, name: string) =>
+    readable.find(({ metadata }) => metadata.namespace === serviceNamespace && metadata.name === name);
 
   const traefik = await traefikOf(sources, traefikNeedsOf(ingress));
   const kong = await kongOf(sources, classes);

@@ -57,7 +57,7 @@ export class MemoryLog extends MemoryLogStorage implements LendableLog {
   lend(): LogLoan {
     const { hardState, entries } = this.stored!;
     const lastIndex = entries.at(-1)!.index;
-    return { hardState, lastIndex, path: '', flags: 0, offset: 0, bytes: 0, former: '', sequence: 0, followed: false };
+    return { hardState, lastIndex, path: '', flags: 0, offset: 0, bytes: 0, former: '', sequence: 0, hasNextSegment: false };
   }
 
   readonly borrow: OpenLoan = ({ hardState, lastIndex }) => {

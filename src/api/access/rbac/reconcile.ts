@@ -46,8 +46,13 @@ interface Scope {
   signal: AbortSignal;
 }
 
-async function reconcileRoles<T extends Role>(client: Client, of: Resource<T>, all: DefaultRole[], scope: Scope): Promise<void> {
-  const { items } = await client.list(of, scope);
+async function reconcileRoles<T extends Role>(
+  client: Client,
+  resource: Resource<T>,
+  all: DefaultRole[],
+  scope: Scope,
+): Promise<void> {
+  const { items } = await client.list(resource, scope);
   const present = new Map<string, Role>(items.map((role) => [role.metadata.name, role]));
   const isNew = !present.has('view');
   const reconcile = async (wanted: DefaultRole) => {
@@ -55,26 +60,26 @@ async function reconcileRoles<T extends Role>(client: Client, of: Resource<T>, a
     const next = roleStep(wanted, present.get(wanted.metadata.name));
     if (next?.step === 'create') {
       const first = { ...wanted, rules: firstRules(wanted) };
-      await unlessDone(client.create(of, first as NewObject<T>, scope));
+      await unlessDone(client.create(resource, first as NewObject<T>, scope));
     }
-    if (next?.step === 'update') await unlessDone(client.update(of, next.object as T, scope));
+    if (next?.step === 'update') await unlessDone(client.update(resource, next.object as T, scope));
   };
   await Promise.all(all.map(reconcile));
 }
 
 async function reconcileBindings<T extends RoleBinding>(
   client: Client,
-  of: Resource<T>,
+  resource: Resource<T>,
   all: DefaultBinding[],
   scope: Scope,
 ): Promise<void> {
-  const { items } = await client.list(of, scope);
+  const { items } = await client.list(resource, scope);
   const present = new Map<string, RoleBinding>(items.map((binding) => [binding.metadata.name, binding]));
   const reconcile = async (wanted: DefaultBinding) => {
     const next = bindingStep(wanted, present.get(wanted.metadata.name));
-    if (next?.step === 'replace') await client.delete(of, wanted.metadata.name, scope);
-    if (next?.step === 'update') await unlessDone(client.update(of, next.object as T, scope));
-    else if (next) await unlessDone(client.create(of, wanted as NewObject<T>, scope));
+    if (next?.step === 'replace') await client.delete(resource, wanted.metadata.name, scope);
+    if (next?.step === 'update') await unlessDone(client.update(resource, next.object as T, scope));
+    else if (next) await unlessDone(client.create(resource, wanted as NewObject<T>, scope));
   };
   await Promise.all(all.map(reconcile));
 }

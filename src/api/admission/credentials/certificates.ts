@@ -26,7 +26,7 @@ export const certificateSigning: AdmissionPlugin = {
   name: 'CertificateSigning',
   handles: (request) => isAbout(request, group, 'certificatesigningrequests', ['UPDATE'], 'status'),
   validate(request, context) {
-    const [next, before] = [request.object, request.oldObject].map((of) => (of as CertificateSigningRequest).status);
+    const [next, before] = [request.object, request.oldObject].map((object) => (object as CertificateSigningRequest).status);
     const isSame = sameJson(next?.certificate, before?.certificate) && sameJson(next?.conditions ?? [], before?.conditions ?? []);
     if (!isSame) authorizeSigner(request, context, 'sign', signerOf(request));
   },

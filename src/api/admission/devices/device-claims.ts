@@ -80,7 +80,7 @@ const refused = ({ target }: AdmissionRequest, field: string, detail: string) =>
 /** The first field that requests or grants admin access. */
 function adminField(request: AdmissionRequest): string | undefined {
   if (isClaimStatus(request)) {
-    const [next, before] = [request.object, request.oldObject].map((of) => (of as ResourceClaim).status?.allocation);
+    const [next, before] = [request.object, request.oldObject].map((object) => (object as ResourceClaim).status?.allocation);
     const index = next?.devices?.results?.findIndex(({ adminAccess }) => adminAccess) ?? -1;
     return before || index < 0 ? undefined : `status.allocation.devices.results[${index}].adminAccess`;
   }

@@ -28,10 +28,10 @@ export const resourceQuota: AdmissionPlugin = {
   validate(request, context) {
     const { records } = context.store.list(`/registry/core/resourcequotas/${request.target.namespace}/`);
     if (records.length === 0) return;
-    const of = groupResource(request.target.resolved.kind);
-    const mine = records.filter((record) => inScopes(objectOf(record) as ResourceQuota, of, request.object as KubeObject));
-    if (of.group === '' && of.resource === 'pods') for (const record of mine) demandAmounts(request, record);
-    for (const record of mine) charge(request, context, record, of);
+    const resource = groupResource(request.target.resolved.kind);
+    const mine = records.filter((record) => inScopes(objectOf(record) as ResourceQuota, resource, request.object as KubeObject));
+    if (resource.group === '' && resource.resource === 'pods') for (const record of mine) demandAmounts(request, record);
+    for (const record of mine) charge(request, context, record, resource);
   },
 };
 
@@ -45,14 +45,14 @@ function demandAmounts(request: AdmissionRequest, record: StoreRecord): void {
   throw refusal(request, `failed quota: ${name}: must specify ${missing}`, { type: 'quota-undeclared', name });
 }
 
-function charge(request: AdmissionRequest, context: AdmissionContext, record: StoreRecord, of: GroupResource): void {
+function charge(request: AdmissionRequest, context: AdmissionContext, record: StoreRecord, resource: GroupResource): void {
   const apply = (present: StoreRecord, value: Uint8Array) => {
     const quota = parseValue(value, present.modRevision) as ResourceQuota;
-    const next = charged(request, context, quota, of);
+    const next = charged(request, context, quota, resource);
     return next && encodeObject(next);
   };
   // An exceeded quota is reported before anything is written, and a dry run writes nothing.
-  if (!charged(request, context, objectOf(record) as ResourceQuota, of)) return;
+  if (!charged(request, context, objectOf(record) as ResourceQuota, resource)) return;
   request.with.charges.push({ key: record.key, apply });
 }
 
@@ -61,10 +61,10 @@ function charged(
   request: AdmissionRequest,
   context: AdmissionContext,
   quota: ResourceQuota,
-  of: GroupResource,
+  resource: GroupResource,
 ): ResourceQuota | undefined {
   const hard = quota.spec?.hard ?? {};
-  const taken = growth(request, quota, of, context.clock.wallMs());
+  const taken = growth(request, quota, resource, context.clock.wallMs());
   if (Object.keys(taken).length === 0) return undefined;
   const used = usedOf(context, quota);
   const after = { ...used };
@@ -81,10 +81,10 @@ function charged(
 }
 
 /** The additional usage of the write. */
-function growth({ object, oldObject }: AdmissionRequest, quota: ResourceQuota, of: GroupResource, nowMs: number): Amounts {
+function growth({ object, oldObject }: AdmissionRequest, quota: ResourceQuota, resource: GroupResource, nowMs: number): Amounts {
   const hard = quota.spec?.hard ?? {};
-  const usage = maskAmounts(usageOf(of, object as KubeObject, nowMs), hard);
-  const before = oldObject && inScopes(quota, of, oldObject) ? usageOf(of, oldObject, nowMs) : {};
+  const usage = maskAmounts(usageOf(resource, object as KubeObject, nowMs), hard);
+  const before = oldObject && inScopes(quota, resource, oldObject) ? usageOf(resource, oldObject, nowMs) : {};
   const more = Object.entries(usage).map(([name, amount]) => [name, subtractQuantities(amount, before[name] ?? '0')] as const);
   return Object.fromEntries(more.filter(([, amount]) => compareQuantities(amount, '0') > 0));
 }

@@ -23,7 +23,7 @@ export function validateParameters(parameters: Record<string, string> = {}): Fie
 
 /** An error for each of the fields that has changed. */
 export function forbidUpdates<T extends object>(next: T, previous: T, fields: (keyof T & string)[]): FieldError[] {
-  const of = (object: T, field: keyof T) => (field === 'parameters' ? (object[field] ?? {}) : object[field]);
-  const changed = fields.filter((field) => !sameJson(of(next, field), of(previous, field)));
+  const fieldValue = (object: T, field: keyof T) => (field === 'parameters' ? (object[field] ?? {}) : object[field]);
+  const changed = fields.filter((field) => !sameJson(fieldValue(next, field), fieldValue(previous, field)));
   return changed.map((field) => notPermitted(field, `updates to ${field} are forbidden.`));
 }

@@ -65,14 +65,14 @@ export function validateHpaSpec(spec: HpaSpec | undefined): FieldError[] {
   return errors;
 }
 
-function validateReference(of: { kind?: string; name?: string } | undefined, path: string): FieldError[] {
-  return (['kind', 'name'] as const).flatMap((field) => checkName(`${path}.${field}`, of?.[field], isPathSegment));
+function validateReference(reference: { kind?: string; name?: string } | undefined, path: string): FieldError[] {
+  return (['kind', 'name'] as const).flatMap((field) => checkName(`${path}.${field}`, reference?.[field], isPathSegment));
 }
 
 /** Only ReplicationControllers are in the core group. Old manifests omit the version. */
-function validateGroup(of: { kind?: string; apiVersion?: string } | undefined): FieldError[] {
+function validateGroup(reference: { kind?: string; apiVersion?: string } | undefined): FieldError[] {
   const path = 'spec.scaleTargetRef.apiVersion';
-  const { apiVersion = '', kind } = of ?? {};
+  const { apiVersion = '', kind } = reference ?? {};
   const slashes = apiVersion.split('/').length - 1;
   if (slashes > 1) return [invalidValue(path, apiVersion, `unexpected GroupVersion string: ${apiVersion}`)];
   return apiVersion.indexOf('/') > 0 || apiVersion === '' || kind === 'ReplicationController'

@@ -149,10 +149,10 @@ function collect(value: unknown, shape: Shape, path: string[], into: FieldSetBui
     return;
   }
   const list = value as unknown[];
-  const of = shape as ListShape;
-  for (const [index, step] of (stepsOf(list, of) ?? []).entries()) {
+  const listShape = shape as ListShape;
+  for (const [index, step] of (stepsOf(list, listShape) ?? []).entries()) {
     path.push(step);
-    if (of.form === 'keyed') collect(list[index], of.item ?? deduced, path, into);
+    if (listShape.form === 'keyed') collect(list[index], listShape.item ?? deduced, path, into);
     into.add(path);
     path.pop();
   }

@@ -47,8 +47,8 @@ function node(member: boolean, from: FieldSet): FieldSet | undefined {
   return member ? { '.': emptySet, ...from } : withoutDot(from);
 }
 
-function childrenOf(of: FieldSet): [string, FieldSet][] {
-  return Object.entries(of).filter(([step]) => step !== '.');
+function childrenOf(fieldSet: FieldSet): [string, FieldSet][] {
+  return Object.entries(fieldSet).filter(([step]) => step !== '.');
 }
 
 // These three functions run for every write, mostly with empty or disjoint sets, so they allocate only when necessary.

@@ -102,9 +102,9 @@ function rebuild(value: unknown, shape: Shape, change: (step: string, child: unk
     return Object.fromEntries(after);
   }
   const list = value as unknown[];
-  const of = shape as ListShape;
-  const item = of.form === 'keyed' ? (of.item ?? deduced) : leaf;
-  const steps = stepsOf(list, of)!;
+  const listShape = shape as ListShape;
+  const item = listShape.form === 'keyed' ? (listShape.item ?? deduced) : leaf;
+  const steps = stepsOf(list, listShape)!;
   // Items with duplicate keys cannot be distinguished, so they are owned as a whole.
   const [seen, repeated] = [new Set<string>(), new Set<string>()];
   for (const step of steps) (seen.has(step) ? repeated : seen).add(step);

@@ -52,21 +52,21 @@ const untyped: StructShape = {
 export function shapeOf(schemaName: string): StructShape {
   const known = shapes.get(schemaName);
   if (known) return known;
-  const of = schema(schemaName);
-  const shape = of ? structOf(of) : untyped;
+  const objectSchema = schema(schemaName);
+  const shape = objectSchema ? structOf(objectSchema) : untyped;
   shapes.set(schemaName, shape);
   return shape;
 }
 
-function structOf(of: Schema): StructShape {
+function structOf(objectSchema: Schema): StructShape {
   // Kubernetes takes a type without fields for a map of anything.
-  if (Object.keys(of.fields).length === 0) return { form: 'struct', field: () => ({ shape: deduced }) };
+  if (Object.keys(objectSchema.fields).length === 0) return { form: 'struct', field: () => ({ shape: deduced }) };
   const fields = new Map<string, FieldShape>();
   return {
     form: 'struct',
-    alwaysPresent: Object.keys(of.fields).filter((name) => of.fields[name]!.unset),
+    alwaysPresent: Object.keys(objectSchema.fields).filter((name) => objectSchema.fields[name]!.unset),
     field(name) {
-      if (!fields.has(name) && Object.hasOwn(of.fields, name)) fields.set(name, fieldShape(of.fields[name]!));
+      if (!fields.has(name) && Object.hasOwn(objectSchema.fields, name)) fields.set(name, fieldShape(objectSchema.fields[name]!));
       return fields.get(name);
     },
   };
@@ -90,17 +90,19 @@ function shapeOfField(field: FieldSchema): Shape {
 
 function valueShape({ type, ref, mapType }: FieldSchema): Shape {
   if (type !== 'object') return leaf;
-  const of = schema(ref!);
-  if (!of) return deduced;
-  return of.mapType === 'atomic' && mapType !== 'granular' ? atomicMap(shapeOf(ref!)) : shapeOf(ref!);
+  const objectSchema = schema(ref!);
+  if (!objectSchema) return deduced;
+  return objectSchema.mapType === 'atomic' && mapType !== 'granular' ? atomicMap(shapeOf(ref!)) : shapeOf(ref!);
 }
 
 function listShape(field: FieldSchema): Shape {
   if (field.listType === 'set') return { form: 'set' };
   if (field.listType !== 'map' || !field.listKeys) return atomicList(valueShape(field));
   const keys = [...field.listKeys].sort();
-  const of = schema(field.ref ?? '');
-  const zeros = keys.flatMap((key) => (of?.fields[key]?.unset === 'zero' ? [[key, zero(of.fields[key].type)]] : []));
+  const objectSchema = schema(field.ref ?? '');
+  const zeros = keys.flatMap((key) =>
+    objectSchema?.fields[key]?.unset === 'zero' ? [[key, zero(objectSchema.fields[key].type)]] : [],
+  );
   const defaults = { ...Object.fromEntries(zeros), ...keyDefaults[field.ref ?? ''] };
   return { form: 'keyed', keys, defaults, item: valueShape(field) };
 }
