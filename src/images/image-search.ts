@@ -147,8 +147,8 @@ export class ImageSearch {
   async #offers(wanted: SearchedImage, name: string, waitMs: number, signal: AbortSignal): Promise<Offer[]> {
     const [, digest] = name.split('@');
     const secrets = secretsMarkOf(wanted.credentials);
-    const isWitness = waitMs === lastResortMs;
-    return (await this.#options.peerClient?.offers({ name, digest, secrets, isWitness }, waitMs, signal)) ?? [];
+    const isLastResort = waitMs === lastResortMs;
+    return (await this.#options.peerClient?.offers({ name, digest, secrets, isLastResort }, waitMs, signal)) ?? [];
   }
 }
 

@@ -23,9 +23,10 @@ import { type ImagePeer, layerToken } from './sharing/messages.ts';
 
 export interface PulledLayersOptions {
   reference: Reference;
+  /** `away` is set if the registry was unreachable. */
   found: FoundImage & { away?: string };
-  /** Someone has checked that the pull may have all of these layers. */
-  isVouched: boolean;
+  /** The offering node or the API has checked that the pull may have all of these layers. Otherwise nodes send only public ones. */
+  isAuthorized: boolean;
   registry: Endpoints;
   layers: LayerStore;
   downloads: Downloads;
@@ -37,8 +38,8 @@ export interface PulledLayersOptions {
 }
 
 /** How long to wait in another node's upload queue, with and without a registry to fall back on. */
-const queueTimeoutMs = { first: 2_000, last: 60_000 };
-/** The nodes that one download follows in turn, before it uses the registry. */
+const queueTimeoutMs = { withRegistry: 2_000, lastResort: 60_000 };
+/** A blob's leader is a node that is downloading it, and relays what arrives. A download tries this many, then uses the registry. */
 const leadersMax = 3;
 /** A complete download stays this long for the nodes to which it was offered. */
 const offeredMs = 5_000;
@@ -83,7 +84,7 @@ export class PulledLayers {
     const { reference, found, layers, downloads } = this.#options;
     const diffId = found.config.diffIds[at]!;
     const peers = await abortable(this.#findPeers(), signal);
-    const copied = peers && (await this.#copy(diffId, peers, peers.holdersOf(diffId), signal));
+    const copied = peers && (await this.#copyStored(diffId, peers, peers.holdersOf(diffId), signal));
     if (copied) return copied;
 
     const blob = found.known?.manifest.layers[at];
@@ -94,36 +95,38 @@ export class PulledLayers {
     await layers.partials.take(download.id, download.file);
     downloads.add(download);
     try {
+      // Another node may have stored the layer since the first query.
       const offers = await peers?.offersOf(download, signal);
-      const stored = peers && offers && (await this.#copy(diffId, peers, offers.holders, signal));
-      if (!stored) return this.#downloaded(download, peers, offers?.leader);
+      const stored = peers && offers && (await this.#copyStored(diffId, peers, offers.holders, signal));
+      if (!stored) return this.#packedLayerOf(download, peers, offers?.leader);
 
       await this.#discard(download);
       return stored;
     } catch (error) {
-      await this.#keep(download);
+      await this.#keepPartial(download);
       throw error;
     }
   }
 
   /** Asked once for the pull. */
   async #findPeers(): Promise<LayerPeers | undefined> {
-    const { found, isVouched, peerClient } = this.#options;
+    const { found, isAuthorized, peerClient } = this.#options;
     if (this.#missing.size === 0) return undefined;
 
-    const waitMs = this.#isWitness() ? queueTimeoutMs.first : peerTimeoutMs;
-    const scope = { offered: found.by ? [found.by] : [], onlyPublic: !isVouched };
+    const waitMs = this.#isLastResort() ? queueTimeoutMs.withRegistry : peerTimeoutMs;
+    const scope = { offered: found.by ? [found.by] : [], onlyPublic: !isAuthorized };
     // Other pulls may wait for these layers, so the end of this one must not fail the query.
     this.#peers ??= peerClient?.layers([...this.#missing.keys()], scope, waitMs, new AbortController().signal);
     return this.#peers;
   }
 
-  #isWitness(): boolean {
+  /** Whether only other nodes can supply the layers: the registry is unreachable, or the manifest is unknown. */
+  #isLastResort(): boolean {
     return this.#options.found.away !== undefined || !this.#options.found.known;
   }
 
   /** Undefined if none of these nodes can supply the layer. */
-  async #copy(
+  async #copyStored(
     diffId: string,
     { streamsSocket, own }: LayerPeers,
     holders: readonly Holder[],
@@ -134,10 +137,10 @@ export class PulledLayers {
     const { layers, puller } = this.#options;
     const file = layers.temporaryPath();
     const release = () => rm(file, { force: true });
-    const isWitness = this.#isWitness();
-    const waiting = { isWitness, queueTimeoutMs: isWitness ? queueTimeoutMs.last : queueTimeoutMs.first };
+    const isLastResort = this.#isLastResort();
+    const waiting = { isLastResort, queueTimeoutMs: isLastResort ? queueTimeoutMs.lastResort : queueTimeoutMs.withRegistry };
     const onProgress = ({ receivedBytes }: Progress) =>
-      this.#count(diffId, 'machines', receivedBytes, (this.#missing.get(diffId)?.arrivedBytes ?? 0) + receivedBytes);
+      this.#recordProgress(diffId, 'machines', receivedBytes, (this.#missing.get(diffId)?.arrivedBytes ?? 0) + receivedBytes);
 
     let sent: { sizeBytes: number; nodes: string[] } | undefined;
     try {
@@ -155,7 +158,8 @@ export class PulledLayers {
     return sent && { file, offsetBytes: 0, lengthBytes: sent.sizeBytes, release };
   }
 
-  #downloaded(download: Download, peers: LayerPeers | undefined, leader: ImagePeer | undefined): PackedLayer {
+  /** The layer store drives the download, by calling `complete`. */
+  #packedLayerOf(download: Download, peers: LayerPeers | undefined, leader: ImagePeer | undefined): PackedLayer {
     const { downloads, clock, logger } = this.#options;
     const { file, wanted } = download;
     // Set before any other node can ask again.
@@ -167,7 +171,7 @@ export class PulledLayers {
       isComplete = true;
     };
     const release = async (isVerified: boolean) => {
-      if (!isComplete) return this.#keep(download);
+      if (!isComplete) return this.#keepPartial(download);
       if (isVerified) downloads.noteStored(download);
       if (!isVerified || !download.isOffered) return this.#discard(download);
 
@@ -208,7 +212,7 @@ export class PulledLayers {
     return (signal, onReceived) => {
       const onProgress = ({ receivedBytes, fileBytes, endpoint }: Progress) => {
         download.fileBytes = fileBytes;
-        this.#count(diffId, from ? 'machines' : 'registry', receivedBytes, fileBytes, from?.node.nodeName ?? endpoint);
+        this.#recordProgress(diffId, from ? 'machines' : 'registry', receivedBytes, fileBytes, from?.node.nodeName ?? endpoint);
         if (from && receivedBytes > 0) this.nodes.add(from.node.nodeName);
         onReceived(receivedBytes);
       };
@@ -221,7 +225,13 @@ export class PulledLayers {
     };
   }
 
-  #count(diffId: string, from: 'machines' | 'registry', receivedBytes: number, arrivedBytes: number, source?: string): void {
+  #recordProgress(
+    diffId: string,
+    from: 'machines' | 'registry',
+    receivedBytes: number,
+    arrivedBytes: number,
+    source?: string,
+  ): void {
     receivedImageBytes(from, receivedBytes);
     this.receivedBytes += receivedBytes;
     this.usedRegistry ||= from === 'registry';
@@ -231,7 +241,7 @@ export class PulledLayers {
   }
 
   /** The pod's next attempt continues it. */
-  async #keep(download: Download): Promise<void> {
+  async #keepPartial(download: Download): Promise<void> {
     this.#options.downloads.remove(download);
     download.end();
     await this.#options.layers.partials.keep(download.id, download.file);

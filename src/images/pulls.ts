@@ -146,11 +146,11 @@ export class Pulls {
     const { config, known } = found;
     const grants = [...(found.marks ?? []), repositoryGrant(repositoryName(reference))];
     // The offering node has checked the access to the layers, as the API has for a namespace's image.
-    const isVouched = found.by !== undefined || (loopback !== undefined && reference.domain === importedDomain);
+    const isAuthorized = found.by !== undefined || (loopback !== undefined && reference.domain === importedDomain);
     const references = reference.tag === undefined || reference.digest !== undefined || found.isUnconfirmed ? [] : [name];
     const proven = known && { name: `${repositoryName(reference)}@${known.digest}`, documents: known.documents };
     const puller = newPuller();
-    const pulled = new PulledLayers({ ...this.#options, reference, found, isVouched, registry, puller });
+    const pulled = new PulledLayers({ ...this.#options, reference, found, isAuthorized, registry, puller });
     const openLayer: ImageSource['openLayer'] = async (at, layerSignal) => ({
       ...(await pulled.openLayer(at, layerSignal)),
       grants,
@@ -158,7 +158,7 @@ export class Pulls {
 
     const admit = (signal: AbortSignal) => {
       const authorize = async () => {
-        if (!isVouched) await this.#verifyAccess(config.diffIds, grants, { puller, openLayer }, signal);
+        if (!isAuthorized) await this.#verifyAccess(config.diffIds, grants, { puller, openLayer }, signal);
         // Write the mark before the image: after a crash an unmarked image would count as imported.
         if (found.marks) await marks.pulledBy(config.id, found.marks, records.get(config.id) === undefined);
       };

@@ -35,20 +35,20 @@ const assumedAmounts: Amounts = { cpu: '100m', memory: '200Mi' };
 export function needsOf(pod: Pod): PodNeeds {
   const { containers = [], initContainers = [] } = pod.spec ?? {};
   const all = [...containers, ...initContainers] as Container[];
-  const held = heldBy(pod);
-  const requestsOf = (container: Container) => heldAmounts(container.resources?.requests, held?.get(container.name));
-  const spec = withHeld(pod);
+  const allocations = allocationsOf(pod);
+  const requestsOf = (container: Container) => effectiveRequests(container.resources?.requests, allocations?.get(container.name));
+  const spec = specWithAllocation(pod);
   const amounts = podAmounts(spec, 'requests', { overhead: true, of: requestsOf });
   const hasRequests = all.every(
     ({ resources }) => resources?.requests?.cpu !== undefined && resources.requests.memory !== undefined,
   );
-  const assumed = (container: Container) => ({ ...assumedAmounts, ...requestsOf(container) });
+  const assumedOf = (container: Container) => ({ ...assumedAmounts, ...requestsOf(container) });
   const requests = measuresOf(amounts);
   return {
     pod,
     requests,
-    assumed: hasRequests ? requests : measuresOf(podAmounts(spec, 'requests', { overhead: true, of: assumed })),
-    others: othersOf(amounts),
+    assumed: hasRequests ? requests : measuresOf(podAmounts(spec, 'requests', { overhead: true, of: assumedOf })),
+    others: scalarRequestsOf(amounts),
     hostPorts: hostPortsOf(pod),
     // slice() drops the array's spare capacity, which would use more memory than everything else here.
     images: containers.flatMap(({ image }) => (image ? [image] : [])).slice(),
@@ -62,35 +62,39 @@ export function priorityOf({ spec }: Pod): number {
   return spec?.priority ?? 0;
 }
 
+/** Shared, to save a Map for each pod. */
 const none: ReadonlyMap<string, number> = new Map();
 
-function othersOf(amounts: Amounts): ReadonlyMap<string, number> {
+function scalarRequestsOf(amounts: Amounts): ReadonlyMap<string, number> {
   const others = Object.entries(amounts).filter(([name]) => isScalarResource(name));
   return others.length > 0 ? new Map(others.map(([name, amount]) => [name, bytesOf(amount)])) : none;
 }
 
-interface Held {
-  /** The allocated resources, and those in effect. */
+/** What the node has given to a container or pod. It differs from the requests during an in-place resize. */
+interface Allocation {
+  /** The status has two: what the node has allocated, and what is in effect. */
   amounts: (Amounts | undefined)[];
   /** The node can never provide the pod's current requests. */
   infeasible: boolean;
 }
 
 /** The resources that the node has allocated, by container. Undefined for most pods, where they equal the requests. */
-function heldBy({ spec, status }: Pod): Map<string, Held> | undefined {
+function allocationsOf({ spec, status }: Pod): Map<string, Allocation> | undefined {
   const statuses = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])];
   const requested = new Map([...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].map((c) => [c.name, c.resources]));
-  const differs = statuses.some(({ name, allocatedResources: given, resources }) =>
-    (['cpu', 'memory'] as const).some((unit) =>
-      [given?.[unit], resources?.requests?.[unit]].some((amount) => amount && amount !== requested.get(name)?.requests?.[unit]),
+  const isResizing = statuses.some(({ name, allocatedResources, resources }) =>
+    (['cpu', 'memory'] as const).some((resource) =>
+      [allocatedResources?.[resource], resources?.requests?.[resource]].some(
+        (amount) => amount && amount !== requested.get(name)?.requests?.[resource],
+      ),
     ),
   );
-  if (!differs) return undefined;
+  if (!isResizing) return undefined;
   const infeasible = isInfeasible(status);
-  const held = new Map<string, Held>();
+  const allocations = new Map<string, Allocation>();
   for (const { name, allocatedResources, resources } of statuses)
-    held.set(name, { amounts: [allocatedResources, resources?.requests], infeasible });
-  return held;
+    allocations.set(name, { amounts: [allocatedResources, resources?.requests], infeasible });
+  return allocations;
 }
 
 function isInfeasible(status: Pod['status']): boolean {
@@ -98,19 +102,21 @@ function isInfeasible(status: Pod['status']): boolean {
 }
 
 /** The pod's spec with the node's pod-level allocation. */
-function withHeld({ spec, status }: Pod): PodSpec {
+function specWithAllocation({ spec, status }: Pod): PodSpec {
   const { resources } = spec!;
   if (!resources || !status?.allocatedResources) return spec!;
-  const held = { amounts: [status.allocatedResources, status.resources?.requests], infeasible: isInfeasible(status) };
-  return { ...spec!, resources: { ...resources, requests: heldAmounts(resources.requests, held) ?? {} } };
+  const allocation = { amounts: [status.allocatedResources, status.resources?.requests], infeasible: isInfeasible(status) };
+  return { ...spec!, resources: { ...resources, requests: effectiveRequests(resources.requests, allocation) ?? {} } };
 }
 
 /** During a resize the larger of requested and allocated resources counts (KEP 1287). */
-function heldAmounts(requested: Amounts | undefined, held: Held | undefined): Amounts | undefined {
-  const known = held?.amounts.filter((amounts) => amounts !== undefined);
-  if (!held || !known?.length) return requested;
-  const { cpu, memory, ...others } = requested ?? {};
-  const amounts: Amounts = held.infeasible ? others : { ...requested };
+function effectiveRequests(requested: Amounts | undefined, allocation: Allocation | undefined): Amounts | undefined {
+  const known = allocation?.amounts.filter((amounts) => amounts !== undefined);
+  if (!allocation || !known?.length) return requested;
+
+  // An infeasible resize never happens, so its CPU and memory do not count.
+  const { cpu, memory, ...notResizable } = requested ?? {};
+  const amounts: Amounts = allocation.infeasible ? notResizable : { ...requested };
   for (const each of known) raiseAmounts(amounts, each);
   return amounts;
 }

@@ -12,14 +12,13 @@ import { type Explanation, lead, type Suggestion } from './explanation.ts';
 import { missingBackends } from './network/backends.ts';
 import type { Sources } from './sources.ts';
 
-/** One blocker of the deletion. */
-interface Hold {
+interface Blocker {
   why: string;
   fixes: Suggestion[];
 }
 
 /** The remaining objects of a kind. */
-interface Left {
+interface Remaining {
   resource: r.Resource;
   objects: KubeObject[];
   /** Why the objects cannot be read. */
@@ -29,26 +28,26 @@ interface Left {
 export async function explainNamespace(namespace: Namespace, sources: Sources): Promise<Explanation> {
   const { name, deletionTimestamp } = namespace.metadata;
   if (!deletionTimestamp) return { state: 'in use', why: ['it is not being deleted'], fixes: [] };
-  const all = await Promise.all(sources.namespacedResources.map((resource) => leftOf(resource, name, sources)));
-  const some = all.filter((one) => one !== undefined);
+  const all = await Promise.all(sources.namespacedResources.map((resource) => remainingOf(resource, name, sources)));
+  const remaining = all.filter((one) => one !== undefined);
   // Other objects are deleted only after the pods, which need them while they stop.
-  const pods = some.find(({ resource }) => fullName(resource) === 'pods');
-  const left = pods ? [pods] : some;
+  const pods = remaining.find(({ resource }) => fullName(resource) === 'pods');
+  const blocking = pods ? [pods] : remaining;
   const definitions = (await sources.list(r.customResourceDefinitions)) ?? [];
-  const holds = await Promise.all(left.map((one) => holdOf(one, definitionOf(one.resource, definitions), sources)));
-  holds.push(...ownHolds(namespace, `namespace ${name}`, []));
+  const blockers = await Promise.all(blocking.map((one) => blockerOf(one, definitionOf(one.resource, definitions), sources)));
+  blockers.push(...ownFinalizerBlockers(namespace, `namespace ${name}`, []));
   const others = (namespace.spec?.finalizers ?? []).filter((finalizer) => finalizer !== 'kubernetes');
   if (others.length > 0) {
     const command = `kubectl get namespace ${name} -o json | jq '.spec.finalizers = ["kubernetes"]' | kubectl replace --raw /api/v1/namespaces/${name}/finalize -f -`;
-    holds.push({ why: `its spec has the finalizer ${listed(others)}`, fixes: [removed(others, command)] });
+    blockers.push({ why: `its spec has the finalizer ${listed(others)}`, fixes: [finalizerFix(others, command)] });
   }
   const unavailable = await unavailableExtensions(sources);
-  return explanationOf(deletionTimestamp, holds, unavailable, sources.nowMs);
+  return explanationOf(deletionTimestamp, blockers, unavailable, sources.nowMs);
 }
 
 export async function explainDefinition(definition: CustomResourceDefinition, sources: Sources): Promise<Explanation> {
   const { name, deletionTimestamp } = definition.metadata;
-  const webhook = await webhookHold(definition, sources);
+  const webhook = await webhookBlocker(definition, sources);
   if (!deletionTimestamp) {
     const names = conditionOf(definition, 'NamesAccepted');
     const isTaken = names?.status === 'False';
@@ -59,22 +58,26 @@ export async function explainDefinition(definition: CustomResourceDefinition, so
       fixes: [...(isTaken ? ['change its names, or delete the CRD that already uses them'] : []), ...(webhook?.fixes ?? [])],
     };
   }
-  const left = await leftOf(r.definedResource(definition), undefined, sources);
-  const holds = [
-    ...(left ? [await holdOf(left, definition, sources)] : []),
-    ...ownHolds(definition, `crd ${name}`, [cleanupFinalizer]),
+  const remaining = await remainingOf(r.definedResource(definition), undefined, sources);
+  const blockers = [
+    ...(remaining ? [await blockerOf(remaining, definition, sources)] : []),
+    ...ownFinalizerBlockers(definition, `crd ${name}`, [cleanupFinalizer]),
   ];
-  return explanationOf(deletionTimestamp, holds, [], sources.nowMs);
+  return explanationOf(deletionTimestamp, blockers, [], sources.nowMs);
 }
 
-function explanationOf(deletedAt: string, holds: readonly Hold[], more: readonly string[], nowMs: number): Explanation {
+function explanationOf(deletedAt: string, blockers: readonly Blocker[], more: readonly string[], nowMs: number): Explanation {
   const nothing = `it has been terminating for ${sinceText(deletedAt, nowMs)}; nothing that you have permission to read blocks it`;
-  const why = holds.length > 0 ? holds.map((hold) => hold.why) : [nothing];
-  return { state: 'being deleted', why: [...why, ...more], fixes: [...new Set(holds.flatMap(({ fixes }) => fixes))] };
+  const why = blockers.length > 0 ? blockers.map((blocker) => blocker.why) : [nothing];
+  return { state: 'being deleted', why: [...why, ...more], fixes: [...new Set(blockers.flatMap(({ fixes }) => fixes))] };
 }
 
 /** Undefined if nothing remains, or the caller may not read it. */
-async function leftOf(resource: r.Resource, namespace: string | undefined, sources: Sources): Promise<Left | undefined> {
+async function remainingOf(
+  resource: r.Resource,
+  namespace: string | undefined,
+  sources: Sources,
+): Promise<Remaining | undefined> {
   try {
     const found = await sources.list(resource, { ownershipOnly: true, ...(namespace ? { namespace } : {}) });
     // Objects without a uid are computed, not stored.
@@ -91,9 +94,13 @@ const fullName = ({ resource, group }: r.Resource) => (group ? `${resource}.${gr
 const definitionOf = ({ group, resource }: r.Resource, all: readonly CustomResourceDefinition[]) =>
   all.find(({ spec }) => spec.group === group && spec.names.plural === resource);
 
-async function holdOf({ resource, objects, refused }: Left, definition: CustomResourceDefinition | undefined, sources: Sources) {
+async function blockerOf(
+  { resource, objects, refused }: Remaining,
+  definition: CustomResourceDefinition | undefined,
+  sources: Sources,
+) {
   const kind = fullName(resource);
-  const webhook = definition && (await webhookHold(definition, sources));
+  const webhook = definition && (await webhookBlocker(definition, sources));
   if (refused !== undefined) {
     if (webhook) return { why: `${kind} cannot be listed, which blocks deletion: ${webhook.why}`, fixes: webhook.fixes };
     return {
@@ -107,7 +114,7 @@ async function holdOf({ resource, objects, refused }: Left, definition: CustomRe
   if (finalizers.length > 0) {
     return {
       why: `${why}, with the finalizer ${listed(finalizers)}`,
-      fixes: [removed(finalizers, removeFinalizersCommand(kind, objects))],
+      fixes: [finalizerFix(finalizers, removeFinalizersCommand(kind, objects))],
     };
   }
   const [first] = objects;
@@ -117,13 +124,13 @@ async function holdOf({ resource, objects, refused }: Left, definition: CustomRe
   return { why, fixes: isRefused ? [`allow their deletion: ${trial} shows what denies it, such as a webhook or a policy`] : [] };
 }
 
-/** Finalizers of the object itself. */
-function ownHolds({ metadata }: KubeObject, target: string, usual: readonly string[]): Hold[] {
+/** `usual` are the finalizers that every such object has. */
+function ownFinalizerBlockers({ metadata }: KubeObject, target: string, usual: readonly string[]): Blocker[] {
   const others = (metadata.finalizers ?? []).filter((finalizer) => !usual.includes(finalizer));
   if (others.length === 0) return [];
   const kept = JSON.stringify({ metadata: { finalizers: usual.length > 0 ? usual : null } });
   const command = `kubectl patch ${target} --type=merge -p '${kept}'`;
-  return [{ why: `it has the finalizer ${listed(others)}`, fixes: [removed(others, command)] }];
+  return [{ why: `it has the finalizer ${listed(others)}`, fixes: [finalizerFix(others, command)] }];
 }
 
 /** The names of some kinds, such as Roles, may hold any character. */
@@ -135,27 +142,27 @@ const kubectl = (verb: string, kind: string, { metadata: { name, namespace } }: 
     ...(namespace ? ['-n', namespace] : []),
   );
 
-const dropped = `--type=merge -p '{"metadata":{"finalizers":null}}'`;
+const noFinalizersPatch = `--type=merge -p '{"metadata":{"finalizers":null}}'`;
 
 /** The command that removes the finalizers of all these objects. */
 function removeFinalizersCommand(kind: string, objects: readonly KubeObject[]): string {
   const held = objects.filter(({ metadata }) => metadata.finalizers?.length);
   return held
     .slice(0, 3)
-    .map((object) => `${kubectl('patch', kind, object)} ${dropped}`)
+    .map((object) => `${kubectl('patch', kind, object)} ${noFinalizersPatch}`)
     .concat(held.length > 3 ? ['and the same for the others'] : [])
     .join('; ');
 }
 
 /** Kubernetes' own finalizers protect objects in use, and are removed automatically. */
-function removed(finalizers: readonly string[], command: string): string {
+function finalizerFix(finalizers: readonly string[], command: string): string {
   const isOurs = (finalizer: string) => !finalizer.includes('/') || /(^|\.)(kubernetes|k8s|kontiki)\.io\//.test(finalizer);
   if (finalizers.every(isOurs)) return 'delete whatever uses them; their finalizers are then removed automatically';
   return `let the controller that owns the finalizer remove it; if that controller no longer exists, remove it manually: ${command}`;
 }
 
 /** Why the CRD's objects cannot be converted to another version. */
-async function webhookHold(definition: CustomResourceDefinition, sources: Sources): Promise<Hold | undefined> {
+async function webhookBlocker(definition: CustomResourceDefinition, sources: Sources): Promise<Blocker | undefined> {
   const { conversion } = definition.spec;
   const service = conversion?.strategy === 'Webhook' ? conversion.webhook?.clientConfig?.service : undefined;
   if (!service) return undefined;

@@ -1,4 +1,4 @@
-/** Usage of PVC volumes. Linux reports it at once, whatever they contain. */
+/** Usage of PVC volumes. It comes from statfs(2), so no files are walked. */
 
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -30,13 +30,19 @@ export interface DriverUsage {
   usageAt(path: string): Promise<ClaimFsStats | undefined>;
 }
 
-/** Space of local volumes that pods cannot use now, which statfs(2) counts as used. */
+/** The space of a thin local volume that its pods cannot use now. */
+export interface WithheldBytes {
+  /** Filled by the volume's balloon file, so statfs(2) counts it as used. */
+  balloon: number;
+  /** The part of `balloon` that the disk could give back to the volume. */
+  grantable: number;
+  /** Further bytes that the disk has no space for. statfs(2) counts them as neither used nor available. */
+  limited?: number;
+}
+
 export interface WithheldSpace {
-  /**
-   * Keyed by the volume's device. `more`: how much of it the disk could give to the volume. `limited`: further bytes that the disk
-   * has no space for, which count as neither used nor available.
-   */
-  heldBack(): Promise<ReadonlyMap<number, { held: number; more: number; limited?: number }>>;
+  /** Keyed by the volume's device. */
+  heldBack(): Promise<ReadonlyMap<number, WithheldBytes>>;
 }
 
 /** Skips network file systems, where the query blocks until the server responds. */
@@ -45,7 +51,7 @@ export async function claimUsages(
   drivers: DriverUsage,
   withheld: WithheldSpace,
 ): Promise<ClaimUsage[]> {
-  const found = statsPods.flatMap((statsPod) => {
+  const volumes = statsPods.flatMap((statsPod) => {
     const pod = statsPod.pod();
     return (pod.spec?.volumes ?? []).flatMap((volume) => {
       const claim = claimNameOf(pod, volume);
@@ -53,15 +59,17 @@ export async function claimUsages(
       return claim === undefined ? [] : [{ namespace: pod.metadata.namespace ?? '', claim, dir }];
     });
   });
-  if (found.length === 0) return [];
-  const far = networkMounts(readFileSync('/proc/self/mountinfo', 'utf8'));
-  const held = await withheld.heldBack();
-  const near = found.filter(({ dir }) => !far.has(dir));
+  if (volumes.length === 0) return [];
+  const remoteDirs = networkMounts(readFileSync('/proc/self/mountinfo', 'utf8'));
+  const heldBack = await withheld.heldBack();
+  const local = volumes.filter(({ dir }) => !remoteDirs.has(dir));
   const measure = async (dir: string): Promise<Partial<ClaimUsage> | undefined> => {
     const target = await linkAt(dir);
-    return target !== undefined && drivers.owns(target) ? { fs: await drivers.usageAt(target) } : unlessHung(spaceOf(dir, held));
+    return target !== undefined && drivers.owns(target)
+      ? { fs: await drivers.usageAt(target) }
+      : unlessHung(spaceOf(dir, heldBack));
   };
-  const usages = await Promise.all(near.map(async (each) => ({ ...each, ...(await measure(each.dir)) })));
+  const usages = await Promise.all(local.map(async (each) => ({ ...each, ...(await measure(each.dir)) })));
   return usages.filter((usage): usage is ClaimUsage => usage.fs !== undefined);
 }
 
@@ -70,19 +78,19 @@ export const usageOf = async (dir: string): Promise<ClaimFsStats | undefined> =>
 
 async function spaceOf(
   dir: string,
-  heldBack: Awaited<ReturnType<WithheldSpace['heldBack']>>,
+  heldBack: ReadonlyMap<number, WithheldBytes>,
 ): Promise<Pick<ClaimUsage, 'fs' | 'deniedBytes'> | undefined> {
-  const found = await userFiles.stat(dir).catch(ignoring('ENOENT'));
-  const withheld = found?.isDirectory() ? await userFiles.statfs(dir).catch(ignoring('ENOENT')) : undefined;
-  if (!found || !withheld || !(await isVolume(dir, found.dev))) return undefined;
+  const stats = await userFiles.stat(dir).catch(ignoring('ENOENT'));
+  const fsStats = stats?.isDirectory() ? await userFiles.statfs(dir).catch(ignoring('ENOENT')) : undefined;
+  if (!stats || !fsStats || !(await isVolume(dir, stats.dev))) return undefined;
 
-  const { held = 0, more = 0, limited = 0 } = heldBack.get(found.dev) ?? {};
-  const deniedBytes = held - more + limited;
-  const { bavail, bfree, blocks, bsize, ffree, files } = withheld;
+  const { balloon = 0, grantable = 0, limited = 0 } = heldBack.get(stats.dev) ?? {};
+  const deniedBytes = balloon - grantable + limited;
+  const { bavail, bfree, blocks, bsize, ffree, files } = fsStats;
   const fs = {
-    availableBytes: bavail * bsize + more,
+    availableBytes: bavail * bsize + grantable,
     capacityBytes: blocks * bsize,
-    usedBytes: (blocks - bfree) * bsize - held,
+    usedBytes: (blocks - bfree) * bsize - balloon,
     inodesFree: ffree,
     inodes: files,
     inodesUsed: files - ffree,

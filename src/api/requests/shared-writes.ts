@@ -43,12 +43,19 @@ const batchBytesMax = 2 * 1024 * 1024;
 /** How often a batch is retried while other peers change the same records. */
 const attemptsMax = 200;
 
+/** A shared record as it is stored, and its value after the charges so far. */
+interface ChargedRecord {
+  record: StoreRecord;
+  value: Uint8Array;
+}
+
 interface Batch {
   entries: Entry[];
+  /** Entries that did not fit, or that conflict with one of `entries`. */
+  postponed: Entry[];
   conditions: Condition[];
   operations: Operation[];
-  /** Keys of the shared records. */
-  shared: Set<string>;
+  sharedKeys: Set<string>;
 }
 
 export class SharedWrites {
@@ -80,7 +87,8 @@ export class SharedWrites {
 
   /** Writes with their own ids cannot share a transaction. */
   async #writeAlone(write: SharedWrite, ids: WriteIds, signal?: AbortSignal): Promise<SharedResult> {
-    for (let count = 0; count < attemptsMax; count++) {
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      // #combine reports a refusal by resolving the entry.
       let refused: SharedResult | undefined;
       const entry: Entry = {
         ...write,
@@ -89,13 +97,18 @@ export class SharedWrites {
         },
         reject: () => undefined,
       };
-      const { conditions, operations, shared } = this.#combine([entry], []);
+      const { conditions, operations, sharedKeys } = this.#combine([entry]);
       const { by } = write;
       if (refused) return refused;
       const result = await this.#store.write({ conditions, operations, by, requestId: ids.next() }, signal);
-      if (result.ok || !shared.has(result.failed.key)) return result;
+      if (result.ok || !sharedKeys.has(result.failed.key)) return result;
     }
-    return { ok: false, revision: this.#store.revision, failed: { key: write.charges[0]?.key ?? '', modRevision: 0 } };
+    return this.#conflictOf(write);
+  }
+
+  /** The result after `attemptsMax`: the write has lost the race for its shared record. */
+  #conflictOf({ charges }: SharedWrite): SharedResult {
+    return { ok: false, revision: this.#store.revision, failed: { key: charges[0]?.key ?? '', modRevision: 0 } };
   }
 
   /** Never rejects: each entry gets its own result. */
@@ -113,11 +126,12 @@ export class SharedWrites {
 
   /** Returns the entries that must wait for the next batch. */
   async #commit(taken: Entry[]): Promise<Entry[]> {
-    let left = taken;
-    const later: Entry[] = [];
-    for (let count = 0; count < attemptsMax && left.length > 0; count++) {
-      const batch = this.#combine(left, later);
-      if (batch.entries.length === 0) return later;
+    let pending = taken;
+    const postponed: Entry[] = [];
+    for (let attempt = 0; attempt < attemptsMax && pending.length > 0; attempt++) {
+      const batch = this.#combine(pending);
+      postponed.push(...batch.postponed);
+      if (batch.entries.length === 0) return postponed;
       const result = await this.#store.write({
         conditions: batch.conditions,
         operations: batch.operations,
@@ -125,37 +139,36 @@ export class SharedWrites {
       });
       if (result.ok) {
         for (const entry of batch.entries) entry.resolve(result);
-        return later;
+        return postponed;
       }
       const { key } = result.failed;
-      left = batch.entries;
-      if (batch.shared.has(key)) continue;
-      // Another record changed: the writes that depend on it are planned again, the others continue.
-      for (const entry of left) if (dependsOn(entry, key)) entry.resolve(result);
-      left = left.filter((entry) => !dependsOn(entry, key));
+      pending = batch.entries;
+      // Another peer has changed a shared record: the charges are applied again.
+      if (batch.sharedKeys.has(key)) continue;
+      // Another record has changed: the writes that depend on it fail, so that their callers plan them again.
+      for (const entry of pending) if (dependsOn(entry, key)) entry.resolve(result);
+      pending = pending.filter((entry) => !dependsOn(entry, key));
     }
-    for (const entry of left) {
-      const key = entry.charges[0]?.key ?? '';
-      entry.resolve({ ok: false, revision: this.#store.revision, failed: { key, modRevision: 0 } });
-    }
-    return later;
+    for (const entry of pending) entry.resolve(this.#conflictOf(entry));
+    return postponed;
   }
 
-  /** Combines compatible writes. Those beyond a limit are refused, those that conflict with each other are moved to `later`. */
-  #combine(entries: readonly Entry[], later: Entry[]): Batch {
-    const records = new Map<string, { record: StoreRecord; value: Uint8Array }>();
+  /** Combines compatible writes. An entry whose charge would exceed a limit is resolved here, as refused. */
+  #combine(entries: readonly Entry[]): Batch {
+    const records = new Map<string, ChargedRecord>();
     const conditions = new Map<string, number>();
     const operations = new Map<string, Operation>();
     const batch: Entry[] = [];
+    const postponed: Entry[] = [];
     let bytes = 0;
     for (const entry of entries) {
       const size = entry.operations.reduce((sum, one) => sum + (one.type === 'put' ? one.value.length : 0), 0);
-      const clash =
+      const conflicts =
         entry.operations.some(({ key }) => operations.has(key)) ||
-        entry.conditions.some(({ key, modRevision }) => (conditions.get(key) ?? modRevision) !== modRevision);
-      const full = bytes + size > batchBytesMax || operations.size + entry.operations.length > batchOperationsMax;
-      if (clash || (full && batch.length > 0)) {
-        later.push(entry);
+        entry.conditions.some(({ key, modRevision }) => conditions.has(key) && conditions.get(key) !== modRevision);
+      const isFull = bytes + size > batchBytesMax || operations.size + entry.operations.length > batchOperationsMax;
+      if (conflicts || (isFull && batch.length > 0)) {
+        postponed.push(entry);
         continue;
       }
       const charged = this.#charge(entry, records);
@@ -175,15 +188,16 @@ export class SharedWrites {
     }
     return {
       entries: batch,
+      postponed,
       conditions: [...conditions].map(([key, modRevision]) => ({ key, modRevision })),
       operations: [...operations.values()],
-      shared: new Set(records.keys()),
+      sharedKeys: new Set(records.keys()),
     };
   }
 
   /** The shared records after this write. If one of its charges is refused, none is applied. */
-  #charge({ charges }: Entry, records: ReadonlyMap<string, { record: StoreRecord; value: Uint8Array }>) {
-    const charged = new Map<string, { record: StoreRecord; value: Uint8Array }>();
+  #charge({ charges }: Entry, records: ReadonlyMap<string, ChargedRecord>) {
+    const charged = new Map<string, ChargedRecord>();
     try {
       for (const { key, apply } of charges) {
         const record = records.get(key)?.record ?? this.#store.get(key);

@@ -14,7 +14,7 @@ import type { QuorumMonitor } from '../quorum/node.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import type { MemberAdministration } from './administration.ts';
 import type { OpenedCluster } from './bootstrap.ts';
-import type { JoinService } from './join/join.ts';
+import type { JoinService } from './join/join-service.ts';
 import { parseDialTarget } from './join/reverse-join.ts';
 import { listTokens, revokeToken } from './join/tokens.ts';
 import type { OwnMembership } from './node.ts';

@@ -7,7 +7,8 @@ import { isWorker, knownAmong } from '../../records/links.ts';
 import type { PeerResponse } from '../../rpc/peer-requests.ts';
 import { type PeerResponder, readPeerMessage } from '../../rpc/peer-requests.ts';
 import type { ClusterStore } from '../../store/types.ts';
-import { isMember, type JoinService } from './join/join.ts';
+import type { JoinService } from './join/join-service.ts';
+import { isNewcomer } from './join/protocol.ts';
 import { membersOf } from './member-list.ts';
 import { caPublicKeyOf, signMembers } from './rejoin/signed-members.ts';
 import { replaceMember } from './replace/replace-member.ts';
@@ -117,7 +118,7 @@ export class MemberResponder implements PeerResponder {
 
   async #replace(from: string, member: unknown): Promise<PeerResponse<'replace'>> {
     const { id } = (member ?? {}) as Partial<MemberRecord>;
-    if (!isMember(member) || typeof id !== 'string' || !/^[0-9A-Za-z]{1,128}$/.test(id) || id === from) {
+    if (!isNewcomer(member) || typeof id !== 'string' || !/^[0-9A-Za-z]{1,128}$/.test(id) || id === from) {
       return { type: 'replace', outcome: 'malformed request' };
     }
     return { type: 'replace', outcome: await replaceMember(this.#options, from, { ...member, id }) };

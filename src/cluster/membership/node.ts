@@ -17,7 +17,7 @@ import { records } from '../part.ts';
 import type { Encryption } from '../state/encryption.ts';
 import type { StateReplica } from '../state/state-replica.ts';
 import { foreignRoutes } from './cidrs.ts';
-import { JoinService } from './join/join.ts';
+import { JoinService } from './join/join-service.ts';
 import { Inviter, Joiner } from './join/reverse-join.ts';
 import { DemotionWatch } from './leave/demotion-watch.ts';
 import { watchForRemoval } from './leave/removal-watch.ts';

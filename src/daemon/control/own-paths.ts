@@ -6,7 +6,7 @@ import type { OwnPath, OwnPaths } from '../../api/requests/types.ts';
 import { authorOf, type User } from '../../api/requests/user.ts';
 import { type BackupRoutes, backupKeyRoute, type SnapshotSource } from '../../cluster/backup/index.ts';
 import { joinOffer } from '../../cluster/membership/index.ts';
-import type { JoinService } from '../../cluster/membership/join/join.ts';
+import type { JoinService } from '../../cluster/membership/join/join-service.ts';
 import { accessHandlers } from '../../cluster/pki/index.ts';
 import type { UserAdministration } from '../../cluster/pki/users/users.ts';
 import { upgradeReport } from '../../cluster/upgrade/index.ts';

@@ -39,7 +39,7 @@ export interface WantedImage {
   /** See secretsMarkOf. */
   secrets: string | undefined;
   /** There is no other source, so all nodes are queried if the likely ones do not suffice. */
-  isWitness: boolean;
+  isLastResort: boolean;
 }
 
 /** A node that has stored a layer, with its uploads in progress. */
@@ -95,11 +95,11 @@ export class ImagePeerClient {
 
   /** Only images that this host can run, that are proved to have the digest, and that these secrets may use. */
   async offers(wanted: WantedImage, waitMs: number, signal: AbortSignal): Promise<Offer[]> {
-    const { name, digest, isWitness } = wanted;
+    const { name, digest, isLastResort } = wanted;
     const likely = await this.#listedBy(name, waitMs, signal);
     const { own, others } = await this.#nodes(signal, likely);
     const offers = await this.#offersOf(wanted, own, selectPeers(others, likely, this.#options.random), waitMs, signal);
-    if (!isWitness || (digest === undefined ? trustedOffers(offers) : offers).length > 0) return offers;
+    if (!isLastResort || (digest === undefined ? trustedOffers(offers) : offers).length > 0) return offers;
     const requested = new Set(offers.map(({ peer }) => peer.id));
     const more = (await this.#nodes(signal, new Set(), name)).others.filter(({ id }) => !requested.has(id));
     return [...offers, ...(await this.#offersOf(wanted, own, more, waitMs, signal))];

@@ -30,7 +30,7 @@ export interface Waiting {
   /** How long to wait in a node's upload queue. */
   queueTimeoutMs: number;
   /** No registry can supply the layer. */
-  isWitness?: boolean;
+  isLastResort?: boolean;
   /** Called with the number of bytes just received from the network. */
   progress: (bytes: number) => void;
 }
@@ -107,7 +107,7 @@ export class LayerSources {
     for (let node = this.#next(diffId, tried); node; node = this.#next(diffId, tried)) {
       tried.add(node.id);
       if (!isResumed) await beginAnew();
-      const slowest = waiting.isWitness && !this.#next(diffId, tried) ? anyPace : usualPace;
+      const slowest = waiting.isLastResort && !this.#next(diffId, tried) ? anyPace : usualPace;
       if (!(await this.#receive(node, diffId, part, { ...waiting, slowest }, signal))) continue;
       const nodes = part.from.map(({ nodeName }) => nodeName);
       if (part.digest() === diffId) return { sizeBytes: part.bytes, nodes };

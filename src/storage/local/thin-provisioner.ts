@@ -196,11 +196,11 @@ export class ThinProvisioner {
   }
 
   /** See WithheldSpace. */
-  async heldBack(): Promise<Map<number, { held: number; more: number; limited: number }>> {
+  async heldBack(): Promise<Map<number, { balloon: number; grantable: number; limited: number }>> {
     const volumes = this.list();
     const free = volumes.length > 0 ? Math.max(0, await this.free()) : 0;
     return new Map(
-      volumes.map(({ device, balloon, limited }) => [device, { held: balloon, more: Math.min(balloon, free), limited }]),
+      volumes.map(({ device, balloon, limited }) => [device, { balloon, grantable: Math.min(balloon, free), limited }]),
     );
   }
 

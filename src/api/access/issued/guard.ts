@@ -15,19 +15,28 @@ export interface OpenRequest extends Pick<Duplex, 'destroyed'> {
   once(event: 'close', listener: () => void): unknown;
 }
 
+interface Token {
+  /** The key of its record. */
+  key: string;
+  /** Revoking any of these users revokes the token (makers.ts). Copied here, since a request may outlast the record. */
+  madeBy: string[];
+}
+
 export class TokenGuard {
   readonly #store: StoreReader;
-  /** With the makers, since a request may outlast its token's record. */
-  readonly #open = new Map<OpenRequest, { key: string; madeBy: string[] }>();
+  readonly #open = new Map<OpenRequest, Token>();
   readonly #watch: Watch;
 
   constructor(store: StoreReader) {
     this.#store = store;
     this.#watch = followPrefix(store, revocationKey, {
-      // A snapshot may hide revocations.
-      onReset: () => this.#end(({ key }) => !store.get(key)),
+      // A snapshot skips the events of revocations, so a token without a record counts as revoked.
+      onReset: () => this.#destroyWhere(({ key }) => !store.get(key)),
       onEvents: (events) => {
-        for (const { record } of events) this.#end((held) => isMadeBy(held, Buffer.from(record.value).toString()));
+        for (const { record } of events) {
+          const revokedUser = Buffer.from(record.value).toString();
+          this.#destroyWhere((token) => isMadeBy(token, revokedUser));
+        }
       },
     });
   }
@@ -42,13 +51,15 @@ export class TokenGuard {
     if (key === undefined || request.destroyed) return;
 
     const stored = this.#store.get(key);
-    if (!stored && tokenRecordOf(user) !== undefined) throw unauthorized();
+    const mustHaveRecord = tokenRecordOf(user) !== undefined;
+    if (!stored && mustHaveRecord) throw unauthorized();
     if (!stored) return;
+
     if (!this.#open.has(request)) request.once('close', () => this.#open.delete(request));
     this.#open.set(request, { key, madeBy: madeByIn(stored) });
   }
 
-  #end(isRevoked: (held: { key: string; madeBy: string[] }) => boolean): void {
-    for (const [request, held] of [...this.#open]) if (isRevoked(held)) request.destroy();
+  #destroyWhere(isRevoked: (token: Token) => boolean): void {
+    for (const [request, token] of [...this.#open]) if (isRevoked(token)) request.destroy();
   }
 }

@@ -21,14 +21,14 @@ function addScalars(value: unknown, found: Set<string>): void {
   else found.add(String(value));
 }
 
-/** The values of YAML texts. If we cannot read all of one, every word counts as a value. */
+/** The values in YAML texts, to be redacted from Helm's messages. If a text cannot be read whole, every word counts as a value. */
 async function scalarsIn(texts: readonly string[], signal: AbortSignal): Promise<Set<string>> {
   const found = new Set<string>();
   for (const text of new Set(texts)) {
     try {
-      const { value, more } = await readYamlAside(text, {}, signal);
+      const { value, more: hasMoreDocuments } = await readYamlAside(text, {}, signal);
       addScalars(value, found);
-      if (!more) continue;
+      if (!hasMoreDocuments) continue;
     } catch (error) {
       if (!(error instanceof YamlProblem)) throw error;
     }
@@ -43,25 +43,23 @@ function loginsIn(dockerConfig = ''): string[] {
   return Object.values(auths ?? {}).map((entry) => Buffer.from(String(entry?.auth ?? ''), 'base64').toString());
 }
 
-/** Rejects if something is missing. */
-export async function referencesOf(client: Client, { metadata, spec = {} }: HelmChart, signal: AbortSignal): Promise<Referenced> {
-  const options = { namespace: metadata.namespace ?? '', signal };
-  const secret = async (name: string | undefined): Promise<Record<string, string>> => {
-    const { data = {} } = name ? await client.get(secrets, name, options) : {};
-    return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, Buffer.from(value, 'base64').toString()]));
-  };
-  const config = (await ifFound(client.get(helmChartConfigs, metadata.name, options)))?.spec ?? {};
-  const values: string[] = [];
-  const inlineValues = [JSON.stringify(spec.set ?? {})];
-  const secretValues: string[] = [];
-  const watched: string[] = [];
+interface ValuesFile {
+  text: string;
+  /** A change of an `unwatchedSecret` (`ignoreUpdates`) causes no upgrade. */
+  source: 'inline' | 'watchedSecret' | 'unwatchedSecret';
+}
+
+type ReadSecret = (name: string | undefined) => Promise<Record<string, string>>;
+
+/** Lowest precedence first. An unwatched Secret, or its key, may be missing. */
+async function valuesFilesOf(specs: readonly HelmValues[], readSecret: ReadSecret): Promise<ValuesFile[]> {
+  const files: ValuesFile[] = [];
   let secretBytes = 0;
-  for (const { valuesContent, values: structured, valuesSecrets = [] } of [spec, config] as HelmValues[]) {
-    const inline = [valuesContent ?? '', JSON.stringify(structured ?? {})];
-    values.push(...inline);
-    inlineValues.push(...inline);
+  for (const { valuesContent, values, valuesSecrets = [] } of specs) {
+    files.push({ text: valuesContent ?? '', source: 'inline' }, { text: JSON.stringify(values ?? {}), source: 'inline' });
+
     for (const { name, keys = [], ignoreUpdates } of valuesSecrets.filter((one) => one.keys?.length)) {
-      const data = ignoreUpdates ? await ifFound(secret(name)) : await secret(name);
+      const data = ignoreUpdates ? await ifFound(readSecret(name)) : await readSecret(name);
       for (const key of keys) {
         const text = data?.[key];
         if (text === undefined && !ignoreUpdates) throw new NodeError('InvalidConfig', `the Secret ${name} has no key ${key}`);
@@ -71,29 +69,42 @@ export async function referencesOf(client: Client, { metadata, spec = {} }: Helm
             'InvalidConfig',
             `its valuesSecrets have more than ${sizeText(secretBytesMax, 'amount')}: name fewer keys`,
           );
-        values.push(text ?? '');
-        secretValues.push(text ?? '');
-        if (!ignoreUpdates) watched.push(text ?? '');
+        files.push({ text: text ?? '', source: ignoreUpdates ? 'unwatchedSecret' : 'watchedSecret' });
       }
     }
   }
+  return files;
+}
+
+/** Rejects if something is missing. */
+export async function referencesOf(client: Client, { metadata, spec = {} }: HelmChart, signal: AbortSignal): Promise<Referenced> {
+  const options = { namespace: metadata.namespace ?? '', signal };
+  const readSecret: ReadSecret = async (name) => {
+    const { data = {} } = name ? await client.get(secrets, name, options) : {};
+    return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, Buffer.from(value, 'base64').toString()]));
+  };
+  const config = (await ifFound(client.get(helmChartConfigs, metadata.name, options)))?.spec ?? {};
+  const files = await valuesFilesOf([spec, config], readSecret);
+  const textsOf = (...sources: ValuesFile['source'][]) =>
+    files.filter(({ source }) => sources.includes(source)).map(({ text }) => text);
+
   const caName = spec.repoCAConfigMap?.name;
   const { data: cas = {} } = caName ? await client.get(configMaps, caName, options) : {};
-  const auth = await secret(spec.authSecret?.name);
-  const dockerConfig = (await secret(spec.dockerRegistrySecret?.name))['.dockerconfigjson'];
+  const auth = await readSecret(spec.authSecret?.name);
+  const dockerConfig = (await readSecret(spec.dockerRegistrySecret?.name))['.dockerconfigjson'];
   return {
     config,
-    values,
+    values: files.map(({ text }) => text),
     secretTexts: async () => [
-      ...(await scalarsIn(secretValues, signal)),
+      ...(await scalarsIn(textsOf('watchedSecret', 'unwatchedSecret'), signal)),
       ...[spec.repo, spec.chart].flatMap(credentialsIn),
       ...loginsIn(dockerConfig),
       auth.password ?? '',
     ],
-    inlineTexts: async () => [...(await scalarsIn(inlineValues, signal))],
+    inlineTexts: async () => [...(await scalarsIn([JSON.stringify(spec.set ?? {}), ...textsOf('inline')], signal))],
     auth,
     dockerConfig,
     caCertificates: [spec.repoCA ?? '', ...Object.values(cas)].filter(Boolean),
-    configHash: hashOf(JSON.stringify([metadata.uid, spec, config, watched])),
+    configHash: hashOf(JSON.stringify([metadata.uid, spec, config, textsOf('watchedSecret')])),
   };
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { signingKeyIds, signingKeysKey, withNewSigningKey } from '../../../../src/api/access/tokens/signing-keys.ts';
 import { openClusterKey } from '../../../../src/cluster/membership/join/cluster-key.ts';
-import type { JoinService } from '../../../../src/cluster/membership/join/join.ts';
+import type { JoinService } from '../../../../src/cluster/membership/join/join-service.ts';
 import { MemberResponder } from '../../../../src/cluster/membership/member-requests.ts';
 import type { Reconciler } from '../../../../src/cluster/part.ts';
 import { RotationTask, type RotationTaskOptions } from '../../../../src/cluster/pki/leader.ts';

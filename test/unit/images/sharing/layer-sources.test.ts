@@ -81,7 +81,7 @@ test('a slow node is kept when nothing else can supply the layer', async () => {
   sources.add(node('slow'), [diffId], 0);
 
   try {
-    const waiting = { queueTimeoutMs: 1_000, isWitness: true, progress: () => undefined };
+    const waiting = { queueTimeoutMs: 1_000, isLastResort: true, progress: () => undefined };
     const sent = await sources.download(diffId, join(dir, 'layer'), waiting, new AbortController().signal);
     assert.equal(sent, { sizeBytes: layer.length, nodes: ['slow'] });
   } finally {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { openClusterKey } from '../../../../../src/cluster/membership/join/cluster-key.ts';
-import { JoinService } from '../../../../../src/cluster/membership/join/join.ts';
+import { JoinService } from '../../../../../src/cluster/membership/join/join-service.ts';
 import { MemberResponder } from '../../../../../src/cluster/membership/member-requests.ts';
 import { Encryption } from '../../../../../src/cluster/state/encryption.ts';
 import {

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
-import { JoinService, joinCluster } from '../../../../../src/cluster/membership/join/join.ts';
+import { joinCluster } from '../../../../../src/cluster/membership/join/join.ts';
+import { JoinService } from '../../../../../src/cluster/membership/join/join-service.ts';
 import { listTokens, revokeToken } from '../../../../../src/cluster/membership/join/tokens.ts';
 import { multiaddrOf } from '../../../../../src/cluster/membership/multiaddr.ts';
 import { ConsensusStore } from '../../../../../src/cluster/state/consensus-store.ts';

@@ -1,5 +1,5 @@
 import * as assert from 'uvu/assert';
-import { JoinService } from '../../../../../src/cluster/membership/join/join.ts';
+import { JoinService } from '../../../../../src/cluster/membership/join/join-service.ts';
 import { Inviter, invitationWaitMs, Joiner, parseDialTarget } from '../../../../../src/cluster/membership/join/reverse-join.ts';
 import { revokeToken } from '../../../../../src/cluster/membership/join/tokens.ts';
 import { ConsensusStore } from '../../../../../src/cluster/state/consensus-store.ts';

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { JoinService } from '../../../../../src/cluster/membership/join/join.ts';
+import type { JoinService } from '../../../../../src/cluster/membership/join/join-service.ts';
 import { MemberResponder } from '../../../../../src/cluster/membership/member-requests.ts';
 import { logDamage, noteDamage } from '../../../../../src/cluster/membership/replace/log-damage.ts';
 import { finishReplacement, openState, requestReplacement } from '../../../../../src/cluster/membership/replace/replacement.ts';

@@ -7,7 +7,7 @@ import { type Duplex, PassThrough, Readable } from 'node:stream';
 import * as assert from 'uvu/assert';
 import { linuxGitops } from '../../../../../src/cluster/gitops/linux/index.ts';
 import { controlPlaneSize } from '../../../../../src/cluster/membership/control-plane-size.ts';
-import { initialLogRole } from '../../../../../src/cluster/membership/join/join.ts';
+import { initialLogRole } from '../../../../../src/cluster/membership/join/join-service.ts';
 import { DemotionWatch } from '../../../../../src/cluster/membership/leave/demotion-watch.ts';
 import type { MemberResponder } from '../../../../../src/cluster/membership/member-requests.ts';
 import { clusterRoutes } from '../../../../../src/cluster/membership/workers/cluster-routes.ts';
