@@ -15,7 +15,8 @@ export function dueInMs(last: LastBackup | undefined, everyMs: number, nowMs: nu
 }
 
 export function backupStatus({ makers, last, key, origin }: BackupState, nowMs: number): BackupStatus {
-  const known = { makers, ...(last ? { last } : {}), ...(key ? { key } : {}) };
+  const current = makers.map(({ problem, ...maker }) => (isCurrent(problem, last) ? { ...maker, problem } : maker));
+  const known = { makers: current, ...(last ? { last } : {}), ...(key ? { key } : {}) };
   if (makers.length === 0) return { ...known, isOverdue: false };
   if (origin?.pause) return { ...known, isPaused: true, isOverdue: true };
   const everyMs = Math.min(...makers.map((maker) => maker.everyMs));
@@ -27,10 +28,12 @@ export function backupStatus({ makers, last, key, origin }: BackupState, nowMs: 
 }
 
 /** A failure that precedes another node's success may be obsolete. */
+const isCurrent = (problem: BackupNode['problem'], last: LastBackup | undefined): boolean =>
+  problem !== undefined && problem.atMs > (last?.savedMs ?? 0);
+
+/** A node of 1.3.0 also reports obsolete failures. */
 export const stateFailures = ({ makers, last }: Pick<BackupState, 'makers' | 'last'>): { nodeName: string; message: string }[] =>
-  makers.flatMap(({ nodeName, problem }) =>
-    problem && problem.atMs > (last?.savedMs ?? 0) ? { nodeName, message: problem.message } : [],
-  );
+  makers.flatMap(({ nodeName, problem }) => (problem && isCurrent(problem, last) ? { nodeName, message: problem.message } : []));
 
 /** Backups are made, but the operator has not chosen whether they are encrypted. */
 export const isKeyMissing = ({ makers, key }: Pick<BackupStatus, 'makers' | 'key'>) => makers.length > 0 && !key;

@@ -418,6 +418,14 @@ test('a time in the future, which only a wrong clock writes, holds up no backup'
   assert.is(backupStatus({ makers: [], last }, 500 * hour).isOverdue, false);
 });
 
+test("the status drops a node's failure when another node has made a backup since", () => {
+  const maker = { nodeName: 'one', to: '/nas', everyMs: hour, sinceMs: 0 };
+  const failed = { ...maker, problem: { message: 'full', atMs: 2 * hour } };
+  const makersAfter = (savedMs: number) =>
+    backupStatus({ makers: [failed], last: { name: 'x', to: '/nas', nodeName: 'two', savedMs, bytes: 1 } }, 3 * hour).makers;
+  assert.equal([makersAfter(hour), makersAfter(3 * hour)], [[failed], [maker]]);
+});
+
 test('volumes without a backup are reported, with the reason if their node makes none', () => {
   const volume = (name: string, node: string, savedMs?: number) => ({
     metadata: {
