@@ -33,7 +33,7 @@ fi
 [ "$1" != mirrored-resync ] || exec unshare --mount --net node_modules/.bin/node "bench/$1.ts" "${@:2}"
 
 # These do not need Debian's etcd.
-if [ "$1" = audit ] || [ "$1" = lived-in ] || [ "$1" = pulls ] || [ "$1" = volume-backups ] || [ "$1" = ui ] || [ "$1" = history-reach ] || [[ $1 = ingress* ]] || [ "$1" = dns-cost ] || [ "$1" = overload ] || [ "$1" = readers ] || [ "$1" = log-search ] || [ "$1" = volumes ] || [ "$1" = failover ] || [ "$1" = wide ]; then
+if [ "$1" = audit ] || [ "$1" = lived-in ] || [ "$1" = pulls ] || [[ $1 = *-backups ]] || [ "$1" = ui ] || [ "$1" = history-reach ] || [[ $1 = ingress* ]] || [ "$1" = dns-cost ] || [ "$1" = overload ] || [ "$1" = readers ] || [ "$1" = log-search ] || [ "$1" = volumes ] || [ "$1" = failover ] || [ "$1" = wide ]; then
   exec node_modules/.bin/node --disable-warning=ExperimentalWarning "bench/$1.ts" "${@:2}"
 fi
 

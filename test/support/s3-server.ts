@@ -20,6 +20,10 @@ export interface S3Quirks {
   ignoresDelimiter?: true;
   /** The whole object is sent, whatever range was requested. */
   ignoresRange?: true;
+  /** Lists come in pages of 1,000, as from Amazon. */
+  hasLargePages?: true;
+  /** Each request waits for this, as on a distant server. */
+  delay?: () => Promise<unknown>;
 }
 
 export interface S3Server {
@@ -52,6 +56,7 @@ export async function startS3Server(quirks: S3Quirks = {}): Promise<S3Server> {
 
   async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     s3.requests.push(`${request.method} ${request.url}`);
+    if (s3.manners.delay) await s3.manners.delay();
     if (s3.disturb(request, response)) return;
     const pieces: Buffer[] = [];
     for await (const piece of request as AsyncIterable<Buffer>) pieces.push(piece);
@@ -130,13 +135,14 @@ export async function startS3Server(quirks: S3Quirks = {}): Promise<S3Server> {
   function objectList(query: URLSearchParams): string {
     const [prefix, after] = [query.get('prefix') ?? '', query.get('continuation-token') ?? ''];
     const rest = (key: string) => key.slice(prefix.length);
-    const all = [...s3.objects.keys()].map((name) => name.slice('backups/'.length)).filter((key) => key.startsWith(prefix));
+    const start = `backups/${prefix}`;
+    const all = [...s3.objects.keys()].filter((name) => name.startsWith(start)).map((name) => name.slice('backups/'.length));
     // Deeper keys are rolled up into their common prefix.
     const isDeep = (key: string) => !s3.manners.ignoresDelimiter && rest(key).includes('/');
     const keys = [...new Set(all.map((key) => (isDeep(key) ? `${prefix}${rest(key).split('/')[0]}/` : key)))]
       .sort()
       .filter((key) => key > after);
-    const shown = keys.slice(0, 3);
+    const shown = s3.manners.hasLargePages ? keys.slice(0, 1_000) : keys.slice(0, 3);
     const rows = shown.map((key) => {
       const text = key.replaceAll('&', '&amp;');
       if (key.endsWith('/')) return `<CommonPrefixes><Prefix>${text}</Prefix></CommonPrefixes>`;
