@@ -67,6 +67,8 @@ export const outageMsMax = 300_000;
 
 /** Most files are small, so latency decides how long it takes to read many. */
 export const readsAtOnce = 8;
+/** For work that reads only manifests and indexes. Each PVC has `readsAtOnce` requests. */
+export const claimsAtOnce = 16;
 
 /** For each reason of a hold: the date until which `kontiki backup resume` has accepted such backups. */
 export type Acceptance = { Foreign?: number; Future?: number };

@@ -6,7 +6,7 @@ import { beginsEncrypted, readable, type Secrets } from '../encryption.ts';
 import { readIndex } from '../image-archive.ts';
 import { imageChecksums } from '../image-checksums.ts';
 import { type Measure, measured } from '../read-back.ts';
-import { type BackupTarget, diskErrors, readsAtOnce } from '../target.ts';
+import { type BackupTarget, claimsAtOnce, diskErrors } from '../target.ts';
 import { Audit, sizesIn } from '../volumes/audit.ts';
 import { deletionMarker } from './deletions.ts';
 import { groupFaults } from './moments.ts';
@@ -81,7 +81,7 @@ async function checkVolumes(target: BackupTarget, manifests: Set<string>, option
 
   const verdicts: Verdicts = new Map();
   const byClaim = Map.groupBy(manifests, (path) => dirname(path));
-  await forEachConcurrently(byClaim, readsAtOnce, async ([dir, paths]) => {
+  await forEachConcurrently(byClaim, claimsAtOnce, async ([dir, paths]) => {
     const sizes = await sizesIn(target, dir);
     // One for each PVC, since it remembers every pack.
     const audit = new Audit(target, { reads: () => depth === 'data', secrets });

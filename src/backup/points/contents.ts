@@ -1,9 +1,10 @@
 /** Finds the volume backups, images and keys of recovery points in a target. It caches what it has read. */
+import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { beginsEncrypted } from '../encryption.ts';
 import { currentIndexes, imageDirOf, imagesAt, indexesAt } from '../image-archive.ts';
-import type { BackupTarget } from '../target.ts';
+import { type BackupTarget, claimsAtOnce } from '../target.ts';
 import { type ClaimName, type ListedVolumeBackup, listVolumeBackups } from '../volumes/catalog.ts';
-import { readManifest } from '../volumes/manifest.ts';
+import { IndexCache } from '../volumes/index-cache.ts';
 import { assignBackups, groupFaults } from './moments.ts';
 import { claimKey, type NodeImage, type PointVolume, unknownKey } from './point.ts';
 import { ignoreUnreadable } from './record-file.ts';
@@ -19,19 +20,21 @@ interface ImageSelection {
 }
 
 export class Contents {
+  readonly cache: IndexCache;
   readonly #target: BackupTarget;
   readonly #listings = new Map<string, ListedVolumeBackup[]>();
   readonly #fileKeys = new Map<string, string[]>();
 
   constructor(target: BackupTarget) {
+    this.cache = new IndexCache(target);
     this.#target = target;
   }
 
   async backupsOf(claims: readonly ClaimName[]): Promise<ListedVolumeBackup[]> {
     const byKey = new Map(claims.map((claim) => [claimKey(claim), claim]));
-    for (const [key, claim] of byKey) {
+    await forEachConcurrently(byKey, claimsAtOnce, async ([key, claim]) => {
       if (!this.#listings.has(key)) this.#listings.set(key, await listVolumeBackups(this.#target, claim));
-    }
+    });
     return [...byKey.keys()].flatMap((key) => this.#listings.get(key)!);
   }
 
@@ -48,7 +51,7 @@ export class Contents {
     const keys = [...others];
     for (const path of volumes.flatMap(({ backup }) => backup ?? [])) {
       if (!this.#fileKeys.has(path)) {
-        const manifest = await readManifest(this.#target, path).catch(ignoreUnreadable);
+        const manifest = await this.cache.manifest(path).catch(ignoreUnreadable);
         const recipient = manifest?.format === 2 ? manifest.recipient : undefined;
         this.#fileKeys.set(path, manifest?.encrypted ? [recipient ?? unknownKey] : []);
       }

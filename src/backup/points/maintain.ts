@@ -1,12 +1,13 @@
 /** Checks, prunes and locks the recovery points of one cluster. It needs no new backup and no free space. */
 import { BrokenInvariant } from '../../lib/assert.ts';
 import { attempts } from '../../lib/async/attempts.ts';
+import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import { imageDirOf, pruneImages } from '../image-archive.ts';
 import { imageChecksums } from '../image-checksums.ts';
 import { expiredBackups, type Retention } from '../retention.ts';
 import { isOfCluster } from '../state-names.ts';
-import type { BackupTarget } from '../target.ts';
+import { type BackupTarget, claimsAtOnce } from '../target.ts';
 import { Audit } from '../volumes/audit.ts';
 import { type ArchiveVerification, type VerificationOptions, verifyArchives } from './archive-verification.ts';
 import { listPoints } from './catalog.ts';
@@ -148,10 +149,10 @@ async function extendLocks(target: BackupTarget, { name, cluster, volumes, image
   const checksumFiles = images.flatMap((archive) => checksums.get(archive) ?? []).map(({ path }) => path);
   await target.extendLocks([...images, ...checksumFiles], name);
 
-  for (const { backup } of volumes) {
-    if (!backup) continue;
+  await forEachConcurrently(volumes, claimsAtOnce, async ({ backup }) => {
+    if (!backup) return;
     const audit = new Audit(target, { reads: () => false });
     await audit.check(backup);
-    await target.extendLocks(audit.files.keys(), name);
-  }
+    await target.extendLocks?.(audit.files.keys(), name);
+  });
 }

@@ -1,7 +1,7 @@
 /** Finds the volume backups that have vanished, whether or not a point names them. Most are made between two points. */
 import { basename, dirname } from 'node:path';
 import { forEachConcurrently } from '../../lib/async/promises.ts';
-import { type BackupTarget, readsAtOnce } from '../target.ts';
+import { type BackupTarget, claimsAtOnce } from '../target.ts';
 import { sizesIn } from '../volumes/audit.ts';
 import type { ListedVolumeBackup } from '../volumes/catalog.ts';
 import { volumeBackupsInOrder } from '../volumes/catalog.ts';
@@ -27,7 +27,7 @@ export async function missingVolumeBackups(
   );
 
   const present = new Set(listed.map(({ path }) => path));
-  await forEachConcurrently(bySeries, readsAtOnce, async ([dir, backups]) => {
+  await forEachConcurrently(bySeries, claimsAtOnce, async ([dir, backups]) => {
     const latest = (await volumeBackupsInOrder(target, backups, cache)).slice(-1);
     const { retained = [] } = (await firstReadable(target, latest, cache)) ?? {};
     const absent = retained.filter((name) => !present.has(`${dirname(dir)}/${name}`));

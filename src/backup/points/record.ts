@@ -47,7 +47,8 @@ export async function recordPoint(target: BackupTarget, description: PointDescri
   const currentVolumes = async () => {
     // Newer backups may be foreign, and nothing is being pruned.
     const usable = description.isShared ? supported.filter(({ backup }) => !backup) : supported;
-    return assignBackups(description.volumes, await volumeBackupsInOrder(target, await new Contents(target).backupsOf(usable)));
+    const listed = await new Contents(target).backupsOf(usable);
+    return assignBackups(description.volumes, await volumeBackupsInOrder(target, listed, contents.cache));
   };
 
   // A node adds a backup, then reads the records, then prunes. So either it sees this record, or the next listing shows its backup.

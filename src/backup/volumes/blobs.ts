@@ -15,6 +15,8 @@ const fileBytesMax = 256 << 20;
 const smallFileBytes = 1 << 10;
 
 export const sha256 = (content: Uint8Array | string): string => hash('sha256', content);
+export const listingDigest = (sizes: Iterable<readonly [name: string, bytes: number]>): string =>
+  sha256(Array.from(sizes, String).sort().join('\n'));
 export const corrupt = (path: string, cause?: unknown) => new TargetError('Damaged', `${path} is corrupt`, {}, cause);
 
 export function readAll(bytes: AsyncIterable<Uint8Array>): Promise<Buffer> {

@@ -6,9 +6,10 @@
 import { randomUUID } from 'node:crypto';
 import { dirname } from 'node:path';
 import { assert } from '../../lib/assert.ts';
+import { mapConcurrently } from '../../lib/async/promises.ts';
 import * as shape from '../../lib/files/shape.ts';
 import { parseDisposable } from '../../lib/files/stored-file.ts';
-import { type BackupTarget, TargetError } from '../target.ts';
+import { type BackupTarget, readsAtOnce, TargetError } from '../target.ts';
 import type { Audit } from './audit.ts';
 import { blobName, readAll, writeChecked } from './blobs.ts';
 import { checkpointName, readCheckpoint } from './checkpoints.ts';
@@ -20,8 +21,8 @@ const isOurs = (name: string) => [blobName, listName, checkpointName, markerName
 
 /** Knows files by their paths: those that the scan found, and this backup's own. Others may be those of the volume's next node. */
 export class Garbage {
-  /** Invariant: a blob is removed only if it is here, and the audit of the kept backups lacks it. */
-  readonly blobs = new Set<string>();
+  /** Their sizes. Invariant: a blob is removed only if it is here, and the audit of the kept backups lacks it. */
+  readonly blobs = new Map<string, number>();
   readonly lists = new Set<string>();
   readonly checkpoints = new Set<string>();
   readonly markers = new Set<string>();
@@ -39,22 +40,18 @@ export class Garbage {
     this.dir = dirs[0]!;
   }
 
-  /** Call it first. Returns the size of all blobs. */
-  async scan(): Promise<number> {
-    let blobBytes = 0;
-    for (const dir of this.#dirs) {
+  /** Call it first. */
+  async scan(): Promise<void> {
+    const listings = await mapConcurrently(this.#dirs, readsAtOnce, async (dir) => {
       await this.#target.tidy(dir, isOurs);
-      for (const { name, bytes } of await this.#target.list(dir)) {
-        const path = `${dir}/${name}`;
-        if (listName.test(name)) this.lists.add(path);
-        if (checkpointName.test(name)) this.checkpoints.add(path);
-        if (markerName.test(name)) this.markers.add(path);
-        if (!blobName.test(name)) continue;
-        this.blobs.add(path);
-        blobBytes += bytes;
-      }
+      return (await this.#target.list(dir)).map((file) => ({ ...file, path: `${dir}/${file.name}` }));
+    });
+    for (const { name, path, bytes } of listings.flat()) {
+      if (listName.test(name)) this.lists.add(path);
+      if (checkpointName.test(name)) this.checkpoints.add(path);
+      if (markerName.test(name)) this.markers.add(path);
+      if (blobName.test(name)) this.blobs.set(path, bytes);
     }
-    return blobBytes;
   }
 
   mayBeRemoved(path: string): boolean {

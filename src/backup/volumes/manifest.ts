@@ -69,6 +69,11 @@ export interface Manifest {
   missing?: string[];
   /** The names of earlier backups with later dates: a clock is or was wrong. */
   supersedes?: string[];
+  /**
+   * Digests of two listings: the earlier manifests, and all blobs. Set only if those backups were intact, and in the order of their
+   * dates. While the listings are the same, none of their files has vanished or changed its size.
+   */
+  audited?: { manifests: string; blobs: string };
   /** The time of the backup that the cluster remembered as the last one. */
   follows?: string;
   /** A random value that the PV had before this backup began, by which its cluster knows it. Release 1.1 did not record it. */

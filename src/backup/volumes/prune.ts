@@ -2,12 +2,13 @@
 
 import { basename } from 'node:path';
 import { assert } from '../../lib/assert.ts';
+import { forEachConcurrently, mapConcurrently } from '../../lib/async/promises.ts';
 import { errorCode } from '../../lib/errors.ts';
 import type { Retention } from '../retention.ts';
-import { type BackupTarget, TargetError } from '../target.ts';
+import { type BackupTarget, readsAtOnce, TargetError } from '../target.ts';
 import { Audit } from './audit.ts';
 import { writeChecked } from './blobs.ts';
-import { claimDir, listSeries, listVolumeBackups, type OrderedVolumeBackup, type SeriesName } from './catalog.ts';
+import { claimDir, listSeries, listVolumeBackups, type OrderedVolumeBackup, type SeriesName, skimSeries } from './catalog.ts';
 import { generationAfter, readCheckpointName } from './checkpoints.ts';
 import { neighborsOfMissing, retainedNames } from './expiry.ts';
 import { Garbage } from './garbage.ts';
@@ -71,7 +72,9 @@ export class Pruner {
     if (this.#policy.isHeld) return;
     if (earlier && (await this.#finishWithoutRemovingData(options, earlier))) return;
 
-    const { backups, plan, checkpoints } = await this.#survey(options, new IndexCache(this.#target));
+    const cache = new IndexCache(this.#target);
+    const backups = (await listSeries(this.#target, this.#series, cache)).reverse();
+    const { plan, checkpoints } = await this.#survey(options, backups, cache);
     if (options.isFull || plan.expired.length + checkpoints.length + this.garbage.lists.size > 0) {
       const needed = await this.#spareNeeded(plan, backups, options.damaged ?? []);
       await this.#remove(plan, needed, { ...options, checkpoints });
@@ -83,27 +86,28 @@ export class Pruner {
   async #finishWithoutRemovingData(options: PruneOptions, cache: IndexCache): Promise<boolean> {
     const { garbage } = this;
     if (options.isFull || options.uploads || garbage.lists.size > 0) return false;
-    const { plan, checkpoints } = await this.#survey(options, cache);
+    const { backups } = await skimSeries(this.#target, this.#series, cache);
+    const { plan, checkpoints } = await this.#survey(options, backups.reverse(), cache);
     if (plan.expired.length > 0) return false;
 
     if (checkpoints.length > 0) {
-      const { isComplete, files } = await this.#audit(plan, plan.kept);
-      if (!isComplete) return false;
-      for (const path of checkpoints) if (!(await garbage.uploadsOf(path)).every((upload) => files.has(upload))) return false;
-      for (const path of checkpoints) await garbage.remove(path);
+      // A checkpoint is spent if the latest backup has all its uploads.
+      const { isComplete, files } = await this.#audit(plan, plan.listed.slice(-1));
+      const uploads = await mapConcurrently(checkpoints, readsAtOnce, (path) => garbage.uploadsOf(path));
+      if (!isComplete || !uploads.flat().every((upload) => files.has(upload))) return false;
+      await forEachConcurrently(checkpoints, readsAtOnce, (path) => garbage.remove(path));
     }
     await this.#removeMarkers(plan);
     return true;
   }
 
-  /** Always lists the backups anew. `checkpoints` are those to give up. */
-  async #survey(options: PruneOptions, cache: IndexCache) {
-    const backups = (await listSeries(this.#target, this.#series, cache)).reverse();
+  /** `backups` have just been listed, newest first. `checkpoints` are those to give up. */
+  async #survey(options: PruneOptions, backups: readonly OrderedVolumeBackup[], cache: IndexCache) {
     const plan = await this.#plan(backups, cache);
 
     const generation = generationAfter(backups[0]?.name);
     const outdated = [...this.garbage.checkpoints].filter((path) => readCheckpointName(path).generation !== generation);
-    return { backups, plan, checkpoints: [...new Set([...outdated, ...(options.checkpoints ?? [])])] };
+    return { plan, checkpoints: [...new Set([...outdated, ...(options.checkpoints ?? [])])] };
   }
 
   async #plan(backups: readonly OrderedVolumeBackup[], cache: IndexCache): Promise<Plan> {

@@ -4,20 +4,20 @@ import type { Retention } from '../retention.ts';
 import type { BackupTarget } from '../target.ts';
 import { timedName } from '../timed-name.ts';
 import { Audit } from './audit.ts';
-import { writeChecked } from './blobs.ts';
+import { listingDigest, writeChecked } from './blobs.ts';
 import {
   claimDir,
   type ListedVolumeBackup,
-  listSeries,
   listVolumeBackups,
   type OrderedVolumeBackup,
   type SeriesName,
+  skimSeries,
 } from './catalog.ts';
 import { Checkpoints, generationAfter, type ResumablePack, type Upload } from './checkpoints.ts';
 import { retainedNames } from './expiry.ts';
 import type { Garbage } from './garbage.ts';
 import { IndexCache } from './index-cache.ts';
-import { firstReadable, manifestKind } from './manifest.ts';
+import { firstReadable, type Manifest, manifestKind } from './manifest.ts';
 import { markedBackups, markerPath } from './markers.ts';
 import { type PrunePolicy, Pruner } from './prune.ts';
 import { type BackupDescription, BackupWriter, type Encryption } from './writer.ts';
@@ -73,6 +73,10 @@ export class Series {
   #missing: string[] = [];
   #vanished: string[] = [];
   #damaged: ListedVolumeBackup[] = [];
+  /** Of `#listed`. */
+  #manifestsDigest = '';
+  /** The listings are as the latest backup has audited them. So only that one and a sample are read. */
+  #isUnchanged = false;
   #isCommitted = false;
   #blobBytes = 0;
   #name = '';
@@ -90,26 +94,33 @@ export class Series {
 
     const { dir } = this.#garbage;
     const isIntact = (path: string) => !this.#garbage.mayBeRemoved(path) && this.#audit.files.get(path) === true;
-    this.writer = new BackupWriter({ target, dir, encryption, isIntact, onUploaded: (upload) => this.#record(upload) });
+    const isUnread = (path: string) => this.#isUnchanged && this.#garbage.blobs.has(path) && !this.#audit.files.has(path);
+    const mayBeNeeded = (path: string) => isIntact(path) || (isUnread(path) && !this.#garbage.mayBeRemoved(path));
+    const onUploaded = (upload: Omit<Upload, 'isNew'>) => this.#record(upload);
+    this.writer = new BackupWriter({ target, dir, encryption, isIntact, mayBeNeeded, onUploaded });
   }
 
   /** Call it before using `writer`. */
   async begin(): Promise<void> {
-    this.#blobBytes = await this.#garbage.scan();
+    const { dir, blobs, checkpoints } = this.#garbage;
+    await this.#garbage.scan();
+    this.#blobBytes = blobs.values().reduce((sum, bytes) => sum + bytes, 0);
 
-    const backups = (await listSeries(this.#target, this.#options, this.#cache)).reverse();
+    const { backups: oldestFirst, digest, auditedBlobs } = await skimSeries(this.#target, this.#options, this.#cache);
+    const backups = oldestFirst.toReversed();
     this.#listed = backups;
-    this.#damaged = await this.#damagedAmong(backups.toReversed(), this.#audit);
+    this.#manifestsDigest = digest;
+    this.#isUnchanged = auditedBlobs === listingDigest(blobs) && (await this.#passesSpotCheck());
+    if (!this.#isUnchanged) this.#damaged = await this.#damagedAmong(oldestFirst, this.#audit);
     await this.#findMissing(backups);
 
-    const { dir, checkpoints } = this.#garbage;
     this.#checkpoints = new Checkpoints(this.#target, dir, generationAfter(backups[0]?.name), checkpoints);
     const { packs, superseded } = await this.#checkpoints.load();
     // This frees space for the backup. `prune` tries again, and reports the error.
     await this.#pruner.prune({ damaged: namesOf(this.#damaged), checkpoints: superseded }, this.#cache).catch(() => undefined);
 
     const usable = backups.filter(({ series, name }) => series === this.#options.ids[0] && !this.#knownDamaged.includes(name));
-    const base = await firstReadable(this.#target, usable);
+    const base = await firstReadable(this.#target, usable, this.#cache);
     if (base) await this.writer.useBase(base);
     await this.#resume(packs);
   }
@@ -126,7 +137,8 @@ export class Series {
     );
     const missing = this.#missing.length > 0 ? this.#missing : undefined;
     const { lastSavedAt: follows, attempt } = this.#options;
-    const manifest = await this.writer.finish(description, { retained, missing, supersedes, follows, attempt });
+    const others = () => ({ retained, missing, supersedes, follows, attempt, audited: supersedes ? undefined : this.#audited() });
+    const manifest = await this.writer.finish(description, others);
     await this.#checkpoints.save();
 
     await writeChecked(this.#target, this.#pendingPath(), manifest);
@@ -176,6 +188,27 @@ export class Series {
     return outcome;
   }
 
+  /** Audits the latest backup, and with a sample also a random earlier one: a listing does not show a flipped bit. */
+  async #passesSpotCheck(): Promise<boolean> {
+    const { verifies, sampleBytes } = this.#options;
+    if (verifies || this.#knownDamaged.length > 0) return false;
+
+    const earlier = sampleBytes ? this.#listed.slice(1) : [];
+    const sampled = earlier[Math.floor(Math.random() * earlier.length)] ?? [];
+    await this.#damagedAmong(this.#listed.slice(0, 1).concat(sampled), this.#audit);
+    return this.#isAllIntact();
+  }
+
+  #isAllIntact(): boolean {
+    return this.#damaged.length === 0 && this.#audit.isComplete && this.#audit.damagedFiles().length === 0;
+  }
+
+  /** From the listings before the audit, so that a file that was lost since makes the next backup audit all. */
+  #audited(): Manifest['audited'] {
+    if (!this.#isAllIntact() || this.#listed.some(({ supersedes }) => supersedes)) return undefined;
+    return { manifests: this.#manifestsDigest, blobs: listingDigest(this.#garbage.blobs) };
+  }
+
   async #damagedAmong(backups: readonly ListedVolumeBackup[], audit: Audit): Promise<ListedVolumeBackup[]> {
     await audit.prefetch(backups.map(({ path }) => path));
     const damaged: ListedVolumeBackup[] = [];
@@ -223,7 +256,7 @@ export class Series {
     const { dir, blobs } = this.#garbage;
     const path = `${dir}/${upload.name}`;
     const isNew = !blobs.has(path);
-    blobs.add(path);
+    blobs.set(path, upload.bytes);
     return this.#checkpoints.add({ ...upload, isNew });
   }
 

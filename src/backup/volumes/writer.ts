@@ -21,6 +21,8 @@ export interface BackupWriterOptions {
   encryption: Encryption | undefined;
   /** Whether a stored file may be reused. */
   isIntact: (path: string) => boolean;
+  /** Whether an earlier backup may need the file, and no damage to it is known. */
+  mayBeNeeded: (path: string) => boolean;
   onUploaded: (upload: Omit<Upload, 'isNew'>) => Promise<void>;
 }
 
@@ -104,10 +106,10 @@ export class BackupWriter implements VolumeSink {
     if (this.#patches.length === patchesPerPage) await this.flush();
   }
 
-  /** Uploads the rest, and returns the content of the manifest. */
+  /** Uploads the rest, then calls `others`, and returns the content of the manifest. */
   async finish(
     { bytes, about, claim }: BackupDescription,
-    others: Pick<Manifest, 'retained' | 'missing' | 'supersedes' | 'follows' | 'attempt'>,
+    others: () => Pick<Manifest, 'retained' | 'missing' | 'supersedes' | 'audited' | 'follows' | 'attempt'>,
   ): Promise<Buffer> {
     const { encryption } = this.#options;
     await this.flush();
@@ -128,7 +130,7 @@ export class BackupWriter implements VolumeSink {
       about,
       chunks,
       patches: this.#patchPages,
-      ...others,
+      ...others(),
       recipient: encryption?.recipient,
       claim,
     };
@@ -182,13 +184,13 @@ export class BackupWriter implements VolumeSink {
   }
 
   async #upload(blob: Buffer, content?: Upload['content']): Promise<Stored> {
-    const { target, dir, isIntact, onUploaded } = this.#options;
+    const { target, dir, mayBeNeeded, onUploaded } = this.#options;
     const name = sha256(blob);
     const path = `${dir}/${name}`;
     const bytes = blob.length;
 
     // A failed write to a bucket removes the file, which earlier backups may need.
-    const found = isIntact(path) ? await measured(target.read(path)).catch(ignoreDamage) : undefined;
+    const found = mayBeNeeded(path) ? await measured(target.read(path)).catch(ignoreDamage) : undefined;
     if (found?.sha256 !== name) {
       await writeChecked(target, path, blob).catch(async (error: unknown) => {
         // The file may exist, unverified. The original error matters more than a failure to record it.

@@ -2,13 +2,16 @@
 import { findHold, type Hold } from '../../backup/hold.ts';
 import { inOrder } from '../../backup/order.ts';
 import type { BackupTarget, PruneGuard } from '../../backup/target.ts';
-import { listSeries, type OrderedVolumeBackup, type SeriesName } from '../../backup/volumes/catalog.ts';
+import { listSeries, type OrderedVolumeBackup, type SeriesName, skimSeries } from '../../backup/volumes/catalog.ts';
+import { IndexCache } from '../../backup/volumes/index-cache.ts';
 import type { BackupMemory } from '../../machinery/volumes/backups.ts';
+
+/** Names have whole seconds. */
+const lastDateOf = ({ savedAt }: BackupMemory) => savedAt?.replace(/\.\d+Z$/, 'Z');
 
 /** Of those that are newer than the last one that the PV remembers, only the interrupted attempts are its own. Pure. */
 export function foreignBackups(backups: readonly OrderedVolumeBackup[], clusterId: string, memory: BackupMemory): string[] {
-  // Names have whole seconds.
-  const lastAt = memory.savedAt?.replace(/\.\d+Z$/, 'Z');
+  const lastAt = lastDateOf(memory);
   const ordered = inOrder<Partial<OrderedVolumeBackup> & { savedAt: string }>(
     lastAt ? [...backups, { savedAt: lastAt }] : backups,
   );
@@ -30,7 +33,10 @@ export async function volumeHold(
   { series, memory }: { series: SeriesName; memory: BackupMemory },
   nowMs: number,
 ): Promise<Hold | undefined> {
-  const backups = await listSeries(target, series);
+  const cache = new IndexCache(target);
+  let { backups } = await skimSeries(target, series, cache);
+  // Only their manifests say who has made the newer ones.
+  if (backups.at(-1)?.savedAt !== lastDateOf(memory)) backups = await listSeries(target, series, cache);
   const foreign = foreignBackups(backups, guard.clusterId, memory);
   return findHold(target, guard, { all: backups.map(({ path }) => path), foreign, earlier: memory.hold }, nowMs);
 }

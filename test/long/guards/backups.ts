@@ -80,6 +80,15 @@ export const backupGuards: GuardedFile[] = [
     ],
   ),
   guarded(
+    'backup/volumes/series.ts',
+    ['unit/backup/volumes/requests'],
+    [
+      ['a lost pack of an older backup goes unnoticed', 'auditedBlobs === listingDigest(blobs)', 'auditedBlobs !== undefined'],
+      ['a backup vouches for damaged ones', '!this.#isAllIntact() || ', ''],
+      ['a verification reads only the latest backup', 'verifies || this.#knownDamaged', 'this.#knownDamaged'],
+    ],
+  ),
+  guarded(
     'backup/retention.ts',
     ['unit/backup/retention'],
     [

@@ -46,19 +46,85 @@ async function secondAndTwentieth(image: (second: number) => Buffer, keep?: numb
   return [costs[0]!, costs[1]!] as const;
 }
 
-test('each kept backup of an unchanged volume adds one request, and few round trips', async () => {
-  const [second, twentieth] = await secondAndTwentieth(() => imageOf(0));
-  assert.is(twentieth.requests - second.requests, 18);
-  assert.ok(twentieth.roundTrips <= second.roundTrips + 2, `${twentieth.roundTrips} round trips`);
+test('a backup costs the same, however many are kept', async () => {
+  for (const image of [() => imageOf(0), imageOf]) {
+    const [second, twentieth] = await secondAndTwentieth(image);
+    assert.equal([twentieth.requests, twentieth.roundTrips], [second.requests, second.roundTrips]);
+  }
 });
 
-test('each kept backup of a changing volume adds the reads of its manifest and its index page', async () => {
-  const [second, twentieth] = await secondAndTwentieth(imageOf);
-  assert.is(twentieth.requests - second.requests, 2 * 18);
-  assert.ok(twentieth.roundTrips <= second.roundTrips + 4, `${twentieth.roundTrips} round trips`);
+/** Three backups, and the manifest, pack and index page of each. */
+async function threeBackups() {
+  const disk = new Disk();
+  const target = new MemoryTarget(disk);
+  const backups = [];
+  for (const second of [1, 2, 3]) {
+    const before = new Set(disk.files.keys());
+    const backup = await backUpImage(target, second * 1_000, imageOf(second));
+    backups.push({ ...backup, files: [...new Set(disk.files.keys()).difference(before)] });
+    assert.is(backups.at(-1)!.files.length, 3);
+  }
+  return { disk, target, backups };
+}
+
+const mishaps = {
+  missing: (disk: Disk, path: string) => disk.files.delete(path),
+  cut: (disk: Disk, path: string) => disk.files.set(path, disk.files.get(path)!.subarray(1)),
+  flipped: (disk: Disk, path: string) => disk.files.set(path, Buffer.from(disk.files.get(path)!).reverse()),
+};
+const withSample = { sampleBytes: Number.MAX_SAFE_INTEGER };
+
+for (const [mishap, position] of [
+  ['missing', 0],
+  ['cut', 0],
+  ['cut', 2],
+  ['flipped', 2],
+] as const) {
+  test(`the next backup notices each ${mishap} file of backup ${position + 1} of 3, and so does the one after it`, async () => {
+    for (const file of [0, 1, 2]) {
+      const { disk, target, backups } = await threeBackups();
+      const { name, path, files } = backups[position]!;
+      mishaps[mishap](disk, files[file]!);
+
+      const options = mishap === 'flipped' ? withSample : {};
+      const { damaged, vanished } = await backUpImage(target, 4_000, imageOf(4), options);
+      assert.equal(damaged ?? vanished, [name]);
+      if (disk.files.has(path)) assert.equal((await backUpImage(target, 5_000, imageOf(5), options)).damaged, [name]);
+    }
+  });
+}
+
+test('a sample or a verification finds corrupt content in older backups, and then all are checked', async () => {
+  for (const options of [withSample, { verifies: true }]) {
+    const { disk, target, backups } = await threeBackups();
+    const older = backups.slice(0, 2);
+    for (const { files } of older) mishaps.flipped(disk, files[0]!);
+    assert.equal(
+      (await backUpImage(target, 4_000, imageOf(4), options)).damaged,
+      older.map(({ name }) => name),
+    );
+  }
 });
 
-test('pruning reads the kept backups once more, concurrently', async () => {
+test('a file that vanishes during a backup is noticed by the next one', async () => {
+  const { disk, target, backups } = await threeBackups();
+  const { name, files } = backups[0]!;
+  await backUpImage(target, 4_000, imageOf(4), { beforeCommit: () => disk.files.delete(files[0]!) });
+  assert.equal((await backUpImage(target, 5_000, imageOf(5))).damaged, [name]);
+});
+
+test('the intact files of an unread backup are not written again, and its corrupt ones are not reused', async () => {
+  const { disk, backups } = await threeBackups();
+  const [pack, page] = backups[0]!.files;
+  mishaps.flipped(disk, page!);
+
+  const written: string[] = [];
+  const target = new MemoryTarget(disk, (call, path) => call === 'write' && written.push(path));
+  const { path } = await backUpImage(target, 4_000, imageOf(1));
+  assert.equal([written.includes(pack!), await restoredImage(target, path)], [false, imageOf(1)]);
+});
+
+test('pruning reads all kept backups, concurrently', async () => {
   const [second, twentieth] = await secondAndTwentieth(imageOf, 19);
   assert.ok(twentieth.requests <= second.requests + 4 * 18 + 20, `${twentieth.requests} requests`);
   assert.ok(twentieth.roundTrips <= second.roundTrips + 30, `${twentieth.roundTrips} round trips`);
@@ -74,7 +140,7 @@ test('pruning sees the damage that has happened during the backup', async () => 
 });
 
 test('list and verify read each file once, concurrently', async () => {
-  const [disk, claimCount, pointCount] = [new Disk(), 8, 8];
+  const [disk, claimCount, pointCount] = [new Disk(), 16, 8];
   const target = new MemoryTarget(disk);
   for (let second = 1; second <= pointCount; second++) {
     const volumes = [];
@@ -101,7 +167,7 @@ test('list and verify read each file once, concurrently', async () => {
 
   assert.is(repeated(list.reads) + repeated(verify.reads), 0);
   assert.ok(list.roundTrips <= 10, `${list.roundTrips} round trips`);
-  assert.ok(verify.roundTrips <= 16, `${verify.roundTrips} round trips`);
+  assert.ok(verify.roundTrips <= 28, `${verify.roundTrips} round trips`);
 });
 
 test.run();

@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import { defaultRoles, laterRoles } from '../../../../src/api/access/rbac/default-roles.ts';
 import { ruleAllowsPath } from '../../../../src/api/access/rbac/rules.ts';
 import { markDeleted } from '../../../../src/backup/points/deletions.ts';
-import type { BackupTarget, TargetSettings } from '../../../../src/backup/target.ts';
+import { type BackupTarget, claimsAtOnce, readsAtOnce, type TargetSettings } from '../../../../src/backup/target.ts';
 import { DirectoryTarget } from '../../../../src/backup/targets/directory.ts';
 import { asJson, decodeReply, encodeReply, keepaliveMs } from '../../../../src/backup/targets/relayed.ts';
 import { writeChecked } from '../../../../src/backup/volumes/blobs.ts';
@@ -23,6 +23,7 @@ import { ownPathsOf } from '../../../../src/daemon/control/own-paths.ts';
 import { errorCode, errorMessage, KontikiError } from '../../../../src/lib/errors.ts';
 import { encodeFrame } from '../../../../src/lib/streams/frames.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
+import { createHttpClient } from '../../../../src/machinery/client/http-client.ts';
 import type { LastBackup } from '../../../../src/rpc/messages/backup.ts';
 import type { Handlers } from '../../../../src/rpc/table.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
@@ -163,6 +164,33 @@ test('no path leaves the prefix of a bucket, and its keys stay on the node', asy
     assert.equal(found, ['ours', 'Unsupported', 'Unsupported', 'NoSuchBackup']);
     for (const key of Object.values(keys)) assert.not.match(JSON.stringify(relay.description), key);
   } finally {
+    await s3.close();
+  }
+});
+
+test('all reads of a list are in flight at once, through the API and a backup process', async () => {
+  const names = Array.from({ length: claimsAtOnce * readsAtOnce }, (_, index) => `file-${index}`);
+  const allArrived = Promise.withResolvers<void>();
+  const s3 = await startS3Server({
+    delay() {
+      if (s3.requests.length === names.length) allArrived.resolve();
+      return allArrived.promise;
+    },
+  });
+  const it = await listeningApi({ own: new Map([[controlPath, pathsOf('a').get(controlPath)!]]) });
+  const client = createHttpClient({ url: `https://127.0.0.1:${it.port}`, ca: it.issuer.ca, ...it.admin });
+  try {
+    const keys = { accessKeyId: accessKey.id, secretAccessKey: accessKey.secret };
+    places.a = { to: 's3://backups', onRootDisk: false, s3: { addressing: 'path', endpoint: s3.url, ...keys } };
+    for (const name of names) s3.objects.set(`backups/${name}`, Buffer.from(name));
+
+    const stream: Api['stream'] = (...request) => client.stream(...request);
+    const { files } = (await TargetRelay.open({ stream } as Api)).target;
+    assert.equal(await Promise.all(names.map((name) => read(files, name))), names);
+    assert.is(s3.requests.length, names.length);
+  } finally {
+    client.close();
+    await it.close();
     await s3.close();
   }
 });
