@@ -64,7 +64,7 @@ async function useBucket(build: Build, lab: Lab, { url }: Bucket, prefix: string
   await backup(build, lab, 'key', 'off', '--yes');
   const s3 = { endpoint: url, accessKeyId: accessKey.id, secretAccessKey: accessKey.secret };
   const spec = { backup: { to: `s3://backups/${prefix}`, allVolumes: true, skipImages: true, s3 } };
-  await lab.ask((client) => client.patch(clusterSettings, settingsName, 'merge', { spec }));
+  await lab.request((client) => client.patch(clusterSettings, settingsName, 'merge', { spec }));
   await lab.eventually('a backup', () => backup(build, lab, 'create'));
 }
 
@@ -81,9 +81,9 @@ async function createUser(client: Client, name: string): Promise<void> {
 async function measureCreate(build: Build, lab: Lab): Promise<void> {
   using bucket = await startBucket(0, lab);
   await importBusybox(lab);
-  for (let index = 0; index < unchangedPvcs; index++) await lab.ask((client) => createUser(client, `data-${index}`));
+  for (let index = 0; index < unchangedPvcs; index++) await lab.request((client) => createUser(client, `data-${index}`));
   const areReady = async (client: Client) => (await client.list(pods, { namespace })).items.every(isReady) || undefined;
-  await lab.eventually('the pods', () => lab.ask(areReady));
+  await lab.eventually('the pods', () => lab.request(areReady));
   await useBucket(build, lab, bucket, 'new');
 
   const cpuMs = async () => sum(await usages(lab), 'cpuMs');

@@ -54,13 +54,14 @@ export async function buildProgram(out: string): Promise<string[]> {
   );
   // Whole, so that a command and its lazy imports share their modules' classes and state.
   const commands = await bundlePrograms({ light: 'src/cli/light.ts', commands: 'src/cli/commands.ts' }, out, 'all', lines);
+  // It starts for each volume. Its V8 flags rule out the code cache of programs.
+  const capture = await bundleWhole({ 'volume-backup': 'src/storage/capture/capture-process.ts' }, out, lines);
   const others = await bundle(
     {
       ...late,
       // Not one of the programs above: the code cache costs memory.
       witness: 'src/daemon/witness/linux/start.ts',
       backup: 'src/cluster/backup/linux/backup-process.ts',
-      'volume-backup': 'src/storage/capture/capture-process.ts',
       'log-search': 'src/agent/server/log-search/thread.ts',
       parsers: 'src/daemon/linux/parsers.ts',
       'upgrade-check': 'src/cli/nodes/upgrade-check.ts',
@@ -75,7 +76,7 @@ export async function buildProgram(out: string): Promise<string[]> {
     copyFileSync(program, `${out}/${basename(program)}`);
   }
 
-  const packages = packagesOf([...files, ...commands.files, ...others, ...starters, ...page, ...descriptions]);
+  const packages = packagesOf([...files, ...commands.files, ...capture, ...others, ...starters, ...page, ...descriptions]);
   writeFileSync(`${out}/${noticesFile}`, noticesText(librariesIn(packages)));
 
   // The launcher and the tests build again if a source is newer than this file. It is bundled last, so a failed build stays outdated.

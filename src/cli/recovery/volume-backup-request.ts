@@ -16,7 +16,8 @@ import { type BackupView, type Claim, claimOf, type ViewBackup, viewOfReports, v
 
 type Report = (line: string) => void;
 
-const pollMs = 1_000;
+/** The interval grows with the wait, since a small backup takes only a second. */
+const pollMs = { least: 100, most: 1_000 };
 /** A node that works on no backup for this long is not going to start this one. */
 const idleMsMax = 90_000;
 /** After this time without news, the command says what it waits for. */
@@ -97,21 +98,27 @@ export async function awaitResponse(
   clock: Clock = systemClock,
 ): Promise<BackupAnswer> {
   let shown: string | undefined;
-  let [idleMs, silentMs] = [0, 0];
+  let [idleMs, silentMs, waitedMs, intervalMs] = [0, 0, 0, 0];
+  const nextIntervalMs = () => {
+    intervalMs = Math.min(pollMs.most, Math.max(pollMs.least, waitedMs / 20));
+    waitedMs += intervalMs;
+    return intervalMs;
+  };
 
-  return poll({ clock, intervalMs: pollMs }, async () => {
+  return poll({ clock, intervalMs: nextIntervalMs }, async () => {
     const backup = await view();
     if (!backup) return { request, error: 'its volume was deleted' };
     const { answer, progress, retry, node, isNodeBusy } = backup;
     if (answer?.request === request) return answer;
 
     const news = progress && (retry ? `${progress}, retrying: ${retry}` : `${progress} …`);
-    silentMs = news === shown ? silentMs + pollMs : 0;
+    const wasExplained = silentMs >= silenceMs;
+    silentMs = news === shown ? silentMs + intervalMs : 0;
     if (news && news !== shown) report(news);
-    else if (silentMs === silenceMs && !retry) report(waitText(backup));
+    else if (silentMs >= silenceMs && !wasExplained && !retry) report(waitText(backup));
     shown = news;
 
-    idleMs = isNodeBusy ? 0 : idleMs + pollMs;
+    idleMs = isNodeBusy ? 0 : idleMs + intervalMs;
     if (idleMs <= idleMsMax) return undefined;
     const fix = 'check that the node is Ready, runs this version, and is not busy with other backups';
     return { request, error: `${node} has not started it: ${fix}` };

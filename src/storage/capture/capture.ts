@@ -112,6 +112,7 @@ async function finish(readers: readonly VolumeReader[]): Promise<Pick<Captured, 
     const unstoppable = readers.filter(({ isUnstoppable }) => isUnstoppable);
     for (const reader of readers) reader.verify(reader.isUnstoppable && unstoppable.length === 1);
   });
+  for (const reader of readers) reader.verifyTracing();
   return { savedMs, pauseMs };
 }
 

@@ -1,4 +1,5 @@
 /** Freezes mounted volumes together. A helper process holds each freeze, and thaws when this process dies or hangs. */
+import { constants, getPriority, setPriority } from 'node:os';
 import { directRunner, type Runner } from '../../host/linux/file-systems/copy-on-write.ts';
 import { poll } from '../../lib/async/poll.ts';
 import { systemClock } from '../../lib/time/clock.ts';
@@ -18,12 +19,22 @@ const heartbeatMs = 1_000;
 const stallMs = 20_000;
 /** The guard pauses a volume whose lock an attempt holds, and then resumes it. After this time, the attempt fails. */
 const pausedMsMax = 10_000;
+/** Nine times the share of the CPU. More would starve the agent while untracked data is compared. */
+const niceSteps = 10;
 
 /** Ends the freeze of a killed helper. Does nothing for a volume that is not frozen. */
 export async function thawAbandoned(runner: Runner, file: string): Promise<void> {
   if (isPaused(file)) return;
   for (const device of devicesOf(file))
     await runner.run('perl', [program, 'thaw', file, `/dev/${device}`, pauseMarkerOf(file)], { timeoutMs: 10 * 60_000 });
+}
+
+function trySetPriority(pid: number, priority: number): void {
+  try {
+    setPriority(pid, priority);
+  } catch {
+    // The process has exited, or this one lacks CAP_SYS_NICE. The priority only shortens the freeze.
+  }
 }
 
 /** For one freeze. */
@@ -53,6 +64,12 @@ export class Freezer implements AsyncDisposable {
 
   /** Returns how long writes were paused, in milliseconds. CaptureError unless all volumes stayed frozen during `work`. */
   async during(work: () => Promise<void> | void): Promise<number> {
+    // Other captures compete for the CPU.
+    const usual = getPriority();
+    const pids = [process.pid, ...this.#helpers.values().flatMap(({ pid }) => (pid ? [pid] : []))];
+    for (const pid of pids) trySetPriority(pid, Math.max(constants.priority.PRIORITY_HIGHEST, usual - niceSteps));
+    using _ = { [Symbol.dispose]: () => trySetPriority(process.pid, usual) };
+
     const startMs = performance.now();
     this.#progress = { bytesRead: ImageFile.bytesRead, atMs: startMs };
     await this.#call('freeze');

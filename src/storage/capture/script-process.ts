@@ -29,6 +29,10 @@ export class ScriptProcess implements AsyncDisposable {
     this.#child.stdin.on('error', () => undefined);
   }
 
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
   get wasKilled(): boolean {
     return this.#child.signalCode !== null;
   }

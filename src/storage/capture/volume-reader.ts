@@ -149,6 +149,11 @@ export class VolumeReader implements AsyncDisposable {
     else if (this.#stamp !== this.#currentStamp() && !(this.#clone && isOnlyUnstoppable)) throw restless();
   }
 
+  /** After the thaw. CaptureError if the kernel may have dropped a write. */
+  verifyTracing(): void {
+    this.#tracker?.verifyTracing();
+  }
+
   /** After the thaw. */
   async sendRest(): Promise<void> {
     if (this.#clone) await this.#send(this.#clone, this.#fileSystemOf(this.#clone));

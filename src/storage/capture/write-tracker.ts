@@ -16,6 +16,8 @@ const eventLine = /block_rq_complete: \d+,\d+ \w+ \(.*\) (\d+) \+ (\d+) /;
 const bufferKiB = 2_048;
 const pollMs = 50;
 
+const incomplete = () => new CaptureError('Tracking', 'the kernel did not report all of its writes');
+
 /** Why this host cannot track writes; undefined if it can. Needs root. */
 export async function whyNoTracking(): Promise<string | undefined> {
   if (!readdirSync('/sys/block').some((device) => attributeOf(device, 'diskseq'))) return 'the kernel is older than 5.15';
@@ -88,13 +90,16 @@ export class WriteTracker implements AsyncDisposable {
   verify(): void {
     const counted = changedSectors(this.#device);
     this.#poll();
+    if (this.#hasGap || counted > this.#sectors) throw incomplete();
+  }
 
+  /** Call it after `verify`, when writes go on again: these files block while another capture sets up or removes its tracing. */
+  verifyTracing(): void {
     const read = (name: string) => readFileSync(`${this.#instance}/${name}`, 'utf8');
     const isEnabled = read('tracing_on').trim() === '1' && read(`${event}/enable`).trim() === '1';
     const cpus = readdirSync(`${this.#instance}/per_cpu`);
     const hasOverrun = cpus.some((cpu) => /(overrun|dropped events): [1-9]/.test(read(`per_cpu/${cpu}/stats`)));
-    if (isEnabled && !hasOverrun && !this.#hasGap && counted <= this.#sectors) return;
-    throw new CaptureError('Tracking', 'the kernel did not report all of its writes');
+    if (!isEnabled || hasOverrun) throw incomplete();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

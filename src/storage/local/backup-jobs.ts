@@ -15,6 +15,8 @@ export interface BackupJobsOptions {
 
 interface Job {
   volumes: readonly string[];
+  /** It may run beside other small jobs. */
+  isSmall: boolean;
   stop: AbortController;
   ended: Promise<void>;
   /** When its turn began to count (monotonic time). */
@@ -25,6 +27,8 @@ interface Job {
 const aloneMs = 120_000;
 /** Each is a process. The last slot is shared in turns, and the jobs in the others always run to their end. */
 const jobsMax = 3;
+/** Small jobs mostly wait for the target. Each needs about 50 MB. A further one waits. */
+const smallJobsMax = 10;
 /** After this long, the job in the last slot is preempted if another is due. It resumes in its next turn. */
 const turnMs = 900_000;
 /** A turn ends after this long, even if its backup is still reading what an earlier attempt has read. */
@@ -38,9 +42,11 @@ export const preempted = new Error('another volume has its turn');
 export class BackupJobs {
   readonly #options: BackupJobsOptions;
   readonly #running = new Set<Job>();
+  readonly #onEnded: (volumes: readonly string[], wasCancelled: boolean) => void;
 
-  constructor(options: BackupJobsOptions) {
+  constructor(options: BackupJobsOptions, onEnded: (volumes: readonly string[], wasCancelled: boolean) => void) {
     this.#options = options;
+    this.#onEnded = onEnded;
   }
 
   has(volume: string): boolean {
@@ -57,29 +63,58 @@ export class BackupJobs {
     if (job) job.turnSinceMs = this.#options.clock.monotonicMs();
   }
 
-  /** Resolves when the next job may start. */
+  /** Resolves when the next job may start. Small jobs start beside each other. Any other job first waits for them. */
   async start(
     volumes: readonly string[],
     settings: BackupSettings | undefined,
     work: (cancelled: AbortSignal) => Promise<void>,
+    mayOverlap = false,
   ): Promise<void> {
-    this.#active()[jobsMax - 1]?.stop.abort(preempted);
-
     const { clock } = this.#options;
-    const [stop, startedMs] = [new AbortController(), clock.monotonicMs()];
-    const ended = this.#run(settings, stop, work).finally(() => this.#running.delete(job));
-    const job: Job = { volumes, stop, ended, turnSinceMs: startedMs };
+    const others = this.#active();
+    const isSmall = mayOverlap && others.length < smallJobsMax && others.every((each) => each.isSmall);
+    const turn = isSmall ? Promise.resolve() : this.#freeSlot(others);
+
+    const stop = new AbortController();
+    const ended = turn
+      .then(() => this.#run(settings, stop, work))
+      .finally(() => {
+        this.#running.delete(job);
+        this.#onEnded(volumes, stop.signal.aborted);
+      });
+    const job: Job = { volumes, isSmall, stop, ended, turnSinceMs: clock.monotonicMs() };
     this.#running.add(job);
+    await turn;
+
+    if (!isSmall) await this.#awaitEndOfTurn(job);
+    else if (others.length + 1 === smallJobsMax)
+      await waitAtMost(clock, aloneMs, Promise.race([job, ...others].map((each) => each.ended)));
+  }
+
+  async ended(): Promise<void> {
+    await Promise.all([...this.#running].map(({ ended }) => ended));
+  }
+
+  /** A small job that outlasts `aloneMs` counts as a large one from then on. */
+  async #freeSlot(others: readonly Job[]): Promise<void> {
+    const small = others.filter(({ isSmall }) => isSmall);
+    await waitAtMost(this.#options.clock, aloneMs, Promise.all(small.map(({ ended }) => ended)));
+    for (const job of small) job.isSmall = false;
+
+    const left = this.#active().filter((job) => others.includes(job));
+    for (const { stop } of left.slice(jobsMax - 1)) stop.abort(preempted);
+  }
+
+  async #awaitEndOfTurn(job: Job): Promise<void> {
+    const { clock } = this.#options;
+    const startedMs = clock.monotonicMs();
+    job.turnSinceMs = startedMs;
 
     await waitAtMost(clock, aloneMs, job.ended);
     const active = this.#active();
     const leftMs = () => Math.min(job.turnSinceMs + turnMs, startedMs + extendedTurnMsMax) - clock.monotonicMs();
     while (active.length >= jobsMax && active.every((each) => this.#running.has(each)) && leftMs() > 0)
       await waitAtMost(clock, leftMs(), Promise.race(active.map((each) => each.ended)));
-  }
-
-  async ended(): Promise<void> {
-    await Promise.all([...this.#running].map(({ ended }) => ended));
   }
 
   async #run(

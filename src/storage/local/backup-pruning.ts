@@ -14,7 +14,7 @@ import { seriesOf } from './backup-plan.ts';
 import type { DiskSnapshots } from './disk-snapshots.ts';
 
 export interface BackupPruningOptions extends BackupJobsOptions {
-  disk: { snapshots: Pick<DiskSnapshots, 'capture'> };
+  disk: { snapshots: Pick<DiskSnapshots, 'capture' | 'mayOverlap'> };
   client: Client;
   /** Succeeds whatever else has changed in the volume. */
   annotate: (volume: PersistentVolume, annotations: Record<string, string | null>) => Promise<void>;

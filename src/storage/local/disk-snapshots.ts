@@ -28,6 +28,12 @@ export interface DiskSnapshotsOptions {
 /** With it, a volume on a full disk can still be backed up. */
 const memorySpool: SpoolSpace = { dir: '/dev/shm', bytesMax: 32 << 20 };
 
+/** The index, the reads and the spool of a small capture are too small to slow down another one. */
+const smallBytesMax = 128 << 20;
+/** With less spare disk space or memory, small captures go in turn too. Each may spool to half of that space. */
+const overlapDiskBytesMin = 4 * 2 ** 30;
+const overlapMemoryBytesMin = 2 ** 30;
+
 export class DiskSnapshots {
   readonly #options: DiskSnapshotsOptions;
 
@@ -75,6 +81,15 @@ export class DiskSnapshots {
     }
   }
 
+  /** Whether a capture of these volumes may run beside others. */
+  async mayOverlap(handles: readonly string[]): Promise<boolean> {
+    const { executor, spareBytes } = this.#options;
+    let bytes = 0;
+    for (const handle of handles) bytes += await dataBytes(executor, this.#contentOf(handle));
+    const hasRoom = (await spareBytes()) >= overlapDiskBytesMin && process.availableMemory() >= overlapMemoryBytesMin;
+    return hasRoom && bytes <= smallBytesMax;
+  }
+
   /** StorageError 'Volume' when it fails. */
   async capture(
     handles: readonly string[],
@@ -94,10 +109,13 @@ export class DiskSnapshots {
     const { fileOf, mirrors } = this.#options;
     await mirrors?.using(handle, async () => undefined);
 
-    const file = fileOf(handle);
-    const content = mirrors?.copyFile(handle) ?? file;
+    const content = this.#contentOf(handle);
     if (!(await sizeOf(content))) throw new StorageError('Volume', `volume ${handle} not found on this node's disk`);
-    return { file, content };
+    return { file: fileOf(handle), content };
+  }
+
+  #contentOf(handle: string): string {
+    return this.#options.mirrors?.copyFile(handle) ?? this.#options.fileOf(handle);
   }
 
   /** Pods keep the other half of the spare space. */

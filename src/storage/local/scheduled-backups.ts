@@ -5,11 +5,13 @@ import type { BackupSettings } from '../../backup/target.ts';
 import type { SavedClaim } from '../../backup/volumes/manifest.ts';
 import type { BackupOutcome } from '../../backup/volumes/series.ts';
 import { mutex } from '../../lib/async/keyed-mutex.ts';
+import { poll } from '../../lib/async/poll.ts';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { destroy } from '../../lib/removal.ts';
-import { delayUnlessAborted } from '../../lib/time/clock.ts';
+import { delay, delayUnlessAborted } from '../../lib/time/clock.ts';
 import type { Informer } from '../../machinery/client/informer.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
+import type { Pod } from '../../machinery/kinds/types.ts';
 import { persistentVolumeClaims, pods } from '../../machinery/resources/resources.ts';
 import { isReason } from '../../machinery/values/status.ts';
 import {
@@ -57,13 +59,16 @@ const notRunning: Annotations = { [backupProgress]: null, [backupRetry]: null };
 const pollIntervalMs = 30_000;
 /** Requests for the volumes of one pod arrive one by one, and should share a backup. */
 const gatherMs = 2_000;
+const gatherPollMs = 50;
+/** The name of a backup has whole seconds, and must not be that of the previous one. */
+const nameTickMs = 1_000;
 const retryMsMax = 300_000;
 const unconfigured = 'backup.to is not set; to set it: kontiki setup backups TARGET';
 
 export class ScheduledBackups {
   readonly #options: ScheduledBackupsOptions;
-  /** When each volume may be tried again (monotonic time), and the inputs of its last attempt. The informer cache may be stale. */
-  readonly #attempts = new Map<string, { nextMs: number; request: string | undefined; settings: string }>();
+  /** The last attempt of each volume, and when it may be tried again (monotonic time). The informer cache may be stale. */
+  readonly #attempts = new Map<string, { endedMs: number; nextMs: number; request: string | undefined; settings: string }>();
   /** How far the attempts since each volume's last backup have read. */
   readonly #readBytes = new Map<string, number>();
   /** Keeps a late progress report from following the result. */
@@ -71,10 +76,15 @@ export class ScheduledBackups {
   readonly #jobs: BackupJobs;
   readonly #pruning: BackupPruning;
   #wake = new AbortController();
+  /** When the latest request was seen (monotonic time). */
+  #requestedMs = 0;
 
   constructor(options: ScheduledBackupsOptions) {
     this.#options = options;
-    this.#jobs = new BackupJobs(options);
+    this.#jobs = new BackupJobs(options, (names, wasCancelled) => {
+      const volumes = names.flatMap((name) => options.volumes.get(undefined, name) ?? []);
+      if (wasCancelled || volumes.some((volume) => this.#hasNewRequest(volume))) this.#wake.abort();
+    });
     this.#pruning = new BackupPruning(options, this.#jobs);
     options.volumes.onChange(({ type, object }) => {
       const { name } = object.metadata;
@@ -87,7 +97,9 @@ export class ScheduledBackups {
       const isGone = type === 'deleted' || !this.#isHere(object);
       // The volume's next node writes to the same backups.
       if (isGone) this.#jobs.cancel(name, new Error(`volume ${name} is leaving this node`));
-      if (!isGone && this.#hasNewRequest(object)) this.#wake.abort();
+      if (isGone || this.#jobs.has(name) || !this.#hasNewRequest(object)) return;
+      this.#requestedMs = options.clock.monotonicMs();
+      this.#wake.abort();
     });
   }
 
@@ -102,17 +114,16 @@ export class ScheduledBackups {
         });
       }
 
-      const ownVolumes = () => volumes.list().filter((volume) => this.#isHere(volume));
+      const ownVolumes = () => this.#ownVolumes();
       await this.#pruning.startIfDue(ownVolumes, signal).catch((error: unknown) => logger.debug({ error }, 'pruning postponed'));
 
       await delayUnlessAborted(clock, pollIntervalMs, AbortSignal.any([signal, this.#wake.signal]));
-      if (this.#wake.signal.aborted) await delayUnlessAborted(clock, gatherMs, signal);
     }
     await this.#jobs.ended();
   }
 
   async #consider(name: string, signal: AbortSignal): Promise<void> {
-    const { volumes, client, clock, nodeName } = this.#options;
+    const { volumes, client, clock, disk, nodeName } = this.#options;
     const volume = volumes.get(undefined, name);
     if (signal.aborted || !volume || !this.#isCandidate(volume) || this.#jobs.has(name)) return;
 
@@ -127,11 +138,27 @@ export class ScheduledBackups {
     if (!isRequested && settings && !isDue(volume, settings, clock.wallMs())) return;
 
     const { items } = await client.list(pods, { fieldSelector: `spec.nodeName=${nodeName}`, signal });
-    const candidates = volumes.list().filter((each) => this.#isCandidate(each));
-    const group = groupOf(volume, candidates, items);
+    if (isRequested) await this.#gather(volume, items, signal);
+    const candidates = () => volumes.list().filter((each) => this.#isCandidate(each));
+    const currentGroup = () => groupOf(volume, candidates(), items);
+    // Nobody waits for a scheduled backup. The backup itself reports a file that cannot be read.
+    const mayOverlap = isRequested && (await disk.snapshots.mayOverlap(currentGroup().map(handleOf)).catch(() => false));
+    // No wait may follow, or a volume could leave without cancelling its job.
+    const group = currentGroup();
     const names = group.map(({ metadata }) => metadata.name);
     if (names.length === 0 || names.some((each) => this.#jobs.has(each))) return;
-    await this.#jobs.start(names, settings, (cancelled) => this.#attempt(group, settings, signal, cancelled));
+    await this.#jobs.start(names, settings, (cancelled) => this.#attempt(group, settings, signal, cancelled), mayOverlap);
+  }
+
+  /** Waits until all volumes of its pods are requested, or the others are not going to be. */
+  async #gather(volume: PersistentVolume, pods: readonly Pod[], signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    const areRequested = () => groupOf(volume, this.#ownVolumes(), pods).every((each) => this.#hasNewRequest(each));
+    await poll({ clock, intervalMs: gatherPollMs, deadlineMs: this.#requestedMs + gatherMs, signal }, areRequested);
+  }
+
+  #ownVolumes(): PersistentVolume[] {
+    return this.#options.volumes.list().filter((volume) => this.#isHere(volume));
   }
 
   #isHere(volume: PersistentVolume): boolean {
@@ -156,20 +183,23 @@ export class ScheduledBackups {
     const { clock, logger, warn } = this.#options;
     const names = group.map(({ metadata }) => metadata.name);
     const holdOff = (delayMs: number) => {
-      const nextMs = clock.monotonicMs() + Math.min(settings?.everyMs ?? delayMs, delayMs);
-      for (const volume of group)
-        this.#attempts.set(volume.metadata.name, { nextMs, request: openRequestOf(volume), settings: versionOf(settings) });
+      const endedMs = clock.monotonicMs();
+      const nextMs = endedMs + Math.min(settings?.everyMs ?? delayMs, delayMs);
+      const attempt = { endedMs, nextMs, settings: versionOf(settings) };
+      for (const volume of group) this.#attempts.set(volume.metadata.name, { ...attempt, request: openRequestOf(volume) });
     };
 
     try {
       if (!settings) throw new StorageError('Volume', unconfigured);
-      await this.#backUp(group, settings, AbortSignal.any([signal, cancelled]));
+      const stopped = AbortSignal.any([signal, cancelled]);
+      const endedMs = Math.max(...names.flatMap((name) => this.#attempts.get(name)?.endedMs ?? []));
+      await delay(clock, Math.max(0, endedMs + nameTickMs - clock.monotonicMs()), stopped);
+      await this.#backUp(group, settings, stopped);
       holdOff(pollIntervalMs / 2);
     } catch (error) {
       if (signal.aborted) return;
       if (cancelled.reason === targetChanged || cancelled.reason === preempted) {
         // Requests stay open for the next attempt.
-        this.#wake.abort();
         for (const volume of group) await this.#annotate(volume, notRunning);
         return;
       }
@@ -214,7 +244,7 @@ export class ScheduledBackups {
       const percent = Math.floor((100 * doneBytes) / Math.max(1, totalBytes));
       report(group[volume]!, { [backupProgress]: `${percent}%`, [backupRetry]: null });
     };
-    const handles = group.map((volume) => localVolumeOf(volume)!.handle);
+    const handles = group.map(handleOf);
     const removal = { reason: { type: 'retention', setting: 'backup.keep' }, logger } as const;
     const {
       backups = [],
@@ -327,6 +357,8 @@ export class ScheduledBackups {
     return this.#inOrder(() => this.#options.annotate(volume, annotations));
   }
 }
+
+const handleOf = (volume: PersistentVolume): string => localVolumeOf(volume)!.handle;
 
 /** Changes with the settings that can make a failed attempt succeed. */
 function versionOf(settings: BackupSettings | undefined): string {

@@ -13,15 +13,17 @@ import {
   writeFileSync,
   writeSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { getPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Extent } from '../../../src/backup/volumes/extents.ts';
+import { directRunner } from '../../../src/host/linux/file-systems/copy-on-write.ts';
 import { errorCode, tolerating } from '../../../src/lib/errors.ts';
 import { capture } from '../../../src/storage/capture/capture.ts';
 import { devicesOf } from '../../../src/storage/capture/devices.ts';
 import { Freezer } from '../../../src/storage/capture/freezer.ts';
 import { whyNoTracking } from '../../../src/storage/capture/write-tracker.ts';
+import { DiskSnapshots, type DiskSnapshotsOptions } from '../../../src/storage/local/disk-snapshots.ts';
 import { test } from '../../support/uvu.ts';
 import { until } from '../agent/support/agent-lab.ts';
 import { mebibyte, run, TestDisk } from './test-disk.ts';
@@ -147,6 +149,26 @@ test(
     await capturedUnderWrites(on, { 'disk.raw': 8 }, 0.002);
   }),
 );
+
+test('a capture has a higher priority only while writes are paused', async () => {
+  const usual = getPriority();
+  await using freezer = new Freezer();
+  await freezer.during(() => assert.ok(getPriority() < usual));
+  assert.is(getPriority(), usual);
+});
+
+test('captures overlap by the data of a whole pod, and not on a nearly full disk', async () => {
+  const fileOf = (handle: string) => join(scratch, handle);
+  writeFileSync(fileOf('thin'), Buffer.alloc(70 * mebibyte, 1));
+  truncateSync(fileOf('thin'), 2 ** 30);
+
+  const mayOverlap = (handles: string[], spare: number) =>
+    new DiskSnapshots({ executor: directRunner, fileOf, spareBytes: async () => spare } as DiskSnapshotsOptions).mayOverlap(
+      handles,
+    );
+  assert.is(await mayOverlap(['thin'], 2 ** 40), process.availableMemory() >= 2 ** 30);
+  assert.equal([await mayOverlap(['thin', 'thin'], 2 ** 40), await mayOverlap(['thin'], 2 ** 30)], [false, false]);
+});
 
 for (const type of ['ext4', 'xfs'] as const) {
   test(`${type}: when tracking keeps failing, the capture does without it`, () =>

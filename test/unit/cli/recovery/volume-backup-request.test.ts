@@ -66,4 +66,26 @@ test('a backup without progress says what it waits for, and shows a retried erro
   assert.equal(await response, view.answer);
 });
 
+test('the end of a short backup is seen at once, and a long one is polled every second', async () => {
+  const clock = new ManualClock();
+  const view: BackupView = { node: 'node one', isNodeBusy: true, progress: '0%' };
+  let polls = 0;
+  const counted = async () => {
+    polls++;
+    return view;
+  };
+  const response = awaitResponse(counted, 'r', () => undefined, clock);
+
+  await clock.advance(950);
+  assert.is(polls, 10);
+  await clock.advance(60_000);
+  polls = 0;
+  await clock.advance(10_000);
+  assert.is(polls, 10);
+
+  view.answer = { request: 'r' };
+  await clock.advance(1_000);
+  await response;
+});
+
 test.run();

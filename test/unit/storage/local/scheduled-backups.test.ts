@@ -79,6 +79,8 @@ async function node(
     tasks: BackupTask[];
     prunings: PruneTask[];
     fail: Failures;
+    /** The number of captures. */
+    running: { now: number; most: number };
     /** The last one wins. */
     recipients: (string | null)[];
   }) => Promise<void>,
@@ -129,10 +131,20 @@ async function node(
       repository: { location: task.place.to, id: 'first' },
     };
   };
+  const captures = { now: 0, most: 0 };
+  const counted: typeof capture = (...args) => {
+    captures.most = Math.max(captures.most, ++captures.now);
+    return capture(...args).finally(() => captures.now--);
+  };
   const backups = new ScheduledBackups({
     settings: async () =>
       settings && { keep: 3, ...settings, place: { to: settings.to ?? '/nas', onRootDisk: false, s3: { addressing: 'auto' } } },
-    disk: { snapshots: { capture: (_handles, task, signal, listeners) => capture(task as BackupTask, signal, listeners) } },
+    disk: {
+      snapshots: {
+        capture: (_handles, task, signal, listeners) => counted(task as BackupTask, signal, listeners),
+        mayOverlap: async (handles) => handles.every((handle) => handle.startsWith('small')),
+      },
+    },
     client,
     recipient: async () => recipients.at(-1),
     nodeName: 'one',
@@ -146,7 +158,7 @@ async function node(
   });
   const running = volumes.start(stop.signal);
   const ended = backups.run(stop.signal);
-  await work({ prunings, tasks, client, clock, saved, series, reported, fail, recipients });
+  await work({ prunings, tasks, client, clock, saved, series, reported, fail, recipients, running: captures });
   stop.abort(new Error('end of test'));
   await Promise.all([running, ended]);
 }
@@ -365,6 +377,72 @@ for (const slow of [2, 5]) {
     });
   });
 }
+
+const request = (client: Client, name: string, value: string) =>
+  client.patch(persistentVolumes, name, 'merge', { metadata: { annotations: { [backupRequest]: value } } });
+const claimsOf = (tasks: BackupTask[]) => tasks.map(({ volumes }) => volumes.map(({ about }) => about.claim.slice(6)).join('+'));
+
+test('ten requested small volumes are backed up at once, and a large one runs alone', async () => {
+  await node({ everyMs: hour }, async ({ client, clock, tasks, saved }) => {
+    const small = Array.from({ length: 12 }, (_, index) => `small${10 + index}`);
+    for (const name of [...small, 'tall0', 'tall1', 'small9'])
+      await createBound(client, volumeOf(name, 'one', { [backupRequest]: '1' }));
+
+    const running: string[] = [];
+    for (await clock.advance(minute / 2); saved.length < 15; await clock.advance(minute))
+      running.push(claimsOf(tasks.splice(0)).sort().join());
+    assert.equal(running, [small.slice(0, 10).join(), 'small20,small21', 'tall0', 'tall1', 'small9']);
+  });
+});
+
+test('scheduled backups of small volumes go in turn', async () => {
+  await node({ everyMs: hour }, async ({ client, clock, tasks }) => {
+    for (const name of ['small0', 'small1']) await createBound(client, volumeOf(name, 'one', { [backupWanted]: 'true' }));
+    await clock.advance(minute);
+    assert.equal(claimsOf(tasks), ['small0']);
+  });
+});
+
+test('small backups that hang neither block another volume nor pile up', async () => {
+  await node({ everyMs: hour }, async ({ client, clock, tasks, saved, fail, running }) => {
+    fail.hung = 'claim-small';
+    for (const name of [...Array.from({ length: 11 }, (_, index) => `small${index}`), 'tall'])
+      await createBound(client, volumeOf(name, 'one', { [backupRequest]: '1' }));
+    await clock.advance(hour);
+    assert.equal([saved, running.most, running.now], [['volumes/default/claim-tall'], 10, 3]);
+    assert.is(claimsOf(tasks).filter((claim) => claim === 'small0').length, 1);
+  });
+});
+
+test('a request waits only for those of the other volumes of its pod', async () => {
+  await node({ everyMs: hour }, async ({ client, clock, tasks }) => {
+    const names = ['small0', 'small1', 'small2', 'small3'];
+    const volumes = names.slice(1).map((name) => ({ name, persistentVolumeClaim: { claimName: `claim-${name}` } }));
+    const spec = { nodeName: 'one', containers: [{ name: 'main', image: 'app' }], volumes };
+    await client.create<Pod>(pods, { metadata: { name: 'app' }, spec }, { namespace: 'default' });
+    for (const name of names) await createBound(client, volumeOf(name, 'one', {}));
+
+    for (const name of names.slice(0, 3)) {
+      await request(client, name, '1');
+      await clock.advance(500);
+      assert.equal(claimsOf(tasks), ['small0']);
+    }
+    await clock.advance(2_000);
+    assert.equal(claimsOf(tasks), ['small0', 'small1+small2']);
+  });
+});
+
+test('a request during a backup gets the next one, in a later second', async () => {
+  await node({ everyMs: hour }, async ({ client, clock, tasks, saved }) => {
+    await createBound(client, volumeOf('small', 'one', { [backupRequest]: '1' }));
+    await clock.advance(minute / 4);
+    await request(client, 'small', '2');
+    await clock.advance(minute * 0.75 + 500);
+    assert.equal([saved.length, tasks.length], [1, 1]);
+    await clock.advance(1_000);
+    assert.is(tasks.length, 2);
+  });
+});
 
 test('a volume that takes several turns to read is backed up beside slow ones', async () => {
   await node({ everyMs: hour }, async ({ client, clock, saved, fail }) => {
