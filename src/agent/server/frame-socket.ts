@@ -9,10 +9,10 @@ import type { Status } from '../../machinery/values/status.ts';
 import {
   channels,
   encodeFrame,
-  encodeFrames,
   type Frame,
   FrameDecoder,
   isClientGone,
+  writeFrames,
 } from '../../protocols/streams/stream-frames.ts';
 
 export class FrameSocket {
@@ -61,9 +61,7 @@ export class FrameSocket {
   /** False: wait for `drained`. */
   send(channel: number, payload: Buffer): boolean {
     if (this.#socket.destroyed || this.#socket.writableEnded) return true;
-    let hasCapacity = true;
-    for (const frame of encodeFrames(channel, payload)) hasCapacity = this.#socket.write(frame);
-    return hasCapacity;
+    return writeFrames(this.#socket, channel, payload);
   }
 
   /** Whether the client has left. */

@@ -251,7 +251,7 @@ export class StreamsServer {
       const [namespace = '', pod = ''] = names;
       const port = Number(query.get('port'));
       if (!Number.isInteger(port) || port < 1 || port > 65_535) throw badRequest(`"${query.get('port')}" is not a valid port`);
-      const worker = findPod(manager, { namespace, pod });
+      const worker = findPod(manager, { namespace, pod }, query.get('uid'));
       if (worker.record.status?.phase !== 'Running')
         throw badRequest(`unable to forward port because pod is not running. Current status=${worker.record.status?.phase}`);
       const { podIP } = worker.record.status;

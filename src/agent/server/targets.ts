@@ -19,9 +19,10 @@ export interface ContainerAddress extends PodAddress {
   container: string;
 }
 
-export function findPod(manager: PodManager, { namespace, pod }: PodAddress): PodWorker {
+/** With `uid`, a later pod of the same name does not count. */
+export function findPod(manager: PodManager, { namespace, pod }: PodAddress, uid?: string | null): PodWorker {
   const worker = manager.find(namespace, pod);
-  if (!worker) throw notFound({ group: '', resource: 'pods' }, pod);
+  if (!worker || (uid && worker.pod().metadata.uid !== uid)) throw notFound({ group: '', resource: 'pods' }, pod);
   return worker;
 }
 

@@ -3,8 +3,7 @@
  * Until the agent accepts, errors are regular HTTP responses with a Status; after that they are sent in the stream.
  */
 import type { IncomingMessage } from 'node:http';
-import type { Duplex, Readable } from 'node:stream';
-import { createWebSocketStream } from 'ws';
+import type { Readable } from 'node:stream';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
@@ -23,7 +22,14 @@ import {
   sessionPath,
 } from './stream-options.ts';
 import { acceptSpdy, chooseStreamProtocol, isSpdyRequest, refuseUpgrade } from './upgrade.ts';
-import { acceptWebSocket, chooseDialect, isWebSocketRequest, offeredProtocols, WebSocketSession } from './websocket.ts';
+import {
+  acceptWebSocket,
+  chooseDialect,
+  isWebSocketRequest,
+  offeredProtocols,
+  tunnelThrough,
+  WebSocketSession,
+} from './websocket.ts';
 import { choosePortDialect, serveWebSocketPorts, wantedPorts } from './websocket-ports.ts';
 
 /** SPDY inside WebSocket messages: the port-forward protocol of newer clients. */
@@ -147,8 +153,7 @@ async function forwardPorts(upgrade: Upgrade): Promise<void> {
     return servePortForward(socket, context);
   }
   if (offeredProtocols(request).includes(tunnelProtocol)) {
-    const tunnel: Duplex = createWebSocketStream(await acceptWebSocket(upgrade, tunnelProtocol));
-    return servePortForward(tunnel, context);
+    return servePortForward(tunnelThrough(await acceptWebSocket(upgrade, tunnelProtocol), socket), context);
   }
   const ports = wantedPorts(query);
   const { protocol, base64 } = choosePortDialect(request);

@@ -7,7 +7,7 @@ import { retry } from '../../lib/async/retry.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logging/logger.ts';
 import { drained } from '../../lib/streams/drained.ts';
-import { type Clock, delay } from '../../lib/time/clock.ts';
+import type { Clock, Timer } from '../../lib/time/clock.ts';
 import type { Pod } from '../../machinery/kinds/types.ts';
 import { outageMsMax } from '../../machinery/nodes/stream-outage.ts';
 import { SpdyConnection } from '../../protocols/spdy/connection.ts';
@@ -33,8 +33,8 @@ export interface ForwardContext {
 interface Pair {
   error?: SpdyStream;
   data?: SpdyStream;
-  /** Cancels the wait for the other stream of the pair. */
-  complete: AbortController;
+  /** Ends the wait for the other stream of the pair. */
+  timeout: Timer;
 }
 
 /** Serves a SPDY connection, already upgraded, until the client closes it. */
@@ -52,6 +52,7 @@ export async function servePortForward(socket: Duplex, context: ForwardContext):
     if (!signal.aborted) logger.debug({ error, pod: context.pod.metadata.name }, 'port-forward connection error');
   } finally {
     signal.removeEventListener('abort', onAbort);
+    for (const { timeout } of pairs.values()) timeout.cancel();
     over.abort(new Error('the client has closed the port-forward'));
   }
 }
@@ -62,29 +63,23 @@ function join(stream: SpdyStream, pairs: Map<string, Pair>, context: ForwardCont
   if (streamtype !== 'error' && streamtype !== 'data') return void stream.destroy();
   let pair = pairs.get(requestid);
   if (!pair) {
-    pair = { complete: new AbortController() };
+    pair = { timeout: context.clock.setTimer(pairTimeoutMs, () => dropIncomplete(requestid, pairs)) };
     pairs.set(requestid, pair);
-    void dropIncomplete(requestid, pair, pairs, context);
   }
   if (pair[streamtype]) return void stream.destroy();
   pair[streamtype] = stream;
   const { error, data } = pair;
   if (!error || !data) return;
   pairs.delete(requestid);
-  pair.complete.abort(new Error('complete'));
+  pair.timeout.cancel();
   void forward(error, data, context);
 }
 
-async function dropIncomplete(id: string, pair: Pair, pairs: Map<string, Pair>, context: ForwardContext): Promise<void> {
-  try {
-    await delay(context.clock, pairTimeoutMs, AbortSignal.any([pair.complete.signal, context.signal]));
-  } catch {
-    // The pair is complete or the connection is over, so there is nothing to drop.
-    return;
-  }
+function dropIncomplete(id: string, pairs: Map<string, Pair>): void {
+  const pair = pairs.get(id);
   pairs.delete(id);
-  pair.error?.destroy();
-  pair.data?.destroy();
+  pair?.error?.destroy();
+  pair?.data?.destroy();
 }
 
 /** Forwards one connection to a port of the pod. Never rejects: errors are sent on the error stream. */

@@ -7,7 +7,7 @@ import type { Logger } from '../../lib/logging/logger.ts';
 import { drained } from '../../lib/streams/drained.ts';
 import type { Clock, Timer } from '../../lib/time/clock.ts';
 import { internalError, type Status } from '../../machinery/values/status.ts';
-import { channels, clientGoneFrame, encodeFrame, encodeFrames, FrameDecoder } from '../../protocols/streams/stream-frames.ts';
+import { channels, clientGoneFrame, FrameDecoder, writeFrames } from '../../protocols/streams/stream-frames.ts';
 import { parseStatus } from './agent-link.ts';
 import type { SessionOptions } from './stream-options.ts';
 import { TerminalSizes } from './terminal-sizes.ts';
@@ -56,21 +56,22 @@ export async function runSession(
   signal.addEventListener('abort', stop, { once: true });
   client.start({
     data(channel, payload) {
-      if (channel === channels.stdin && options.stdin) return write(agent, encodeFrames(channel, payload));
+      if (channel === channels.stdin && options.stdin) return write(agent, channel, [payload]);
       if (channel !== channels.resize || !options.tty) return undefined;
       return write(
         agent,
-        sizes.push(payload).map((size) => encodeFrame(channel, Buffer.from(size))),
+        channel,
+        sizes.push(payload).map((size) => Buffer.from(size)),
       );
     },
     end(channel) {
-      if (channel === channels.stdin && options.stdin) write(agent, [encodeFrame(channels.close, Buffer.of(channel))]);
+      if (channel === channels.stdin && options.stdin) write(agent, channels.close, [Buffer.of(channel)]);
     },
     gone() {
       gone = true;
       if (!options.stdin || options.tty || agent.destroyed) return void agent.destroy();
       // The agent closes when it has read the input.
-      write(agent, [clientGoneFrame]);
+      if (agent.writable) agent.write(clientGoneFrame);
       lastWait ??= clock.setTimer(closeTimeoutMs, () => agent.destroy());
     },
   });
@@ -101,9 +102,9 @@ async function forwardOutput(client: ClientSession, agent: Duplex, options: Sess
 }
 
 /** Returns a promise while the agent should not get more. Data after the end of the session is dropped. */
-function write(agent: Duplex, frames: Buffer[]): Promise<void> | undefined {
+function write(agent: Duplex, channel: number, payloads: Buffer[]): Promise<void> | undefined {
   if (agent.destroyed || !agent.writable) return undefined;
   let canWrite = true;
-  for (const frame of frames) canWrite = agent.write(frame);
+  for (const payload of payloads) canWrite = writeFrames(agent, channel, payload);
   return canWrite ? undefined : drained(agent);
 }

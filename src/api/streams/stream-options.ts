@@ -84,7 +84,9 @@ export function sessionPath(kind: 'exec' | 'attach', pod: Pod, container: string
 
 const segments = ({ metadata }: Pod) => `${encodeURIComponent(metadata.namespace ?? '')}/${encodeURIComponent(metadata.name)}`;
 
-export const portForwardPath = (pod: Pod, port: number) => `/portforward/${segments(pod)}?port=${port}`;
+/** With the UID, since a session can outlive its pod. */
+export const portForwardPath = (pod: Pod, port: number) =>
+  `/portforward/${segments(pod)}?port=${port}&uid=${encodeURIComponent(pod.metadata.uid ?? '')}`;
 
 const logCounts = { tailLines: 0, sinceSeconds: 1, limitBytes: 1 };
 const bounds = { 0: 'must be greater than or equal to 0', 1: 'must be greater than 0' } as Record<number, string>;

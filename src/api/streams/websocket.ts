@@ -6,7 +6,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { type ServerOptions, type WebSocket, WebSocketServer } from 'ws';
+import { createWebSocketStream, type ServerOptions, type WebSocket, WebSocketServer } from 'ws';
 import { ownProperty } from '../../lib/collections/own-property.ts';
 import type { Clock } from '../../lib/time/clock.ts';
 import { badRequest, type Status } from '../../machinery/values/status.ts';
@@ -95,6 +95,17 @@ export function acceptWebSocket(
       if (protocol) lines.push(`Sec-WebSocket-Protocol: ${protocol}`);
     });
     server.handleUpgrade(request, socket, head, resolve);
+  });
+}
+
+/** The messages of a WebSocket as a byte stream. Corked writes, such as a frame's header and data, reach `socket` as one. */
+export function tunnelThrough(webSocket: WebSocket, socket: Duplex): Duplex {
+  return createWebSocketStream(webSocket, {
+    writev(chunks, done) {
+      socket.cork();
+      for (const [at, { chunk }] of chunks.entries()) webSocket.send(chunk, at === chunks.length - 1 ? done : undefined);
+      socket.uncork();
+    },
   });
 }
 

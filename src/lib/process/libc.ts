@@ -1,6 +1,7 @@
 /** The part of `node:ffi` that is used here. @types/node lacks the module. */
 interface Ffi {
   dlopen(library: string, signatures: object): { functions: Record<string, unknown> };
+  getInt32(address: bigint): number;
   getRawPointer(bytes: Uint8Array): bigint;
   toArrayBuffer(address: bigint, length: number, copies: boolean): ArrayBuffer;
 }

@@ -41,7 +41,7 @@ export class AvahiPublisher implements Publisher {
     try {
       const [pid] = await bus.request('GetConnectionUnixProcessID', avahi);
       // The bus may be shared across network namespaces, as between the nodes of a local cluster.
-      const [theirs, ours] = await Promise.all([readlink(`/proc/${pid}/ns/net`), readlink('/proc/self/ns/net')]);
+      const [theirs, ours] = await Promise.all([readlink(`/proc/${pid}/ns/net`), readlink('/proc/thread-self/ns/net')]);
       if (theirs === ours) {
         await bus.request('AddMatch', `type='signal',interface='${groupInterface}'`);
         await bus.request('AddMatch', `type='signal',member='NameOwnerChanged',arg0='${avahi}'`);

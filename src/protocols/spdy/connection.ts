@@ -22,7 +22,7 @@ import { type SpdyCarrier, SpdyStream, windowBytes } from './stream.ts';
 
 /** The connection ends when there are more streams. */
 const streamsMax = 256;
-const sendBytesMax = 16 * 1024;
+const sendBytesMax = 64 * 1024;
 const initialWindowSetting = 7;
 const windowBytesMax = 2 ** 31 - 1;
 
@@ -40,6 +40,7 @@ export class SpdyConnection implements SpdyCarrier {
   #windowed = false;
   #initialWindowBytes = windowBytes;
   #sendWindowBytes = windowBytes;
+  #uncreditedBytes = 0;
   /** Senders that wait for a larger window. */
   #waiting: (() => void)[] = [];
 
@@ -224,8 +225,12 @@ export class SpdyConnection implements SpdyCarrier {
   }
 
   async #receive(id: number, data: Buffer, fin: boolean): Promise<void> {
-    // The connection-level window is unused, so its credit is returned at once.
-    if (data.length > 0) this.#credit(0, data.length);
+    // The connection-level window is unused, so its credit does not wait for a reader.
+    this.#uncreditedBytes += data.length;
+    if (this.#uncreditedBytes >= windowBytes / 2) {
+      this.#credit(0, this.#uncreditedBytes);
+      this.#uncreditedBytes = 0;
+    }
     await this.#streams.get(id)?.receive(data, fin);
   }
 

@@ -50,7 +50,7 @@ function takeAll(stream: Deflate | Inflate): void {
 
 /** Compresses one direction. Calls must not overlap, and every block must pass through it, in order. */
 export class HeaderCompressor {
-  readonly #deflate: Deflate = createDeflate({ dictionary: spdyDictionary });
+  readonly #deflate: Deflate = createDeflate({ dictionary: spdyDictionary, flush: constants.Z_SYNC_FLUSH });
   #chunks: Buffer[] = [];
 
   constructor() {
@@ -63,8 +63,7 @@ export class HeaderCompressor {
     const deflate = this.#deflate;
     await new Promise<void>((resolve, reject) => {
       deflate.once('error', reject);
-      deflate.write(Buffer.concat([uint32(pairs.length), ...parts]));
-      deflate.flush(constants.Z_SYNC_FLUSH, () => {
+      deflate.write(Buffer.concat([uint32(pairs.length), ...parts]), () => {
         deflate.off('error', reject);
         resolve();
       });

@@ -6,7 +6,7 @@
 import { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { KontikiError } from '../../lib/errors.ts';
-import { channels, encodeFrame, encodeFrames, FrameDecoder } from './stream-frames.ts';
+import { channels, encodeFrame, FrameDecoder, writeFrames } from './stream-frames.ts';
 
 /** Marks the agent's response to a port-forward, whose bytes are framed. Agents of 1.3.0 need it in the request, too. */
 export const explicitEofHeader = 'kontiki-ends';
@@ -54,9 +54,8 @@ class ExplicitEofStream extends Duplex {
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    const frames = encodeFrames(channels.stdin, chunk);
-    for (const [index, frame] of frames.entries()) this.#carrier.write(frame, index === frames.length - 1 ? done : undefined);
-    if (frames.length === 0) done();
+    if (chunk.length === 0) done();
+    else writeFrames(this.#carrier, channels.stdin, chunk, done);
   }
 
   override _final(done: (error?: Error | null) => void): void {

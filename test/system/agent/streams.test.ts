@@ -354,6 +354,13 @@ test('the client gets an error for a port without a listener', async () => {
   assert.is((refused as Status).message, 'dial tcp 127.0.0.1:81: connect: connection refused');
 });
 
+test('a forward to a pod does not reach a later one of the same name', async () => {
+  const refused = await upgrade(socket(), '/portforward/default/server?port=8080&uid=earlier').catch(
+    (error: { status?: Status }) => error.status,
+  );
+  assert.is((refused as Status).code, 404);
+});
+
 test('the summary reports reserved resources', async () => {
   await lab.createPod('asker', {
     containers: [{ name: 'main', image, command: ['sleep', '1000'], resources: { requests: { cpu: '250m', memory: '64Mi' } } }],

@@ -5,9 +5,9 @@ import type { Status } from '../../../../src/machinery/values/status.ts';
 import {
   channels,
   encodeFrame,
-  encodeFrames,
   FrameDecoder,
   streamUpgrade,
+  writeFrames,
 } from '../../../../src/protocols/streams/stream-frames.ts';
 
 export async function getText(socketPath: string, path: string, method = 'GET'): Promise<{ code: number; text: string }> {
@@ -102,7 +102,7 @@ export class Session {
   }
 
   input(text: string): void {
-    for (const frame of encodeFrames(channels.stdin, Buffer.from(text))) this.#socket.write(frame);
+    writeFrames(this.#socket, channels.stdin, Buffer.from(text));
   }
 
   closeInput(): void {

@@ -5,7 +5,7 @@ import { Duplex } from 'node:stream';
 import * as assert from 'uvu/assert';
 import { serveExec } from '../../../../src/agent/server/exec.ts';
 import { FrameSocket } from '../../../../src/agent/server/frame-socket.ts';
-import { channels, encodeFrames, FrameDecoder } from '../../../../src/protocols/streams/stream-frames.ts';
+import { channels, encodeFrame, FrameDecoder, frameBytesMax } from '../../../../src/protocols/streams/stream-frames.ts';
 import { settle } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 
@@ -40,7 +40,7 @@ test('a client that pauses gets all output of a command that has ended meanwhile
 
 test('input that a command never reads does not hide that the client has left', async () => {
   const client = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });
-  for (const frame of encodeFrames(channels.stdin, Buffer.alloc(8 << 20))) client.push(frame);
+  for (let frames = 0; frames < 128; frames++) client.push(encodeFrame(channels.stdin, Buffer.alloc(frameBytesMax)));
   client.push(null);
   const runtime = { commandFor: async () => ({ command: 'true', args: [] }) };
   const request = { target: { id: 'i', bundle }, argv: ['true'], stdin: true, stdout: true, stderr: true, tty: false };

@@ -67,7 +67,10 @@ test('connections over one SPDY connection, each to the port it names', async ({
     { data: 'echo one', error: '' },
     { data: 'echo two', error: '' },
   ]);
-  assert.equal(seen.sort(), ['/portforward/default/web?port=80', '/portforward/default/web?port=81']);
+  assert.equal(
+    seen.sort(),
+    [80, 81].map((port) => `/portforward/default/web?port=${port}&uid=u1`),
+  );
   client.end();
 });
 

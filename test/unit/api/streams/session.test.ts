@@ -20,8 +20,8 @@ class SlowAgent extends Duplex {
 
   override _read(): void {}
 
-  override _write(chunk: Buffer, _encoding: BufferEncoding, callback: () => void): void {
-    this.written.push(chunk);
+  override _writev(chunks: { chunk: Buffer }[], callback: () => void): void {
+    this.written.push(Buffer.concat(chunks.map(({ chunk }) => chunk)));
     this.#take = callback;
   }
 

@@ -146,7 +146,7 @@ test('a client gets credit for what was read', async ({ world }) => {
   const stdin = await client.open({ streamtype: 'stdin' });
   client.send(stdin, Buffer.alloc(bytes));
   // Small credits are batched: at most half a window is outstanding.
-  await client.until(() => (client.credits.get(stdin) ?? 0) >= bytes / 2 && client.credits.get(0) === bytes);
+  await client.until(() => [stdin, 0].every((id) => (client.credits.get(id) ?? 0) >= bytes / 2));
   client.send(stdin, Buffer.alloc(bytes));
   await client.until(() => client.stream(error).fin);
   client.end();

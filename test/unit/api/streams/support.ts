@@ -14,7 +14,7 @@ import { silentLogger } from '../../../../src/lib/logging/logger.ts';
 import type { Pod } from '../../../../src/machinery/kinds/types.ts';
 import { type Status, serviceUnavailable } from '../../../../src/machinery/values/status.ts';
 import { explicitEofHeader, explicitEofValue } from '../../../../src/protocols/streams/explicit-eof.ts';
-import { channels, encodeFrames, type Frame, FrameDecoder } from '../../../../src/protocols/streams/stream-frames.ts';
+import { channels, type Frame, FrameDecoder, writeFrames } from '../../../../src/protocols/streams/stream-frames.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 export const pod = {
@@ -78,7 +78,7 @@ export class AgentSession {
 
   /** Returns false on backpressure. */
   write(channel: number, data: string | Buffer): boolean {
-    return encodeFrames(channel, Buffer.from(data)).reduce((_canWrite, frame) => this.socket.write(frame), true);
+    return writeFrames(this.socket, channel, Buffer.from(data));
   }
 
   end(status: Status = success): void {
