@@ -38,7 +38,11 @@ async function editLevel(page: Page): Promise<void> {
 }
 
 async function applyOthers(page: Page): Promise<void> {
-  await page.locator('textarea').fill(readFileSync('apps.yaml', 'utf8').replaceAll('namespace: default', 'namespace: other'));
+  const text = readFileSync('apps.yaml', 'utf8').replaceAll('namespace: default', 'namespace: other');
+  await page.locator('textarea').waitFor();
+  // All at once: the time that `fill` takes for a long text is the browser's.
+  await page.evaluate(`Object.assign(document.querySelector('textarea'), { value: ${JSON.stringify(text)} })
+    .dispatchEvent(new Event('input'))`);
   await click(page, 'Preview changes');
   await click(page, /^Apply/);
 }
