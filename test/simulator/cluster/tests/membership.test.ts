@@ -4,9 +4,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { removeNodeData } from '../../../../src/cluster/membership/linux/reset.ts';
 import { deadVoterGraceMs } from '../../../../src/cluster/membership/plan.ts';
+import { snapshotFiles } from '../../../../src/daemon/witness/linux/snapshot-files.ts';
+import { configMaps } from '../../../../src/machinery/resources/resources.ts';
 import type { MemberView } from '../../../../src/rpc/messages/membership.ts';
 import { test } from '../../../support/uvu.ts';
 import type { SimCluster } from '../nodes/cluster.ts';
+import { smallLimits } from '../nodes/limits.ts';
 import type { SimNode } from '../nodes/node.ts';
 import { eventually, withCluster } from './story.ts';
 
@@ -92,6 +95,33 @@ test('a witness that lost its data rejoins, although both nodes got new identiti
     const others = members.filter(({ name }) => name !== witness.name);
     await eventually(cluster, () => others.every(({ id }) => readFileSync(witness.config.noteFile, 'utf8').includes(id)));
     await wipeAndRejoin(cluster, witness);
+  }));
+
+test('a witness whose snapshots keep failing is a problem, until it stores one', () =>
+  withCluster(2, async (cluster) => {
+    smallLimits.set(cluster.world, {
+      logEntriesMax: 20,
+      segmentBytes: 1 << 20,
+      snapshotChunkBytes: 1 << 16,
+      windowRevisionsMax: 1_000,
+    });
+    await addWitness(cluster);
+    async function failingLoops(): Promise<string> {
+      const metadata = { generateName: 'entry-' };
+      await cluster.client(cluster.leader!).create(configMaps, { metadata }, { namespace: 'default' });
+      await cluster.sleep(2_000);
+      const { items = [] } = (await cluster.call(cluster.leader, 'GET /problems', undefined)) ?? {};
+      return items.flatMap(({ name, about }) => (name === 'SyncFailing' ? about : [])).join();
+    }
+
+    const { write } = snapshotFiles;
+    snapshotFiles.write = () => Promise.reject(new Error('no space'));
+    try {
+      await eventually(cluster, async () => (await failingLoops()) === "sync loop the witness's snapshot", 180_000);
+    } finally {
+      snapshotFiles.write = write;
+    }
+    await eventually(cluster, async () => (await failingLoops()) === '');
   }));
 
 test('a reset survives a power failure right after it', () =>
