@@ -160,16 +160,20 @@ unpack() {
   trap - EXIT HUP INT TERM
 }
 
+# The check reads the metadata of all files, so a start does not repeat it.
+checked=
+is_unpacked() { [ "$checked" = "$cache" ] || { whole "$cache" && checked=$cache; }; }
+
 if [ -n "${KONTIKI_CACHE:-}" ]; then cache=$KONTIKI_CACHE
 elif [ -O / ]; then
   # Another owner could replace what root runs. Only the first directory is certainly Kontiki's, and may be reclaimed.
   is_foreign() { [ -e "$1" ] && [ ! -O "$1" ]; }
   ! is_foreign /var/cache/kontiki || chown -h 0:0 /var/cache/kontiki 2>/dev/null || true
   for cache in /var/cache/kontiki /opt/kontiki /run/kontiki-program; do
-    if ! is_foreign "$cache" && { whole "$cache" || usable "$cache"; }; then break; fi
+    if ! is_foreign "$cache" && { is_unpacked || usable "$cache"; }; then break; fi
   done
 else cache=${XDG_CACHE_HOME:-${HOME:?}/.cache}/kontiki; fi
-if ! whole "$cache"; then
+if ! is_unpacked; then
   if [ -d "$cache" ]; then created=; else created=1; fi
   usable "$cache" || fail "$cache is full, read-only or mounted noexec; free space, or set KONTIKI_CACHE"
   # /proc names running programs by their real paths.
