@@ -2,6 +2,7 @@
  * Runs one capture in a separate process, so that a hung disk or network file system cannot block the agent. The request comes
  * over IPC, since it may hold credentials.
  */
+import { once } from 'node:events';
 import { errorCode, errorMessage } from '../../lib/errors.ts';
 import { ImageFile } from './image-file.ts';
 import { type CaptureRequest, type CaptureResult, runTask } from './tasks.ts';
@@ -17,6 +18,8 @@ export interface CaptureMessage {
   progress?: CaptureProgress;
   /** The error after which a request to the backup target is repeated. */
   retry?: string;
+  /** The parent responds to `take` when the turn begins. */
+  turn?: 'take' | 'end';
   result?: CaptureResult;
   error?: string;
   code?: string;
@@ -32,12 +35,20 @@ function report(type: keyof typeof reportedMs, message: CaptureMessage): void {
   process.send?.(message);
 }
 
+async function takeTurn(): Promise<Disposable> {
+  const send = (turn: CaptureMessage['turn']) => process.send?.({ turn });
+  send('take');
+  await once(process, 'message');
+  return { [Symbol.dispose]: () => send('end') };
+}
+
 async function respond(request: CaptureRequest): Promise<CaptureMessage> {
   try {
     const result = await runTask(
       request,
       (volume, doneBytes, totalBytes) => report('progress', { progress: { volume, doneBytes, totalBytes } }),
       (error) => report('retry', { retry: errorMessage(error) }),
+      request.takesTurns && takeTurn,
     );
     const usage = { readBytes: ImageFile.bytesRead, memoryBytes: process.resourceUsage().maxRSS * 1_024 };
     return { result: { ...result, usage } };

@@ -13,6 +13,8 @@ export interface CaptureOptions {
   spool: SpoolSpace;
   /** `volume` is an index. */
   onProgress?: (volume: number, doneBytes: number, totalBytes: number) => void;
+  /** Resolves when no other capture has its turn. A freeze would have to wait for their freezes, and for changes of their traces. */
+  takeTurn?: () => Promise<Disposable>;
 }
 
 export interface Captured {
@@ -56,12 +58,15 @@ export async function capture(
 
   const failures: CaptureError[] = [];
   for (;;) {
-    await using resources = new AsyncDisposableStack();
+    const resources = new AsyncDisposableStack();
+    await using _ = { [Symbol.asyncDispose]: () => inTurn(options, () => resources.disposeAsync()) };
     const readers = readerOptions.map((each) => resources.use(new VolumeReader(each)));
     const refusal = failures.filter(({ code }) => code === 'Tracking')[trackingFailuresMax - 1]?.message;
-    for (const reader of readers) await reader.startTracking(refusal);
+    await inTurn(options, async () => {
+      for (const reader of readers) await reader.startTracking(refusal);
+    });
 
-    const moment = await attempt(readers).catch((error: unknown) => {
+    const moment = await attempt(readers, options).catch((error: unknown) => {
       if (!(error instanceof CaptureError) || failures.length + 1 === attemptsMax) throw error;
       failures.push(error);
     });
@@ -78,29 +83,39 @@ export async function capture(
   }
 }
 
-async function attempt(readers: readonly VolumeReader[]): Promise<Pick<Captured, 'savedMs' | 'pauseMs'>> {
-  const firstPauseMs = await begin(readers);
+async function inTurn(options: CaptureOptions, work: () => Promise<void>): Promise<void> {
+  using _ = await options.takeTurn?.();
+  await work();
+}
+
+async function attempt(
+  readers: readonly VolumeReader[],
+  options: CaptureOptions,
+): Promise<Pick<Captured, 'savedMs' | 'pauseMs'>> {
+  const firstPauseMs = await begin(readers, options);
   for (const reader of readers) await reader.sendChunks();
-  const { savedMs, pauseMs } = await finish(readers);
+  const { savedMs, pauseMs } = await finish(readers, options);
   return { savedMs, pauseMs: Math.max(firstPauseMs, pauseMs) };
 }
 
 /** A freeze empties the journals, so that the bitmaps on disk show all used blocks. */
-async function begin(readers: readonly VolumeReader[]): Promise<number> {
+async function begin(readers: readonly VolumeReader[], options: CaptureOptions): Promise<number> {
   await using freezer = new Freezer();
   await freezer.lock(readers.flatMap(({ mounted }) => mounted ?? []));
+  using _ = await options.takeTurn?.();
   await repeatUntilShort(() => freezer.sync());
   return await freezer.during(async () => {
     await Promise.all(readers.map((reader) => reader.begin()));
   });
 }
 
-async function finish(readers: readonly VolumeReader[]): Promise<Pick<Captured, 'savedMs' | 'pauseMs'>> {
+async function finish(readers: readonly VolumeReader[], options: CaptureOptions): Promise<Pick<Captured, 'savedMs' | 'pauseMs'>> {
   // The lock also keeps a thin volume from getting more space, so the long rounds come before it.
   await repeatUntilShort(() => spoolWrites(readers));
 
   await using freezer = new Freezer();
   await freezer.lock(readers.flatMap(({ mounted }) => mounted ?? []));
+  using _ = await options.takeTurn?.();
   await repeatUntilShort(() => freezer.sync().then(() => spoolWrites(readers)));
 
   let savedMs = 0;

@@ -7,7 +7,10 @@ import type { Runner } from '../../host/linux/file-systems/copy-on-write.ts';
 import { whileResponsive } from '../../host/linux/file-systems/while-responsive.ts';
 import { spawn } from '../../host/linux/processes/spawn.ts';
 import { abortable } from '../../lib/async/deferred.ts';
+import { mutex } from '../../lib/async/keyed-mutex.ts';
+import { waitAtMost } from '../../lib/async/promises.ts';
 import { oomScores, setOomScore } from '../../lib/process/oom-score.ts';
+import { systemClock } from '../../lib/time/clock.ts';
 import { StorageError } from '../errors.ts';
 import type { CaptureMessage, CaptureProgress } from './capture-process.ts';
 import { thawAbandoned } from './freezer.ts';
@@ -41,6 +44,19 @@ const stderrLengthMax = 2_000;
 const blockedMax = 3;
 /** The backup target of each killed process that has not exited. */
 const blocked = new Map<object, string>();
+/** Then the next turn begins beside it, so that a hung volume blocks no other. */
+const turnMsMax = 2_000;
+const inOrder = mutex();
+
+/** Calls `begin` when the earlier turns have ended. Returns the function that ends this one, or withdraws it. */
+export function queueTurn(begin: () => void, clock = systemClock): () => void {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  void inOrder(() => {
+    begin();
+    return waitAtMost(clock, turnMsMax, promise);
+  });
+  return resolve;
+}
 
 /** StorageError 'Volume' when the capture fails, and 'MountUnresponsive' when its backup target hangs. */
 export function runCapture(
@@ -73,10 +89,17 @@ async function runProcess(
   const stall = setTimeout(() => child.kill('SIGKILL'), stallMs);
 
   let last: CaptureMessage = {};
+  let endTurn: (() => void) | undefined;
   // After its target has hung, the process can report that, but cannot exit.
   const failed = Promise.withResolvers<void>();
   child.on('message', (message: CaptureMessage) => {
     if (message.retry !== undefined) return onRetry?.(message.retry);
+    if (message.turn) {
+      endTurn?.();
+      // If it cannot be sent, the process has ended.
+      if (message.turn === 'take') endTurn = queueTurn(() => child.send({}, () => undefined));
+      return;
+    }
     last = message;
     stall.refresh();
     if (to !== undefined && message.error !== undefined) failed.resolve();
@@ -90,7 +113,7 @@ async function runProcess(
   try {
     const closed = Promise.race([once(child, 'close'), failed.promise]);
     // If it cannot be sent, the process has ended, which is reported below.
-    child.send(request, () => undefined);
+    child.send({ ...request, takesTurns: true }, () => undefined);
     await abortable(Promise.all([closed, onOutput?.(child.stdout!)]), signal);
     if (last.result) return last.result;
     if (last.code === 'NoRepository') throw new TargetError(last.code, last.error!);
@@ -100,6 +123,7 @@ async function runProcess(
     );
   } finally {
     clearTimeout(stall);
+    endTurn?.();
     if (child.kill('SIGKILL') && to !== undefined) {
       blocked.set(child, to);
       child.once('exit', () => blocked.delete(child));

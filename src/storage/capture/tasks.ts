@@ -53,6 +53,8 @@ export interface CaptureRequest {
   task: CaptureTask;
   sources: VolumeSource[];
   spool: SpoolSpace;
+  /** The parent grants turns: see `CaptureOptions`. */
+  takesTurns?: true;
 }
 
 export interface CaptureResult extends Captured {
@@ -71,8 +73,9 @@ export function runTask(
   { task, sources, spool }: CaptureRequest,
   onProgress: CaptureOptions['onProgress'],
   onRetry?: OnRetry,
+  takeTurn?: CaptureOptions['takeTurn'],
 ): Promise<CaptureResult> {
-  const options = { spool, onProgress };
+  const options = { spool, onProgress, takeTurn };
   if (task.type === 'backup') return backUp(task, sources, options, onRetry);
   if (task.type === 'prune') return prune(task);
   return task.type === 'copy' ? copy(sources[0]!, task.to, options) : stream(sources[0]!, options);

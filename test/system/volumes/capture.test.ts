@@ -22,8 +22,10 @@ import { errorCode, tolerating } from '../../../src/lib/errors.ts';
 import { capture } from '../../../src/storage/capture/capture.ts';
 import { devicesOf } from '../../../src/storage/capture/devices.ts';
 import { Freezer } from '../../../src/storage/capture/freezer.ts';
+import { queueTurn } from '../../../src/storage/capture/run-capture.ts';
 import { whyNoTracking } from '../../../src/storage/capture/write-tracker.ts';
 import { DiskSnapshots, type DiskSnapshotsOptions } from '../../../src/storage/local/disk-snapshots.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 import { test } from '../../support/uvu.ts';
 import { until } from '../agent/support/agent-lab.ts';
 import { mebibyte, run, TestDisk } from './test-disk.ts';
@@ -155,6 +157,41 @@ test('a capture has a higher priority only while writes are paused', async () =>
   await using freezer = new Freezer();
   await freezer.during(() => assert.ok(getPriority() < usual));
   assert.is(getPriority(), usual);
+});
+
+test(
+  'a capture takes a turn for each freeze and each change of its trace, but none to send data',
+  onExt4(async (on) => {
+    await on.disk.make('data', 24 * mebibyte);
+    await on.mount('data');
+    const steps: string[] = [];
+    const note = (step: string) => void (steps.at(-1) === step || steps.push(step));
+    const helpers = () => ['trace', 'freeze'].filter((command) => helpersOf(process.pid, command).length > 0).join('+');
+    const takeTurn = async () => {
+      note(`take ${helpers()}`);
+      return { [Symbol.dispose]: () => note('end') };
+    };
+
+    const sink = { fingerprintKey: '', chunk: async () => note('send'), patch: async () => note('send') };
+    const file = on.fileOf('data');
+    await capture([{ file, content: file, sink }], { spool: { dir: scratch, bytesMax: 2 ** 30 }, takeTurn });
+    const freeze = ['take trace+freeze', 'end', 'send'];
+    assert.equal(steps, ['take ', 'end', ...freeze, ...freeze, 'take trace', 'end']);
+  }),
+);
+
+test('turns follow one another, and one that hangs or is withdrawn blocks no other', async () => {
+  const [clock, begun] = [new ManualClock(), [] as string[]];
+  const [endFirst, , withdraw, endLast] = ['first', 'hung', 'withdrawn', 'last'].map((name) =>
+    queueTurn(() => begun.push(name), clock),
+  );
+  const countAfter = (ms: number) => clock.advance(ms).then(() => begun.length);
+
+  withdraw!();
+  assert.is(await countAfter(1), 1);
+  endFirst!();
+  assert.equal([await countAfter(1_000), await countAfter(2_000)], [2, 4]);
+  endLast!();
 });
 
 test('captures overlap by the data of a whole pod, and not on a nearly full disk', async () => {
