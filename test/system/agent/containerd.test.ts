@@ -2,6 +2,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text as streamText } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { busyboxImage, writeImageArchive } from '../../../scripts/image-archive.ts';
 import { endpointFile, leaveRuntime } from '../../../src/agent/cri/leave-runtime.ts';
@@ -13,9 +14,10 @@ import { createLogger } from '../../../src/lib/logging/logger.ts';
 import { systemClock } from '../../../src/lib/time/clock.ts';
 import type { PodStatus } from '../../../src/machinery/kinds/types.ts';
 import { configMaps } from '../../../src/machinery/resources/resources.ts';
+import { withExplicitEof } from '../../../src/protocols/streams/explicit-eof.ts';
 import { test } from '../../support/uvu.ts';
 import { importingCluster } from '../images/importing-cluster.ts';
-import { getText, Session } from './support/agent-client.ts';
+import { getText, Session, upgrade } from './support/agent-client.ts';
 import { AgentLab, image, until } from './support/agent-lab.ts';
 import { attachCases } from './support/attach-cases.ts';
 import { busyboxArchive, dockerArchive } from './support/busybox-archive.ts';
@@ -68,7 +70,7 @@ const recordOf = (uid: string) => JSON.parse(readFileSync(podPaths(lab.dataDir, 
 const logOf = async (pod: string) => (await getText(lab.options.agentSocket, `/logs/default/${pod}/main`)).text;
 
 test('a pod runs, shows its log, takes commands, and goes', async () => {
-  await lab.createPod('web', { containers: [shell('echo hello; exec sleep 1000')] });
+  await lab.createPod('web', { containers: [shell('httpd -p 127.0.0.1:8080; echo hello; exec sleep 1000')] });
   const pod = await lab.running('web');
   assert.match(pod.status?.podIP ?? '', /^10\.99\.0\./);
   assert.match(pod.status?.containerStatuses?.[0]?.containerID ?? '', /^containerd:\/\/[0-9a-f]{64}$/);
@@ -77,6 +79,8 @@ test('a pod runs, shows its log, takes commands, and goes', async () => {
   const target = readlinkSync(`${lab.dataDir}/logs/containers/web_default_main-${id}.log`);
   assert.match(readFileSync(target.replace('/var/log', `${lab.dataDir}/logs`), 'utf8'), / stdout F hello\n$/);
   assert.is(await lab.shell('web', 'echo out; echo err >&2; hostname'), 'out\nweb\nerr\n');
+  const forwarded = withExplicitEof((await upgrade(lab.options.agentSocket, '/portforward/default/web?port=8080')).socket);
+  assert.match(await streamText(forwarded.end('GET /missing HTTP/1.0\r\n\r\n')), '404 Not Found');
   await lab.deletePod('web', 1);
   await until('nothing is left', () => containerd.containers().length === 0);
 });
