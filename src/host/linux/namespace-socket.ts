@@ -1,9 +1,9 @@
 /** TCP sockets in another network namespace, without a process there (docs/adr/0139-sockets-in-pods.md). */
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { getSystemErrorMessage, getSystemErrorName } from 'node:util';
-import { errorCode, errorMessage } from '../../lib/errors.ts';
+import { errorCode } from '../../lib/errors.ts';
 import type { Family } from '../../lib/net/addresses.ts';
 import { ffi, libcFunction } from '../../lib/process/libc.ts';
 
@@ -66,9 +66,8 @@ function inNamespace(file: string, create: () => number): number {
 function returnTo(namespace: number): void {
   try {
     setns(namespace, cloneNewNet);
-  } catch (error) {
-    // All later sockets and child processes would be in the wrong network.
-    writeSync(2, `failed to return to the host's network namespace: ${errorMessage(error)}\n`);
+  } catch {
+    // All later sockets and child processes would be in the wrong network. This prints the stack.
     process.abort();
   }
 }
