@@ -1,6 +1,6 @@
 /** `kontiki compose exec`. */
 
-import { containersOf } from '../../compose-engine/project/containers.ts';
+import { currentContainers } from '../../compose-engine/project/current-version.ts';
 import { type AccessOptions, withApi } from '../client/api-access.ts';
 import { runSession } from '../client/container-session.ts';
 import { commandFailed, usageError } from '../terminal/errors.ts';
@@ -36,10 +36,12 @@ export async function exec(request: Request, words: string[], options: ProcessOp
   if (options.workdir) command.unshift('sh', '-c', 'cd -- "$0" && exec "$@"', options.workdir);
 
   await withApi(options, async (api) => {
-    const running = (await containersOf(api, deployed)).filter(({ status }) => status?.state?.running);
+    const running = await currentContainers(api, deployed);
     const chosen = running[Number(options.index) - 1];
     if (!chosen)
-      throw commandFailed(`${request.services[0]} has ${running.length} running containers; see kontiki compose ps --all`);
+      throw commandFailed(
+        `${request.services[0]} has ${running.length} running containers of its current version; see kontiki compose ps --all`,
+      );
 
     const target = { pod: chosen.pod.metadata.name, container: chosen.service };
     process.exitCode = await runSession(api, { ...target, command, output: true, tty: wantsTerminal(options) });

@@ -6,6 +6,7 @@ import * as r from '../../machinery/resources/resources.ts';
 import { runsOnVolume } from '../../machinery/workloads/compose-release.ts';
 import { ifAllowed } from '../project/allowance.ts';
 import { containersIn, podsOf } from '../project/containers.ts';
+import { revisionsOf } from '../project/current-version.ts';
 import { despiteOutage } from '../project/outage.ts';
 import { counterpart, keyOf, labelled, serviceOf, workloadKinds } from '../project/project-objects.ts';
 import { type Unpublished, unpublished } from '../project/published-ports.ts';
@@ -92,11 +93,8 @@ export async function awaitHealth(api: Session, wanted: Wanted, limitMs: number,
 
 /** A rolling update keeps the old pods until a new one is ready, even if those are not. */
 async function stopOldVersions(api: Api, project: string, { metadata }: KubeObject): Promise<void> {
-  const sets = ((await ifAllowed(labelled(api, project, [r.replicaSets]))) ?? []).map(({ object }) => object as ReplicaSet);
-  const revisionOf = (set: ReplicaSet) => Number(set.metadata.annotations?.['deployment.kubernetes.io/revision']);
-  const own = sets
-    .filter((set) => set.metadata.ownerReferences?.[0]?.uid === metadata.uid)
-    .sort((a, b) => revisionOf(b) - revisionOf(a));
+  const sets = ((await ifAllowed(labelled(api, project, [r.replicaSets]))) ?? []).map(({ object }) => object);
+  const own = revisionsOf(metadata.uid, sets) as ReplicaSet[];
 
   for (const old of own.slice(1).filter(({ spec }) => spec?.replicas))
     await ifAllowed(
