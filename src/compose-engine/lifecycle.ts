@@ -77,16 +77,19 @@ async function startAll(api: Session, project: string, workloads: readonly Made[
   const waiting = { health: false, limitMs };
   // A failed dependency must not leave the others stopped.
   const failures: unknown[] = [];
+  const met = new Set<string>();
   for (const object of inStartOrder(objects)) {
     // The cluster does not hold back a version that has run.
     for (const { name, state } of dependenciesOf(object)) {
       if (failures.length > 0) break;
+      if (met.has(`${name} ${state}`)) continue;
       const awaited = objects.filter(({ metadata }) => metadata.name === name);
       const awaitedServices = state === 'completed' ? awaited.flatMap(servicesIn) : [];
       const goal = { ...waiting, health: state !== 'started' };
       await awaitRollout(api, { project, objects: awaited, awaitedServices }, applied, goal).catch((error: unknown) =>
         failures.push(error),
       );
+      met.add(`${name} ${state}`);
     }
 
     const workload = workloads.find((one) => one.object === object)!;

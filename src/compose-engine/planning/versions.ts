@@ -143,7 +143,8 @@ function withId(version: Version, id: string | undefined): Version {
 
 /** The first candidate that would leave the pods of `present` alone. */
 async function findDeployed(api: Api, candidates: Version[], present: KubeObject, deployed: KubeObject[]) {
-  for (const candidate of candidates) {
+  for (const [index, candidate] of candidates.entries()) {
+    if (candidates.slice(0, index).some((tried) => isDeepStrictEqual(tried, candidate))) continue;
     if (await isUnchanged(api, present, { objects: [candidate.workload, ...candidate.content] }, deployed)) return candidate;
   }
   return undefined;

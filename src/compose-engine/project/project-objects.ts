@@ -14,6 +14,7 @@ import { anonymousVolumesAnnotation } from '../../machinery/pods/anonymous-volum
 import { referencesOf } from '../../machinery/pods/pod-references.ts';
 import * as r from '../../machinery/resources/resources.ts';
 import { compareQuantities } from '../../machinery/values/quantity.ts';
+import { sameJson } from '../../machinery/values/same-json.ts';
 import { ifFound, isReason } from '../../machinery/values/status.ts';
 import { dockerBuildAnnotation, fieldManager } from '../../machinery/workloads/compose-release.ts';
 import { type Api, failed, type Session } from '../session.ts';
@@ -134,11 +135,19 @@ export interface ApplyOptions {
   stale: readonly Made[];
   /** Whether to overwrite fields that others have changed. */
   force: boolean;
+  /** The objects that were just read. The others are read one by one. */
+  known?: readonly KubeObject[];
+  /** Whether the release can do without this object, if the user may not write it. */
+  isOptional?(object: KubeObject): boolean;
 }
 
 export interface Checked {
   /** The objects to apply. */
   changed: KubeObject[];
+  /** Those among them whose apply would store nothing. */
+  upToDate: KubeObject[];
+  /** The optional objects that the user may not write. */
+  forbidden: KubeObject[];
   /** The objects to remove before their successors are applied. */
   removed: Made[];
   /** The Deployments whose strategy must be patched first. */
@@ -146,10 +155,11 @@ export interface Checked {
 }
 
 /** Writes nothing. EngineError if the cluster would refuse one of the objects. */
-export async function checkAll(api: Session, converted: Converted, { stale, force }: ApplyOptions): Promise<Checked> {
+export async function checkAll(api: Session, converted: Converted, options: ApplyOptions): Promise<Checked> {
+  const { stale, force, known = [], isOptional } = options;
   const { project, directory } = converted;
   await checkRoutePermission(api, converted.objects);
-  const present = await Promise.all(converted.objects.map((object) => findSettled(api, object)));
+  const present = await Promise.all(converted.objects.map((object) => findSettled(api, object, known)));
   const foreign = present.filter((object) => object && object.metadata.labels?.[projectLabel] !== project);
   if (foreign.length > 0) {
     const names = foreign.map((object) => keyOf(object!)).join(', ');
@@ -158,6 +168,8 @@ export async function checkAll(api: Session, converted: Converted, { stale, forc
   }
 
   const changed: KubeObject[] = [];
+  const upToDate: KubeObject[] = [];
+  const forbidden: KubeObject[] = [];
   const refused: string[] = [];
   const replaced: Made[] = [];
   const toRecreate: Made[] = [];
@@ -170,11 +182,17 @@ export async function checkAll(api: Session, converted: Converted, { stale, forc
     const object = withOrigin(plain, before, directory);
     changed.push(object);
     try {
-      await dryRun(api, object, force);
+      const applied = await dryRun(api, object, force);
+      // The items of a list have no apiVersion.
+      if (before && sameJson(applied, { ...before, apiVersion: applied.apiVersion })) upToDate.push(object);
       // Creating a workload again may need a permission that updating it does not.
       const isRemovedFirst = templateOf(object) && stale.some((one) => keyOf(one.object) === keyOf(object));
       if (isRemovedFirst) await dryRun(api, renamed(object), false);
     } catch (error) {
+      if (isReason(error, 'Forbidden') && isOptional?.(object)) {
+        forbidden.push(object);
+        continue;
+      }
       if (before && isReason(error, 'Invalid') && (await onlyStrategyIsRefused(api, object, force))) {
         toRecreate.push({ resource: r.deployments, object: before });
         continue;
@@ -189,7 +207,8 @@ export async function checkAll(api: Session, converted: Converted, { stale, forc
   }
   if (refused.length > 0) throw failed(`nothing was changed:\n${refused.join('\n')}`);
 
-  return { changed, removed: [...stale, ...replaced], toRecreate };
+  const allowed = changed.filter((object) => !forbidden.includes(object));
+  return { changed: allowed, upToDate, forbidden, removed: [...stale, ...replaced], toRecreate };
 }
 
 /** A Deployment keeps the defaults of a rolling update, which `Recreate` does not allow, and which an apply cannot remove. */
@@ -243,8 +262,14 @@ const conflictFix = '; to overwrite it: --force-conflicts';
 const deletionMsMax = 120_000;
 
 /** Right after `down --volumes` a PVC exists until its pods have ended. It must be created anew, not taken for present. */
-async function findSettled({ client, namespace, clock }: Session, object: KubeObject): Promise<KubeObject | undefined> {
-  let found: KubeObject | undefined;
+async function findSettled(
+  { client, namespace, clock }: Session,
+  object: KubeObject,
+  known: readonly KubeObject[],
+): Promise<KubeObject | undefined> {
+  let found = counterpart(known, object);
+  if (found && !found.metadata.deletionTimestamp) return found;
+
   const isSettled = await poll({ clock, intervalMs: 500, timeoutMs: deletionMsMax }, async () => {
     found = await ifFound(client.get(resourceOf(object), object.metadata.name, { namespace }));
     return object.kind !== 'PersistentVolumeClaim' || !found?.metadata.deletionTimestamp;

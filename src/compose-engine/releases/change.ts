@@ -4,10 +4,10 @@ import type { Converted } from '../../compose/convert.ts';
 import { isVersioned } from '../../compose/pod-content.ts';
 import { routeKinds } from '../../compose/traefik/routes.ts';
 import type { Deployment, KubeObject, Pod } from '../../machinery/kinds/types.ts';
+import { sameJson } from '../../machinery/values/same-json.ts';
 import { planCutover } from '../planning/cutover.ts';
 import type { Plan } from '../planning/plan.ts';
 import { leftOver, otherDirectory, startedAgain } from '../planning/removal-plan.ts';
-import { isForbidden } from '../project/allowance.ts';
 import { awaitPodsGone, containersIn, podsOf } from '../project/containers.ts';
 import { movedImages } from '../project/image-inspection.ts';
 import { discardFiles, keepFiles } from '../project/kept-files.ts';
@@ -73,14 +73,13 @@ export async function changeOf(
   const jobs = [...outdated.keys()].filter(({ object }) => object.kind === 'Job');
   const removedFirst = [...stale, ...startedAgain(found, before, podsBefore), ...jobs];
   const force = options.forceConflicts === true;
-  const checked = await checkAll(
-    api,
-    { ...found, objects: await writable(api, found.objects, before) },
-    { stale: removedFirst, force },
-  );
+  const present = before.map(({ object }) => object);
+  const isOptional = (object: KubeObject) => isVip(object) || (isVersioned(object) && counterpart(present, object) !== undefined);
+  const checked = await checkAll(api, found, { stale: removedFirst, force, known: present, isOptional });
+  for (const vip of checked.forbidden.filter((one) => !counterpart(present, one))) warnOfMissingVip(api, vip);
+
   const retired = stale.filter(({ object }) => templateOf(object) && object.kind !== 'Job');
   const files = stale.filter(({ object }) => ['Secret', 'ConfigMap'].includes(object.kind));
-  const present = before.map(({ object }) => object);
   const writes = { ...checked, project, force, workloads, outdated, retired, before: present, continued: plan.continued };
 
   const dropped = options.removeOrphans ? orphans : [];
@@ -107,7 +106,8 @@ export async function changeOf(
   async function perform(attempt: Attempt): Promise<void> {
     const { guarded, signal } = attempt;
     const removed = [...stale, ...dropped].filter(({ resource }) => resource.kind === 'Service' || routeKinds.includes(resource));
-    const traffic = trafficSteps(api, cutover, { project, force, removed, guarded, signal });
+    const first = cutover.first.filter((one) => !sameJson(one, counterpart(checked.upToDate, one)));
+    const traffic = trafficSteps(api, { ...cutover, first }, { project, force, removed, guarded, signal });
     const liftedPolicies = stale.filter(({ object }) => object.kind === 'NetworkPolicy');
     await removeAll(api, liftedPolicies);
     await traffic.begin();
@@ -138,18 +138,6 @@ export async function changeOf(
   );
   const obsolete = [...retired, ...files, ...dropped];
   return { objects: found.objects, obsolete, moved: moved.map(({ name }) => name), perform, ...(options.wait && { confirm }) };
-}
-
-/** Leaves out what the user may not write and can do without: a virtual IP, and immutable content that exists. */
-async function writable(api: Session, objects: readonly KubeObject[], before: readonly Made[]): Promise<KubeObject[]> {
-  const allowed: KubeObject[] = [];
-  for (const object of objects) {
-    const exists = before.some((one) => keyOf(one.object) === keyOf(object));
-    const isOptional = isVip(object) || (isVersioned(object) && exists);
-    if (!isOptional || !(await isForbidden(api, object))) allowed.push(object);
-    else if (!exists) warnOfMissingVip(api, object);
-  }
-  return allowed;
 }
 
 /** A renamed service must not run beside its former self on the same volume, device or port. */
@@ -191,18 +179,23 @@ interface Writes extends Checked {
 const terminationMsMax = 120_000;
 
 async function writeWorkload(api: Session, workload: KubeObject, writes: Writes, { guarded, preserve }: Attempt): Promise<void> {
-  const wanted = await guarded(workload);
-  const isSame = ({ object }: Made) => keyOf(object) === keyOf(wanted);
+  const isSame = ({ object }: Made) => keyOf(object) === keyOf(workload);
   const present = writes.workloads.find(isSame);
+  const removed = writes.removed
+    .filter(({ resource, object }) => resource.kind === 'Pod' || templateOf(object))
+    .filter(({ object }) => servicesIn(workload).includes(serviceOf(object) ?? ''));
+  const isContinued = writes.continued.includes(keyOf(workload));
+
+  // What the release leaves as it is needs no fallback.
+  const keepsPods = present && isContinued && removed.length === 0 && !isStopped(present.object) && !writes.outdated.has(present);
+  if (keepsPods && writes.upToDate.includes(workload)) return;
+
+  const wanted = await guarded(workload);
   if (present && wanted.kind !== 'Job') await preserve(present.object, wanted);
 
   for (const one of writes.toRecreate.filter(isSame))
     await patchUnowned(api, one, { spec: { strategy: { type: 'Recreate', rollingUpdate: null } } });
 
-  const removed = writes.removed
-    .filter(({ resource, object }) => resource.kind === 'Pod' || templateOf(object))
-    .filter(({ object }) => servicesIn(wanted).includes(serviceOf(object) ?? ''));
-  const isContinued = writes.continued.includes(keyOf(wanted));
   if (!isContinued) await discardFiles(api, writes.before, wanted);
   else if (removed.length > 0 || isStopped(present!.object)) await keepFiles(api, writes.project, [wanted], true);
 

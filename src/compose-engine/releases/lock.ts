@@ -17,6 +17,8 @@ import { type Body, type ReleaseRecord, recordOf, recordsOf, removeRecords, secr
 
 const renewedAnnotation = 'kontiki.io/compose-release-renewed';
 const renewMs = 4_000;
+/** A renewal that is younger is not repeated, since each one stores the whole record. */
+const freshMs = 1_000;
 const pollMs = 1_000;
 
 const holderOf = ({ metadata }: Secret) => metadata.annotations?.[holderAnnotation];
@@ -96,7 +98,12 @@ export class ReleaseLock {
 
   /** Rejects if the lock is lost. Call it before writes, since the process may have been suspended. */
   renew(): Promise<void> {
-    return this.#update((secret) => annotated(secret, { [renewedAnnotation]: new Date(this.#api.clock.wallMs()).toISOString() }));
+    return this.#update((secret) => {
+      // The monotonic clock stands still while the host sleeps.
+      const nowMs = this.#api.clock.wallMs();
+      const isFresh = Math.abs(nowMs - Date.parse(secret.metadata.annotations?.[renewedAnnotation] ?? '')) < freshMs;
+      return isFresh ? secret : annotated(secret, { [renewedAnnotation]: new Date(nowMs).toISOString() });
+    });
   }
 
   /** Any state but `pending` releases the lock. Without `body`, the record keeps its content and so its author. */
@@ -137,7 +144,8 @@ export class ReleaseLock {
       const options = { namespace, signal: timeoutSignal(clock, releaseLeaseMs / 2) };
       const present = await ifFound(client.get(r.secrets, secret.metadata.name, options));
       if (!present || holderOf(present) !== holderOf(secret)) throw failed(`release ${number} has expired or was removed`);
-      await client.update(r.secrets, change(present), options);
+      const next = change(present);
+      if (next !== present) await client.update(r.secrets, next, options);
     });
   }
 }

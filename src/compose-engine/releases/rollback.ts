@@ -1,6 +1,8 @@
 /** Returns to an earlier release, as a new release. */
 import { errorMessage } from '../../lib/errors.ts';
 import type { KubeObject } from '../../machinery/kinds/types.ts';
+import { sameJson } from '../../machinery/values/same-json.ts';
+import { fallbackAnnotation } from '../../machinery/workloads/compose-release.ts';
 import { differInClaims } from '../../machinery/workloads/compose-standby.ts';
 import { inspectImages, inspectionMsMin, nodesRunning } from '../project/image-inspection.ts';
 import { discardFiles } from '../project/kept-files.ts';
@@ -15,7 +17,7 @@ import { dataNotices, isGood, leftByFailures, rollbackTarget } from './history.t
 import { type ReleaseRecord, recordsOf } from './records.ts';
 import { type Attempt, type Change, type ReleaseOptions, release } from './release.ts';
 import { readProject, restore } from './restore.ts';
-import { hasSameTemplate, planRollback } from './snapshot.ts';
+import { hasSameTemplate, isSame, planRollback } from './snapshot.ts';
 
 interface RollbackOptions extends Omit<ReleaseOptions, 'awaited'> {
   number?: number | undefined;
@@ -57,7 +59,11 @@ async function prepare({ api, project, limitMs, force }: RollbackOptions, target
 
     const write: KubeObject[] = [];
     // If this is interrupted, a workload that it has brought back must stay: its successor may be gone.
-    for (const object of objects) write.push(counterpart(live.objects, object) ? await guarded(object) : object);
+    for (const object of objects) {
+      const present = counterpart(live.objects, object);
+      if (!present) write.push(object);
+      else if (!isRestored(object, present)) write.push(await guarded(object));
+    }
     const restored = await restore(asAuthor, { ...plan, write }, live).catch(withFix);
 
     const affected = [...replaced, ...live.objects.filter(({ kind }) => kind === 'Job')].flatMap(servicesIn);
@@ -71,6 +77,12 @@ async function prepare({ api, project, limitMs, force }: RollbackOptions, target
   }
   const rollbackOf = target.rollbackOf ?? target.number;
   return { description: `rollback to ${target.number}`, rollbackOf, objects, moved: [], obsolete: [], perform };
+}
+
+/** The cluster would act on the fallback of an interrupted release, so that must be overwritten. */
+function isRestored(wanted: KubeObject, present: KubeObject): boolean {
+  const { managedFields, annotations } = present.metadata;
+  return isSame(wanted, present) && sameJson(wanted.metadata.managedFields, managedFields) && !annotations?.[fallbackAnnotation];
 }
 
 /** A service must not stop for an image that is gone. */

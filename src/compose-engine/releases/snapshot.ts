@@ -120,7 +120,7 @@ function runningImages(objects: readonly KubeObject[], pods: readonly Pod[]): Re
   return images;
 }
 
-function isSame(a: KubeObject, b: KubeObject | undefined): boolean {
+export function isSame(a: KubeObject, b: KubeObject | undefined): boolean {
   const unmanaged = (object: KubeObject) => recorded({ ...object, metadata: { ...object.metadata, managedFields: [] } });
   return b !== undefined && sameJson(unmanaged(a), unmanaged(b));
 }

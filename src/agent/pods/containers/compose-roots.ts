@@ -10,7 +10,7 @@ import { destroy, type RemovalReason, routinely } from '../../../lib/removal.ts'
 import type { Clock } from '../../../lib/time/clock.ts';
 import type { Client } from '../../../machinery/client/client.ts';
 import type { Container, Pod, Service } from '../../../machinery/kinds/types.ts';
-import { composeProjectLabel } from '../../../machinery/pods/anonymous-volumes.ts';
+import { composeProjectLabel, composeServiceLabel } from '../../../machinery/pods/anonymous-volumes.ts';
 import { composeKeyOf, keptFilesOf, predecessorsOf } from '../../../machinery/pods/compose-kept-files.ts';
 import * as r from '../../../machinery/resources/resources.ts';
 import { keepsRoot, keptId, keptRootsIn } from '../../pod-facts/kept-roots.ts';
@@ -117,7 +117,9 @@ export class ComposeRoots {
     const kept = keptRootsIn(await roots.list()).filter((one) => one.id === idOf(one.uid));
     if (stopping.length + kept.length === 0) return undefined;
 
-    const found = predecessorsOf(pod, await this.#readServices(pod.metadata.namespace!, signal));
+    const { namespace, labels } = pod.metadata;
+    const ofService = `${composeServiceLabel}=${labels?.[composeServiceLabel]}`;
+    const found = predecessorsOf(pod, await this.#readServices(namespace!, ofService, signal));
     let image: Image | undefined;
     for (const { uid, name } of found?.pods ?? []) {
       const local = pods().get(uid);
@@ -140,8 +142,8 @@ export class ComposeRoots {
   }
 
   /** A command writes its record just before it deletes pods, so the cache may lack it. */
-  async #readServices(namespace: string, signal: AbortSignal): Promise<Service[]> {
-    return (await this.#options.client.list(r.services, { namespace, labelSelector: composeProjectLabel, signal })).items;
+  async #readServices(namespace: string, labelSelector: string, signal: AbortSignal): Promise<Service[]> {
+    return (await this.#options.client.list(r.services, { namespace, labelSelector, signal })).items;
   }
 
   /** Removes the roots of deleted pods that no Service lists. */
@@ -156,7 +158,7 @@ export class ComposeRoots {
 
     const unclaimed = kept.filter(({ namespace, uid }) => !pods().get(uid) && !isListed(uid, cachedServices(namespace)));
     for (const [namespace, roots] of Map.groupBy(unclaimed, (one) => one.namespace)) {
-      const services = await this.#readServices(namespace, signal);
+      const services = await this.#readServices(namespace, composeProjectLabel, signal);
       for (const { id, uid } of roots)
         if (!isListed(uid, services)) await this.#remove(id, { type: 'object-deleted', kind: 'Pod', name: uid });
     }
