@@ -9,7 +9,7 @@ import { composeOptionsOf } from '../../machinery/pods/compose-options.ts';
 import type { Healthcheck } from '../../machinery/pods/image-inspection.ts';
 import { containersIn, podsOf } from '../project/containers.ts';
 import { type Inspection, inspectImages, nodesRunning, removeExpiredInspections } from '../project/image-inspection.ts';
-import { labelled, serviceOf, templateOf } from '../project/project-objects.ts';
+import { labelled, serviceOf, templateOf, workloadKinds } from '../project/project-objects.ts';
 import { failed, type Session } from '../session.ts';
 import { anonymousPaths, isUninspected, replacementRefusal, unreadText } from './data-in-containers.ts';
 
@@ -90,7 +90,7 @@ export async function planVolumes(
   limitMs: number,
 ): Promise<VolumePlan> {
   await removeExpiredInspections(api);
-  const deployed = (await labelled(api, offline.project)).map(({ object }) => object);
+  const deployed = (await labelled(api, offline.project, workloadKinds)).map(({ object }) => object);
   const services = offline.objects.flatMap(viewsOf);
   const pods = await podsOf(api, offline.project);
   const specs = services.map(([name, workload]) => {

@@ -256,21 +256,22 @@ async function commit(turn: Turn, change: Change, lastGood: ReleaseRecord | unde
   const { api, project, lock } = turn;
   const { description, rollbackOf } = change;
   const { number } = lock.record;
-  const { objects, pods } = await readProject(api, project);
+  const live = await readProject(api, project);
+  const { objects, pods } = live;
   const obsolete = change.obsolete.map(({ object }) => keyOf(object));
   const snapshot = snapshotOf({ objects: objects.filter((object) => !obsolete.includes(keyOf(object))), pods });
 
   const isUnchanged = lastGood?.snapshot !== undefined && isSameSnapshot(lastGood.snapshot, snapshot);
   // Without a record, what a failed release has left would still count as deployed.
   const isRecorded = !isUnchanged || leftByFailures(await recordsOf(api, project)) !== undefined;
-  await tidy(turn, isRecorded ? { number, state: 'succeeded' } : undefined, change.objects);
+  await tidy(turn, isRecorded ? { number, state: 'succeeded' } : undefined, change.objects, live);
   if (!isRecorded || !snapshot.objects.some(serviceOf)) await lock.discard();
   else {
     await lock.move('succeed', { description, rollbackOf, snapshot });
     api.reporter.info(`release ${number} of ${project} is deployed`);
   }
 
-  await removeExposedRevisions(api, project, { objects, pods }).catch((error: unknown) => {
+  await removeExposedRevisions(api, project, live).catch((error: unknown) => {
     api.reporter.warn(`old revisions were not removed: ${errorMessage(error)}`);
   });
 }
@@ -350,10 +351,11 @@ async function tidy(
   { api, project, lock }: ReleaseOptions & Partial<Turn>,
   finished: Release | undefined,
   wanted: readonly KubeObject[],
+  live?: Live,
 ) {
   try {
     await lock?.renew();
-    await prune(api, project, finished, await readProject(api, project), wanted);
+    await prune(api, project, finished, live ?? (await readProject(api, project)), wanted);
   } catch (error) {
     api.reporter.warn(`old releases were not removed: ${errorMessage(error)}`);
   }

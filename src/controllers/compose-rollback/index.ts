@@ -97,8 +97,10 @@ export function composeRollbackController(context: ControllerContext): Controlle
   const controller = queueController(context, { name: 'compose-rollback', keysOf, concurrency: 2, reconcile });
   const { queue } = controller;
   for (const kind of kinds) {
-    kind.informer.onChange(({ object }) => {
-      if (object.metadata.annotations?.[fallbackAnnotation]) queue.add(workloadKey(kind, object));
+    kind.informer.onChange(({ object, previous }) => {
+      // From then on it is polled. Each change of its status would read the record again.
+      const [fallback, before] = [object, previous].map((one) => one?.metadata.annotations?.[fallbackAnnotation]);
+      if (fallback && fallback !== before) queue.add(workloadKey(kind, object));
     });
   }
 

@@ -376,7 +376,8 @@ export class FamilyNetwork {
     const targets = udpTargets(this.#forwards, this.#routed(this.#frontends));
     const targetsKey = JSON.stringify(targets);
     if (targetsKey === this.#udpTargets) return;
-    const links = await this.ip.links();
+    // Only a port of the node needs its addresses.
+    const links = targets.some(({ address }) => !address) ? await this.ip.links() : [];
     const addresses = links.flatMap(({ addr_info = [] }) => addr_info.map(({ local }) => local));
     const node = { addresses, podRanges: this.#podRanges().map(parseRange) };
     await deleteStaleFlows({ executor: this.#executor, logger: this.#logger }, targets, node, this.family);

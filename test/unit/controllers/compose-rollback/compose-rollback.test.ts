@@ -56,6 +56,20 @@ test('a release lasts while it is renewed, and is rolled back after that, also b
     assert.equal(await after(30_000), ['web:1', 'interrupted', false]);
   }));
 
+test('other changes of a workload do not read its record again', () =>
+  withWholeCluster(async (cluster) => {
+    const { client, clock, store } = cluster;
+    await beginRelease(cluster);
+    await clock.advance(1_000);
+
+    const readsBefore = store.barriers;
+    for (const step of ['a', 'b', 'c', 'd', 'e']) {
+      await client.patch(r.deployments, 'web', 'merge', { metadata: { labels: { step } } }, here);
+      await clock.advance(10);
+    }
+    assert.is(store.barriers - readsBefore, 0);
+  }));
+
 test('a release that has succeeded stays', () =>
   withWholeCluster(async (cluster) => {
     const { annotate, after } = await beginRelease(cluster);
