@@ -7,6 +7,7 @@ import type { RestoreStep } from '../../history/client/restore-plan.ts';
 import type { RestorationFailure } from '../../history/client/restore-text.ts';
 import { awaitingOwner, awaitsOwner, builtInKind, withNewOwners } from '../../history/restore/restored-object.ts';
 import { poll } from '../../lib/async/poll.ts';
+import { allOrFirstError } from '../../lib/async/promises.ts';
 import { retry } from '../../lib/async/retry.ts';
 import { errorMessage } from '../../lib/errors.ts';
 import type { Clock } from '../../lib/time/clock.ts';
@@ -22,6 +23,8 @@ import { defaultTrashRetention, trashRetentionAnnotation } from '../../machinery
 /** The status of a workload that just changed is written several times a second. */
 const plansMax = 10;
 const pauseMs = 250;
+/** Concurrent dry runs share their read barrier. Further ones wait. */
+const dryRunsMax = 8;
 /** Pods are refused until their service account exists. Controllers make that of a new namespace. */
 const accountTimeoutMs = 15_000;
 /** Timeout for a node to recover a volume from its trash. After it the restore is rolled back. */
@@ -79,18 +82,29 @@ export async function refusals(
   options: Pick<RestoringOptions, 'client' | 'provisioner'>,
 ): Promise<RestorationFailure[] | undefined> {
   if (steps.some(makesNamespace)) return undefined;
-  const refused: RestorationFailure[] = [];
-  for (const step of steps) {
-    if (needsEarlierStep(step, steps)) continue;
+  const refused = await dryRunAll(steps, async (step) => {
     try {
       await send(clientFor(step, options), step, step.object, true);
+      return [];
     } catch (error) {
-      if (isReason(error, 'Conflict')) continue;
+      if (isReason(error, 'Conflict')) return [];
       if (transientReasons.some((reason) => isReason(error, reason)) && !isReason(error, 'AlreadyExists')) throw error;
-      refused.push(refusalOf(step, error));
+      return [refusalOf(step, error)];
     }
+  });
+  return refused.flat();
+}
+
+/** Calls `dryRun` for the steps that can have one. The results, and the error if several fail, follow the order of the steps. */
+async function dryRunAll<T>(steps: readonly RestoreStep[], dryRun: (step: RestoreStep) => Promise<T>): Promise<T[]> {
+  const checked = steps.filter((step) => !needsEarlierStep(step, steps));
+  const results: T[] = [];
+  for (let at = 0; at < checked.length; at += dryRunsMax) {
+    const batch = checked.slice(at, at + dryRunsMax).map(dryRun);
+    await allOrFirstError(batch);
+    results.push(...(await Promise.all(batch)));
   }
-  return refused;
+  return results;
 }
 
 const clientFor = (step: RestoreStep, { client, provisioner = client }: Pick<RestoringOptions, 'client' | 'provisioner'>) =>
@@ -190,11 +204,10 @@ class Restoring {
     }
 
     const rest = steps.filter((step) => !makesNamespace(step));
-    for (const step of rest) {
-      if (needsEarlierStep(step, rest)) continue;
+    await dryRunAll(rest, async (step) => {
       await this.#accountOf(step);
       await this.#send(step, step.object, true);
-    }
+    });
     for (const step of rest) {
       await this.#accountOf(step);
       await (step.isAdoption ? this.#adopt(step) : this.#writeOne(step));
@@ -303,7 +316,7 @@ function needsEarlierStep({ object, isAdoption }: RestoreStep, steps: readonly R
   if (isAdoption) return true;
 
   const isWritten = (kind: string, name: string) =>
-    steps.some((one) => builtInKind(one.object) === kind && one.object.metadata.name === name);
+    steps.some((one) => one.object.metadata.name === name && builtInKind(one.object) === kind);
   if (builtInKind(object) === 'Pod') return isWritten('ServiceAccount', accountName(object));
 
   const { roleRef } = object as { roleRef?: { kind: string; name: string } };

@@ -12,7 +12,7 @@ import type { HistorySource } from '../../../../src/history/source.ts';
 import { systemClock } from '../../../../src/lib/time/clock.ts';
 import type { Client } from '../../../../src/machinery/client/client.ts';
 import { configMaps, deployments } from '../../../../src/machinery/resources/resources.ts';
-import { serviceUnavailable } from '../../../../src/machinery/values/status.ts';
+import { badRequest, serviceUnavailable } from '../../../../src/machinery/values/status.ts';
 import { until } from '../../../support/until.ts';
 import { suite } from '../../../support/uvu.ts';
 import { type ListeningApi, listeningApi } from '../listening.ts';
@@ -189,6 +189,33 @@ test('a write whose answer was lost is done, or tried again when it was not writ
     assert.is(await restore(await options.plan(), options), undefined);
     assert.equal([(await client.list(configMaps, { namespace })).items.length, creations], [3, isWritten ? 3 : 4]);
   }
+});
+
+test('dry runs overlap, writes do not, and the first refused step is reported', async ({ it }) => {
+  const then = await lostShop(it, 20);
+  const client = it.api.client();
+  const running = { dryRuns: 0, writes: 0 };
+  const most = { ...running };
+  let refused = ['c10', 'c11'];
+  const create: Client['create'] = async (resource, object, options = {}) => {
+    const { name = '' } = object.metadata;
+    if (name === 'c11' && refused.includes(name)) throw badRequest('at once');
+
+    const kind = options.dryRun ? 'dryRuns' : 'writes';
+    most[kind] = Math.max(most[kind], ++running[kind]);
+    const created = await client.create(resource, object, options).finally(() => running[kind]--);
+    if (refused.includes(name)) throw badRequest('later');
+    return created;
+  };
+  const options = await optionsFor(it, 'ns/shop', then, Object.assign(Object.create(client) as Client, { create }));
+
+  const failed = await restore(await options.plan(), options);
+  assert.equal(failed, { failure: { reason: 'Refused', object: 'configmaps/c10', message: 'later' }, left: [] });
+  assert.equal([running.dryRuns, most.writes], [0, 0]);
+
+  refused = [];
+  assert.is(await restore(await options.plan(), options), undefined);
+  assert.equal(most, { dryRuns: 8, writes: 1 });
 });
 
 test('a restore on a node whose clock is ahead keeps the records of earlier restores', async () => {
