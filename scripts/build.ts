@@ -62,13 +62,14 @@ export async function buildProgram(out: string): Promise<string[]> {
       // Not one of the programs above: the code cache costs memory.
       witness: 'src/daemon/witness/linux/start.ts',
       backup: 'src/cluster/backup/linux/backup-process.ts',
-      'log-search': 'src/agent/server/log-search/thread.ts',
       parsers: 'src/daemon/linux/parsers.ts',
       'upgrade-check': 'src/cli/nodes/upgrade-check.ts',
     },
     out,
     lines,
   );
+  // It starts for each search, and each further file would cost it a millisecond.
+  const search = await bundleWhole({ 'log-search': 'src/agent/server/log-search/thread.ts' }, out, lines);
   const starters = await bundleWhole({ 'run-program': 'src/lib/process/run-program.ts', main: 'src/cli/main.ts' }, out, lines);
   lines.write(out);
   writePerlPrograms(out);
@@ -76,7 +77,16 @@ export async function buildProgram(out: string): Promise<string[]> {
     copyFileSync(program, `${out}/${basename(program)}`);
   }
 
-  const packages = packagesOf([...files, ...commands.files, ...capture, ...others, ...starters, ...page, ...descriptions]);
+  const packages = packagesOf([
+    ...files,
+    ...commands.files,
+    ...capture,
+    ...search,
+    ...others,
+    ...starters,
+    ...page,
+    ...descriptions,
+  ]);
   writeFileSync(`${out}/${noticesFile}`, noticesText(librariesIn(packages)));
 
   // The launcher and the tests build again if a source is newer than this file. It is bundled last, so a failed build stays outdated.

@@ -114,9 +114,17 @@ export const byTime = (a: LogPosition, b: LogPosition): number => (a.time < b.ti
 
 const encoder = new TextEncoder();
 
+/** Far cheaper than the exact size. No character takes more than the 6 bytes of an escape, and the keys and the time take under 100. */
+const jsonBytesMax = ({ namespace = '', pod, container, text }: FoundLine): number =>
+  100 + 6 * (namespace.length + pod.length + container.length + text.length);
+
 /** The last lines that fit, and at least one. Lines with the same time keep their order. */
 export function newestLines(all: readonly FoundLine[], size: ResultSize): FoundLines {
   const sorted = all.toSorted(byTime);
+  const last = sorted.slice(Math.max(0, sorted.length - size.lines));
+  if (last.reduce((bytes, line) => bytes + jsonBytesMax(line), 0) <= size.bytes)
+    return { lines: last, truncated: last.length < sorted.length };
+
   let start = sorted.length;
   for (let bytes = 0; start > 0 && sorted.length - start < size.lines; start--) {
     bytes += encoder.encode(JSON.stringify(sorted[start - 1])).length;

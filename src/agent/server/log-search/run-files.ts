@@ -4,6 +4,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { constants, createGunzip, gunzipSync } from 'node:zlib';
 import { ignoring } from '../../../lib/errors.ts';
 import { rotatedFiles } from '../../pod-facts/linux/log-rotation.ts';
+import { headAt, newline, timeAt } from '../cri-log.ts';
 
 export interface LogFile {
   handle: FileHandle;
@@ -70,6 +71,20 @@ export function* plainChunks({ handle }: LogFile, { start, end }: { start: numbe
     if (bytesRead === 0) return;
     position += bytesRead;
     yield shared.subarray(0, bytesRead);
+  }
+}
+
+/** The times of a plain file's complete lines, the last first. It omits damaged records, and those that span two chunks. */
+export function* timesFromEnd({ handle, size }: LogFile): Generator<number> {
+  for (let position = size; position > 0; position -= chunkBytes) {
+    const start = Math.max(0, position - chunkBytes);
+    const chunk = shared.subarray(0, readSync(handle.fd, shared, 0, position - start, start));
+    for (let end = chunk.lastIndexOf(newline); end > 0;) {
+      const at = chunk.lastIndexOf(newline, end - 1) + 1;
+      const timeMs = at > 0 && headAt(chunk, at, end)?.partial === false ? timeAt(chunk, at) : Number.NaN;
+      if (!Number.isNaN(timeMs)) yield timeMs;
+      end = at - 1;
+    }
   }
 }
 

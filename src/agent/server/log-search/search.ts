@@ -1,7 +1,7 @@
 /** Searches log files within a time and a number of bytes. It blocks its thread. */
 import { statSync } from 'node:fs';
 import { createContext, Script } from 'node:vm';
-import { errorCode } from '../../../lib/errors.ts';
+import { errorCode, tolerating } from '../../../lib/errors.ts';
 import {
   byTime,
   type Findings,
@@ -18,7 +18,7 @@ import { logFilesMax } from '../../pod-facts/linux/log-rotation.ts';
 import { preciseTime, timeAt } from '../cri-log.ts';
 import { bytesInRange, clockStepMs } from '../log-times.ts';
 import { LineScanner, type LineSink } from './line-scanner.ts';
-import { decompressedChunks, headOf, type LogFile, openRunFiles, plainChunks } from './run-files.ts';
+import { decompressedChunks, headOf, type LogFile, openRunFiles, plainChunks, timesFromEnd } from './run-files.ts';
 
 export interface SearchedRun extends LogOrigin {
   /** The names that its current file may have. */
@@ -86,6 +86,8 @@ class Search {
     const scanner = new LineScanner(this.#job.filter, this.#newest.sinkFor(origin));
     let start: LogPosition | undefined;
 
+    // The search below reports an unreadable file.
+    if (!this.#job.filter.grep) tolerating(['EIO'], () => this.#skipToLastLines(files));
     for (const file of files) {
       try {
         const head = headOf(file);
@@ -105,6 +107,21 @@ class Search {
       scanner.endFile();
     }
     this.#limited(scanner, () => scanner.flush());
+  }
+
+  /** Without a pattern, the last lines usually overfill the result. Then no older line is decoded, and old files are skipped. */
+  #skipToLastLines(files: readonly LogFile[]): void {
+    const { size, filter } = this.#job;
+    let [count, oldestMs] = [0, Infinity];
+    for (const file of files.filter(({ isCompressed }) => !isCompressed).reverse()) {
+      for (const timeMs of timesFromEnd(file)) {
+        if (timeMs <= this.#newest.sinceMs || timeMs > (filter.untilMs ?? Infinity)) return;
+        oldestMs = Math.min(oldestMs, timeMs);
+        if (++count <= size.lines) continue;
+        this.#newest.sinceMs = oldestMs;
+        return;
+      }
+    }
   }
 
   async #searchPlain(file: LogFile, scanner: LineScanner): Promise<void> {

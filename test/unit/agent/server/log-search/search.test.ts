@@ -115,6 +115,21 @@ test('the last lines by time are kept, also where the clock was set back', async
   assert.equal(await texts({ untilMs: startMs - 2 * hourMs }), ['20001']);
 });
 
+test('the last lines are found without reading old files and old parts', async () => {
+  const minuteMs = 60_000;
+  const compressed = `${rotatedNameOf(file, startMs)}.gz`;
+  writeFileSync(compressed, gzipSync(record(0, 'old').repeat(20_000)));
+  utimesSync(compressed, startMs / 1_000, startMs / 1_000);
+  const lines = Array.from({ length: 20_000 }, (_, index) => record(index * minuteMs, String(index)));
+  const [lastMs, parts] = [20_000 * minuteMs, ['a', 'b', 'c', 'd']];
+  writeFileSync(file, [...lines, ...parts.map((part) => record(lastMs, part, 'stderr P'))].join(''));
+
+  const job = { size: { lines: 3, bytes: 1_000 }, readBytes: 200_000 };
+  const found = await search({}, job);
+  assert.equal([found.lines.map(({ text }) => text), found.truncated, found.incomplete], [['19998', '19999', 'abcd'], true, []]);
+  assert.equal(await texts({ untilMs: startMs + 9_000 * minuteMs }, { size: job.size }), ['8998', '8999', '9000']);
+});
+
 test('at a limit it returns what it has found, also from within a pattern that never ends', async () => {
   writeFileSync(file, record(0, 'aaa') + record(1, `${'a'.repeat(100)}b`).repeat(5_000));
   const reasons = async (...args: Parameters<typeof search>) => (await search(...args)).incomplete.map(({ reason }) => reason);
