@@ -9,11 +9,15 @@ import { finished, pipeline } from 'node:stream/promises';
 import { OperationalError } from '../../host/errors.ts';
 import { type Image, type ImageRemoval, type ImageSpace, type ImageStore, removePruned } from '../../images/index.ts';
 import { succeeds } from '../../lib/async/promises.ts';
+import { noteDeadChunk } from '../../lib/process/dead-chunks.ts';
 import { badRequest, failure } from '../../machinery/values/status.ts';
 import { bodyOf } from './body.ts';
 
 /** A longer list of names is refused. */
 const namesBytesMax = 1024 * 1024;
+
+/** Of an archive that is read but not yet written. The reader then waits. */
+const aheadBytesMax = 512 * 1024;
 
 export interface ImageRoutesOptions {
   dataDir: string;
@@ -61,7 +65,7 @@ export async function serveImages(
       await refused(() =>
         images.exportArchive(name(), signal, async ({ sizeBytes, content }) => {
           response.writeHead(200, { 'content-type': 'application/x-tar', 'content-length': sizeBytes });
-          await pipeline(Readable.from(content, { objectMode: false, highWaterMark: 512 * 1024 }), response, { signal });
+          await pipeline(Readable.from(content, { objectMode: false, highWaterMark: aheadBytesMax }), response, { signal });
         }),
       );
       return undefined;
@@ -91,7 +95,8 @@ async function importImages(
   await mkdir(dir, { recursive: true, mode: 0o700 });
 
   const receive = async (signal: AbortSignal) => {
-    const output = createWriteStream(file, { mode: 0o600 });
+    const output = createWriteStream(file, { mode: 0o600, highWaterMark: aheadBytesMax });
+    request.on('data', noteDeadChunk);
     try {
       // A pipeline would close the connection on a failure, before the response.
       await finished(request.pipe(output), { signal });

@@ -7,6 +7,7 @@ import { type Duplex, pipeline, type Readable } from 'node:stream';
 import { createBrotliDecompress, createGunzip, createInflate } from 'node:zlib';
 import { abortable } from '../../lib/async/deferred.ts';
 import { errorCode } from '../../lib/errors.ts';
+import { noteDeadChunk } from '../../lib/process/dead-chunks.ts';
 import { drained } from '../../lib/streams/drained.ts';
 import { failure, StatusError, serviceUnavailable } from '../../machinery/values/status.ts';
 import type { Exchange } from '../requests/exchange.ts';
@@ -56,7 +57,8 @@ export async function forward(
   try {
     for await (const chunk of body as AsyncIterable<Buffer>) {
       if (exchange.signal.aborted) break;
-      if (!exchange.write(chunk)) await exchange.drained();
+      await exchange.writeAhead(chunk);
+      noteDeadChunk(chunk);
     }
     exchange.end();
   } catch {

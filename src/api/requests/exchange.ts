@@ -240,6 +240,11 @@ export class Exchange implements RequestLine {
     return this.over || this.#response.write(chunk);
   }
 
+  /** For a large body. It waits only for a client that is far behind, so that several chunks share a system call. */
+  async writeAhead(chunk: Buffer): Promise<void> {
+    if (!this.write(chunk) && this.pendingBytes > aheadBytesMax) await this.drained();
+  }
+
   /**
    * With HTTP/1.1, `write` holds bytes back until all promise callbacks have run, including the responses to the writes that
    * caused a watch's events.

@@ -97,7 +97,7 @@ export async function openArchive(file: string): Promise<Readable> {
     return Readable.from(await layoutArchive(file), { objectMode: false });
   }
 
-  const archive = createReadStream(file);
+  const archive = createReadStream(file, { highWaterMark: readBytes });
   await once(archive, 'open').catch((error: unknown) => {
     if (errorCode(error) === 'ENOENT') throw usageError(`no such file: ${file}`);
     throw error;

@@ -3,8 +3,8 @@ import { createHash, type Hash } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { closeSync, fstatSync, ftruncateSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
+import { noteDeadChunk } from '../../lib/process/dead-chunks.ts';
 import { signatureBytes } from '../compression.ts';
-import { noteDeadChunk } from '../dead-chunks.ts';
 import type { BlobSink } from '../registry/endpoints.ts';
 
 const chunkBytes = 256 * 1024;

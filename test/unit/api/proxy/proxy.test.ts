@@ -4,6 +4,7 @@ import http from 'node:http';
 import http2 from 'node:http2';
 import https from 'node:https';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { gzipSync } from 'node:zlib';
 import * as assert from 'uvu/assert';
@@ -25,6 +26,7 @@ import { httpsServer } from '../webhook-servers.ts';
 
 const test = suite('proxy subresources');
 const namespace = 'default';
+const [largeChunk, largeChunks] = [Buffer.alloc(2 ** 20), 128];
 let agents: FakeAgents;
 let world: ListeningApi;
 let web: http.Server;
@@ -41,6 +43,7 @@ test.before(async () => {
         const cookies = ['a=b; Path=/; Domain=example.com; HttpOnly', 'c=d', '__Host-kontiki-abc=mine; Path=/; Secure'];
         return void response.writeHead(200, { 'set-cookie': cookies, 'clear-site-data': '"cookies"' }).end('{}');
       }
+      if (url === '/large') return void Readable.from(Array(largeChunks).fill(largeChunk)).pipe(response);
       if (url === '/moved') return void response.writeHead(302, { location: '/elsewhere?x=1' }).end();
       if (url === '/page') {
         const body = gzipSync('<a href="/next">on</a><a href="next">on</a>');
@@ -394,6 +397,17 @@ test('a preflight of a browser reaches what is behind a proxy, and nothing else'
   assert.is((await world.request('/api/v1/namespaces/default/pods/web', { method: 'OPTIONS' })).code, 405);
   const anonymous = await world.request('/api/v1/namespaces/default/pods/web/proxy/', { method: 'OPTIONS' }, world.agents.nobody);
   assert.is(anonymous.code, 403);
+});
+
+test('the chunks of a download do not pile up', async () => {
+  const before = process.memoryUsage().arrayBuffers;
+  let [bytes, heldBytes] = [0, 0];
+  for await (const chunk of await world.open(`${podPath}/web:8080/proxy/large`)) {
+    bytes += chunk.length;
+    heldBytes = Math.max(heldBytes, process.memoryUsage().arrayBuffers - before);
+  }
+  assert.is(bytes, largeChunks * largeChunk.length);
+  assert.ok(heldBytes < 48 * 2 ** 20, `${heldBytes} bytes`);
 });
 
 test.run();

@@ -1,6 +1,6 @@
 /**
- * Frees the chunks that a puller has passed on. They are outside of V8's heap, so it would let about 100 MiB of them pile up in
- * each process.
+ * Frees the chunks that a transfer has passed on. They are outside of V8's heap, so it would let about 100 MiB of them pile up, and
+ * then collect the whole heap.
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
