@@ -42,9 +42,11 @@ export async function listVolumeBackups(target: BackupTarget, of?: ClaimName): P
   return (await mapConcurrently(claims.flat(), claimsAtOnce, (claim) => listVolumeBackups(target, claim))).flat();
 }
 
+const isOfSeries = (name: SeriesName) => (backup: ListedVolumeBackup) => name.ids.includes(backup.series);
+
 /** The backups of one volume, oldest first. */
 export async function listSeries(target: BackupTarget, name: SeriesName, cache?: IndexCache): Promise<OrderedVolumeBackup[]> {
-  const listed = (await listVolumeBackups(target, name)).filter(({ series }) => name.ids.includes(series));
+  const listed = (await listVolumeBackups(target, name)).filter(isOfSeries(name));
   return volumeBackupsInOrder(target, listed, cache);
 }
 
@@ -56,7 +58,7 @@ export async function skimSeries(target: BackupTarget, name: SeriesName, cache: 
   const files = await target.list(claimDir(name));
   const sizes = new Map(files.map((file) => [file.name, file.bytes]));
   const digestOf = (backups: ListedVolumeBackup[]) => listingDigest(backups.map((each) => [each.name, sizes.get(each.name)!]));
-  const listed = backupsAmong(name, files).filter(({ series }) => name.ids.includes(series));
+  const listed = backupsAmong(name, files).filter(isOfSeries(name));
 
   const { audited } = (await firstReadable(target, listed.slice(-1), cache)) ?? {};
   const earlier = listed.slice(0, -1);

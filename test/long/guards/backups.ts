@@ -50,7 +50,7 @@ export const backupGuards: GuardedFile[] = [
   guarded(
     'backup/volumes/catalog.ts',
     ['unit/backup/volumes/series'],
-    [['the backups of another volume expire', 'name.ids.includes(series)', 'true']],
+    [['the backups of another volume expire', 'name.ids.includes(backup.series)', 'true']],
   ),
   guarded(
     'backup/volumes/checkpoints.ts',

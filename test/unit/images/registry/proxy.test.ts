@@ -96,9 +96,9 @@ test("registry requests use the proxy and the host's CAs; a redirect is routed b
   const shipped = mkdtempSync(join(tmpdir(), 'kontiki-shipped-'));
   await bundle({ connections: 'src/images/registry/registry-connections.ts' }, relative('.', shipped));
   const program = `
-    import { askRegistry } from '${join(shipped, 'connections.js')}';
+    import { callRegistry } from '${join(shipped, 'connections.js')}';
     const request = { clock: { setTimer: () => ({ cancel() {} }) }, signal: new AbortController().signal };
-    const ask = (url) => askRegistry(new URL(url), request).then((response) => response.bytes(100)).then(String, ({ message }) => message);
+    const ask = (url) => callRegistry(new URL(url), request).then((response) => response.bytes(100)).then(String, ({ message }) => message);
     console.log(JSON.stringify(await Promise.all(${JSON.stringify(urls)}.map(ask))));
     process.exit();`;
   const responses = async (environment: Record<string, string>) => {
