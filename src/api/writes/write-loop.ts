@@ -29,7 +29,7 @@ import type { SizedWrite } from './sized-write.ts';
 import { budgetRefusal, type StateBudget } from './state-budget.ts';
 import { checkFence, firstOutcome, writtenAt } from './write-takeover.ts';
 
-/** Attempts of one write while others change the same objects. Then it gets 409. */
+/** Attempts of one write that fail for another reason than a change of its own object. Then it gets 409. */
 const attemptsMax = 24;
 
 const ownProgram = 'kontiki';
@@ -75,7 +75,8 @@ export function withAdmitted(plan: Plan, { with: { conditions, operations, charg
 
 /**
  * `attempt` gets the present record and returns a plan, or rejects with a StatusError for the caller. It must not change the record's
- * object and may be called several times. StatusError 409 when the object keeps changing.
+ * object and may be called several times. While others change the object, it repeats until the request is aborted, as in
+ * Kubernetes. StatusError 409 when its other conditions keep failing.
  */
 export async function writeLoop(
   context: LoopContext,
@@ -98,8 +99,12 @@ export async function writeLoop(
     ids.isOutcomeUnknown = false;
     recent = true;
   } else if (dryRun || context.admission.needsRecent(target)) await refresh();
+  let seenRevision: number | undefined;
   for (let count = 0; count < attemptsMax; count++) {
+    target.signal?.throwIfAborted();
     const held = store.get(key);
+    if (held?.modRevision !== seenRevision) count = 0;
+    seenRevision = held?.modRevision;
     if (held) await prepareRecords(kind, [held], target.signal);
     const record = held && servedRecord(kind, held);
     await context.turns.afterStep(target.lane);

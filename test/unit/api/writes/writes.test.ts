@@ -245,6 +245,22 @@ test('a patch is applied again when another write came first, unless it names a 
   assert.is(refused.code, 409);
 });
 
+test('a patch that keeps coming second is repeated until its request ends', async () => {
+  const { client, store } = await testRegistry();
+  const made = await client.create(widgets, { metadata: { name: 'a' }, spec: { size: 1 } }, inDefault);
+  const key = '/registry/test.kontiki/widgets/default/a';
+  const request = new AbortController();
+  let attempts = 0;
+  store.beforeWrite = () => {
+    if (++attempts === 100) request.abort();
+    const value = encodeObject({ ...made, spec: { size: 1, color: `color-${attempts}` } } as Widget);
+    store.writeElsewhere({ conditions: [], operations: [{ type: 'put', key, value }] });
+  };
+  const patching = client.patch(widgets, 'a', 'merge', { spec: { size: 2 } }, { namespace, signal: request.signal });
+  assert.is(await patching.catch((error) => error), request.signal.reason);
+  assert.is(attempts, 100);
+});
+
 test('a dry run answers as if, and leaves everything as it was', async () => {
   const { client, store } = await testRegistry();
   const before = store.revision;
