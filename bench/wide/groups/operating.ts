@@ -6,6 +6,7 @@ import { newRecoveryKey } from '../../../src/backup/encryption.ts';
 import { configMaps, secrets } from '../../../src/machinery/resources/resources.ts';
 import { keyFileOf, saveArchive } from '../../../src/migrate-engine/archive.ts';
 import { archiveOf, entry } from '../../../test/unit/migrate-engine/fixtures.ts';
+import { runConcurrently } from '../../measure.ts';
 import { inDefault } from '../../one-node/waiting.ts';
 import { writeUsage } from '../../week-usage.ts';
 import { appsOf, createPendingPods, deploymentOf, mapOf, namesOf, textOf, wordOf, write, yamlOf } from '../inputs.ts';
@@ -16,11 +17,10 @@ async function makeHistory({ client, random, amount, set }: Site): Promise<void>
   const app = process.env.app!;
   set({ revision: (await client.list(configMaps, inDefault)).resourceVersion });
   const names = (await client.list(secrets, inDefault)).items.map(({ metadata }) => metadata.name);
-  // One at a time: a patch that keeps losing to others gets a conflict.
-  for (let index = 0; index < amount(200); index++) {
+  await runConcurrently(4, amount(200), async (index) => {
     await client.patch(configMaps, app, 'merge', { data: { level: wordOf(random) } }, inDefault);
     await client.get(secrets, names.at(-1 - (index % names.length))!, inDefault);
-  }
+  });
 }
 
 async function writeExport({ random, amount, set }: Site): Promise<void> {
