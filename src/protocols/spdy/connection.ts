@@ -20,8 +20,8 @@ import {
 import { HeaderCompressor, HeaderDecompressor, type SpdyHeaders } from './headers.ts';
 import { type SpdyCarrier, SpdyStream, windowBytes } from './stream.ts';
 
-/** The connection ends when there are more streams. */
-const streamsMax = 256;
+/** Further streams are refused. A forwarded connection takes two, and a node accepts about a thousand. */
+const streamsMax = 2_048;
 const sendBytesMax = 64 * 1024;
 const initialWindowSetting = 7;
 const windowBytesMax = 2 ** 31 - 1;

@@ -23,6 +23,15 @@ test('a client opens streams by name, and both sides end them', async () => {
   await over;
 });
 
+test('a connection carries the streams of a thousand forwarded connections', async () => {
+  const { client, over } = connect((stream) => stream.pipe(stream));
+  const streams = [];
+  for (let count = 0; count < 2_000; count++) streams.push(await client.open({}));
+  assert.is(await text(streams.at(-1)!.end('last')), 'last');
+  client.destroy();
+  await over;
+});
+
 test('what a server sends right before it resets a stream and closes is not lost', async () => {
   const bytes = 200_000;
   const { client, over } = connect((stream, server) => {
