@@ -1,11 +1,13 @@
 /** Asks nodes to back up volumes to the backup target now, and waits for them. */
 import { randomUUID } from 'node:crypto';
 import { poll } from '../../lib/async/poll.ts';
+import { forEachConcurrently } from '../../lib/async/promises.ts';
 import { type Clock, systemClock } from '../../lib/time/clock.ts';
 import type { PersistentVolume } from '../../machinery/kinds/kind-types.ts';
 import { persistentVolumeClaims, persistentVolumes } from '../../machinery/resources/resources.ts';
 import { ifFound, unless } from '../../machinery/values/status.ts';
 import { readableBytes } from '../../machinery/values/words.ts';
+import { BackupRequest } from '../../machinery/volumes/backup-requests.ts';
 import { type BackupAnswer, backupRequest, wantsBackup } from '../../machinery/volumes/backups.ts';
 import { type AccessOptions, type Api, withApi } from '../client/api-access.ts';
 import { claimNamed, notLocal, volumeOf } from '../client/claim-volume.ts';
@@ -22,6 +24,9 @@ const pollMs = { least: 100, most: 1_000 };
 const idleMsMax = 90_000;
 /** After this time without news, the command says what it waits for. */
 const silenceMs = 20_000;
+/** How often the requests of all PVCs are read, to see those of other clients. */
+const observeMs = 500;
+const readsAtOnce = 8;
 
 const keyOf = ({ namespace, name }: Claim): string => `${namespace}/${name}`;
 
@@ -63,14 +68,14 @@ export const backUpNow = (api: Api, volumes: readonly PersistentVolume[], report
 
 async function backUpClaims(api: Api, claims: readonly Claim[], view: ViewBackup, report: Report): Promise<object[]> {
   const request = randomUUID();
-  await Promise.all(claims.map((claim) => requestBackup(api, claim, request)));
+  const follow = await requestAll(api, claims, request, view);
 
   const saved: object[] = [];
   const failures: string[] = [];
   for (const claim of claims) {
     const key = keyOf(claim);
     const tell: Report = (line) => report(`${key}: ${line}`);
-    const { name, storedBytes = 0, error } = await awaitResponse(() => view(claim), request, tell);
+    const { name, storedBytes = 0, error } = await awaitResponse(() => follow(claim), request, tell);
     if (error === undefined) tell(name ? `saved as ${name}; uploaded ${readableBytes(storedBytes)}` : 'saved');
     else failures.push(`the backup of PVC ${key} failed: ${error}`);
     saved.push({ claim: key, name, storedBytes });
@@ -80,6 +85,41 @@ async function backUpClaims(api: Api, claims: readonly Claim[], view: ViewBackup
   return saved;
 }
 
+/** The result is like `view`, but repeats a lost request, and takes the response to one that has replaced `own` as that to `own`. */
+async function requestAll(api: Api, claims: readonly Claim[], own: string, view: ViewBackup): Promise<ViewBackup> {
+  const open = new Map<Claim, BackupRequest>();
+  await Promise.all(
+    claims.map(async (claim) => {
+      open.set(claim, new BackupRequest(own, await requestOn(api, claim)));
+      await requestBackup(api, claim, own);
+    }),
+  );
+  let observedMs = Number.NEGATIVE_INFINITY;
+
+  return async (claim) => {
+    if (systemClock.monotonicMs() - observedMs >= observeMs) {
+      await forEachConcurrently(open, readsAtOnce, async ([each, request]) => request.observe(await requestOn(api, each)));
+      observedMs = systemClock.monotonicMs();
+    }
+
+    const backup = await view(claim);
+    if (!backup) return undefined;
+    const request = open.get(claim)!;
+    const state = request.stateAfter(backup.answer?.request);
+    if (state === 'Lost') {
+      await ifFound(requestBackup(api, claim, own));
+      request.observe(own);
+    }
+    if (state !== 'Answered') return backup;
+    open.delete(claim);
+    return { ...backup, answer: { ...backup.answer, request: own } };
+  };
+}
+
+async function requestOn({ client }: Api, { namespace, name }: Claim): Promise<string | undefined> {
+  return (await ifFound(client.get(persistentVolumeClaims, name, { namespace })))?.metadata.annotations?.[backupRequest];
+}
+
 export async function requestBackup({ client }: Api, { namespace, name, uid }: Claim, request: string | null): Promise<void> {
   const patch = { metadata: { uid, annotations: { [backupRequest]: request } } };
   await client.patch(persistentVolumeClaims, name, 'merge', patch, { namespace });
@@ -87,8 +127,7 @@ export async function requestBackup({ client }: Api, { namespace, name, uid }: C
 
 /** While a request exists, the volume's node gets the credentials of the target. */
 async function withdraw(api: Api, claim: Claim, request: string): Promise<void> {
-  const current = await ifFound(api.client.get(persistentVolumeClaims, claim.name, { namespace: claim.namespace }));
-  if (current?.metadata.annotations?.[backupRequest] === request) await requestBackup(api, claim, null);
+  if ((await requestOn(api, claim)) === request) await requestBackup(api, claim, null);
 }
 
 export async function awaitResponse(
@@ -126,6 +165,7 @@ export async function awaitResponse(
 }
 
 function waitText({ progress, node, isNodeBusy }: BackupView): string {
+  if (progress && !isNodeBusy) return `waiting for ${node}, which is not Ready …`;
   if (progress) return `waiting for ${node}, which may be verifying or pruning, or waiting for the backup target …`;
   return `waiting for ${node} to ${isNodeBusy ? 'finish other backups' : 'start the backup'} …`;
 }

@@ -1,6 +1,7 @@
 /** Makes backups on request, as `kontiki backup create` does. */
 import { listed } from '../../machinery/values/words.ts';
 import { type BackupOutcome, backupsPath, lacksFix, lacksText } from '../../machinery/volumes/backup-report.ts';
+import { BackupRequest } from '../../machinery/volumes/backup-requests.ts';
 import type { VolumeReport, VolumeReports } from '../../machinery/volumes/volume-report.ts';
 import { call } from './call.ts';
 import { backupRequest } from './local-volumes.ts';
@@ -38,39 +39,43 @@ async function backUpVolumes(
   ...[report, signal]: Parameters<Work>
 ): Promise<void> {
   const request = crypto.randomUUID();
-  const requested: VolumeReport[] = [];
+  const requested = new Map<VolumeReport, BackupRequest>();
   try {
     for (const volume of volumes) {
+      requested.set(volume, new BackupRequest(request, await requestOn(volume, signal)));
       await annotate(volume, request);
-      requested.push(volume);
     }
-    const failures = await awaitAnswers(volumes, { namespace, request }, report, signal);
+    const failures = await awaitAnswers(requested, { namespace, request }, report, signal);
     if (failures.length > 0) throw new Error(failures.join('; '));
   } finally {
-    for (const volume of requested) await withdraw(volume, request);
+    for (const volume of requested.keys()) await withdraw(volume, request);
   }
 }
 
 /** Resolves with the failures. */
 async function awaitAnswers(
-  volumes: readonly VolumeReport[],
+  requested: ReadonlyMap<VolumeReport, BackupRequest>,
   { namespace, request }: { namespace: string | undefined; request: string },
   ...[report, signal]: Parameters<Work>
 ): Promise<string[]> {
-  const awaited = new Map(volumes.map((volume) => [volume.uid, claimOf(volume)]));
+  const awaited = new Map(requested);
   const failures: string[] = [];
 
   for (let idlePolls = 0; awaited.size > 0; idlePolls++) {
-    if (idlePolls > idlePollsMax) return [...failures, `no node has started the backup of ${listed([...awaited.values()])}`];
+    if (idlePolls > idlePollsMax)
+      return [...failures, `no node has started the backup of ${listed([...awaited.keys()].map(claimOf))}`];
     await pause(signal);
+    for (const [volume, open] of awaited) await ifThere(async () => open.observe(await requestOn(volume, signal)), signal);
     const { items = [] } = (await ifThere(() => call<VolumeReports>(volumesPathOf({ namespace }), { signal }), signal)) ?? {};
 
     const byUid = new Map(items.map((volume) => [volume.uid, volume]));
-    for (const [uid, claim] of awaited) {
-      const answer = byUid.has(uid) ? byUid.get(uid)?.backup.answer : { request, error: 'it was deleted' };
-      if (answer?.request !== request) continue;
-      if (answer.error !== undefined) failures.push(`PVC ${claim}: ${answer.error}`);
-      awaited.delete(uid);
+    for (const [volume, open] of awaited) {
+      const answer = byUid.has(volume.uid) ? byUid.get(volume.uid)?.backup.answer : { request, error: 'it was deleted' };
+      const state = open.stateAfter(answer?.request);
+      if (state === 'Lost') await annotate(volume, request);
+      if (state !== 'Answered') continue;
+      if (answer?.error !== undefined) failures.push(`PVC ${claimOf(volume)}: ${answer.error}`);
+      awaited.delete(volume);
     }
 
     // A failed node cannot remove its progress.
@@ -82,13 +87,18 @@ async function awaitAnswers(
       const { progress, retry } = volume.backup;
       return `${claimOf(volume)}: ${progress}${retry ? `, retrying: ${retry}` : ''}`;
     });
-    report([`Volumes: ${volumes.length - awaited.size} of ${volumes.length} done.`, ...progress].join(' '));
+    report([`Volumes: ${requested.size - awaited.size} of ${requested.size} done.`, ...progress].join(' '));
   }
   return failures;
 }
 
 const claimOf = ({ namespace, name }: VolumeReport) => `${namespace}/${name}`;
 const pathOf = ({ namespace, name }: VolumeReport) => `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}`;
+
+async function requestOn(volume: VolumeReport, signal: AbortSignal): Promise<string | undefined> {
+  const claim = await call<{ metadata: { annotations?: Record<string, string> } }>(pathOf(volume), { signal });
+  return claim.metadata.annotations?.[backupRequest];
+}
 
 function annotate(volume: VolumeReport, request: string | null): Promise<unknown> {
   const body = { metadata: { uid: volume.uid, annotations: { [backupRequest]: request } } };
@@ -101,7 +111,6 @@ const withdrawalMsMax = 30_000;
 /** While a request exists, the volume's node gets the credentials of the target. So this runs after a cancellation too. */
 async function withdraw(volume: VolumeReport, request: string): Promise<void> {
   const signal = AbortSignal.timeout(withdrawalMsMax);
-  const read = () => call<{ metadata: { annotations?: Record<string, string> } }>(pathOf(volume), { signal });
-  const claim = await ifThere(read, signal);
-  if (claim?.metadata.annotations?.[backupRequest] === request) await ifThere(() => annotate(volume, null), signal);
+  const current = await ifThere(() => requestOn(volume, signal), signal);
+  if (current === request) await ifThere(() => annotate(volume, null), signal);
 }

@@ -42,6 +42,56 @@ test('a user who may not list PVs backs up a PVC, and withdraws the request', as
   assert.is(await requestOf('unbound'), undefined);
 });
 
+/** A PVC whose node responds to whatever request it has. `meanwhile` is another client, which acts before each look at the node. */
+async function sharedClaim(meanwhile: (look: number, write: (request: string | null) => Promise<unknown>) => Promise<unknown>) {
+  const { client } = await testRegistry();
+  const namespace = 'default';
+  const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1' } } };
+  const claim = { metadata: { name: 'data', annotations: { [backupRequest]: 'earlier' } }, spec };
+  const { metadata } = await client.create(persistentVolumeClaims, claim, { namespace });
+  const current = async () =>
+    (await client.get(persistentVolumeClaims, 'data', { namespace })).metadata.annotations?.[backupRequest];
+  const write = (request: string | null) =>
+    client.patch(
+      persistentVolumeClaims,
+      'data',
+      'merge',
+      { metadata: { annotations: { [backupRequest]: request } } },
+      { namespace },
+    );
+
+  let looks = 0;
+  let answer = { request: 'earlier', name: 'earlier' };
+  const api = {
+    namespace,
+    client: {
+      get: client.get.bind(client),
+      patch: client.patch.bind(client),
+      list: () => Promise.reject(forbidden(persistentVolumes, '', 'no')),
+    },
+    request: async () => {
+      if (++looks > 60) throw new Error('it is still waiting');
+      await meanwhile(looks, write);
+      const request = await current();
+      if (request) answer = { request, name: ['earlier', 'other'].includes(request) ? request : 'own' };
+      return { items: [{ uid: metadata.uid, backup: { answer } }] };
+    },
+  } as unknown as Api;
+  return { saved: await backUpNamed(api, ['data'], () => undefined), left: await current() };
+}
+
+test("a request that another client replaces gets that client's backup", async () => {
+  const { saved, left } = await sharedClaim(async (look, write) => look === 2 && write('other'));
+  assert.equal([saved, left], [[{ claim: 'default/data', name: 'other', storedBytes: 0 }], 'other']);
+});
+
+test('a request that another client withdraws or reverts is made again', async () => {
+  for (const value of [null, 'earlier']) {
+    const { saved, left } = await sharedClaim(async (look, write) => look === 2 && write(value));
+    assert.equal([saved, left], [[{ claim: 'default/data', name: 'own', storedBytes: 0 }], undefined]);
+  }
+});
+
 test('a backup without progress says what it waits for, and shows a retried error once', async () => {
   const [clock, lines] = [new ManualClock(), [] as string[]];
   const view: BackupView = { node: 'node one', isNodeBusy: true, progress: '0%' };
