@@ -87,7 +87,11 @@ test('status names the PVCs without a backup until one setting covers them, and 
 
   await set({ allVolumes: true });
   await lab.prints('true true', ['get', 'pv', '-o', 'jsonpath={.items[*].metadata.annotations.kontiki\\.io/backup}']);
-  await kontiki('backup', 'create', '--volumes', join(lab.dir, 'state'));
+  // One command's requests replace the other's.
+  await Promise.all([
+    kontiki('backup', 'create', '--volumes', join(lab.dir, 'state')),
+    kontiki('backup', 'create', '--pvc', 'data', 'wal'),
+  ]);
   assert.equal(await withoutBackup(), []);
 
   const [{ storedBytes }] = JSON.parse(await kontiki('backup', 'create', '-o', 'json', '--pvc', 'data'));
