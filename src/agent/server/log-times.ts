@@ -55,6 +55,25 @@ async function samplesOf(handle: FileHandle, size: number): Promise<Sample[]> {
 }
 
 /**
+ * Matches a run of complete lines from before the second of `sinceMs`, several times as fast as they are parsed. It compares
+ * times as text, so it stops at a line in another time zone than the first one of `log`.
+ */
+function olderLines(log: string, sinceMs: number): RegExp | undefined {
+  const zone = /^\S+(Z|[+-]\d\d:\d\d) /.exec(log)?.[1];
+  const localTime = new Date(sinceMs - Date.parse(`1970-01-01T00:00:00${zone}`));
+  const second = /^\d{4}-[^.]+/.exec(localTime.toJSON() ?? '')?.[0];
+  if (!zone || !second) return undefined;
+
+  // At some position the digit is lower, and all before it are equal.
+  const earlier = [...second].reduceRight(
+    (rest, char) => (/[1-9]/.test(char) ? `(?:[0-${Number(char) - 1}]|${char}${rest})` : char + rest),
+    '(?!)',
+  );
+  const time = String.raw`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?${RegExp.escape(zone)}`;
+  return new RegExp(String.raw`(?:(?=${earlier})${time} std(?:out|err) F [^\n]*\n)+`, 'y');
+}
+
+/**
  * The offset before which no line is this recent, nor any part of such a line. It reads the time of each line, so that
  * `kubectl logs` shows what a kubelet would after any step of the clock.
  */
@@ -63,18 +82,26 @@ export async function sinceStart(handle: FileHandle, size: number, sinceMs: numb
   /** Where the unfinished line of each stream begins. */
   const unfinished: Record<Stream, number> = { stdout: Infinity, stderr: Infinity };
   let position = 0;
+  let older: RegExp | undefined;
 
   for (let isFound = false; !isFound;) {
     const { bytesRead } = await handle.read(buffer, 0, Math.min(blockBytes, size - position), position);
     const block = buffer.subarray(0, bytesRead);
+    const text = block.toString('latin1');
+    if (position === 0) older = olderLines(text, sinceMs);
+
     let at = 0;
-    for (let end = block.indexOf(newline); end >= 0; end = block.indexOf(newline, at)) {
+    for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n', at)) {
       const head = headAt(block, at, end);
       // A line without a time is not known to be older.
       isFound = !head || !(timeAt(block, at) < sinceMs);
       if (!head || isFound) break;
       unfinished[head.stream] = head.partial ? Math.min(unfinished[head.stream], position + at) : Infinity;
       at = end + 1;
+
+      if (!older || Math.min(unfinished.stdout, unfinished.stderr) < Infinity) continue;
+      older.lastIndex = at;
+      if (older.test(text)) at = older.lastIndex;
     }
     if (at === 0) break;
     position += at;

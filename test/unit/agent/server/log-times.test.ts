@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import * as assert from 'uvu/assert';
 import { LineCutter, LogFormatter, parseLogLine, preciseTime, timeAt } from '../../../../src/agent/server/cri-log.ts';
 import { readLog } from '../../../../src/agent/server/log-file.ts';
-import { bytesInRange } from '../../../../src/agent/server/log-times.ts';
+import { bytesInRange, sinceStart } from '../../../../src/agent/server/log-times.ts';
 import { test } from '../../../support/uvu.ts';
 import { hourMs, record, startMs } from './log-search/records.ts';
 
@@ -78,6 +78,38 @@ test('a line that began before that time comes whole', async () => {
   const lines = [record(0, 'old'), record(1, 'be', 'stdout P'), record(2, 'other', 'stderr F'), record(3, 'gun')];
   writeFileSync(file, lines.join(''));
   assert.is(shown(await read(startMs + 3), startMs + 3), 'begun\n');
+});
+
+test('the first recent line is found in any time zone, and after the zone has changed', async () => {
+  const zones = { Z: 0, '+00:00': 0, '+05:30': 5.5 * hourMs, '-08:00': -8 * hourMs };
+  // Each digit of the time differs from the limit's in some line.
+  const offsetsMs = Array.from({ length: 27 }, (_, power) => 3 ** power).filter((ms) => ms < startMs);
+  const sinceMs = Date.parse('2027-11-23T14:35:46.500Z');
+  const line = (atMs: number, zone: keyof typeof zones) =>
+    `${new Date(atMs + zones[zone]).toISOString().replace('Z', zone)} stdout F \u00e4\r\n`;
+
+  for (const zone of Object.keys(zones) as (keyof typeof zones)[]) {
+    const old = offsetsMs.map((ms) => line(sinceMs - ms, zone)).join('');
+    for (const recent of [0, ...offsetsMs].flatMap((ms) => [line(sinceMs + ms, zone), line(sinceMs + ms, '-08:00')])) {
+      writeFileSync(file, old + old + recent + old);
+      await using handle = await open(file);
+      assert.is(await sinceStart(handle, (await handle.stat()).size, sinceMs), Buffer.byteLength(old + old), recent);
+    }
+  }
+});
+
+test('a time outside of the calendar shows all lines or none', async () => {
+  const log = record(0, 'first') + record(1, 'second');
+  writeFileSync(file, log);
+  for (const sinceMs of [-1e18, -1e14]) assert.is(String(await read(sinceMs)), log);
+  assert.is((await read(1e15)).length, 0);
+});
+
+test('lines are not skipped past the beginning of an unfinished one', async () => {
+  const old = record(0, 'old') + record(1, 'be', 'stdout P') + record(2, 'gun') + record(3, 'old');
+  const rest = record(4, 'be', 'stdout P') + record(5, 'other', 'stderr F') + record(9_000, 'gun');
+  writeFileSync(file, old + rest);
+  assert.is(String(await read(startMs + 9_000)), rest);
 });
 
 test.run();
