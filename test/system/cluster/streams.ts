@@ -13,6 +13,8 @@ import { getPod, runPod } from './pods.ts';
 
 /** The port of the pod's server; no other process on the host mentions it. */
 const port = 48_099;
+/** The remote address and the state of a connection to it, in /proc/net/tcp. */
+const establishedToPort = `0100007F:${port.toString(16).toUpperCase()} 01`;
 const command = `echo one; echo two; mkdir /www; echo page > /www/index.html; exec httpd -f -p ${port} -h /www`;
 
 async function forwarded(lab: Lab): Promise<{ open(): Promise<Socket>; kill(): Promise<void> }> {
@@ -105,13 +107,12 @@ export function addStreamTests(test: AddTest, lab: Lab): void {
     await asleep.until('on');
     const { open, kill } = await forwarded(lab);
     const socket = await open();
-    const left = () => execFileSync('ps', ['-eo', 'args'], { encoding: 'utf8' });
-    const address = `0200${port.toString(16)}7f000001`;
-    const began = [`yes asleep ${port}`, address];
-    await lab.eventually('both to run', async () => began.every((words) => left().includes(words)) || undefined);
+    const isWriting = () => execFileSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).includes(`yes asleep ${port}`);
+    const isConnected = async () => (await lab.ok(['exec', 'streams', '--', 'cat', '/proc/net/tcp'])).includes(establishedToPort);
+    await lab.eventually('both to run', async () => (isWriting() && (await isConnected())) || undefined);
     await Promise.all([asleep.end('SIGKILL'), kill()]);
     socket.destroy();
-    await lab.eventually('both to end', async () => !began.some((words) => left().includes(words)) || undefined);
+    await lab.eventually('both to end', async () => !(isWriting() || (await isConnected())) || undefined);
     await endPods(lab, 'streams');
   });
 }
