@@ -22,7 +22,7 @@ export const nodes: Group = {
 
     write('data.bin', bytesOf(random, amount(8 * 2 ** 20)));
     write('db.yaml', yamlOf([claimOf('data'), deploymentOf(random, 'db', 1, podSpecWith(random, ['data']))]));
-    writeImageArchive('next.tar', busyboxImage('kontiki.test/next:1', { files: { data: { from: 'data.bin' } } }));
+    writeImageArchive('next.tar', busyboxImage('kontiki.test/next:1', { files: { payload: { from: 'data.bin' } } }));
     await sh(`kubectl cordon peer-2 peer-3; kubectl create -f db.yaml; ${ready}; kubectl uncordon peer-2 peer-3
       kubectl exec -i deployment/db -- sh -c 'cat >/data/file' <data.bin`);
   },
