@@ -12,28 +12,32 @@ import { ManualClock } from '../../../support/manual-clock.ts';
 import { test } from '../../../support/uvu.ts';
 import { testRegistry } from '../../api/widgets.ts';
 
+const namespace = 'default';
+const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1' } } };
+
+/** Sees the node's response only in the report of the PVC with this UID. */
+function namespaceUser(client: Api['client'], uid: string | undefined, respond: () => Promise<object>): Api {
+  const list = () => Promise.reject(forbidden(persistentVolumes, '', 'no'));
+  return {
+    namespace,
+    client: { get: client.get.bind(client), patch: client.patch.bind(client), list },
+    request: async () => ({ items: [{ uid, backup: { answer: await respond() } }] }),
+  } as unknown as Api;
+}
+
 test('a user who may not list PVs backs up a PVC, and withdraws the request', async () => {
   const { client } = await testRegistry();
-  const namespace = 'default';
-  const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1' } } };
   const create = (name: string) =>
     client.create<PersistentVolumeClaim>(persistentVolumeClaims, { metadata: { name }, spec }, { namespace });
   const [{ metadata }] = [await create('data'), await create('unbound')];
   const requestOf = async (name: string) =>
     (await client.get(persistentVolumeClaims, name, { namespace })).metadata.annotations?.[backupRequest];
 
-  const api = {
-    namespace,
-    client: {
-      get: client.get.bind(client),
-      patch: client.patch.bind(client),
-      list: () => Promise.reject(forbidden(persistentVolumes, '', 'no')),
-    },
-    request: async () => {
-      const answer = { request: await requestOf('data'), name: 'x.volume', storedBytes: 5 };
-      return { items: [{ uid: metadata.uid, backup: { answer } }] };
-    },
-  } as unknown as Api;
+  const api = namespaceUser(client, metadata.uid, async () => ({
+    request: await requestOf('data'),
+    name: 'x.volume',
+    storedBytes: 5,
+  }));
 
   assert.equal(await backUpNamed(api, ['data'], () => undefined), [{ claim: 'default/data', name: 'x.volume', storedBytes: 5 }]);
   assert.is(await requestOf('data'), undefined);
@@ -45,8 +49,6 @@ test('a user who may not list PVs backs up a PVC, and withdraws the request', as
 /** A PVC whose node responds to whatever request it has. `meanwhile` is another client, which acts before each look at the node. */
 async function sharedClaim(meanwhile: (look: number, write: (request: string | null) => Promise<unknown>) => Promise<unknown>) {
   const { client } = await testRegistry();
-  const namespace = 'default';
-  const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1' } } };
   const claim = { metadata: { name: 'data', annotations: { [backupRequest]: 'earlier' } }, spec };
   const { metadata } = await client.create(persistentVolumeClaims, claim, { namespace });
   const current = async () =>
@@ -62,21 +64,13 @@ async function sharedClaim(meanwhile: (look: number, write: (request: string | n
 
   let looks = 0;
   let answer = { request: 'earlier', name: 'earlier' };
-  const api = {
-    namespace,
-    client: {
-      get: client.get.bind(client),
-      patch: client.patch.bind(client),
-      list: () => Promise.reject(forbidden(persistentVolumes, '', 'no')),
-    },
-    request: async () => {
-      if (++looks > 60) throw new Error('it is still waiting');
-      await meanwhile(looks, write);
-      const request = await current();
-      if (request) answer = { request, name: ['earlier', 'other'].includes(request) ? request : 'own' };
-      return { items: [{ uid: metadata.uid, backup: { answer } }] };
-    },
-  } as unknown as Api;
+  const api = namespaceUser(client, metadata.uid, async () => {
+    if (++looks > 60) throw new Error('it is still waiting');
+    await meanwhile(looks, write);
+    const request = await current();
+    if (request) answer = { request, name: ['earlier', 'other'].includes(request) ? request : 'own' };
+    return answer;
+  });
   return { saved: await backUpNamed(api, ['data'], () => undefined), left: await current() };
 }
 
